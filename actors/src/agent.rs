@@ -6,8 +6,8 @@ use std::time::Duration;
 use strowger_core::acd::agent::AgentState;
 use strowger_core::ids::AgentId;
 use strowger_core::pbx::phone::PhoneName;
-use strowger_core::state::command::{Command, CrmChange, Refusal, Reply, TaskChange};
-use strowger_core::state::{Of, State};
+use strowger_core::state::command::{Command, CrmChange, Rejection, Reply, TaskChange};
+use strowger_core::state::{State, TenantKey};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -31,7 +31,7 @@ pub type AgentActor = EntityActor<Agent>;
 
 /// The state of an [`AgentActor`].
 pub struct Agent {
-    key: Of<AgentId>,
+    key: TenantKey<AgentId>,
     probes: Probes,
     dialer: Option<(Arc<Notify>, Job)>,
     started: Instant,
@@ -41,7 +41,7 @@ pub struct Agent {
 }
 
 impl Agent {
-    pub(crate) fn new(key: Of<AgentId>) -> Self {
+    pub(crate) fn new(key: TenantKey<AgentId>) -> Self {
         Self {
             key,
             probes: Probes::default(),
@@ -113,7 +113,7 @@ impl Entity for Agent {
 }
 
 /// Requests a campaign call whenever the agent is ready and one is due. `apply` picks it, and rechecks everything.
-async fn dial(context: Arc<ActorContext>, agent: Of<AgentId>, changed: Arc<Notify>) {
+async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Arc<Notify>) {
     context.until_dnc_checked().await;
     let (effects, mut applied) = (&context.effects, context.effects.applied());
     let is_ready = |state: &State| {
@@ -162,7 +162,7 @@ async fn dial(context: Arc<ActorContext>, agent: Of<AgentId>, changed: Arc<Notif
         drop(permit);
         sleep(DIAL_INTERVAL).await;
         let retry = match reply {
-            Ok(Reply::Refused(Refusal::Conflict(_))) => DIAL_RETRY_BLOCKED,
+            Ok(Reply::Refused(Rejection::Conflict(_))) => DIAL_RETRY_BLOCKED,
             Ok(Reply::Refused(_)) => DIAL_RETRY,
             Ok(_) | Err(_) => continue,
         };

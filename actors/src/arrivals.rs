@@ -17,7 +17,7 @@ use crate::limits;
 
 /// The arrivals of one kind at this node. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Arrivals {
+pub struct ArrivalLimiter {
     window: Arc<Mutex<Window>>,
 }
 
@@ -34,7 +34,7 @@ struct Window {
 
 /// How much an arrival needs a place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Claim {
+pub enum ArrivalPriority {
     /// It comes for the first time.
     New,
     /// It was let in before, was asked for a password, and comes back with one.
@@ -45,14 +45,14 @@ pub enum Claim {
 
 /// One that waits for its commit. Its place is given back when this is dropped.
 #[derive(Debug)]
-pub struct Arrival {
+pub struct ArrivalPermit {
     window: Arc<Mutex<Window>>,
     begun_at: Instant,
     /// As many were under way then, this one included.
     place: usize,
 }
 
-impl Default for Arrivals {
+impl Default for ArrivalLimiter {
     fn default() -> Self {
         let window = Window {
             under_way: 0,
@@ -66,21 +66,21 @@ impl Default for Arrivals {
     }
 }
 
-impl Arrivals {
+impl ArrivalLimiter {
     /// True if a further one with this claim would be refused.
-    pub fn is_full(&self, claim: Claim) -> bool {
+    pub fn is_full(&self, claim: ArrivalPriority) -> bool {
         !self.window.lock().has_room(claim)
     }
 
     /// True if enough are under way to keep the cluster busy. In a flood, more would only make each call wait longer,
     /// and have its phones repeat their messages.
-    pub fn has_enough(&self) -> bool {
+    pub fn is_saturated(&self) -> bool {
         let window = self.window.lock();
         count(window.under_way) >= window.most.min(limits::ARRIVALS_IN_FLOOD)
     }
 
     /// The place of a further one; `None` if there is none.
-    pub fn enter(&self, claim: Claim, now: Instant) -> Option<Arrival> {
+    pub fn try_acquire(&self, claim: ArrivalPriority, now: Instant) -> Option<ArrivalPermit> {
         let mut window = self.window.lock();
         if !window.has_room(claim) {
             return None;
@@ -89,7 +89,7 @@ impl Arrivals {
             window.in_vain_since = None;
         }
         window.under_way += 1;
-        Some(Arrival {
+        Some(ArrivalPermit {
             window: Arc::clone(&self.window),
             begun_at: now,
             place: window.under_way,
@@ -98,11 +98,11 @@ impl Arrivals {
 }
 
 impl Window {
-    fn has_room(&self, claim: Claim) -> bool {
+    fn has_room(&self, claim: ArrivalPriority) -> bool {
         match claim {
-            Claim::New => self.share() < 1.0,
-            Claim::Asked => self.share() < 1.0 + limits::ARRIVALS_ASKED,
-            Claim::Certain => true,
+            ArrivalPriority::New => self.share() < 1.0,
+            ArrivalPriority::Asked => self.share() < 1.0 + limits::ARRIVALS_ASKED,
+            ArrivalPriority::Certain => true,
         }
     }
 
@@ -171,7 +171,7 @@ fn count(number: usize) -> f64 {
     f64::from(u32::try_from(number).unwrap_or(u32::MAX))
 }
 
-impl Arrival {
+impl ArrivalPermit {
     /// The commit has an outcome, or has taken too long.
     pub fn committed(self, now: Instant) {
         let (place, times) = (count(self.place), (self.begun_at, now));
@@ -179,7 +179,7 @@ impl Arrival {
     }
 }
 
-impl Drop for Arrival {
+impl Drop for ArrivalPermit {
     fn drop(&mut self) {
         let mut window = self.window.lock();
         window.under_way = window.under_way.saturating_sub(1);
@@ -194,8 +194,8 @@ mod tests {
 
     /// A cluster that commits this many a second, one after the other.
     struct Cluster {
-        arrivals: Arrivals,
-        waiting: VecDeque<Arrival>,
+        arrivals: ArrivalLimiter,
+        waiting: VecDeque<ArrivalPermit>,
         now: Instant,
     }
 
@@ -208,7 +208,7 @@ mod tests {
                 self.now += Duration::from_millis(10);
                 let now = |rate: u32| rate * (step + 1) / 100 - rate * step / 100;
                 for _ in 0..now(offered) {
-                    let one = self.arrivals.enter(Claim::New, self.now);
+                    let one = self.arrivals.try_acquire(ArrivalPriority::New, self.now);
                     self.waiting.extend(one);
                 }
                 for _ in 0..now(committed) {
@@ -227,7 +227,7 @@ mod tests {
 
     fn cluster() -> Cluster {
         Cluster {
-            arrivals: Arrivals::default(),
+            arrivals: ArrivalLimiter::default(),
             waiting: VecDeque::new(),
             now: Instant::now(),
         }
@@ -254,11 +254,11 @@ mod tests {
 
     #[test]
     fn slow_commits_refuse_no_ordinary_load() {
-        let arrivals = Arrivals::default();
+        let arrivals = ArrivalLimiter::default();
         let mut now = Instant::now();
         for _ in 0..20 {
-            let enter = |_| arrivals.enter(Claim::New, now);
-            let begun: Vec<Arrival> = (0..60).filter_map(enter).collect();
+            let enter = |_| arrivals.try_acquire(ArrivalPriority::New, now);
+            let begun: Vec<ArrivalPermit> = (0..60).filter_map(enter).collect();
             assert_eq!(begun.len(), 60);
             now += Duration::from_secs(2);
             begun.into_iter().for_each(|one| one.committed(now));
@@ -267,25 +267,29 @@ mod tests {
 
     #[test]
     fn an_outage_leaves_room_for_an_ordinary_load() {
-        let arrivals = Arrivals::default();
+        let arrivals = ArrivalLimiter::default();
         let (mut now, mut waiting) = (Instant::now(), VecDeque::new());
         // Nothing is committed for ten seconds, while fifty calls a second come and are given up after 900 ms.
         for _ in 0..500 {
             now += Duration::from_millis(20);
             if waiting.len() == 45 {
-                let given_up: Option<Arrival> = waiting.pop_front();
+                let given_up: Option<ArrivalPermit> = waiting.pop_front();
                 given_up.expect("one of them").committed(now);
             }
-            waiting.push_back(arrivals.enter(Claim::New, now).expect("there is room"));
+            waiting.push_back(
+                arrivals
+                    .try_acquire(ArrivalPriority::New, now)
+                    .expect("there is room"),
+            );
         }
     }
 
     #[test]
     fn callers_who_came_too_late_yesterday_refuse_nobody_today() {
-        let (arrivals, mut now) = (Arrivals::default(), Instant::now());
+        let (arrivals, mut now) = (ArrivalLimiter::default(), Instant::now());
         for _ in 0..2 {
-            let enter = |_| arrivals.enter(Claim::New, now);
-            let begun: Vec<Arrival> = (0..200).filter_map(enter).collect();
+            let enter = |_| arrivals.try_acquire(ArrivalPriority::New, now);
+            let begun: Vec<ArrivalPermit> = (0..200).filter_map(enter).collect();
             now += Duration::from_secs(1);
             begun.into_iter().for_each(|one| one.committed(now));
             assert!(arrivals.window.lock().most >= limits::ARRIVALS_MIN);
@@ -305,27 +309,31 @@ mod tests {
 
     #[test]
     fn some_places_are_for_those_who_were_let_in_before() {
-        let (arrivals, now) = (Arrivals::default(), Instant::now());
+        let (arrivals, now) = (ArrivalLimiter::default(), Instant::now());
         let mut all = Vec::new();
-        for claim in [Claim::New, Claim::Asked] {
-            while let Some(one) = arrivals.enter(claim, now) {
+        for claim in [ArrivalPriority::New, ArrivalPriority::Asked] {
+            while let Some(one) = arrivals.try_acquire(claim, now) {
                 all.push(one);
             }
             assert!(arrivals.is_full(claim));
         }
         assert_eq!(all.len(), 320);
-        assert!(arrivals.enter(Claim::Certain, now).is_some());
+        assert!(
+            arrivals
+                .try_acquire(ArrivalPriority::Certain, now)
+                .is_some()
+        );
         all.truncate(255);
-        assert!(!arrivals.is_full(Claim::New));
+        assert!(!arrivals.is_full(ArrivalPriority::New));
     }
 
     #[test]
     fn few_waiting_calls_are_enough_in_a_flood() {
-        let (arrivals, now) = (Arrivals::default(), Instant::now());
-        let enter = |_| arrivals.enter(Claim::New, now);
+        let (arrivals, now) = (ArrivalLimiter::default(), Instant::now());
+        let enter = |_| arrivals.try_acquire(ArrivalPriority::New, now);
         let mut waiting: Vec<_> = (0..47).map(enter).collect();
-        assert!(!arrivals.has_enough());
+        assert!(!arrivals.is_saturated());
         waiting.push(enter(47));
-        assert!(arrivals.has_enough() && !arrivals.is_full(Claim::New));
+        assert!(arrivals.is_saturated() && !arrivals.is_full(ArrivalPriority::New));
     }
 }

@@ -21,25 +21,25 @@ use std::time::Duration;
 
 use ractor::ActorRef;
 use strowger_core::call::reconcile::{
-    Audio, CallObserved, Effect, Phase, reconcile_plan, whispered,
+    Audio, CallObserved, Effect, LegPhase, reconcile_plan, whisper_to_play,
 };
-use strowger_core::call::{CallRow, Cause, LegRow, Observed};
+use strowger_core::call::{CallRow, Cause, LegRow, ObservedLegState};
 use strowger_core::ids::{CallId, LegId, NodeId};
 use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::ivr::speech::{Announcement, Key};
+use strowger_core::ivr::speech::{Announcement, DtmfDigit};
 use strowger_core::ports::RequestId;
 use strowger_core::state::SharedState;
-use strowger_core::state::command::{Command, Observation, Refusal, Reply};
+use strowger_core::state::command::{Command, Observation, Rejection, Reply};
 use tokio::time::Instant;
 use tracing::warn;
 
 pub use self::actor::CallActor;
-use self::dtmf::Typed;
-use self::ivr::Prompted;
+use self::dtmf::DigitBuffer;
+use self::ivr::IvrInputState;
 use crate::call_limiter::CallPermit;
 use crate::command_client::{CommandClient, CommandError};
 use crate::limits;
-use crate::outbox::{self, Noted, Outbox};
+use crate::outbox::{self, Outbox, TimedObservation};
 use crate::ports::{LegEvent, Legs};
 
 /// A message to the actor.
@@ -137,9 +137,9 @@ pub struct CallState {
     /// The progress of confirming the admission.
     admission: admission::Admission,
     /// Keys of a phone that dials during a talk.
-    typed: Typed,
+    typed: DigitBuffer,
     /// Keys of a caller in a menu, flow or mailbox.
-    prompted: Prompted,
+    prompted: IvrInputState,
     /// A copy of the row as it was last seen. Most messages find it unchanged.
     row: Option<Arc<CallRow>>,
     /// This node has seen the row. From then on a missing row means that the call is over.
@@ -154,19 +154,19 @@ impl CallState {
         let seen = self.observed.legs.entry(leg).or_default();
         match event {
             LegEvent::Alerting { early_media } => {
-                if seen.phase < Phase::Alerting {
-                    seen.phase = Phase::Alerting;
+                if seen.phase < LegPhase::Alerting {
+                    seen.phase = LegPhase::Alerting;
                 }
                 // A leg that has answered sends no early media any more.
                 let legs = &self.observed.legs;
-                let over = |early: LegId| legs.get(&early).is_none_or(|l| l.phase >= Phase::Up);
+                let over = |early: LegId| legs.get(&early).is_none_or(|l| l.phase >= LegPhase::Up);
                 if early_media && self.observed.early.is_none_or(over) {
                     self.observed.early = Some(leg);
                 }
             }
-            LegEvent::Answered(answer) if seen.phase < Phase::Ending => {
-                seen.phase = Phase::Proposed;
-                let answered = answer.observed(leg);
+            LegEvent::Answered(answer) if seen.phase < LegPhase::Ending => {
+                seen.phase = LegPhase::Proposed;
+                let answered = answer.into_observation(leg);
                 if self.preparing == Some(leg) {
                     self.preparing = None;
                     self.ready = Some(answered.clone());
@@ -176,11 +176,11 @@ impl CallState {
             }
             // The answer crossed our CANCEL and changes nothing for the call. Commit it all the
             // same: a new owner of the leg needs its dialog to end it.
-            LegEvent::Answered(answer) if seen.phase == Phase::Ending => {
-                self.outbox.push(answer.observed(leg));
+            LegEvent::Answered(answer) if seen.phase == LegPhase::Ending => {
+                self.outbox.push(answer.into_observation(leg));
             }
             LegEvent::Answered(_) => {}
-            LegEvent::Silent { other_than } if seen.phase == Phase::Calling => {
+            LegEvent::Silent { other_than } if seen.phase == LegPhase::Calling => {
                 self.outbox.push(Observation::LegSilent { leg, other_than });
             }
             LegEvent::Silent { .. } => {}
@@ -191,10 +191,10 @@ impl CallState {
                 other_than,
                 quality,
             } => {
-                if seen.phase != Phase::Gone {
-                    seen.phase = Phase::Gone;
+                if seen.phase != LegPhase::Gone {
+                    seen.phase = LegPhase::Gone;
                     seen.audio = Audio::Silence;
-                    self.dial_typed(leg);
+                    self.dial_collected_digits(leg);
                     self.outbox.push(Observation::LegEnded {
                         leg,
                         sip_call_id,
@@ -203,9 +203,9 @@ impl CallState {
                         other_than,
                         quality,
                     });
-                    self.context.legs.forget(leg);
-                    self.end_with(leg, cause, myself);
-                    self.take_back(leg);
+                    self.context.legs.discard(leg);
+                    self.end_peer_leg(leg, cause, myself);
+                    self.cancel_ringing(leg);
                 }
                 self.preparing.take_if(|preparing| *preparing == leg);
                 self.lingering.take_if(|lingering| *lingering == leg);
@@ -214,10 +214,10 @@ impl CallState {
                 }
             }
             LegEvent::Key(key) => {
-                if !self.secret_key(leg, key, myself) {
+                if !self.capture_secure_dtmf(leg, key, myself) {
                     self.key_pressed(leg, key);
-                    self.type_key(leg, key, myself);
-                    self.answer_key(leg, key, myself);
+                    self.handle_in_call_dtmf(leg, key, myself);
+                    self.handle_ivr_dtmf(leg, key, myself);
                 }
             }
             LegEvent::Amd(result) => self.outbox.push(Observation::Amd { leg, result }),
@@ -226,9 +226,9 @@ impl CallState {
                 prompt,
                 report,
             }),
-            LegEvent::SoundKept(kept) => self.outbox.push(kept.observed(leg)),
+            LegEvent::SoundKept(kept) => self.outbox.push(kept.into_observation(leg)),
             LegEvent::Media(media) => self.outbox.push(Observation::LegMedia { leg, media }),
-            LegEvent::Missing(missing) => self.outbox.push(missing.observed(leg)),
+            LegEvent::Missing(missing) => self.outbox.push(missing.into_observation(leg)),
             LegEvent::Changed {
                 held,
                 codec,
@@ -267,10 +267,10 @@ impl CallState {
                     Audio::Prompt(_) => self.observed.greeted = true,
                     Audio::Say(_, Announcement::Waiting(_)) => self.observed.say = None,
                     // If the caller asks for it again while it plays, it is played once more.
-                    Audio::Advert(_) => self.observed.adverts = self.adverts(),
+                    Audio::Advert(_) => self.observed.adverts = self.advert_requests(),
                     Audio::Informs(_) => seen.informed = true,
                     // Committed behind the last PIN, this would end the call before the caller hears why.
-                    Audio::Say(_, said) if said.asks_for_pin() => {}
+                    Audio::Say(_, said) if said.is_pin_prompt() => {}
                     // The leg counts as hearing this until the call ends, so that it is not played again.
                     Audio::Tone(_)
                     | Audio::Report(_)
@@ -286,7 +286,7 @@ impl CallState {
                     Audio::MenuPrompt(_, prompt)
                     | Audio::Text(_, prompt)
                     | Audio::Mailbox(_, prompt) => {
-                        self.prompt_over(prompt, myself);
+                        self.prompt_finished(prompt, myself);
                     }
                     Audio::Silence
                     | Audio::Bridge(_)
@@ -302,19 +302,19 @@ impl CallState {
 
     /// Proposes a key press if the queue in which the caller waits gives that key a meaning. An
     /// agent's key press ends the announcement that only the agent hears.
-    fn key_pressed(&mut self, leg: LegId, key: Key) {
+    fn key_pressed(&mut self, leg: LegId, key: DtmfDigit) {
         let seen = self.observed.legs.get_mut(&leg);
         if seen.is_some_and(|seen| matches!(seen.audio, Audio::Whisper(_))) {
             return self.introduced(leg);
         }
-        if self.outbox.keys() >= limits::KEYS_WAITING_MAX {
+        if self.outbox.pending_digits() >= limits::KEYS_WAITING_MAX {
             return;
         }
         let means = {
             let state = self.context.state.read();
             let row = state.calls.get(&self.call);
             row.is_some_and(|row| {
-                row.caller().is_some_and(|caller| caller.id == leg) && state.key_means(row, key)
+                row.caller().is_some_and(|caller| caller.id == leg) && state.accepts_dtmf(row, key)
             })
         };
         if means {
@@ -330,7 +330,7 @@ impl CallState {
         let is_introducing = {
             let state = self.context.state.read();
             let row = state.calls.get(&self.call);
-            row.is_some_and(|row| row.introducing() == Some(leg))
+            row.is_some_and(|row| row.whisper_leg() == Some(leg))
         };
         if is_introducing {
             self.outbox.push(Observation::Introduced { leg });
@@ -344,19 +344,21 @@ impl CallState {
         let Some(row) = row.filter(CallRow::is_ringing) else {
             return;
         };
-        let fresh = row.caller().filter(|leg| leg.seen == Observed::Fresh);
+        let fresh = row
+            .caller()
+            .filter(|leg| leg.seen == ObservedLegState::Fresh);
         let Some(caller) = fresh.map(|leg| leg.id).filter(|caller| *caller != answered) else {
             return;
         };
         match self.observed.legs.get(&caller).map(|leg| leg.phase) {
-            None | Some(Phase::Fresh | Phase::Alerting) => {
-                self.phase(caller, Phase::Proposed);
+            None | Some(LegPhase::Fresh | LegPhase::Alerting) => {
+                self.phase(caller, LegPhase::Proposed);
                 self.preparing = Some(caller);
                 self.context.legs.build_answer(&row, caller);
-                self.hears_anew(caller);
+                self.reconnect_audio(caller);
             }
             // Our answer was made for another phone, whose own answer came too late.
-            Some(Phase::Proposed) => {
+            Some(LegPhase::Proposed) => {
                 if let Some(ready) = self.ready.clone() {
                     self.outbox.push(ready);
                 }
@@ -370,7 +372,7 @@ impl CallState {
         if self.preparing.is_some() || self.lingering.is_some() {
             return;
         }
-        if self.outbox.is_under_way() && self.unsure.is_none() {
+        if self.outbox.is_in_flight() && self.unsure.is_none() {
             return;
         }
         if self.resting || self.outbox.is_empty() {
@@ -395,7 +397,7 @@ impl CallState {
         let (tenure, deadline) = (self.tenure, limits::PROPOSE);
         tokio::spawn(async move {
             let result = match request {
-                Some(request) => commands.propose_again(request, &command, deadline).await,
+                Some(request) => commands.retry(request, &command, deadline).await,
                 None => commands.propose(&command, deadline).await,
             };
             let result = result.map_err(|why| (why, command));
@@ -411,15 +413,15 @@ impl CallState {
         myself: &ActorRef<CallMessage>,
     ) {
         let (merged, agreed) = match result {
-            Ok(Reply::Refused(Refusal::NotFound(_))) => {
+            Ok(Reply::Refused(Rejection::NotFound(_))) => {
                 // The call is over in the log: end the legs that are left here.
                 self.seen = true;
                 (true, true)
             }
             // Another node owns the call; this node will see that in the row soon. Ends and key
             // presses were merged, changes of the session were not.
-            Ok(Reply::Refused(Refusal::Stale)) => {
-                self.refuse_transfers();
+            Ok(Reply::Refused(Rejection::Stale)) => {
+                self.reject_transfers();
                 (true, false)
             }
             Ok(_) => (true, true),
@@ -432,11 +434,11 @@ impl CallState {
         // Answer the re-INVITE now: the phone will not wait for a retry. If it is refused, `agree`
         // also proposes the old session again, since the first proposal may still be committed.
         for leg in self.changing.drain(..) {
-            self.context.legs.agree(leg, agreed);
+            self.context.legs.answer_reinvite(leg, agreed);
         }
         if self.unsure.is_none() {
-            for leg in self.outbox.returned(merged) {
-                self.context.legs.end_is_known(leg);
+            for leg in self.outbox.finish_proposal(merged) {
+                self.context.legs.end_committed(leg);
             }
         }
         if !merged {
@@ -453,9 +455,9 @@ impl CallState {
     fn reconcile(&mut self, myself: &ActorRef<CallMessage>) -> bool {
         let (row, joined, pause_ms, made) = {
             let state = self.context.state.read();
-            let joined = self.joined(&state);
+            let joined = self.moved_legs(&state);
             let row = state.calls.get(&self.call);
-            let pause_ms = row.and_then(|row| state.announce_every(row));
+            let pause_ms = row.and_then(|row| state.announcement_interval_ms(row));
             let made = self.call.index() <= state.meta.index;
             if self.row.as_deref() != row {
                 self.row = row.cloned().map(Arc::new);
@@ -463,15 +465,16 @@ impl CallState {
             (self.row.clone(), joined, pause_ms, made)
         };
         let row = row.as_deref();
-        self.hand_over(joined);
+        self.hand_over_legs(joined);
         if let Some(row) = row
             && !self.is_ours(row)
         {
             return true;
         }
-        self.plan_announcement(pause_ms, myself);
-        self.follow_menu(row, myself);
-        let waits = |row: &CallRow| row.is_waiting() || whispered(row, &self.observed).is_some();
+        self.schedule_announcement(pause_ms, myself);
+        self.sync_ivr_prompt(row, myself);
+        let waits =
+            |row: &CallRow| row.is_waiting() || whisper_to_play(row, &self.observed).is_some();
         if !row.is_some_and(waits) {
             self.observed.say = None;
         }
@@ -486,7 +489,7 @@ impl CallState {
             }
             None => self.seen = true,
         }
-        self.tell_heard(row);
+        self.report_caller_activity(row);
         // One step may make the next one due: a leg that was just answered can hear a prompt.
         for _ in 0..limits::ROUNDS {
             let effects = reconcile_plan(row, &self.observed);
@@ -502,7 +505,7 @@ impl CallState {
             .observed
             .legs
             .values()
-            .all(|leg| leg.phase == Phase::Gone);
+            .all(|leg| leg.phase == LegPhase::Gone);
         row.is_none() && all_gone
     }
 
@@ -520,17 +523,17 @@ impl CallState {
         }
         if here && before.is_none() {
             self.observed.greeted = self.has_been_greeted(row);
-            self.miss_caller(row);
+            self.end_unadmitted_call(row);
             return true;
         }
-        self.record(None);
+        self.set_recorded_legs(None);
         self.hand_over_admission(row);
         let observed = std::mem::take(&mut self.observed);
         let known = row.legs.iter().filter(|leg| leg.is_live());
         let known = known.map(|leg| leg.id);
         let known: BTreeSet<LegId> = known.chain(observed.legs.into_keys()).collect();
         for leg in known {
-            self.context.legs.let_go(leg);
+            self.context.legs.relinquish(leg);
         }
         self.pass_on(before.unwrap_or(row.epoch));
         self.tenure += 1;
@@ -558,19 +561,19 @@ impl CallState {
     /// Proposes once more the observations that stay true whichever node owns the call (ends of
     /// legs, key presses). All others are out of date and dropped.
     fn pass_on(&mut self, epoch: u32) {
-        let mut noted = self.outbox.pass_on();
+        let mut noted = self.outbox.drain_for_handover();
         if noted.is_empty() {
             return;
         }
         let (commands, call) = (self.context.commands.clone(), self.call);
         tokio::spawn(async move {
             for _ in 0..limits::PASS_ON_TRIES {
-                let command = outbox::command(call, epoch, &noted);
+                let command = outbox::observations_command(call, epoch, &noted);
                 match commands.propose(&command, limits::PROPOSE).await {
                     Ok(_) => return,
                     Err(CommandError::NoQuorum) => {}
                     Err(_) => {
-                        noted.retain(Noted::is_end);
+                        noted.retain(TimedObservation::is_end);
                     }
                 }
                 if noted.is_empty() {
@@ -589,7 +592,7 @@ impl CallState {
             return false;
         };
         let heard_ms = self.context.state.read().meta.now.since(at);
-        self.context.legs.lasts(greeting) <= Duration::from_millis(heard_ms)
+        self.context.legs.audio_duration(greeting) <= Duration::from_millis(heard_ms)
     }
 
     /// Carries out one effect. False when it has to wait.
@@ -599,7 +602,7 @@ impl CallState {
         effect: &Effect,
         myself: &ActorRef<CallMessage>,
     ) -> bool {
-        if self.keeps_apart(effect) {
+        if self.is_deferred_by_secure_dtmf(effect) {
             return false;
         }
         let legs = Arc::clone(&self.context.legs);
@@ -610,7 +613,7 @@ impl CallState {
                 let patient = since.elapsed() < limits::RESUME_MAX;
                 if since.elapsed() > limits::RESUME_GIVEN_UP {
                     warn!(call = %self.call, %leg, "cannot resume leg on this node");
-                    self.never_began(leg, Cause::FAILURE);
+                    self.report_unstarted_leg(leg, Cause::FAILURE);
                     return true;
                 }
                 let is_doubtful = self.may_be_rejected(row, leg);
@@ -630,90 +633,90 @@ impl CallState {
                 if is_doubtful {
                     warn!(call = %self.call, "ending a call that its previous owner may have rejected");
                     self.end(leg, Cause::FAILURE);
-                    self.never_began(leg, Cause::FAILURE);
+                    self.report_unstarted_leg(leg, Cause::FAILURE);
                     return true;
                 }
-                self.is_heard_anew(leg);
-                let informed = self.has_been_informed(row, leg);
+                self.refresh_mixes(leg);
+                let informed = self.has_heard_notice(row, leg);
                 let seen = self.observed.legs.entry(leg).or_default();
                 (seen.known, seen.informed) = (true, informed);
-                seen.noticed = row.notices();
+                seen.noticed = row.join_leave_tones();
                 let rings = row.leg(leg).is_some_and(LegRow::rings_from_other_call);
-                if rings && seen.phase == Phase::Fresh {
-                    seen.phase = Phase::Calling;
+                if rings && seen.phase == LegPhase::Fresh {
+                    seen.phase = LegPhase::Calling;
                 }
-                let stands = row.leg(leg).map(|leg| leg.seen) == Some(Observed::Answered);
-                if stands && seen.phase == Phase::Fresh {
-                    seen.phase = Phase::Up;
+                let stands = row.leg(leg).map(|leg| leg.seen) == Some(ObservedLegState::Answered);
+                if stands && seen.phase == LegPhase::Fresh {
+                    seen.phase = LegPhase::Up;
                     // The agent and the caller may be talking already: do not interrupt them with
                     // an announcement.
                     self.introduced(leg);
                 }
             }
             Effect::Invite(leg) => {
-                self.phase(leg, Phase::Calling);
+                self.phase(leg, LegPhase::Calling);
                 if let Some(row) = row {
                     legs.invite(row, leg);
                 }
             }
             Effect::Alert(leg) => {
-                self.phase(leg, Phase::Alerting);
+                self.phase(leg, LegPhase::Alerting);
                 let early = self.observed.early;
                 self.observed.legs.entry(leg).or_default().told_early = early.is_some();
                 legs.alert(leg, early);
-                self.hears_anew(leg);
+                self.reconnect_audio(leg);
             }
             Effect::BuildAnswer(leg) => {
-                self.phase(leg, Phase::Proposed);
+                self.phase(leg, LegPhase::Proposed);
                 if let Some(row) = row {
                     legs.build_answer(row, leg);
-                    self.hears_anew(leg);
+                    self.reconnect_audio(leg);
                 }
             }
             Effect::Answer(leg) => {
-                self.phase(leg, Phase::Up);
+                self.phase(leg, LegPhase::Up);
                 legs.answer(leg);
             }
             Effect::Confirm(leg) => {
-                self.phase(leg, Phase::Up);
-                legs.confirm(leg);
+                self.phase(leg, LegPhase::Up);
+                legs.send_ack(leg);
             }
             Effect::End(leg, cause) => {
                 let unsent = self.is_unsent(row, leg);
                 self.end(leg, cause);
                 if unsent {
-                    self.never_began(leg, cause);
+                    self.report_unstarted_leg(leg, cause);
                 }
             }
             Effect::Hear(leg, audio) => {
                 self.observed.legs.entry(leg).or_default().audio = audio.clone();
-                legs.hear(self.call, leg, audio);
+                legs.set_audio(self.call, leg, audio);
             }
             Effect::Report(leg, report) => {
                 self.observed.legs.entry(leg).or_default().told = Some(report);
-                legs.report(leg, report);
+                legs.notify_transfer(leg, report);
             }
             Effect::Overheard(leg, on) => {
                 self.observed.legs.entry(leg).or_default().overheard = on;
-                legs.show_listener(leg);
+                legs.update_monitor_indicator(leg);
             }
-            Effect::Record(tape) => self.record(tape),
+            Effect::Record(tape) => self.set_recorded_legs(tape),
             Effect::Drop(leg) => {
                 self.observed.legs.remove(&leg);
                 // The row may say so before the reply to our own proposal arrives.
-                legs.end_is_known(leg);
-                legs.forget(leg);
+                legs.end_committed(leg);
+                legs.discard(leg);
             }
         }
         true
     }
 
     fn end(&mut self, leg: LegId, cause: Cause) {
-        self.phase(leg, Phase::Ending);
+        self.phase(leg, LegPhase::Ending);
         self.context.legs.end(leg, cause);
     }
 
-    fn phase(&mut self, leg: LegId, phase: Phase) {
+    fn phase(&mut self, leg: LegId, phase: LegPhase) {
         self.observed.legs.entry(leg).or_default().phase = phase;
     }
 }

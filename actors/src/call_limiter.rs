@@ -29,12 +29,12 @@ impl CallLimiter {
     }
 
     /// A permit for one more call; `None` at the limit.
-    pub fn enter(&self) -> Option<CallPermit> {
+    pub fn try_acquire(&self) -> Option<CallPermit> {
         self.enter_below(self.limit)
     }
 
     /// The same for an emergency call: a few more are kept for these.
-    pub fn enter_for_help(&self) -> Option<CallPermit> {
+    pub fn try_acquire_emergency(&self) -> Option<CallPermit> {
         self.enter_below(self.limit + limits::CALLS_FOR_HELP)
     }
 
@@ -51,7 +51,7 @@ impl CallLimiter {
     }
 
     /// How many permits are in use.
-    pub fn alive(&self) -> usize {
+    pub fn in_use(&self) -> usize {
         self.alive.load(Ordering::Acquire)
     }
 }
@@ -69,15 +69,15 @@ mod tests {
     #[test]
     fn a_place_is_given_back() {
         let limiter = CallLimiter::new(1);
-        let permit = limiter.enter();
+        let permit = limiter.try_acquire();
         assert!(permit.is_some());
-        assert!(limiter.enter().is_none());
+        assert!(limiter.try_acquire().is_none());
         assert!(
-            limiter.enter_for_help().is_some(),
+            limiter.try_acquire_emergency().is_some(),
             "help is called all the same"
         );
         drop(permit);
-        assert_eq!(limiter.alive(), 0);
-        assert!(limiter.enter().is_some());
+        assert_eq!(limiter.in_use(), 0);
+        assert!(limiter.try_acquire().is_some());
     }
 }

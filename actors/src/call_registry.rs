@@ -48,7 +48,7 @@ impl CallRegistry {
     }
 
     /// Starts the actor of a call that this node owns, unless it runs.
-    pub async fn open(&self, call: CallId, permit: Option<CallPermit>) {
+    pub async fn ensure_actor(&self, call: CallId, permit: Option<CallPermit>) {
         self.spawn(call, None, permit).await;
     }
 
@@ -70,7 +70,7 @@ impl CallRegistry {
         let actor = CallActor {
             restarts: Arc::clone(&self.restarts),
         };
-        let is_new = !self.has(call) && self.actors.spawn(call, actor, start).await;
+        let is_new = !self.contains(call) && self.actors.spawn(call, actor, start).await;
         if is_new {
             // The actor is registered, so events of its legs reach it. It may begin.
             self.actors.cast(&call, CallMessage::Look);
@@ -79,7 +79,7 @@ impl CallRegistry {
     }
 
     /// Passes an event of a leg to the actor of its call. False when the call has no actor here.
-    pub fn leg(&self, call: CallId, leg: LegId, event: LegEvent) -> bool {
+    pub fn send_leg_event(&self, call: CallId, leg: LegId, event: LegEvent) -> bool {
         self.actors.cast(&call, CallMessage::Leg(leg, event))
     }
 
@@ -112,7 +112,7 @@ impl CallRegistry {
     }
 
     /// True when a call has an actor here.
-    pub fn has(&self, call: CallId) -> bool {
+    pub fn contains(&self, call: CallId) -> bool {
         self.actors.contains(&call)
     }
 
@@ -120,16 +120,16 @@ impl CallRegistry {
     pub fn orphans(&self) -> BTreeSet<CallId> {
         let state = self.context.state.read();
         let owned = state.calls_of(self.node).map(|call| call.id);
-        owned.filter(|call| !self.has(*call)).collect()
+        owned.filter(|call| !self.contains(*call)).collect()
     }
 
     /// Ends every actor at once without sending anything, as if the process had died.
-    pub fn abandon(&self) {
-        self.actors.abandon();
+    pub fn kill_all(&self) {
+        self.actors.kill_all();
     }
 
     /// Number of call actors.
-    pub fn alive(&self) -> usize {
+    pub fn actor_count(&self) -> usize {
         self.actors.len()
     }
 }

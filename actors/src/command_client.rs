@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use strowger_core::ports::{Outcome, RequestId, SharedProposer};
-use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::state::command::{Command, Rejection, Reply};
 use strowger_core::state::engine::machine::{decode_reply, encode_command};
 use strowger_core::state::{FEATURE_LEVEL, SharedState};
 
@@ -80,13 +80,13 @@ impl CommandClient {
         deadline: Duration,
     ) -> Result<Reply, CommandError> {
         if self.gate.as_ref().is_some_and(|gate| !gate.allows(command)) {
-            return Ok(Reply::Refused(Refusal::Unreadable));
+            return Ok(Reply::Refused(Rejection::Unreadable));
         }
         let encoded = encode_command(command);
-        let outcome = if command.is_patient() {
-            self.proposer.propose_patiently(encoded, deadline)
+        let outcome = if command.is_deferrable() {
+            self.proposer.propose_deferred(encoded, deadline)
         } else if command.is_urgent() {
-            self.proposer.propose_at_once(encoded, deadline)
+            self.proposer.propose_urgent(encoded, deadline)
         } else {
             self.proposer.propose(encoded, deadline)
         };
@@ -97,7 +97,7 @@ impl CommandClient {
     /// meanwhile may have committed it without telling, and an election may be over by then. It is
     /// applied at most once. Each of the two proposals has half of the time, so both together take
     /// `deadline` at most.
-    pub async fn propose_twice(
+    pub async fn propose_with_retry(
         &self,
         command: &Command,
         deadline: Duration,
@@ -107,7 +107,7 @@ impl CommandClient {
             // It was not taken, so it can be proposed anew.
             Err(CommandError::NoQuorum) => self.propose(command, half).await,
             Err(CommandError::Unknown(request)) => {
-                let again = self.propose_again(request, command, half).await;
+                let again = self.retry(request, command, half).await;
                 again.map_err(|why| match why {
                     // The first proposal may still have been taken.
                     CommandError::NoQuorum => CommandError::Unknown(request),
@@ -119,14 +119,14 @@ impl CommandClient {
     }
 
     /// Proposes `command` again after [`CommandError::Unknown`]. It is applied at most once.
-    pub async fn propose_again(
+    pub async fn retry(
         &self,
         request: RequestId,
         command: &Command,
         deadline: Duration,
     ) -> Result<Reply, CommandError> {
         let command = encode_command(command);
-        let outcome = self.proposer.propose_again(request, command, deadline);
+        let outcome = self.proposer.retry_proposal(request, command, deadline);
         read(outcome.await).await
     }
 
@@ -140,7 +140,7 @@ impl CommandClient {
     ) -> Result<Reply, CommandError> {
         // A tick does only what is due anyway.
         let nothing = encode_command(&Command::Tick);
-        let outcome = self.proposer.propose_again(request, nothing, deadline);
+        let outcome = self.proposer.retry_proposal(request, nothing, deadline);
         read(outcome.await).await
     }
 }
@@ -148,8 +148,8 @@ impl CommandClient {
 async fn read(outcome: Outcome) -> Result<Reply, CommandError> {
     match outcome {
         Outcome::Committed(reply) => match decode_reply(&reply) {
-            Some(Reply::Refused(Refusal::Forgotten)) => Err(CommandError::Forgotten),
-            Some(Reply::Refused(Refusal::Quarantined(index))) => {
+            Some(Reply::Refused(Rejection::Forgotten)) => Err(CommandError::Forgotten),
+            Some(Reply::Refused(Rejection::Quarantined(index))) => {
                 tokio::time::sleep(crate::limits::QUARANTINE_DELAY).await;
                 Err(CommandError::Quarantined(index))
             }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use strowger_core::ids::AccountId;
-use strowger_core::state::Of;
+use strowger_core::state::TenantKey;
 use tokio::time::Instant;
 
 use crate::context::BoxFuture;
@@ -13,16 +13,16 @@ use crate::entity::{Entity, EntityActor, Job, Scope};
 pub type ConnectorActor = EntityActor<Connector>;
 
 /// Serves an account until the future is dropped. The protocols live in a higher crate.
-pub type Driver = Arc<dyn Fn(Of<AccountId>) -> BoxFuture<'static, ()> + Send + Sync>;
+pub type Driver = Arc<dyn Fn(TenantKey<AccountId>) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// The state of a [`ConnectorActor`].
 pub struct Connector {
-    key: Of<AccountId>,
+    key: TenantKey<AccountId>,
     job: Option<Job>,
 }
 
 impl Connector {
-    pub(crate) fn new(key: Of<AccountId>) -> Self {
+    pub(crate) fn new(key: TenantKey<AccountId>) -> Self {
         Self { key, job: None }
     }
 }

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use strowger_core::call::LegTarget;
 use strowger_core::ids::{AgentId, CampaignName, Extension, NodeId, QueueName};
 use strowger_core::ports::IncarnationNumber;
-use strowger_core::state::{Of, SharedState, State};
+use strowger_core::state::{SharedState, State, TenantKey};
 use strowger_core::time::TimeMs;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::Instant;
@@ -66,13 +66,13 @@ pub trait Effects: Send + Sync + 'static {
     /// When the agent's next call in one of these campaigns is due.
     fn next_task_due(
         &self,
-        agent: Of<AgentId>,
+        agent: TenantKey<AgentId>,
         campaigns: Vec<CampaignName>,
     ) -> BoxFuture<'_, Option<TimeMs>>;
     /// Rebuilds missing and stale windows from the stored statistics.
     fn load_windows(&self, windows: Windows) -> BoxFuture<'_, ()>;
     /// A queue's service level over the last half hour, in permille.
-    fn service_level(&self, windows: &Windows, queue: &Of<QueueName>) -> Option<u64>;
+    fn service_level(&self, windows: &Windows, queue: &TenantKey<QueueName>) -> Option<u64>;
 }
 
 /// The state machine that actors follow.
@@ -104,7 +104,7 @@ pub struct ActorContext {
     pub windows: Windows,
     /// Notified when a caller's wait exceeds its target in any queue.
     pub threshold_exceeded: Notify,
-    without_desktop: Mutex<BTreeSet<Of<AgentId>>>,
+    without_desktop: Mutex<BTreeSet<TenantKey<AgentId>>>,
     started: Instant,
 }
 
@@ -144,7 +144,7 @@ impl ActorContext {
     }
 
     /// False if the agent's actor has found that no desktop is open.
-    pub fn may_have_desktop(&self, agent: &Of<AgentId>) -> bool {
+    pub fn may_have_desktop(&self, agent: &TenantKey<AgentId>) -> bool {
         !self.without_desktop.lock().contains(agent)
     }
 

@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 use strowger_core::ids::{AgentId, CallId, NodeId, QueueName};
-use strowger_core::state::Of;
+use strowger_core::state::TenantKey;
 
 use crate::placement::ActorId;
 use crate::queue::window::Window;
@@ -27,11 +27,11 @@ pub enum Hint {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Update {
     /// The rolling statistics of a queue, for wallboards and consoles.
-    Window(Of<QueueName>, Window),
+    Window(TenantKey<QueueName>, Window),
     /// A caller's wait has exceeded its target.
     ThresholdExceeded,
     /// Whether an agent has a desktop open.
-    Desktop(Of<AgentId>, bool),
+    Desktop(TenantKey<AgentId>, bool),
 }
 
 /// The unit of transport.

@@ -222,8 +222,8 @@ impl ActorHost {
     }
 
     /// Ends every actor at once without sending anything, as if the process had died.
-    pub fn abandon(&self) {
-        self.entities.abandon();
-        self.calls.abandon();
+    pub fn kill_all(&self) {
+        self.entities.kill_all();
+        self.calls.kill_all();
     }
 }

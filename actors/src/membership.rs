@@ -52,23 +52,23 @@ pub trait Membership: Send + Sync + 'static {
     fn surrender_lease(&self, declared: TimeMs);
 
     /// True while this node leads, as far as it knows.
-    fn leads(&self) -> bool;
+    fn is_leader(&self) -> bool;
 
     /// True while this node leads and has applied everything that earlier leaders committed.
-    fn leads_up_to_date(&self) -> bool;
+    fn is_caught_up_leader(&self) -> bool;
 
     /// The incarnation of `node` that has surely died, or whose lease has surely run out; 0 when it
     /// is unknown which one it was, `None` while the node may still act.
-    fn over(&self, node: NodeId) -> Option<IncarnationNumber>;
+    fn expired_incarnation(&self, node: NodeId) -> Option<IncarnationNumber>;
 
     /// Called with `begins` true before `node` is proposed to be down, and with false afterwards.
     /// In between, `node` must not be granted a lease.
-    fn declares(&self, node: NodeId, begins: bool) {
+    fn set_declaring_down(&self, node: NodeId, begins: bool) {
         let _ = (node, begins);
     }
 
     /// When regular work that is due after `pause` is done. It may be a little earlier, together with other work.
-    fn turn_within(&self, pause: Duration) -> Instant {
+    fn coalesced_deadline(&self, pause: Duration) -> Instant {
         Instant::now() + pause
     }
 
@@ -76,12 +76,12 @@ pub trait Membership: Send + Sync + 'static {
     fn now(&self) -> TimeMs;
 
     /// The state of this node was found to differ at this log index: the node must stop for good.
-    fn fence_off(&self, index: u64);
+    fn fence(&self, index: u64);
 }
 
 /// Carries out the duties of one node. Cheap to clone.
 #[derive(Clone)]
-pub struct ClusterDuties {
+pub struct ClusterJobs {
     /// This node.
     pub node: NodeId,
     /// Address of its API and cluster ports, as announced.
@@ -98,9 +98,9 @@ pub struct ClusterDuties {
     pub cluster: Arc<dyn Membership>,
 }
 
-impl ClusterDuties {
+impl ClusterJobs {
     /// Announces that this node is up, unless the state says so already.
-    pub async fn announce(&self) {
+    pub async fn announce_up(&self) {
         let incarnation = self.cluster.incarnation();
         let (own, witness) = {
             let state = self.state.read();
@@ -151,8 +151,8 @@ impl ClusterDuties {
     /// A node without a lease declares nobody: it is cut off itself. Neither does one that is not
     /// up yet: if all nodes have died, the calls of the last one declared down would find no node
     /// to go to.
-    pub async fn declare(&self) {
-        if !self.cluster.leads_up_to_date() || !self.cluster.lease_valid() || !self.is_up() {
+    pub async fn declare_dead_nodes(&self) {
+        if !self.cluster.is_caught_up_leader() || !self.cluster.lease_valid() || !self.is_up() {
             return;
         }
         let up: Vec<(NodeId, IncarnationNumber)> = {
@@ -161,17 +161,17 @@ impl ClusterDuties {
             up.map(|node| (node.id, node.incarnation)).collect()
         };
         for (node, incarnation) in up.into_iter().filter(|(node, _)| *node != self.node) {
-            if self.cluster.over(node).is_some() {
-                self.cluster.declares(node, true);
+            if self.cluster.expired_incarnation(node).is_some() {
+                self.cluster.set_declaring_down(node, true);
                 self.declare_over(node, incarnation).await;
-                self.cluster.declares(node, false);
+                self.cluster.set_declaring_down(node, false);
             }
         }
     }
 
     /// Declares a node down if this incarnation of it has ended.
     async fn declare_over(&self, node: NodeId, incarnation: IncarnationNumber) {
-        let Some(dead) = self.cluster.over(node) else {
+        let Some(dead) = self.cluster.expired_incarnation(node) else {
             return;
         };
         // The end of an older incarnation says nothing about this one. The end of a later one does:
@@ -187,13 +187,13 @@ impl ClusterDuties {
     }
 
     /// As leader, puts the highest feature level in force that every node can read.
-    pub async fn raise(&self) {
-        if !self.cluster.leads() {
+    pub async fn raise_feature_level(&self) {
+        if !self.cluster.is_leader() {
             return;
         }
         let (level, in_force) = {
             let state = self.state.read();
-            (state.level_read(), state.meta.feature_level)
+            (state.supported_level(), state.meta.feature_level)
         };
         let level = level.map_or(0, |level| level.min(FEATURE_LEVEL));
         if level <= in_force {
@@ -211,16 +211,16 @@ impl ClusterDuties {
     }
 
     /// As leader, proposes a tick whenever the first deadline has passed, for ever.
-    pub async fn tick(self, wakes: WakeHub) {
+    pub async fn run_ticks(self, wakes: WakeHub) {
         let (mut changed, mut moved) = (wakes.deadline(), wakes.cluster());
         loop {
-            let leads = self.cluster.leads();
+            let leads = self.cluster.is_leader();
             let wait = if leads { self.until_tick() } else { LEAD_LOOK };
             if !wait.is_zero() {
                 let until = if leads {
                     Instant::now() + wait.max(TICK_PAUSE)
                 } else {
-                    self.cluster.turn_within(wait)
+                    self.cluster.coalesced_deadline(wait)
                 };
                 let may_have_moved = tokio::select! {
                     biased;
@@ -231,7 +231,7 @@ impl ClusterDuties {
                 };
                 // The new holder of an address may learn late of an entry that another node
                 // proposed, but not of a tick and of what comes before it.
-                if !(may_have_moved && self.cluster.leads()) {
+                if !(may_have_moved && self.cluster.is_leader()) {
                     continue;
                 }
             }
@@ -264,13 +264,15 @@ impl ClusterDuties {
     /// Compares the hash of the state between the nodes, for ever: as leader it starts comparisons,
     /// and every node reports its own hash. If this node's state was found to differ, the node is
     /// fenced off and this returns.
-    pub async fn compare(self) {
+    pub async fn run_hash_comparison(self) {
         let incarnation = self.cluster.incarnation();
         // The last comparison seen and since when; the last one answered, and when.
         let mut seen = (0, Instant::now());
         let mut told: Option<(u64, Instant)> = None;
-        let mut every =
-            tokio::time::interval_at(self.cluster.turn_within(Duration::ZERO), COMPARE_LOOK);
+        let mut every = tokio::time::interval_at(
+            self.cluster.coalesced_deadline(Duration::ZERO),
+            COMPARE_LOOK,
+        );
         every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
         loop {
             every.tick().await;
@@ -278,11 +280,11 @@ impl ClusterDuties {
                 let state = self.state.read();
                 let own = state.nodes.get(&self.node);
                 let up = own.is_some_and(|node| node.up && node.incarnation == incarnation);
-                let diverged = state.diverged(self.node);
+                let diverged = state.diverged_at(self.node);
                 (state.compare.clone(), state.meta.index, up, diverged)
             };
             if let Some(index) = diverged {
-                return self.cluster.fence_off(index);
+                return self.cluster.fence(index);
             }
             if seen.0 != row.index {
                 seen = (row.index, Instant::now());
@@ -305,7 +307,7 @@ impl ClusterDuties {
             let entries = applied.saturating_sub(row.index);
             let ripe = entries >= COMPARE_ENTRIES || now - seen.1 >= COMPARE_AGE;
             // Nothing was applied since the last comparison: there is nothing to compare.
-            let is_due = self.cluster.leads() && ripe && applied > row.last;
+            let is_due = self.cluster.is_leader() && ripe && applied > row.last;
             if (is_due || self.has_unverified_panic(now - seen.1))
                 && let Err(why) = self.commands.propose(&Command::Compare, PROPOSE).await
             {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use strowger_core::ids::{CallId, LegId};
-use strowger_core::state::command::{Command, Late, Observation};
+use strowger_core::state::command::{Command, DelayedObservation, Observation};
 use tokio::time::Instant;
 
 /// From this age on, an observation is proposed with its age. Below it, the time of the commit
@@ -12,7 +12,7 @@ const AGE_MIN: Duration = Duration::from_millis(500);
 
 /// An observation, and when it was made.
 #[derive(Clone, Debug)]
-pub struct Noted {
+pub struct TimedObservation {
     at: Instant,
     observation: Observation,
 }
@@ -20,7 +20,7 @@ pub struct Noted {
 /// Observations that are not committed yet. The first ones may be under way in a proposal.
 #[derive(Default)]
 pub struct Outbox {
-    noted: Vec<Noted>,
+    noted: Vec<TimedObservation>,
     in_flight: usize,
 }
 
@@ -45,11 +45,11 @@ impl Outbox {
             last.status = report.status.clone();
             return;
         }
-        self.noted.push(Noted::now(observation));
+        self.noted.push(TimedObservation::now(observation));
     }
 
     /// True while a proposal is under way.
-    pub fn is_under_way(&self) -> bool {
+    pub fn is_in_flight(&self) -> bool {
         self.in_flight > 0
     }
 
@@ -73,8 +73,8 @@ impl Outbox {
     }
 
     /// How many key presses wait.
-    pub fn keys(&self) -> usize {
-        let is_key = |one: &&Noted| {
+    pub fn pending_digits(&self) -> usize {
+        let is_key = |one: &&TimedObservation| {
             let seen = &one.observation;
             matches!(
                 seen,
@@ -88,13 +88,13 @@ impl Outbox {
     }
 
     /// True while a transfer is not committed for which the far end of this leg has asked.
-    pub fn passes_on(&self, by: LegId) -> bool {
+    pub fn has_pending_transfer(&self, by: LegId) -> bool {
         let mut noted = self.noted.iter().map(|one| &one.observation);
         noted.any(|one| matches!(one, Observation::Referred { leg, .. } if *leg == by))
     }
 
     /// True while it is not committed that something has come from this leg.
-    pub fn has_heard(&self, from: LegId) -> bool {
+    pub fn has_pending_activity(&self, from: LegId) -> bool {
         let mut noted = self.noted.iter().map(|one| &one.observation);
         noted.any(|one| matches!(one, Observation::LegHeard { leg } if *leg == from))
     }
@@ -111,12 +111,12 @@ impl Outbox {
     /// Makes a proposal of all observations. It is under way from now on.
     pub fn propose(&mut self, call: CallId, epoch: u32) -> Command {
         self.in_flight = self.noted.len();
-        command(call, epoch, &self.noted)
+        observations_command(call, epoch, &self.noted)
     }
 
     /// The proposal has come back. If it was merged, its observations are removed. Returns the legs
     /// whose end is committed now.
-    pub fn returned(&mut self, merged: bool) -> Vec<LegId> {
+    pub fn finish_proposal(&mut self, merged: bool) -> Vec<LegId> {
         let sent = std::mem::take(&mut self.in_flight);
         let sent = if merged { sent } else { 0 };
         let merged = self.noted.drain(..sent.min(self.noted.len()));
@@ -125,18 +125,18 @@ impl Outbox {
 
     /// Empties the outbox and forgets the proposal under way. Returns the observations that stay
     /// true whichever node owns the call, and may be proposed again.
-    pub fn pass_on(&mut self) -> Vec<Noted> {
+    pub fn drain_for_handover(&mut self) -> Vec<TimedObservation> {
         let under_way = std::mem::take(&mut self.in_flight);
         let left = self.noted.drain(..).enumerate();
         // Merging an end twice does no harm. A key press under way would count twice.
-        let once_more = |at: usize, one: &Noted| one.is_end() || at >= under_way;
+        let once_more = |at: usize, one: &TimedObservation| one.is_end() || at >= under_way;
         left.filter(|(at, one)| one.observation.outlives_owner() && once_more(*at, one))
             .map(|(_, one)| one)
             .collect()
     }
 }
 
-impl Noted {
+impl TimedObservation {
     /// An observation made now.
     pub fn now(observation: Observation) -> Self {
         let at = Instant::now();
@@ -157,11 +157,11 @@ impl Noted {
 }
 
 /// The command that proposes these observations.
-pub fn command(call: CallId, epoch: u32, noted: &[Noted]) -> Command {
+pub fn observations_command(call: CallId, epoch: u32, noted: &[TimedObservation]) -> Command {
     let late = noted.iter().any(|one| one.at.elapsed() >= AGE_MIN);
     let seen = noted.iter().cloned();
     if late {
-        let observations = seen.map(|one| Late {
+        let observations = seen.map(|one| DelayedObservation {
             age_ms: u64::try_from(one.at.elapsed().as_millis()).unwrap_or(u64::MAX),
             observation: one.observation,
         });

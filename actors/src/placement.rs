@@ -4,19 +4,19 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use strowger_core::ids::{AccountId, AgentId, CallId, Extension, NodeId, QueueName, TrunkName};
-use strowger_core::state::{Of, State, Wake};
+use strowger_core::state::{State, TenantKey, Wake};
 
 /// The identity of an actor in the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ActorId {
     /// A configured trunk.
-    Trunk(Of<TrunkName>),
+    Trunk(TenantKey<TrunkName>),
     /// A configured queue.
-    Queue(Of<QueueName>),
+    Queue(TenantKey<QueueName>),
     /// An e-mail, SMS or messenger account.
-    Connector(Of<AccountId>),
+    Connector(TenantKey<AccountId>),
     /// A signed-in agent.
-    Agent(Of<AgentId>),
+    Agent(TenantKey<AgentId>),
     /// A live call.
     Call(CallId),
 }
@@ -79,7 +79,7 @@ impl ActorId {
             Self::Call(call) => return state.calls.get(call).map(|row| row.owner),
             Self::Trunk(key) => {
                 state.site(&key.0)?.trunks.get(&key.1)?;
-                (state.carrier_address(key), key.1.as_str())
+                (state.registration_address(key), key.1.as_str())
             }
             Self::Queue((tenant, name)) => {
                 state.site(tenant)?.queues.get(name)?;
@@ -118,7 +118,7 @@ impl ActorId {
 }
 
 /// The service address of an extension's latest registration. Older ones may belong to phones that are off.
-pub(crate) fn phone_address(state: &State, extension: &Of<Extension>) -> Option<IpAddr> {
+pub(crate) fn phone_address(state: &State, extension: &TenantKey<Extension>) -> Option<IpAddr> {
     let bindings = state.registrations.get(extension)?.bindings.iter();
     Some(
         bindings

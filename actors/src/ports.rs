@@ -13,15 +13,15 @@ use strowger_core::call::rules::join::OtherLeg;
 use strowger_core::call::{CallRow, Cause, Codec};
 use strowger_core::ids::{BlobId, CallId, LegId, RecordingId, TenantId};
 use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::ivr::flow::lookup::Question;
-use strowger_core::ivr::flow::secure_dtmf::SecretQuestion;
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::flow::lookup::LookupRequest;
+use strowger_core::ivr::flow::secure_dtmf::SecretCheckRequest;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::pbx::transfer::TransferReport;
-use strowger_core::recording::Tape;
+use strowger_core::recording::RecordedLegs;
 use strowger_core::srtp::MediaKind;
 use strowger_core::state::command::Observation;
 use strowger_core::time::TimeMs;
-use strowger_core::voicemail::mailbox::Spoken;
+use strowger_core::voicemail::mailbox::CallerRecording;
 
 /// An event of a leg. Events reach the actor of the call in the order in which they happened.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub enum LegEvent {
     },
     /// Outgoing leg: the far end answered and waits for our ACK. Incoming leg: our 200 is ready to
     /// be sent. In both cases the far end waits for the commit of this event.
-    Answered(Answer),
+    Answered(LegAnswer),
     /// Outgoing leg: the far end has sent no response at all within the time its trunk allows.
     Silent {
         /// The address that did not take the call, if its host has others that this call has not
@@ -58,7 +58,7 @@ pub enum LegEvent {
         /// How its sound arrived; `None` if nothing was measured.
         quality: Option<LegQuality>,
     },
-    /// The far end changes the session with a re-INVITE. [`Legs::agree`] answers it after the
+    /// The far end changes the session with a re-INVITE. [`Legs::answer_reinvite`] answers it after the
     /// commit.
     Changed {
         /// Whether the far end puts us on hold.
@@ -75,10 +75,10 @@ pub enum LegEvent {
         held: bool,
         /// The codec in force; `None` if that is as it was.
         codec: Option<Codec>,
-        /// As in [`Answer::checkpoint`].
+        /// As in [`LegAnswer::checkpoint`].
         checkpoint: Vec<u8>,
     },
-    /// The far end passes on the party it talks with (REFER). [`Legs::report`] answers it after the
+    /// The far end passes on the party it talks with (REFER). [`Legs::notify_transfer`] answers it after the
     /// commit.
     Referred {
         /// Number of the request.
@@ -91,11 +91,11 @@ pub enum LegEvent {
     /// A prompt or tone was played to its end.
     Played(Audio),
     /// A message, greeting or recording was to be played, and no node that is up has its sound.
-    Missing(SoundMissing),
+    Missing(AudioMissing),
     /// A key press at the far end, sent as an RTP event (RFC 4733) or in an INFO.
-    Key(Key),
+    Key(DtmfDigit),
     /// Something that the far end has spoken is safe, or could not be saved in time.
-    SoundKept(SoundKept),
+    SoundKept(AudioSaveResult),
     /// From the answer or change on that follows at once, the sound travels in this way. It is committed
     /// together with that.
     Media(MediaKind),
@@ -103,7 +103,7 @@ pub enum LegEvent {
 
 /// The party for whom keys are that a phone has pressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum KeysFor {
+pub enum DtmfRecipient {
     /// They are a code, or a number that the exchange calls.
     Exchange,
     /// They are for those with whom the phone talks, if there are any.
@@ -112,16 +112,16 @@ pub enum KeysFor {
 
 /// A sound that cannot be played.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SoundMissing {
+pub struct AudioMissing {
     /// The sound.
     pub sound: RecordingId,
     /// No node of the exchange has it any more. Otherwise those that have it are only off.
     pub is_lost: bool,
 }
 
-impl SoundMissing {
+impl AudioMissing {
     /// The observation with which it is proposed.
-    pub fn observed(self, leg: LegId) -> Observation {
+    pub fn into_observation(self, leg: LegId) -> Observation {
         Observation::SoundMissing {
             leg,
             sound: self.sound,
@@ -132,7 +132,7 @@ impl SoundMissing {
 
 /// The fate of something that the far end has spoken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SoundKept {
+pub struct AudioSaveResult {
     /// The sound.
     pub recording: RecordingId,
     /// Two nodes have it, or as many as there are.
@@ -141,9 +141,9 @@ pub struct SoundKept {
     pub is_silent: bool,
 }
 
-impl SoundKept {
+impl AudioSaveResult {
     /// The observation with which it is proposed.
-    pub fn observed(self, leg: LegId) -> Observation {
+    pub fn into_observation(self, leg: LegId) -> Observation {
         Observation::SoundKept {
             leg,
             recording: self.recording,
@@ -155,7 +155,7 @@ impl SoundKept {
 
 /// The facts of an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct LegAnswer {
     /// SIP Call-ID.
     pub sip_call_id: String,
     /// Contact URI of the far end.
@@ -169,9 +169,9 @@ pub struct Answer {
     pub is_secure: bool,
 }
 
-impl Answer {
+impl LegAnswer {
     /// The observation with which it is proposed.
-    pub fn observed(self, leg: LegId) -> Observation {
+    pub fn into_observation(self, leg: LegId) -> Observation {
         Observation::LegAnswered {
             leg,
             sip_call_id: self.sip_call_id,
@@ -184,10 +184,10 @@ impl Answer {
 }
 
 /// An answer to come, from a place where flows look something up.
-pub type LookingUp = Pin<Box<dyn Future<Output = MenuAnswer> + Send>>;
+pub type LookupFuture = Pin<Box<dyn Future<Output = MenuAnswer> + Send>>;
 
 /// Ends when the talks of a takeover are connected.
-pub type Connecting = Pin<Box<dyn Future<Output = ()> + Send>>;
+pub type ReconnectFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// The legs of this node: signalling and media by leg id. Every method returns at once; results
 /// arrive as [`LegEvent`]s. A method does nothing if its leg is gone.
@@ -195,7 +195,7 @@ pub trait Legs: Send + Sync + 'static {
     /// These calls are about to get actors. Parties whose talk was taken over may be connected before, so
     /// that they do not wait for the rest. The actors resume and bridge their legs all the same. `None` if
     /// there is nothing to wait for.
-    fn connect_talks(&self, calls: &[CallId]) -> Option<Connecting> {
+    fn reconnect_calls(&self, calls: &[CallId]) -> Option<ReconnectFuture> {
         let _ = calls;
         None
     }
@@ -223,14 +223,14 @@ pub trait Legs: Send + Sync + 'static {
     fn answer(&self, leg: LegId);
 
     /// Sends our ACK to the far end's 200.
-    fn confirm(&self, leg: LegId);
+    fn send_ack(&self, leg: LegId);
 
     /// Answers the far end's re-INVITE: 200 if `yes`, else 500 with Retry-After.
-    fn agree(&self, leg: LegId, yes: bool);
+    fn answer_reinvite(&self, leg: LegId, yes: bool);
 
     /// Tells the far end how the transfer goes that it asked for. The first report accepts its
     /// request.
-    fn report(&self, leg: LegId, report: TransferReport);
+    fn notify_transfer(&self, leg: LegId, report: TransferReport);
 
     /// Ends a leg by final response, CANCEL or BYE, as its state asks for. [`LegEvent::Ended`]
     /// follows within 2 s. An agent whose answer crosses this may first hear that the caller has
@@ -239,64 +239,68 @@ pub trait Legs: Send + Sync + 'static {
 
     /// The end that [`LegEvent::Ended`] reported is committed: answer the far end's BYE with 200
     /// now. If this node died before, the far end would repeat its BYE to the next owner.
-    fn end_is_known(&self, leg: LegId);
+    fn end_committed(&self, leg: LegId);
 
     /// The clock from which admission takes `CallArrived::received_at`.
     fn wall_clock(&self) -> TimeMs;
 
     /// False while this node has no lease: then it may send nothing for its calls.
-    fn may_signal(&self) -> bool;
+    fn can_signal(&self) -> bool;
 
     /// True if anything has come from the far end of a leg: sound, a key, or a report about our sound. Of a caller who
     /// has proved more than nothing, it is the ACK of our answer. The actor is woken when that happens.
-    fn is_heard_of(&self, _leg: LegId) -> bool {
+    fn has_remote_activity(&self, _leg: LegId) -> bool {
         true
     }
 
     /// Changes what a leg hears. `call` says to which call the leg belongs.
-    fn hear(&self, call: CallId, leg: LegId, audio: Audio);
+    fn set_audio(&self, call: CallId, leg: LegId, audio: Audio);
 
     /// A supervisor has begun to listen, or listens no more: the phone at the far end shows it.
-    fn show_listener(&self, _leg: LegId) {}
+    fn update_monitor_indicator(&self, _leg: LegId) {}
 
     /// Records these far ends from now on, and no others of their call.
-    fn record(&self, _tape: &Tape) {}
+    fn record(&self, _tape: &RecordedLegs) {}
 
     /// Records a call no more.
-    fn record_no_more(&self, _tape: &Tape) {}
+    fn stop_recording(&self, _tape: &RecordedLegs) {}
 
     /// Waits until two nodes have what the far end of a leg has spoken into a mailbox or for a flow. The result is
     /// [`LegEvent::SoundKept`]; without one, the state waits no longer after a while.
-    fn await_copies(&self, _leg: LegId, _spoken: &Spoken) {}
+    fn await_replicas(&self, _leg: LegId, _spoken: &CallerRecording) {}
 
     /// The length of a sound; zero if this node does not have it.
-    fn lasts(&self, sound: BlobId) -> Duration;
+    fn audio_duration(&self, sound: BlobId) -> Duration;
 
     /// A number that the far end of a leg has dialled, as the site writes it.
-    fn as_written(&self, _leg: LegId, dialled: String) -> String {
+    fn normalize_dialled(&self, _leg: LegId, dialled: String) -> String {
         dialled
     }
 
     /// Says for whom keys of a leg are. It says so once for each [`LegEvent::Key`], in their order, and at the
     /// latest after [`CODE_AWAITED`](crate::limits::CODE_AWAITED).
-    fn keys_are_for(&self, _leg: LegId, _keys: &str, _party: KeysFor) {}
+    fn route_dtmf(&self, _leg: LegId, _keys: &str, _party: DtmfRecipient) {}
 
     /// Looks something up for a caller of this tenant. The answer may be given up at any time.
-    fn look_up(&self, _tenant: &TenantId, _question: &Question) -> LookingUp {
+    fn lookup(&self, _tenant: &TenantId, _question: &LookupRequest) -> LookupFuture {
         Box::pin(std::future::ready(MenuAnswer::Silence))
     }
 
     /// Asks whether secret digits are right: something is found if they are. Neither the digits nor the answer may be
     /// kept.
-    fn check(&self, _tenant: &TenantId, _question: &SecretQuestion) -> LookingUp {
+    fn verify_secure_dtmf(
+        &self,
+        _tenant: &TenantId,
+        _question: &SecretCheckRequest,
+    ) -> LookupFuture {
         Box::pin(std::future::ready(MenuAnswer::Unchecked))
     }
 
     /// Drops a leg without sending anything. Its ports are free.
-    fn forget(&self, leg: LegId);
+    fn discard(&self, leg: LegId);
 
     /// The same for a leg that another node owns now. If its far end sent a BYE that is not
     /// answered yet, this node does not answer it: the far end repeats it, and the new owner
     /// answers.
-    fn let_go(&self, leg: LegId);
+    fn relinquish(&self, leg: LegId);
 }

@@ -12,10 +12,10 @@ use strowger_core::call::LegTarget;
 use strowger_core::ids::{Extension, NodeId, TrunkName};
 use strowger_core::pbx::phone::PhoneName;
 use strowger_core::pbx::registration::Binding;
-use strowger_core::state::command::{Command, DestinationSeen, PhoneSeen};
-use strowger_core::state::{Of, State, Wake};
+use strowger_core::state::command::{Command, DestinationProbeResult, PhoneProbeResult};
+use strowger_core::state::{State, TenantKey, Wake};
 use strowger_core::time::TimeMs;
-use strowger_core::trunk::Reach;
+use strowger_core::trunk::TrunkReachability;
 use tokio::sync::{Notify, watch};
 
 use crate::context::ActorContext;
@@ -38,10 +38,10 @@ pub fn is_reachable(status: u16) -> bool {
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Target {
-    Phone(Of<PhoneName>),
+    Phone(TenantKey<PhoneName>),
     /// A registered contact that did not respond to its last INVITE.
-    Contact(Of<Extension>, String),
-    Destination(Of<TrunkName>, String),
+    Contact(TenantKey<Extension>, String),
+    Destination(TenantKey<TrunkName>, String),
 }
 
 struct Plan {
@@ -81,19 +81,20 @@ impl Target {
                 TimeMs(0),
             )
         };
-        let registered = |seconds, key: &Of<Extension>, select: &dyn Fn(&Binding) -> bool| {
-            let bindings = state.registrations.get(key)?.bindings.iter();
-            let bindings =
-                bindings.filter(|binding| is_held(&binding.flow.local.ip()) && select(binding));
-            let latest = bindings.clone().map(|binding| binding.seen_at).max()?;
-            plan(
-                seconds,
-                bindings
-                    .map(|binding| (binding.flow.local.ip(), binding.target()))
-                    .collect(),
-                latest,
-            )
-        };
+        let registered =
+            |seconds, key: &TenantKey<Extension>, select: &dyn Fn(&Binding) -> bool| {
+                let bindings = state.registrations.get(key)?.bindings.iter();
+                let bindings =
+                    bindings.filter(|binding| is_held(&binding.flow.local.ip()) && select(binding));
+                let latest = bindings.clone().map(|binding| binding.seen_at).max()?;
+                plan(
+                    seconds,
+                    bindings
+                        .map(|binding| (binding.flow.local.ip(), binding.target()))
+                        .collect(),
+                    latest,
+                )
+            };
         match self {
             Self::Phone((tenant, PhoneName::Agent(id))) => {
                 let spec = state.site(tenant)?.agents.get(id)?;
@@ -123,20 +124,20 @@ impl Target {
                 let spec = state.site(&key.0)?.trunks.get(&key.1)?;
                 Some(Plan {
                     outbound_proxy: spec.outbound_proxy.clone(),
-                    ..fixed(spec.qualify_s, uri, state.carrier_address(key))?
+                    ..fixed(spec.qualify_s, uri, state.registration_address(key))?
                 })
             }
         }
     }
 
     fn is_failing(&self, state: &State) -> bool {
-        matches!(self, Self::Phone(phone) if state.is_failing(phone))
+        matches!(self, Self::Phone(phone) if state.is_phone_unreachable(phone))
     }
 
     /// The command that reports a result, unless the state has it.
     fn report(&self, state: &State, failed: Option<u16>) -> Option<Command> {
         let phone_seen = |(tenant, phone), contact| {
-            Command::PhoneSeen(PhoneSeen {
+            Command::PhoneSeen(PhoneProbeResult {
                 tenant,
                 phone,
                 failed,
@@ -144,7 +145,7 @@ impl Target {
             })
         };
         match self {
-            Self::Phone(phone) => (state.is_failing(phone) != failed.is_some())
+            Self::Phone(phone) => (state.is_phone_unreachable(phone) != failed.is_some())
                 .then(|| phone_seen(phone.clone(), None)),
             Self::Contact((tenant, extension), contact) => {
                 let phone = (tenant.clone(), PhoneName::Extension(extension.clone()));
@@ -153,10 +154,10 @@ impl Target {
                     .then(|| phone_seen(phone, Some(contact.clone())))
             }
             Self::Destination(key, uri) => {
-                let is_new =
-                    state.destination_reach(key, uri) != failed.map_or(Reach::Up, |_| Reach::Down);
+                let is_new = state.destination_reachability(key, uri)
+                    != failed.map_or(TrunkReachability::Up, |_| TrunkReachability::Down);
                 let ((tenant, trunk), destination) = (key.clone(), uri.clone());
-                is_new.then_some(Command::DestinationSeen(DestinationSeen {
+                is_new.then_some(Command::DestinationSeen(DestinationProbeResult {
                     tenant,
                     trunk,
                     destination,
@@ -279,7 +280,7 @@ pub async fn monitor_extensions(context: Arc<ActorContext>) {
         context,
         notify: Arc::new(move |_| on_exit.notify_one()),
     };
-    let mut running = BTreeMap::<Of<Extension>, Probes>::new();
+    let mut running = BTreeMap::<TenantKey<Extension>, Probes>::new();
     let mut wakes = BTreeSet::from([Wake::All]);
     loop {
         let mut keys = Vec::new();
@@ -316,7 +317,7 @@ pub async fn monitor_extensions(context: Arc<ActorContext>) {
     }
 }
 
-fn extension_targets(state: &State, key: &Of<Extension>) -> Vec<Target> {
+fn extension_targets(state: &State, key: &TenantKey<Extension>) -> Vec<Target> {
     let phone = state
         .has_qualify(key)
         .then(|| Target::Phone((key.0.clone(), PhoneName::Extension(key.1.clone()))));

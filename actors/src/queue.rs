@@ -10,7 +10,7 @@ use strowger_core::call::Cause;
 use strowger_core::ids::{CampaignName, Extension, NodeId, QueueName};
 use strowger_core::ports::IncarnationNumber;
 use strowger_core::site::Target;
-use strowger_core::state::{Of, State};
+use strowger_core::state::{State, TenantKey};
 use strowger_core::time::TimeMs;
 use tokio::time::Instant;
 
@@ -27,7 +27,7 @@ pub type QueueActor = EntityActor<Queue>;
 
 /// The state of a [`QueueActor`].
 pub struct Queue {
-    key: Of<QueueName>,
+    key: TenantKey<QueueName>,
     not_before: Instant,
     /// The most waiting callers since the last evaluation.
     peak: u64,
@@ -35,13 +35,13 @@ pub struct Queue {
     overflowed: Option<u64>,
     dead_end_alarm: AlarmSlot,
     loading: Option<Job>,
-    pacer: Option<(Vec<Of<CampaignName>>, Job)>,
+    pacer: Option<(Vec<TenantKey<CampaignName>>, Job)>,
     /// The nodes that have got the current window.
     informed: Vec<(NodeId, IncarnationNumber)>,
 }
 
 impl Queue {
-    pub(crate) fn new(key: Of<QueueName>) -> Self {
+    pub(crate) fn new(key: TenantKey<QueueName>) -> Self {
         Self {
             key,
             not_before: Instant::now(),
@@ -71,7 +71,7 @@ impl Queue {
     }
 
     fn check_overflow(&mut self, scope: &Scope, state: &State) {
-        let overflowed = Counters::of_queue(state, &self.key).tally().overflowed;
+        let overflowed = Counters::for_queue(state, &self.key).tally().overflowed;
         let has_lost_caller = self
             .overflowed
             .replace(overflowed)
@@ -119,7 +119,7 @@ impl Queue {
         };
         Sample {
             at,
-            counters: Counters::of_queue(&state, &self.key),
+            counters: Counters::for_queue(&state, &self.key),
             gauges: Some(gauges),
         }
     }
@@ -165,10 +165,10 @@ impl Entity for Queue {
 }
 
 /// When the next waiting caller exceeds the target of the queue, or that of the caller's tier.
-fn next_threshold(state: &State, queue: &Of<QueueName>, now: TimeMs) -> Option<TimeMs> {
+fn next_threshold(state: &State, queue: &TenantKey<QueueName>, now: TimeMs) -> Option<TimeMs> {
     let site = state.site(&queue.0)?;
     let target_ms = site.queues.get(&queue.1)?.sl_ms;
-    let thresholds = state.waiting(queue).filter_map(|call| {
+    let thresholds = state.waiting_calls(queue).filter_map(|call| {
         let entered = call.visit.as_ref()?.entered_at;
         let goal_ms = site
             .tier_spec(call.tier.as_deref())
@@ -179,12 +179,12 @@ fn next_threshold(state: &State, queue: &Of<QueueName>, now: TimeMs) -> Option<T
 }
 
 /// The unregistered extension to which an unstaffed queue sends its callers.
-fn dead_end(state: &State, queue: &Of<QueueName>) -> Option<Extension> {
+fn dead_end(state: &State, queue: &TenantKey<QueueName>) -> Option<Extension> {
     let spec = state.site(&queue.0)?.queues.get(&queue.1)?;
     let Some(Target::Extension(extension)) = &spec.treatment.unstaffed else {
         return None;
     };
-    let is_empty = state.staff(queue).unwrap_or(0) == 0;
-    let refused = state.refuses(&(queue.0.clone(), extension.clone()));
+    let is_empty = state.staffed_agents(queue).unwrap_or(0) == 0;
+    let refused = state.extension_rejection(&(queue.0.clone(), extension.clone()));
     (is_empty && refused == Some(Cause::NOT_REGISTERED)).then(|| extension.clone())
 }

@@ -118,7 +118,7 @@ impl<K: Clone + Ord + Send + Sync + 'static> Registry<K> {
     }
 
     /// Kills all actors.
-    pub fn abandon(&self) {
+    pub fn kill_all(&self) {
         self.supervisor.kill();
     }
 }

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use strowger_core::ids::TrunkName;
 use strowger_core::site::Account;
-use strowger_core::state::{Of, State};
+use strowger_core::state::{State, TenantKey};
 use tokio::time::Instant;
 
 use self::health::Health;
@@ -22,7 +22,7 @@ pub type TrunkActor = EntityActor<Trunk>;
 #[derive(Clone, PartialEq, Eq)]
 pub struct Registration {
     /// The trunk.
-    pub trunk: Of<TrunkName>,
+    pub trunk: TenantKey<TrunkName>,
     /// The account at the carrier.
     pub account: Account,
     /// The service address to register.
@@ -30,9 +30,9 @@ pub struct Registration {
 }
 
 impl Registration {
-    fn plan(state: &State, trunk: &Of<TrunkName>) -> Option<Self> {
+    fn plan(state: &State, trunk: &TenantKey<TrunkName>) -> Option<Self> {
         Some(Self {
-            address: state.carrier_address(trunk)?,
+            address: state.registration_address(trunk)?,
             account: account(state, trunk)?.clone(),
             trunk: trunk.clone(),
         })
@@ -46,7 +46,7 @@ impl Registration {
     }
 }
 
-fn account<'s>(state: &'s State, (tenant, name): &Of<TrunkName>) -> Option<&'s Account> {
+fn account<'s>(state: &'s State, (tenant, name): &TenantKey<TrunkName>) -> Option<&'s Account> {
     state.site(tenant)?.trunks.get(name)?.account.as_ref()
 }
 
@@ -58,7 +58,7 @@ struct Registering {
 
 /// The state of a [`TrunkActor`].
 pub struct Trunk {
-    key: Of<TrunkName>,
+    key: TenantKey<TrunkName>,
     registering: Option<Registering>,
     probes: Probes,
     health: Health,
@@ -67,7 +67,7 @@ pub struct Trunk {
 }
 
 impl Trunk {
-    pub(crate) fn new(key: Of<TrunkName>) -> Self {
+    pub(crate) fn new(key: TenantKey<TrunkName>) -> Self {
         Self {
             key,
             registering: None,

@@ -56,14 +56,14 @@ impl WakeHub {
     }
 
     /// Wake-ups about extensions that phones watch.
-    pub fn watched(&self) -> WakeReader {
+    pub fn watched_extensions(&self) -> WakeReader {
         WakeReader {
             waiting: Arc::clone(&self.watched),
         }
     }
 
     /// Wake-ups about recordings, for the part that sees to their copies.
-    pub fn copies(&self) -> WakeReader {
+    pub fn replicas(&self) -> WakeReader {
         WakeReader {
             waiting: Arc::clone(&self.copies),
         }
@@ -77,7 +77,7 @@ impl WakeHub {
     }
 
     /// Wake-ups about calls whose customers a company keeps in its own system.
-    pub fn cards(&self) -> WakeReader {
+    pub fn screen_pops(&self) -> WakeReader {
         WakeReader {
             waiting: Arc::clone(&self.cards),
         }
@@ -215,7 +215,7 @@ mod tests {
     #[test]
     fn no_reader_misses_a_recording_however_many_change() {
         let mut hub = WakeHub::default();
-        let readers = [hub.copies(), hub.deletions()];
+        let readers = [hub.replicas(), hub.deletions()];
         let wake = |id: u64| Wake::Recording(RecordingId(id));
         hub.wake(vec![wake(1)]);
         for reader in &readers {

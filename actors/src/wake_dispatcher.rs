@@ -39,10 +39,12 @@ impl WakeDispatcher {
             self.connect_talks(&wakes).await;
             for wake in wakes {
                 if let Wake::Call(call) = wake
-                    && !self.call_registry.has(call)
+                    && !self.call_registry.contains(call)
                     && self.is_to_open(call)
                 {
-                    self.call_registry.open(call, self.limiter.enter()).await;
+                    self.call_registry
+                        .ensure_actor(call, self.limiter.try_acquire())
+                        .await;
                 }
                 self.call_registry.wake(&wake);
             }
@@ -52,14 +54,14 @@ impl WakeDispatcher {
     /// Lets the talks that were taken over go on before any of them gets an actor.
     async fn connect_talks(&self, wakes: &BTreeSet<Wake>) {
         let calls = wakes.iter().filter_map(|wake| match wake {
-            Wake::Call(call) if !self.call_registry.has(*call) => Some(*call),
+            Wake::Call(call) if !self.call_registry.contains(*call) => Some(*call),
             _ => None,
         });
         let calls: Vec<CallId> = calls.filter(|call| self.is_to_open(*call)).collect();
         if calls.is_empty() {
             return;
         }
-        if let Some(connecting) = self.call_registry.legs().connect_talks(&calls) {
+        if let Some(connecting) = self.call_registry.legs().reconnect_calls(&calls) {
             // Calls that have their actor do not wait for this.
             wakes.iter().for_each(|wake| self.call_registry.wake(wake));
             connecting.await;
@@ -75,7 +77,7 @@ impl WakeDispatcher {
         }
         let state = self.state.read();
         let row = state.calls.get(&call);
-        row.is_some_and(|row| row.owner == self.node && (row.calls_back() || row.moved))
+        row.is_some_and(|row| row.owner == self.node && (row.is_switch_originated() || row.moved))
     }
 
     /// True when the replicated state knows this incarnation of the node to be up. Before that, the
@@ -102,7 +104,9 @@ impl WakeDispatcher {
                 orphans.clear();
             }
             for call in orphans.intersection(&suspects) {
-                self.call_registry.open(*call, self.limiter.enter()).await;
+                self.call_registry
+                    .ensure_actor(*call, self.limiter.try_acquire())
+                    .await;
                 self.call_registry.wake(&Wake::Call(*call));
             }
             suspects = orphans;

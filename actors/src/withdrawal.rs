@@ -7,7 +7,7 @@ use strowger_core::call::Cause;
 use strowger_core::ids::CallId;
 use strowger_core::ports::RequestId;
 use strowger_core::state::SharedState;
-use strowger_core::state::command::{Observation, Refusal, Reply};
+use strowger_core::state::command::{Observation, Rejection, Reply};
 use tracing::info;
 
 use crate::call_limiter::CallPermit;
@@ -36,7 +36,7 @@ impl Withdrawal {
     /// the call over, and the caller may not have received the refusal, the call is left to that
     /// node. Returns the call that was ended: if this node owns it, it needs an actor to end what
     /// was begun for it.
-    pub async fn carry_out(self) -> Option<CallId> {
+    pub async fn run(self) -> Option<CallId> {
         let (call, leg) = loop {
             match self.commands.withdraw(self.request, limits::ARRIVAL).await {
                 Ok(Reply::Call { call, leg }) => break (call, leg),
@@ -50,7 +50,7 @@ impl Withdrawal {
             }
         };
         info!(%call, "withdrawing a call that was rejected before it was committed");
-        let ended = [outbox::Noted::now(Observation::LegEnded {
+        let ended = [outbox::TimedObservation::now(Observation::LegEnded {
             leg,
             sip_call_id: String::new(),
             cause: Cause::FAILURE,
@@ -83,9 +83,9 @@ impl Withdrawal {
                 // Report the end as the present owner would: this node knows what the caller was
                 // told.
                 Some((epoch, _)) => {
-                    let command = outbox::command(call, epoch, &ended);
+                    let command = outbox::observations_command(call, epoch, &ended);
                     let said = self.commands.propose(&command, limits::PROPOSE).await;
-                    if said.is_ok_and(|reply| reply != Reply::Refused(Refusal::Stale)) {
+                    if said.is_ok_and(|reply| reply != Reply::Refused(Rejection::Stale)) {
                         return Some(call);
                     }
                 }

@@ -61,7 +61,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::new`].
-    pub fn beside(&self, timeout: Duration) -> Result<Self, Failure> {
+    pub fn fork(&self, timeout: Duration) -> Result<Self, Failure> {
         Ok(Self {
             agent: agent(&self.access, timeout)?,
             nodes: Arc::clone(&self.nodes),
@@ -72,7 +72,7 @@ impl Client {
     }
 
     /// The same client, which gives up on what it reads only after `timeout`.
-    pub fn patient(self, timeout: Duration) -> Self {
+    pub fn with_read_timeout(self, timeout: Duration) -> Self {
         let patience = Some(timeout);
         Self { patience, ..self }
     }
@@ -106,7 +106,7 @@ impl Client {
     }
 
     /// Adds nodes that the user has not named. Those that could not prove who they are are left out.
-    pub fn add(&self, learned: impl IntoIterator<Item = Endpoint>) {
+    pub fn add_nodes(&self, learned: impl IntoIterator<Item = Endpoint>) {
         let nodes = self.nodes.write();
         let mut nodes = nodes.unwrap_or_else(PoisonError::into_inner);
         let has_authority = !self.access.roots.is_empty();
@@ -120,7 +120,7 @@ impl Client {
 
     /// The node to try when those with these indexes have failed: a named one before one that was learned. `None` if
     /// all have failed.
-    pub fn untried(&self, failed: &[usize]) -> Option<usize> {
+    pub fn next_untried(&self, failed: &[usize]) -> Option<usize> {
         (0..self.nodes().len()).find(|index| !failed.contains(index))
     }
 
@@ -226,7 +226,7 @@ impl Client {
             let status = answer.status().as_u16();
             if !(200..300).contains(&status) {
                 let text = answer.body_mut().read_to_string().unwrap_or_default();
-                let failure = refusal(&endpoint, status, &text);
+                let failure = failure_from_response(&endpoint, status, &text);
                 if status != 503 {
                     return Err(failure);
                 }
@@ -275,7 +275,8 @@ impl Client {
         for (index, endpoint) in self.in_turn() {
             match self.attempt(&endpoint, method, path, body) {
                 Ok((503, text)) => {
-                    unavailable = unavailable.or(Some(refusal(&endpoint, 503, &text)));
+                    unavailable =
+                        unavailable.or(Some(failure_from_response(&endpoint, 503, &text)));
                 }
                 Ok((status, text)) => {
                     self.attach(index);
@@ -453,11 +454,11 @@ fn judge<T: DeserializeOwned>(endpoint: &Endpoint, status: u16, text: &str) -> R
             why: error.to_string(),
         });
     }
-    Err(refusal(endpoint, status, text))
+    Err(failure_from_response(endpoint, status, text))
 }
 
 /// The failure for an answer with an error status.
-pub fn refusal(endpoint: &Endpoint, status: u16, text: &str) -> Failure {
+pub fn failure_from_response(endpoint: &Endpoint, status: u16, text: &str) -> Failure {
     let exit = match status {
         404 => Exit::NotFound,
         503 | 504 | 408 => Exit::Unreachable,

@@ -256,7 +256,7 @@ impl Failure {
 const NO_FILE: &str = "no such file";
 
 /// Why a file cannot be read, in words.
-pub fn unread(error: &std::io::Error) -> String {
+pub fn describe_read_error(error: &std::io::Error) -> String {
     match error.kind() {
         std::io::ErrorKind::NotFound => NO_FILE.to_owned(),
         std::io::ErrorKind::IsADirectory => "is a directory".to_owned(),
@@ -275,23 +275,23 @@ fn next_for<'n>(what: &str, usual: &'n str) -> &'n str {
 }
 
 /// One line for people: `SW0123 what; why; what next`.
-pub fn line(problem: &Problem) -> String {
+pub fn format_problem(problem: &Problem) -> String {
     let mut text = format!("{} {}", problem.code, problem.what);
     for part in [&problem.place, &problem.next].into_iter().flatten() {
         text.push_str("; ");
         text.push_str(part);
     }
-    crate::text::clean(&text).into_owned()
+    crate::text::sanitise(&text).into_owned()
 }
 
 /// The same for a screen that shows which node is asked: without places and URLs.
-pub fn sentence(problem: &Problem) -> String {
+pub fn format_problem_short(problem: &Problem) -> String {
     let mut text = format!("{} {}", problem.code, problem.what);
     if let Some(next) = &problem.next {
         text.push_str("; ");
         text.push_str(next);
     }
-    crate::text::clean(&text).into_owned()
+    crate::text::sanitise(&text).into_owned()
 }
 
 fn problem(code: &str, what: &str, place: Option<&str>, next: &str) -> Problem {
@@ -313,7 +313,7 @@ mod tests {
             tried: "http://127.0.0.1:1 refused".to_owned(),
         };
         assert_eq!(
-            line(&failure.problem()),
+            format_problem(&failure.problem()),
             "SW0902 no node reachable; http://127.0.0.1:1 refused; \
              check that a node is running, or specify others with --api"
         );
@@ -323,7 +323,7 @@ mod tests {
     #[test]
     fn missing_file_is_looked_for_and_not_corrected() {
         let missing = std::fs::read("no/such/file").expect_err("it is not there");
-        let what = format!("cannot read the file: {}", unread(&missing));
+        let what = format!("cannot read the file: {}", describe_read_error(&missing));
         let place = "site.toml".to_owned();
         let next = |failure: Failure| failure.problem().next.expect("advice");
         let (first, second) = (what.clone(), place.clone());
@@ -348,6 +348,9 @@ mod tests {
                 next: None,
             },
         };
-        assert_eq!(line(&failure.problem()), "SW0123 agent \\u{1b}[2J unknown");
+        assert_eq!(
+            format_problem(&failure.problem()),
+            "SW0123 agent \\u{1b}[2J unknown"
+        );
     }
 }

@@ -44,7 +44,7 @@ const ANSWER_BYTES_MAX: usize = 64 * 1024;
 
 /// The files to use.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Files {
+pub struct CredentialFiles {
     /// The access token.
     pub token: Option<PathBuf>,
     /// The certificate of the cluster's CA.
@@ -72,17 +72,17 @@ struct NodePart {
 
 /// The nodes that were learned with a token.
 #[derive(Debug)]
-pub struct Remembered {
+pub struct CachedNodes {
     /// All nodes, those included that were named then.
     pub nodes: Vec<Endpoint>,
     /// How long ago that was.
     pub age: Duration,
 }
 
-impl Files {
+impl CredentialFiles {
     /// Adds the files that the command line does not name. For nodes on loopback, first the files
     /// named by the node there are used; for others, only the settings folders.
-    pub fn find(self, urls: &[String]) -> Self {
+    pub fn with_defaults(self, urls: &[String]) -> Self {
         if self.token.is_some() && self.ca.is_some() {
             return self;
         }
@@ -110,7 +110,7 @@ impl Files {
     fn of_session(node: Option<&Endpoint>) -> Self {
         let folder = own_folder().filter(|folder| folder.join(USER).is_file());
         let folder =
-            folder.filter(|_| node.is_some_and(|node| usual_nodes().contains(&node.to_string())));
+            folder.filter(|_| node.is_some_and(|node| default_nodes().contains(&node.to_string())));
         folder
             .map(|folder| Self::in_folder(&folder))
             .unwrap_or_default()
@@ -181,7 +181,7 @@ fn own_folder() -> Option<PathBuf> {
 
 /// The URLs of the nodes to ask when the command line names none: those of the last login, or the
 /// node on this machine.
-pub fn usual_nodes() -> Vec<String> {
+pub fn default_nodes() -> Vec<String> {
     let stored = folders().into_iter().find_map(|folder| {
         let text = read_small(&folder.join(NODES)).ok()?;
         let urls: Vec<String> = text.split_whitespace().map(str::to_owned).collect();
@@ -195,7 +195,7 @@ pub fn usual_nodes() -> Vec<String> {
 ///
 /// # Errors
 /// The folder cannot be written.
-pub fn store(
+pub fn save_login(
     urls: &[String],
     token: &Token,
     user: Option<&str>,
@@ -236,11 +236,11 @@ pub fn is_saved_ca(certificate: &[u8]) -> bool {
     saved.is_some_and(|saved| saved.contains(pem(certificate).trim()))
 }
 
-/// Deletes the credentials that [`store`] saved, if `used` is their token file.
+/// Deletes the credentials that [`save_login`] saved, if `used` is their token file.
 ///
 /// # Errors
 /// A file cannot be deleted.
-pub fn forget(used: Option<&Path>) -> Result<(), Failure> {
+pub fn delete_login(used: Option<&Path>) -> Result<(), Failure> {
     let Some(folder) = own_folder().filter(|folder| used == Some(folder.join(TOKEN).as_path()))
     else {
         return Ok(());
@@ -272,7 +272,7 @@ fn is_in_safe_folder(token_file: &Path) -> bool {
 
 /// Remembers the URLs of the nodes that were learned with the token in this file. If they cannot be written down,
 /// the next command learns them anew.
-pub fn remember(token_file: &Path, urls: &[String]) {
+pub fn cache_nodes(token_file: &Path, urls: &[String]) {
     let text = format!("{}\n", urls.join("\n"));
     let write = |path: &PathBuf| -> io::Result<()> {
         let mut make = std::fs::DirBuilder::new();
@@ -286,7 +286,7 @@ pub fn remember(token_file: &Path, urls: &[String]) {
 /// The nodes that were last learned with the token in this file. `None` if none of the `named` ones is among them: then
 /// these belong to another cluster, or nobody has ever answered there. `None` too if the token is newer, since the
 /// cluster may have been founded anew.
-pub fn remembered(token_file: &Path, named: &[Endpoint]) -> Option<Remembered> {
+pub fn cached_nodes(token_file: &Path, named: &[Endpoint]) -> Option<CachedNodes> {
     let written = |path: &Path| path.metadata().and_then(|about| about.modified()).ok();
     let token_written = written(token_file);
     memories(token_file).find_map(|path| {
@@ -297,7 +297,7 @@ pub fn remembered(token_file: &Path, named: &[Endpoint]) -> Option<Remembered> {
         // A time to come is that of a clock which was wrong.
         let age = written.elapsed().unwrap_or(Duration::MAX);
         let is_same = nodes.iter().any(|node| named.contains(node));
-        is_same.then_some(Remembered { nodes, age })
+        is_same.then_some(CachedNodes { nodes, age })
     })
 }
 
@@ -336,13 +336,13 @@ fn pem(certificate: &[u8]) -> String {
 }
 
 /// Asks the node on this machine, if one listens at that address or port.
-fn ask(endpoint: Option<&Endpoint>) -> Files {
+fn ask(endpoint: Option<&Endpoint>) -> CredentialFiles {
     let port = endpoint.map_or(8080, |endpoint| endpoint.port);
     let named = endpoint.filter(|endpoint| !endpoint.tls);
     let named = named.and_then(|endpoint| endpoint.host.parse().ok());
     let address = SocketAddr::new(named.unwrap_or(Ipv4Addr::LOCALHOST.into()), port);
     let Some(told) = question(address) else {
-        return Files::default();
+        return CredentialFiles::default();
     };
     // Any program may listen there and name files that we would read and send. So accept only
     // regular files with the expected names.
@@ -353,7 +353,7 @@ fn ask(endpoint: Option<&Endpoint>) -> Files {
         let fits = path.is_absolute() && path.file_name() == Some(name.as_ref()) && plain;
         fits.then_some(path)
     };
-    Files {
+    CredentialFiles {
         token: meant(told.token_file, TOKEN),
         ca: meant(told.ca_file, CA),
     }
@@ -418,7 +418,8 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let (token, ca) = (folder.path().join(TOKEN), folder.path().join(CA));
         let url = node(&token, &ca);
-        let found = Files::find(Files::default(), std::slice::from_ref(&url));
+        let found =
+            CredentialFiles::with_defaults(CredentialFiles::default(), std::slice::from_ref(&url));
         assert_eq!((found.token, found.ca), (Some(token), Some(ca)));
     }
 
@@ -428,7 +429,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let token = folder.path().join(TOKEN);
         let url = slow_node(&token, &folder.path().join(CA), 2 * limits::CONNECT_TIMEOUT);
-        let found = Files::find(Files::default(), &[url]);
+        let found = CredentialFiles::with_defaults(CredentialFiles::default(), &[url]);
         assert_eq!(found.token, Some(token));
     }
 
@@ -438,14 +439,14 @@ mod tests {
         let secret = folder.path().join("id_rsa");
         let link = folder.path().join(TOKEN);
         std::os::unix::fs::symlink(&secret, &link).expect("linked");
-        let given = Files {
+        let given = CredentialFiles {
             token: Some("mine".into()),
             ca: None,
         };
-        let found = given.find(&[node(&secret, &secret)]);
+        let found = given.with_defaults(&[node(&secret, &secret)]);
         assert_eq!(found.token, Some("mine".into()));
         assert_ne!(found.ca, Some(secret.clone()));
-        let found = Files::default().find(&[node(&link, &secret)]);
+        let found = CredentialFiles::default().with_defaults(&[node(&link, &secret)]);
         assert_ne!(found.token, Some(link));
     }
 
@@ -458,13 +459,13 @@ mod tests {
         let node_file = folder.path().join("node.toml");
         let text = "[node]\nid = 1\ndata = \"data\"\n[listen]\napi = 8080\n";
         std::fs::write(&node_file, text).expect("written");
-        let found = Files::of_silent_node(&node_file);
+        let found = CredentialFiles::of_silent_node(&node_file);
         assert_eq!((found.token, found.ca), (Some(data.join(TOKEN)), None));
         std::fs::write(&node_file, "[node]\nid = 1\n").expect("written");
-        let usual = Files::of_silent_node(&node_file);
+        let usual = CredentialFiles::of_silent_node(&node_file);
         assert_eq!(usual.token, Some(data.join(TOKEN)));
-        let missing = Files::of_silent_node(&data.join("node.toml"));
-        assert_eq!(missing, Files::default());
+        let missing = CredentialFiles::of_silent_node(&data.join("node.toml"));
+        assert_eq!(missing, CredentialFiles::default());
     }
 
     #[test]
@@ -473,14 +474,14 @@ mod tests {
         let token = folder.path().join(TOKEN);
         let node = |url: &str| Endpoint::parse(url).expect("a fine URL");
         let first = [node("http://127.0.0.1:1")];
-        assert!(remembered(&token, &first).is_none());
+        assert!(cached_nodes(&token, &first).is_none());
         let urls = ["http://127.0.0.1:1", "http://127.0.0.2:1"];
-        remember(&token, &urls.map(str::to_owned));
-        let known = remembered(&token, &first).expect("it is among them");
+        cache_nodes(&token, &urls.map(str::to_owned));
+        let known = cached_nodes(&token, &first).expect("it is among them");
         assert_eq!(known.nodes, urls.map(node));
         assert!(known.age < Duration::from_secs(60), "{known:?}");
         let other = [node("http://127.0.0.9:1")];
-        assert!(remembered(&token, &other).is_none());
+        assert!(cached_nodes(&token, &other).is_none());
         let mut files = std::fs::read_dir(folder.path()).expect("there").flatten();
         let only = files.next().expect("written");
         let mode = only.metadata().expect("there").permissions().mode();
@@ -490,14 +491,14 @@ mod tests {
         let file = std::fs::File::create(&token).expect("written");
         let later = std::time::SystemTime::now() + Duration::from_secs(60);
         file.set_modified(later).expect("it is ours");
-        assert!(remembered(&token, &first).is_none());
+        assert!(cached_nodes(&token, &first).is_none());
     }
 
     #[test]
     fn ca_beside_the_token_is_used_unless_everybody_may_write() {
         let folder = tempfile::tempdir().expect("a folder");
         let (token, ca) = (Some(folder.path().join(TOKEN)), folder.path().join(CA));
-        let named = Files { token, ca: None };
+        let named = CredentialFiles { token, ca: None };
         let found = || named.clone().or_ca_beside_token().ca;
         assert_eq!(found(), None);
         std::fs::write(&ca, "").expect("written");
@@ -516,6 +517,6 @@ mod tests {
         let url = "http://127.0.0.1:1";
         std::fs::write(folder.path().join("admin.token.nodes"), url).expect("written");
         let named = [Endpoint::parse(url).expect("a fine URL")];
-        assert!(remembered(&token, &named).is_none());
+        assert!(cached_nodes(&token, &named).is_none());
     }
 }

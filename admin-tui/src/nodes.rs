@@ -13,35 +13,35 @@ use strowger_api::ops;
 use crate::client::Client;
 use crate::endpoint::Endpoint;
 use crate::error::Failure;
-use crate::files::{self, Remembered};
+use crate::files::{self, CachedNodes};
 use crate::limits;
 
 /// Adds the nodes that were remembered with the token of this client.
-pub fn recall(client: &Client) {
-    client.add(remembered(client).into_iter().flat_map(|known| known.nodes));
+pub fn load_cached(client: &Client) {
+    client.add_nodes(remembered(client).into_iter().flat_map(|known| known.nodes));
 }
 
 /// Learns the other nodes, unless that was done lately or there is no token beside which they could be remembered.
-pub fn look_around(client: &Client) {
-    let is_old = |known: Remembered| known.age >= limits::NODES_RECENT;
+pub fn discover_if_stale(client: &Client) {
+    let is_old = |known: CachedNodes| known.age >= limits::NODES_RECENT;
     if client.access().token_file.is_some() && remembered(client).is_none_or(is_old) {
         // If it fails, the next command tries again.
-        let _ = learn(client);
+        let _ = discover(client);
     }
 }
 
-fn remembered(client: &Client) -> Option<Remembered> {
+fn remembered(client: &Client) -> Option<CachedNodes> {
     let access = client.access();
-    files::remembered(access.token_file.as_deref()?, &access.endpoints)
+    files::cached_nodes(access.token_file.as_deref()?, &access.endpoints)
 }
 
 /// Asks which nodes there are, adds those that are reached from here, and remembers them.
 ///
 /// # Errors
 /// Any [`Failure`] of a request.
-pub fn learn(client: &Client) -> Result<(), Failure> {
-    let found = found(client, limits::CONSOLE_TIMEOUT)?;
-    client.add(found.clone());
+pub fn discover(client: &Client) -> Result<(), Failure> {
+    let found = find_reachable(client, limits::CONSOLE_TIMEOUT)?;
+    client.add_nodes(found.clone());
     let Some(token_file) = &client.access().token_file else {
         return Ok(());
     };
@@ -50,10 +50,10 @@ pub fn learn(client: &Client) -> Result<(), Failure> {
         .into_iter()
         .filter(|node| !client.access().endpoints.contains(node));
     nodes.extend(others);
-    let is_same = |known: Remembered| known.nodes == nodes && known.age < limits::NODES_RECENT / 2;
+    let is_same = |known: CachedNodes| known.nodes == nodes && known.age < limits::NODES_RECENT / 2;
     if !remembered(client).is_some_and(is_same) {
         let urls: Vec<String> = nodes.iter().map(ToString::to_string).collect();
-        files::remember(token_file, &urls);
+        files::cache_nodes(token_file, &urls);
     }
     Ok(())
 }
@@ -63,9 +63,9 @@ pub fn learn(client: &Client) -> Result<(), Failure> {
 ///
 /// # Errors
 /// Any [`Failure`] of a request.
-pub fn found(client: &Client, timeout: Duration) -> Result<Vec<Endpoint>, Failure> {
+pub fn find_reachable(client: &Client, timeout: Duration) -> Result<Vec<Endpoint>, Failure> {
     // A screen that uses this client stays attached where it is.
-    let client = client.beside(timeout)?;
+    let client = client.fork(timeout)?;
     let addresses = client.call(ops::node_addresses())?;
     let teller = client.endpoint(client.attached());
     let has_authority = !client.access().roots.is_empty();

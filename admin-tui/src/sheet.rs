@@ -114,7 +114,7 @@ impl Layout {
 
     /// That of the calls behind a statement, which charges a second minute for a talk of 60.4 seconds: nothing is cut
     /// from their durations.
-    pub fn proof() -> Self {
+    pub fn for_statement() -> Self {
         let mut layout = Self::calls();
         for column in &mut layout.columns {
             if column.kind == Kind::Duration {
@@ -172,7 +172,7 @@ impl Cell {
         let cell = match kind {
             Kind::Text => value
                 .as_str()
-                .map(|text| Self::Text(text::clean(text).into_owned())),
+                .map(|text| Self::Text(text::sanitise(text).into_owned())),
             Kind::Lines => value.as_str().map(|text| {
                 let is_kept = |letter: &char| !letter.is_control() || "\n\t".contains(*letter);
                 Self::Text(text.chars().filter(is_kept).collect())
@@ -191,7 +191,7 @@ impl Cell {
             Kind::Number => value.as_u64().map(number),
             Kind::Names => value.as_array().and_then(|names| {
                 let names = names.iter().filter_map(Value::as_str);
-                let names: Vec<_> = names.map(text::clean).collect();
+                let names: Vec<_> = names.map(text::sanitise).collect();
                 (!names.is_empty()).then(|| Self::Text(names.join(", ")))
             }),
             Kind::Decimal => value.as_str().map(|text| match text.parse::<f64>() {
@@ -233,14 +233,14 @@ impl Sheet {
         separator: Option<Separator>,
         zone: &TimeZone,
     ) -> Result<Self, Failure> {
-        Self::of(path, separator, zone, Layout::calls())
+        Self::with_layout(path, separator, zone, Layout::calls())
     }
 
     /// The same for records with other columns.
     ///
     /// # Errors
     /// As for [`Sheet::create`].
-    pub fn of(
+    pub fn with_layout(
         path: &Path,
         separator: Option<Separator>,
         zone: &TimeZone,

@@ -32,7 +32,7 @@ pub struct EventStream {
 
 /// A message from the stream.
 #[derive(Debug)]
-pub enum Delivery {
+pub enum StreamItem {
     /// An event, with its original JSON.
     Event(Box<Event>, Value),
     /// The node ended the stream or died.
@@ -63,11 +63,11 @@ impl EventStream {
     }
 
     /// Waits for the next message. Dropping the future loses nothing.
-    pub async fn next(&mut self) -> Delivery {
+    pub async fn next(&mut self) -> StreamItem {
         loop {
             let until = self.heard_at + limits::STREAM_SILENCE;
             let Ok(arrived) = tokio::time::timeout_at(until, self.socket.next()).await else {
-                return Delivery::Ended("the node stopped responding".to_owned());
+                return StreamItem::Ended("the node stopped responding".to_owned());
             };
             self.heard_at = Instant::now();
             match arrived {
@@ -76,20 +76,20 @@ impl EventStream {
                     let why = frame
                         .map(|frame| frame.reason.to_string())
                         .unwrap_or_default();
-                    return Delivery::Ended(format!("stream closed {why}"));
+                    return StreamItem::Ended(format!("stream closed {why}"));
                 }
                 // The library answers pings. No other messages are expected.
                 Some(Ok(_)) => {}
-                Some(Err(error)) => return Delivery::Ended(error.to_string()),
-                None => return Delivery::Ended("stream closed".to_owned()),
+                Some(Err(error)) => return StreamItem::Ended(error.to_string()),
+                None => return StreamItem::Ended("stream closed".to_owned()),
             }
         }
     }
 }
 
-fn read(url: &str, text: &str) -> Delivery {
+fn read(url: &str, text: &str) -> StreamItem {
     let garbled = |why: String| {
-        Delivery::Refused(Failure::Garbled {
+        StreamItem::Refused(Failure::Garbled {
             url: url.to_owned(),
             why,
         })
@@ -101,14 +101,14 @@ fn read(url: &str, text: &str) -> Delivery {
     if value.get("cursor").is_none()
         && let Ok(body) = serde_json::from_value::<ErrorBody>(value.clone())
     {
-        return Delivery::Refused(Failure::Answered {
+        return StreamItem::Refused(Failure::Answered {
             exit: Exit::Refused,
             status: None,
             problem: body.error,
         });
     }
     match serde_json::from_value::<Event>(value.clone()) {
-        Ok(event) => Delivery::Event(Box::new(event), value),
+        Ok(event) => StreamItem::Event(Box::new(event), value),
         Err(error) => garbled(error.to_string()),
     }
 }
@@ -141,7 +141,7 @@ async fn connect(
         Err(WsError::Http(answer)) => {
             let text = answer.body().as_deref().unwrap_or_default();
             let text = String::from_utf8_lossy(text);
-            Err(crate::client::refusal(
+            Err(crate::client::failure_from_response(
                 endpoint,
                 answer.status().as_u16(),
                 &text,
@@ -180,7 +180,7 @@ mod tests {
         let event = r#"{"cursor":"7.0","at":"2026-11-22T01:00:00.000Z","type":"call.arrived",
             "entity":"call_1","queue":"main"}"#;
         match read("http://x", event) {
-            Delivery::Event(event, value) => {
+            StreamItem::Event(event, value) => {
                 assert_eq!(event.kind, "call.arrived");
                 assert_eq!(value["queue"], "main");
             }
@@ -189,12 +189,12 @@ mod tests {
         let resync = r#"{"error":{"code":"SW0123","what":"cursor too old","where":null,
             "next":"start from now"}}"#;
         match read("http://x", resync) {
-            Delivery::Refused(failure) => assert_eq!(failure.problem().code, "SW0123"),
+            StreamItem::Refused(failure) => assert_eq!(failure.problem().code, "SW0123"),
             other => panic!("not a refusal: {other:?}"),
         }
         assert!(matches!(
             read("http://x", "{}"),
-            Delivery::Refused(Failure::Garbled { .. })
+            StreamItem::Refused(Failure::Garbled { .. })
         ));
     }
 }

@@ -1,6 +1,6 @@
 //! Prepares text for a terminal: removes control characters, measures columns, cuts to fit.
 //!
-//! Text from phones, agents' names or logs must pass through [`clean`] before it is drawn or
+//! Text from phones, agents' names or logs must pass through [`sanitise`] before it is drawn or
 //! printed, so that outsiders cannot send control sequences to the terminal.
 
 use std::borrow::Cow;
@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 /// Replaces control characters and direction marks in `text` by visible escapes.
-pub fn clean(text: &str) -> Cow<'_, str> {
+pub fn sanitise(text: &str) -> Cow<'_, str> {
     if is_plain(text) || !text.chars().any(is_unsafe) {
         return Cow::Borrowed(text);
     }
@@ -23,9 +23,9 @@ pub fn clean(text: &str) -> Cow<'_, str> {
     Cow::Owned(safe)
 }
 
-/// Like [`clean`], but for serialised JSON and with the escapes of JSON. The serialiser leaves
+/// Like [`sanitise`], but for serialised JSON and with the escapes of JSON. The serialiser leaves
 /// DEL, C1 and direction marks unchanged; they occur only inside strings.
-pub fn clean_json(json: &str) -> String {
+pub fn sanitise_json(json: &str) -> String {
     let mut safe = String::with_capacity(json.len());
     for c in json.chars() {
         if is_unsafe(c) && c != '\n' {
@@ -123,7 +123,7 @@ pub fn duration(ms: u64) -> String {
 }
 
 /// Converts thousandths to per cent.
-pub fn share(permille: u64) -> String {
+pub fn format_percent(permille: u64) -> String {
     if permille >= 1_000 {
         return "100%".to_owned();
     }
@@ -139,10 +139,10 @@ pub fn instant_ms(time: &str) -> Option<i64> {
 
 /// An RFC 3339 time without its fraction and with a space, as tables show it. One that [`local`]
 /// has made stays as it is.
-pub fn moment(time: &str) -> String {
+pub fn format_timestamp(time: &str) -> String {
     match time.parse::<jiff::Timestamp>() {
         Ok(t) if time.ends_with('Z') => t.strftime("%Y-%m-%d %H:%M:%SZ").to_string(),
-        _ => clean(time).into_owned(),
+        _ => sanitise(time).into_owned(),
     }
 }
 
@@ -153,7 +153,7 @@ pub fn local(time: &str, zone: &jiff::tz::TimeZone) -> String {
             let local = t.to_zoned(zone.clone());
             local.strftime("%Y-%m-%d %H:%M:%S%:::z").to_string()
         }
-        _ => moment(time),
+        _ => format_timestamp(time),
     }
 }
 
@@ -176,7 +176,7 @@ pub fn time_of_day(time: &str, zone: &jiff::tz::TimeZone) -> String {
     match time.parse::<jiff::Timestamp>() {
         Ok(t) if *zone == jiff::tz::TimeZone::UTC => t.strftime("%H:%M:%SZ").to_string(),
         Ok(t) => t.to_zoned(zone.clone()).strftime("%H:%M:%S").to_string(),
-        Err(_) => clean(time).into_owned(),
+        Err(_) => sanitise(time).into_owned(),
     }
 }
 
@@ -205,11 +205,11 @@ mod tests {
 
     #[test]
     fn controls_and_direction_marks_are_written_out() {
-        assert_eq!(clean("Anna"), "Anna");
-        assert_eq!(clean("a\u{1b}[31mb\n"), "a\\u{1b}[31mb\\u{a}");
-        assert_eq!(clean("a\u{9b}b\u{202e}c"), "a\\u{9b}b\\u{202e}c");
+        assert_eq!(sanitise("Anna"), "Anna");
+        assert_eq!(sanitise("a\u{1b}[31mb\n"), "a\\u{1b}[31mb\\u{a}");
+        assert_eq!(sanitise("a\u{9b}b\u{202e}c"), "a\\u{9b}b\\u{202e}c");
         assert_eq!(
-            clean_json("{\"a\":\"\u{9b}\u{7f}\"}"),
+            sanitise_json("{\"a\":\"\u{9b}\u{7f}\"}"),
             "{\"a\":\"\\u009b\\u007f\"}"
         );
     }
@@ -251,7 +251,10 @@ mod tests {
         assert_eq!(duration(42_900), "0:42");
         assert_eq!(duration(723_000), "12:03");
         assert_eq!(duration(3_723_000), "1:02:03");
-        assert_eq!(moment("2026-11-22T01:38:35.123Z"), "2026-11-22 01:38:35Z");
+        assert_eq!(
+            format_timestamp("2026-11-22T01:38:35.123Z"),
+            "2026-11-22 01:38:35Z"
+        );
         let zone = |name| jiff::tz::TimeZone::get(name).expect("a zone");
         for (name, wanted) in [
             ("Asia/Shanghai", "2026-11-22 09:38:35+08"),
@@ -259,16 +262,19 @@ mod tests {
             ("UTC", "2026-11-22 01:38:35Z"),
         ] {
             let shown = local("2026-11-22T01:38:35.123Z", &zone(name));
-            assert_eq!((shown.as_str(), moment(&shown).as_str()), (wanted, wanted));
+            assert_eq!(
+                (shown.as_str(), format_timestamp(&shown).as_str()),
+                (wanted, wanted)
+            );
         }
         let time = "2026-11-22T01:38:35.123Z";
         assert_eq!(time_of_day(time, &jiff::tz::TimeZone::UTC), "01:38:35Z");
         let beijing = jiff::tz::TimeZone::fixed(jiff::tz::offset(8));
         assert_eq!(time_of_day(time, &beijing), "09:38:35");
-        assert_eq!(share(983), "98.3%");
-        assert_eq!(share(1_000), "100%");
-        assert_eq!(share(4), "0.4%");
-        assert_eq!(moment("soon"), "soon");
+        assert_eq!(format_percent(983), "98.3%");
+        assert_eq!(format_percent(1_000), "100%");
+        assert_eq!(format_percent(4), "0.4%");
+        assert_eq!(format_timestamp("soon"), "soon");
         assert_eq!(instant_ms("1970-01-01T00:00:01.5Z"), Some(1_500));
     }
 }

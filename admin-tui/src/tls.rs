@@ -63,7 +63,7 @@ fn name_clocks(error: rustls::Error) -> rustls::Error {
     let show = |time: &UnixTime| {
         let time = i64::try_from(time.as_secs()).unwrap_or(i64::MAX);
         let time = jiff::Timestamp::from_second(time).unwrap_or(jiff::Timestamp::MAX);
-        crate::text::moment(&time.to_string())
+        crate::text::format_timestamp(&time.to_string())
     };
     rustls::Error::General(format!(
         "clock skew: local time is {}, but the node's certificate is valid {side} {}",
@@ -108,7 +108,7 @@ impl ServerCertVerifier for ClusterVerifier {
 ///
 /// # Errors
 /// Nobody answers, or not as a node does.
-pub fn authority_of(endpoint: &Endpoint) -> Result<CertificateDer<'static>, Failure> {
+pub fn fetch_ca(endpoint: &Endpoint) -> Result<CertificateDer<'static>, Failure> {
     presented(endpoint).map_err(|why| Failure::NoNode {
         tried: format!("{endpoint} {why}"),
     })
@@ -168,7 +168,7 @@ impl fmt::Debug for TlsLayer {
 }
 
 impl<In: Transport> Connector<In> for TlsLayer {
-    type Out = Either<In, TlsWire>;
+    type Out = Either<In, TlsTransport>;
 
     fn connect(
         &self,
@@ -198,7 +198,7 @@ impl<In: Transport> Connector<In> for TlsLayer {
             details.config.input_buffer_size(),
             details.config.output_buffer_size(),
         );
-        Ok(Some(Either::B(TlsWire {
+        Ok(Some(Either::B(TlsTransport {
             buffers: LazyBuffers::new(sizes.0, sizes.1),
             stream: StreamOwned::new(session, wire),
         })))
@@ -206,18 +206,18 @@ impl<In: Transport> Connector<In> for TlsLayer {
 }
 
 /// A connection with TLS.
-pub struct TlsWire {
+pub struct TlsTransport {
     buffers: LazyBuffers,
     stream: StreamOwned<ClientConnection, TransportAdapter>,
 }
 
-impl fmt::Debug for TlsWire {
+impl fmt::Debug for TlsTransport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("TlsWire")
     }
 }
 
-impl Transport for TlsWire {
+impl Transport for TlsTransport {
     fn buffers(&mut self) -> &mut dyn Buffers {
         &mut self.buffers
     }
@@ -363,9 +363,9 @@ mod tests {
     fn node_presents_the_ca_of_its_cluster() {
         let authority = authority();
         let endpoint = Endpoint::parse(&node(&authority)).expect("a fine URL");
-        assert_eq!(authority_of(&endpoint), Ok(authority.der));
+        assert_eq!(fetch_ca(&endpoint), Ok(authority.der));
         let silent = Endpoint::parse("https://127.0.0.1:9").expect("a fine URL");
-        let refused = authority_of(&silent).expect_err("nobody is there");
+        let refused = fetch_ca(&silent).expect_err("nobody is there");
         assert_eq!(refused.exit(), Exit::Unreachable);
     }
 

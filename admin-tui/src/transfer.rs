@@ -13,7 +13,7 @@ pub struct Transfer {
 
 /// The end of a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ending {
+pub enum TransferResult {
     /// Somebody has answered, or the party has a place in a queue.
     Taken,
     /// It has failed, for this reason in English.
@@ -22,7 +22,7 @@ pub enum Ending {
 
 impl Transfer {
     /// The transfer that a command begins or completes, if it does.
-    pub fn of(action: &Action) -> Option<Self> {
+    pub fn from_action(action: &Action) -> Option<Self> {
         let (call, asks_first) = match action {
             Action::CallTransfer { call, consult, .. } => (call.clone(), *consult),
             Action::CallComplete { call } => (call.clone(), false),
@@ -32,24 +32,24 @@ impl Transfer {
     }
 
     /// True if this command takes the party back: then the transfer has not failed.
-    pub fn is_taken_back_by(&self, action: &Action) -> bool {
+    pub fn is_cancelled_by(&self, action: &Action) -> bool {
         matches!(action, Action::CallReconnect { call } if *call == self.call)
     }
 
     /// Its end, if this event tells of it.
-    pub fn ending(&self, event: &Event) -> Option<Ending> {
+    pub fn result(&self, event: &Event) -> Option<TransferResult> {
         if !event.entity.eq_ignore_ascii_case(&self.call) {
             return None;
         }
         match event.kind.as_str() {
-            "call.consulted" if self.asks_first => Some(Ending::Taken),
+            "call.consulted" if self.asks_first => Some(TransferResult::Taken),
             "call.transfer_ended" => {
                 Some(match event.fields.get("status").and_then(Value::as_u64)? {
-                    200 => Ending::Taken,
-                    status => Ending::Failed(reason(status)),
+                    200 => TransferResult::Taken,
+                    status => TransferResult::Failed(reason(status)),
                 })
             }
-            "call.ended" => Some(Ending::Failed(CALL_OVER)),
+            "call.ended" => Some(TransferResult::Failed(CALL_OVER)),
             _ => None,
         }
     }

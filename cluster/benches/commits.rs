@@ -36,7 +36,7 @@ fn main() {
     for (place, at) in [("leader", leader), ("follower", (leader + 1) % 3)] {
         for writers in [1_u64, 16, 256] {
             let cluster = nodes[at].cluster();
-            let before = cluster.figures();
+            let before = cluster.stats();
             let count = Arc::new(AtomicU64::new(0));
             let (cpu_before, start) = (cpu(), Instant::now());
             let until = start + Duration::from_secs(4);
@@ -62,7 +62,7 @@ fn main() {
             });
             let (took, used) = (start.elapsed(), cpu() - cpu_before);
             let commits = count.load(Ordering::Relaxed) as f64;
-            let after = cluster.figures();
+            let after = cluster.stats();
             println!(
                 "{place:>8} {writers:>4} writers: {:>7.0} commits/s, {:.3} ms CPU each, \
                  {:.1} proposals/entry, {} syncs here",

@@ -13,13 +13,14 @@ use strowger_port::NodeNumber;
 
 use crate::error::StoreError;
 use crate::limits;
-use crate::raft::{OwnCommand, OwnReply};
+use crate::raft::{InternalCommand, InternalReply};
 use crate::store::keys::{self, GroupId};
-use crate::store::{Family, Store, decode, encode, unseal};
+use crate::store::{Family, Store, decode, encode, verify_checksum};
 
 /// A join token as the cluster knows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Token {
+#[serde(rename = "Token")]
+pub(crate) struct JoinTokenRow {
     /// The node number it is for, if that was fixed when the token was made.
     node: Option<NodeNumber>,
     expires_ms: u64,
@@ -39,9 +40,9 @@ pub fn apply(
     group: GroupId,
     batch: &mut WriteBatch,
     stamp_ms: u64,
-    command: &OwnCommand,
+    command: &InternalCommand,
     members: &BTreeSet<NodeNumber>,
-) -> Result<OwnReply, StoreError> {
+) -> Result<InternalReply, StoreError> {
     let mut desk = Desk {
         store,
         group,
@@ -49,26 +50,26 @@ pub fn apply(
         members,
     };
     match command {
-        OwnCommand::Invite {
+        InternalCommand::Invite {
             secret_hash,
             node,
             expires_ms,
         } => {
-            let token = Token {
+            let token = JoinTokenRow {
                 node: *node,
                 expires_ms: *expires_ms,
                 used: None,
             };
             desk.invite(stamp_ms, secret_hash, token)
         }
-        OwnCommand::Admit {
+        InternalCommand::Admit {
             secret_hash,
             key_hash,
             node,
         } => desk.admit(stamp_ms, secret_hash, key_hash, *node),
-        OwnCommand::Remove { node } => {
+        InternalCommand::Remove { node } => {
             desk.put(&removed_key(group, *node), &encode(&stamp_ms));
-            Ok(OwnReply::Done)
+            Ok(InternalReply::Done)
         }
     }
 }
@@ -77,7 +78,7 @@ pub fn apply(
 ///
 /// # Errors
 /// [`StoreError`] when the row cannot be read.
-pub fn is_token(store: &Store, group: GroupId, hash: &[u8; 32]) -> Result<bool, StoreError> {
+pub fn is_known_token(store: &Store, group: GroupId, hash: &[u8; 32]) -> Result<bool, StoreError> {
     Ok(store
         .read(Family::State, &token_key(group, hash))?
         .is_some())
@@ -98,7 +99,7 @@ pub fn is_removed(store: &Store, group: GroupId, node: NodeNumber) -> Result<boo
 ///
 /// # Errors
 /// [`StoreError`] when a row cannot be read.
-pub fn awaited(
+pub fn pending_joins(
     store: &Store,
     group: GroupId,
     now_ms: u64,
@@ -120,11 +121,11 @@ pub fn awaited(
 }
 
 /// A token with its key.
-type Kept = (Box<[u8]>, Token);
+type Kept = (Box<[u8]>, JoinTokenRow);
 
 /// Every token.
 fn tokens(store: &Store, group: GroupId) -> Result<Vec<Kept>, StoreError> {
-    let prefix = keys::own(group, b"token/");
+    let prefix = keys::internal_row(group, b"token/");
     let mut options = rocksdb::ReadOptions::default();
     if let Some(end) = keys::after_prefix(&prefix) {
         options.set_iterate_upper_bound(end);
@@ -134,8 +135,8 @@ fn tokens(store: &Store, group: GroupId) -> Result<Vec<Kept>, StoreError> {
     let mut found = Vec::new();
     for item in store.db().iterator_cf_opt(family, options, mode) {
         let (key, sealed) = item?;
-        let value = unseal(Family::State, &key, sealed.into_vec())?;
-        let token: Token = decode("join token", &value)?;
+        let value = verify_checksum(Family::State, &key, sealed.into_vec())?;
+        let token: JoinTokenRow = decode("join token", &value)?;
         found.push((key, token));
     }
     Ok(found)
@@ -153,21 +154,21 @@ impl Desk<'_> {
         &mut self,
         stamp_ms: u64,
         hash: &[u8; 32],
-        token: Token,
-    ) -> Result<OwnReply, StoreError> {
+        token: JoinTokenRow,
+    ) -> Result<InternalReply, StoreError> {
         if let Some(node) = token.node
             && self.is_taken(node)?
         {
-            return Ok(OwnReply::NodeTaken(node));
+            return Ok(InternalReply::NodeTaken(node));
         }
         if self.count_after_sweep(stamp_ms)? >= limits::TOKENS_MAX {
-            return Ok(OwnReply::TooMany);
+            return Ok(InternalReply::TooMany);
         }
         let key = token_key(self.group, hash);
         if self.store.read(Family::State, &key)?.is_none() {
             self.put(&key, &encode(&token));
         }
-        Ok(OwnReply::Done)
+        Ok(InternalReply::Done)
     }
 
     fn admit(
@@ -176,38 +177,38 @@ impl Desk<'_> {
         hash: &[u8; 32],
         key_hash: &[u8; 32],
         wish: Option<NodeNumber>,
-    ) -> Result<OwnReply, StoreError> {
+    ) -> Result<InternalReply, StoreError> {
         let key = token_key(self.group, hash);
         let Some(value) = self.store.read(Family::State, &key)? else {
-            return Ok(OwnReply::Wrong);
+            return Ok(InternalReply::Wrong);
         };
-        let mut token: Token = decode("join token", &value)?;
+        let mut token: JoinTokenRow = decode("join token", &value)?;
         if let Some((used_by, node)) = token.used {
             // The same newcomer asks again because our answer was lost. It is still admitted.
             let same = used_by == *key_hash;
             return Ok(if same {
-                OwnReply::Admitted(node)
+                InternalReply::Admitted(node)
             } else {
-                OwnReply::Used
+                InternalReply::Used
             });
         }
         if stamp_ms >= token.expires_ms {
-            return Ok(OwnReply::Expired);
+            return Ok(InternalReply::Expired);
         }
         if let (Some(node), Some(wish)) = (token.node, wish)
             && node != wish
         {
-            return Ok(OwnReply::OtherNode(node));
+            return Ok(InternalReply::OtherNode(node));
         }
         let node = match token.node.or(wish) {
-            Some(node) if self.is_taken(node)? => return Ok(OwnReply::NodeTaken(node)),
+            Some(node) if self.is_taken(node)? => return Ok(InternalReply::NodeTaken(node)),
             Some(node) => node,
             None => self.free_number()?,
         };
         token.used = Some((*key_hash, node));
         self.put(&key, &encode(&token));
         self.put(&number_key(self.group, node), &[]);
-        Ok(OwnReply::Admitted(node))
+        Ok(InternalReply::Admitted(node))
     }
 
     /// A node number is given only once, even if its node never came or was removed.
@@ -247,18 +248,18 @@ impl Desk<'_> {
 }
 
 fn token_key(group: GroupId, hash: &[u8; 32]) -> Vec<u8> {
-    keys::own(group, &[b"token/".as_slice(), hash].concat())
+    keys::internal_row(group, &[b"token/".as_slice(), hash].concat())
 }
 
 fn removed_key(group: GroupId, node: NodeNumber) -> Vec<u8> {
-    keys::own(
+    keys::internal_row(
         group,
         &[b"removed/".as_slice(), &node.to_be_bytes()].concat(),
     )
 }
 
 fn number_key(group: GroupId, node: NodeNumber) -> Vec<u8> {
-    keys::own(
+    keys::internal_row(
         group,
         &[b"number/".as_slice(), &node.to_be_bytes()].concat(),
     )

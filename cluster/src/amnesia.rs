@@ -29,16 +29,17 @@ use strowger_port::{IncarnationNumber, NodeNumber};
 use crate::beat;
 use crate::core::Core;
 use crate::error::{CallError, StoreError};
-use crate::event::FencedOff;
+use crate::event::FenceReason;
 use crate::limits;
 use crate::raft::{LogId, Vote};
 use crate::store::{Family, Store, decode, encode, keys};
 
-use crate::transport::wire::Kind;
+use crate::transport::wire::StreamKind;
 
 /// The highest position that a node has reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Seen {
+#[serde(rename = "Seen")]
+pub struct HighWaterMark {
     /// Its incarnation.
     incarnation: IncarnationNumber,
     /// A random number of each process. It shows when one incarnation number is used twice.
@@ -52,20 +53,21 @@ pub struct Seen {
 /// A node reports its position.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct AmnesiaReport {
-    seen: Seen,
+    seen: HighWaterMark,
     /// The last entry of its log.
     last: Option<LogId>,
     /// True when the node is starting and waits for this check.
     starts: bool,
     /// The highest position that the sender has seen of the receiver.
-    of_you: Option<Seen>,
+    of_you: Option<HighWaterMark>,
 }
 
 /// The answer to a reported position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum AmnesiaAnswer {
+#[serde(rename = "AmnesiaAnswer")]
+pub enum AmnesiaResponse {
     /// Nothing is missing. Contains the position of the node that answers.
-    Fine(Seen),
+    Fine(HighWaterMark),
     /// The node has lost data: it had been further.
     Forgot {
         /// The incarnation in which it was seen.
@@ -75,7 +77,7 @@ pub enum AmnesiaAnswer {
     },
 }
 
-impl Seen {
+impl HighWaterMark {
     /// True when a node at the position `now`, with `last` as the end of its log, lacks something
     /// that was reported before.
     fn missing(&self, now: &Self, last: Option<LogId>) -> bool {
@@ -87,8 +89,8 @@ impl Seen {
         self.incarnation >= now.incarnation || self.vote > now.vote || self.committed > last
     }
 
-    fn forgot(&self) -> AmnesiaAnswer {
-        AmnesiaAnswer::Forgot {
+    fn forgot(&self) -> AmnesiaResponse {
+        AmnesiaResponse::Forgot {
             incarnation: self.incarnation,
             index: self.committed.map_or(0, |id| id.index),
         }
@@ -96,8 +98,8 @@ impl Seen {
 }
 
 /// The highest position of `node` that this node has stored.
-fn stored_position(store: &Store, node: NodeNumber) -> Result<Option<Seen>, StoreError> {
-    match store.read(Family::Local, &keys::witness(node))? {
+fn stored_position(store: &Store, node: NodeNumber) -> Result<Option<HighWaterMark>, StoreError> {
+    match store.read(Family::Local, &keys::peer_position(node))? {
         Some(value) => decode("last known peer state", &value).map(Some),
         None => Ok(None),
     }
@@ -116,19 +118,19 @@ pub(crate) fn last_seen(
 ///
 /// # Errors
 /// [`StoreError`] when the store cannot be read.
-pub fn remembered(store: &Store) -> Result<Option<FencedOff>, StoreError> {
+pub fn stored_fence(store: &Store) -> Result<Option<FenceReason>, StoreError> {
     let Some(value) = store.read(Family::Local, keys::FORGOT)? else {
         return Ok(None);
     };
     let (incarnation, index) = decode("data loss marker", &value)?;
-    Ok(Some(FencedOff::Forgot { incarnation, index }))
+    Ok(Some(FenceReason::Forgot { incarnation, index }))
 }
 
 impl Core {
     fn report(&self, starts: bool, of: NodeNumber) -> AmnesiaReport {
         let (vote, committed, last) = self.log.positions();
         AmnesiaReport {
-            seen: Seen {
+            seen: HighWaterMark {
                 incarnation: self.incarnation,
                 process: self.process,
                 vote,
@@ -149,7 +151,7 @@ impl Core {
         self: &Arc<Self>,
         from: NodeNumber,
         report: &AmnesiaReport,
-    ) -> Result<AmnesiaAnswer, String> {
+    ) -> Result<AmnesiaResponse, String> {
         self.compare_with_peer(from, report.of_you.as_ref());
         let said = |error: StoreError| error.to_string();
         // If the disk hangs, the nodes that asked give up after the same time.
@@ -178,18 +180,18 @@ impl Core {
         }
         self.store_highest(from, known, now, report.starts)
             .map_err(said)?;
-        Ok(AmnesiaAnswer::Fine(self.report(false, from).seen))
+        Ok(AmnesiaResponse::Fine(self.report(false, from).seen))
     }
 
     /// Stores the higher values of the known position and the present one.
     fn store_highest(
         &self,
         node: NodeNumber,
-        known: Option<Seen>,
-        now: Seen,
+        known: Option<HighWaterMark>,
+        now: HighWaterMark,
         sync: bool,
     ) -> Result<(), StoreError> {
-        let furthest = Seen {
+        let furthest = HighWaterMark {
             vote: known
                 .and_then(|known| known.vote)
                 .filter(|vote| Some(*vote) > now.vote)
@@ -201,7 +203,7 @@ impl Core {
             return Ok(());
         }
         let mut batch = WriteBatch::default();
-        let key = keys::witness(node);
+        let key = keys::peer_position(node);
         self.store
             .put(&mut batch, Family::Local, &key, &encode(&furthest));
         self.store.write(batch, sync)
@@ -209,7 +211,7 @@ impl Core {
 
     /// Stores the position of a peer that answered. A node that has just joined has no other
     /// report of it.
-    fn note_peer(&self, node: NodeNumber, seen: Seen) {
+    fn note_peer(&self, node: NodeNumber, seen: HighWaterMark) {
         let _turn = self.peer_position_lock.lock();
         let kept = stored_position(&self.store, node).and_then(|known| {
             let older = known.is_some_and(|known| known.missing(&seen, seen.committed));
@@ -221,14 +223,14 @@ impl Core {
             self.store_highest(node, known, seen, false)
         });
         if let Err(error) = kept {
-            self.store.fault().raise(&error);
+            self.store.error_latch().raise(&error);
         }
     }
 
     /// Compares the position that `peer` has stored for this node with the real one. If nothing
     /// is missing, `peer` counts as having confirmed it. That matters when the voters this node
     /// knows of were all replaced meanwhile: the new ones confirm it here.
-    fn compare_with_peer(self: &Arc<Self>, peer: NodeNumber, of_us: Option<&Seen>) {
+    fn compare_with_peer(self: &Arc<Self>, peer: NodeNumber, of_us: Option<&HighWaterMark>) {
         let now = self.report(false, self.node);
         match of_us.filter(|of_us| of_us.missing(&now.seen, now.last)) {
             Some(of_us) => self.forgotten(of_us.forgot()),
@@ -238,8 +240,8 @@ impl Core {
         }
     }
 
-    fn forgotten(self: &Arc<Self>, answer: AmnesiaAnswer) {
-        let AmnesiaAnswer::Forgot { incarnation, index } = answer else {
+    fn forgotten(self: &Arc<Self>, answer: AmnesiaResponse) {
+        let AmnesiaResponse::Forgot { incarnation, index } = answer else {
             return;
         };
         if self.has_lost_data.swap(true, Ordering::AcqRel) {
@@ -258,7 +260,7 @@ impl Core {
             if let Ok(Ok(Err(error))) = tokio::time::timeout(limits::AMNESIA_TIMEOUT, kept).await {
                 tracing::error!(%error, "cannot persist the data loss marker");
             }
-            core.fence_off(FencedOff::Forgot { incarnation, index });
+            core.fence_off(FenceReason::Forgot { incarnation, index });
             core.report_loss().await;
         });
     }
@@ -278,10 +280,12 @@ impl Core {
     }
 
     /// Reports this node's position to one peer, which answers whether anything is missing.
-    async fn report_to(&self, node: NodeNumber) -> Result<AmnesiaAnswer, CallError> {
+    async fn report_to(&self, node: NodeNumber) -> Result<AmnesiaResponse, CallError> {
         let report = self.report(false, node);
         let timeout = limits::AMNESIA_TIMEOUT;
-        let asked = self.transport.ask(node, Kind::Amnesia, &report, timeout);
+        let asked = self
+            .transport
+            .rpc(node, StreamKind::Amnesia, &report, timeout);
         asked.await
     }
 
@@ -289,7 +293,7 @@ impl Core {
     ///
     /// # Errors
     /// A sentence with the reason why not.
-    pub fn takes_part(self: &Arc<Self>, from: NodeNumber) -> Result<(), String> {
+    pub fn check_participation(self: &Arc<Self>, from: NodeNumber) -> Result<(), String> {
         if !self.is_amnesia_checked() {
             return Err("no peer has checked this node yet".to_owned());
         }
@@ -315,7 +319,9 @@ impl Core {
     async fn ask_unknown_voter(self: Arc<Self>, peer: NodeNumber) {
         let report = self.report(false, peer);
         let timeout = limits::AMNESIA_TIMEOUT;
-        let asked = self.transport.ask(peer, Kind::Amnesia, &report, timeout);
+        let asked = self
+            .transport
+            .rpc(peer, StreamKind::Amnesia, &report, timeout);
         if let Ok(answer) = asked.await {
             self.forgotten(answer);
         }
@@ -350,15 +356,15 @@ pub async fn check(core: Arc<Core>) {
     let began = Instant::now();
     let mut told = false;
     let mut pause = tokio::time::interval(limits::AMNESIA_PAUSE);
-    while core.next_turn(&mut pause).await {
+    while core.next_tick(&mut pause).await {
         let (checkers, needed) = core.checkers();
         let answers = checkers.iter().map(|node| {
             let (core, node) = (core.clone(), *node);
             async move {
                 let report = core.report(true, node);
-                let asked = core.transport.ask::<_, AmnesiaAnswer>(
+                let asked = core.transport.rpc::<_, AmnesiaResponse>(
                     node,
-                    Kind::Amnesia,
+                    StreamKind::Amnesia,
                     &report,
                     limits::AMNESIA_TIMEOUT,
                 );
@@ -367,7 +373,7 @@ pub async fn check(core: Arc<Core>) {
         });
         for (node, answer) in futures_util::future::join_all(answers).await {
             match answer {
-                Ok(AmnesiaAnswer::Fine(seen)) => {
+                Ok(AmnesiaResponse::Fine(seen)) => {
                     tokio::task::block_in_place(|| core.note_peer(node, seen));
                     core.confirmed_by.lock().insert(node);
                 }
@@ -401,8 +407,8 @@ pub async fn check(core: Arc<Core>) {
 /// Regularly reports this node's position to the other members, and learns from them whether it
 /// has lost data.
 pub async fn report_regularly(core: Arc<Core>) {
-    let mut pause = beat::every(limits::AMNESIA_REPORT);
-    while core.next_turn(&mut pause).await {
+    let mut pause = beat::aligned_interval(limits::AMNESIA_REPORT);
+    while core.next_tick(&mut pause).await {
         let members: BTreeSet<NodeNumber> =
             core.members().iter().map(|member| member.node).collect();
         core.peers_with_lost_data
@@ -431,13 +437,13 @@ mod tests {
 
     #[test]
     fn lack_of_incarnation_vote_or_entry_is_a_loss() {
-        let seen = Seen {
+        let seen = HighWaterMark {
             incarnation: 3,
             process: 7,
             vote: Some(Vote::new(4, 1)),
             committed: id(4, 100),
         };
-        let now = |incarnation, process, term| Seen {
+        let now = |incarnation, process, term| HighWaterMark {
             incarnation,
             process,
             vote: Some(Vote::new(term, 1)),

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use crate::core::Core;
 use crate::store::Store;
 use crate::transport::Transport;
-use crate::transport::wire::Kind;
+use crate::transport::wire::StreamKind;
 use crate::{Cluster, beat, limits};
 
 /// Why a node must not answer from its data.
@@ -112,7 +112,7 @@ pub(crate) struct Availability {
 
 impl Availability {
     pub(crate) fn new(store: &Store) -> Self {
-        let fenced = store.fault().fenced.clone();
+        let fenced = store.error_latch().fenced.clone();
         Self {
             rows: Mutex::new(fenced.child_token()),
             fenced,
@@ -180,7 +180,7 @@ impl Drop for SnapshotProgress<'_> {
 
 impl Core {
     pub(crate) fn unavailable(&self) -> Option<Unavailable> {
-        if let Some(why) = self.fence() {
+        if let Some(why) = self.fence_reason() {
             return Some(Unavailable::fenced(&why));
         }
         if let Some(progress) = self.availability.snapshot.lock().clone() {
@@ -203,7 +203,7 @@ impl Cluster {
     }
 
     /// After a start, waits until [`Cluster::unavailable`] can tell whether this node is behind.
-    pub async fn started(&self) {
+    pub async fn wait_started(&self) {
         self.core.availability.started.cancelled().await;
     }
 
@@ -239,7 +239,7 @@ pub(crate) async fn report_regularly(core: Arc<Core>) {
     }
     core.availability.started.cancel();
     let (mut every, mut events) = (
-        beat::every(limits::PROGRESS_INTERVAL),
+        beat::aligned_interval(limits::PROGRESS_INTERVAL),
         core.events.subscribe(),
     );
     let mut was_unavailable = false;
@@ -271,7 +271,13 @@ pub(crate) async fn report(
     peers: Vec<NodeNumber>,
     state: Option<Unavailable>,
 ) {
-    let send =
-        |node| transport.ask::<_, ()>(node, Kind::Availability, &state, limits::PROGRESS_INTERVAL);
+    let send = |node| {
+        transport.rpc::<_, ()>(
+            node,
+            StreamKind::Availability,
+            &state,
+            limits::PROGRESS_INTERVAL,
+        )
+    };
     join_all(peers.into_iter().map(send)).await;
 }

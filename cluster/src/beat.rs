@@ -16,15 +16,15 @@ static FIRST: LazyLock<Instant> = LazyLock::new(Instant::now);
 
 /// The last common moment that is not later than `pause` from now. For a `pause` below 50 ms it may
 /// have passed.
-pub fn within(pause: Duration) -> Instant {
+pub fn aligned_deadline(pause: Duration) -> Instant {
     let first = *FIRST;
     last_until(Instant::now() + pause, first)
 }
 
 /// Ticks at once, and then at common moments that are `period` apart: a multiple of 50 ms, or half of
 /// that. Missed ticks are left out.
-pub fn every(period: Duration) -> Interval {
-    let mut ticks = interval_at(within(Duration::ZERO), period);
+pub fn aligned_interval(period: Duration) -> Interval {
+    let mut ticks = interval_at(aligned_deadline(Duration::ZERO), period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     ticks
 }

@@ -9,14 +9,14 @@ const RECHECK: Duration = Duration::from_millis(500);
 
 impl Cluster {
     /// Waits until `condition` holds. It must depend on the replicated state alone.
-    pub async fn until(&self, condition: impl Fn() -> bool) {
+    pub async fn wait_until(&self, condition: impl Fn() -> bool) {
         let mut applied = self.applied();
         loop {
             applied.mark_unchanged();
             if condition() {
                 return;
             }
-            let earliest = beat::within(RECHECK);
+            let earliest = beat::aligned_deadline(RECHECK);
             if applied.changed().await.is_err() {
                 // The node is shutting down.
                 std::future::pending::<()>().await;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_lease::{LeaseAnswer, LeaseRequest};
+use strowger_lease::{LeaseRequest, LeaseResponse};
 use strowger_port::{NodeNumber, Proposal};
 
 use crate::core::Core;
@@ -35,7 +35,7 @@ impl Core {
                 .then(|| wall_clock_ms().saturating_add_signed(request.offset_ms))
         };
         if let Some(system_ms) = request.system_ms.or_else(derived) {
-            self.clock.read(from, system_ms, now);
+            self.clock.record_reading(from, system_ms, now);
         }
         if self.clock.is_synced() {
             self.clock.stamp_ms(now)
@@ -45,7 +45,7 @@ impl Core {
     }
 
     /// Follows the clock of a leader that has granted a lease, which was requested at `sent`.
-    pub fn follow_clock(&self, answer: &LeaseAnswer, sent: BootTime) {
+    pub fn follow_clock(&self, answer: &LeaseResponse, sent: BootTime) {
         let (now, system_ms) = (BootTime::now(), wall_clock_ms());
         // An older release stamps with its system clock, which counts only if ours agrees.
         let agrees =
@@ -66,7 +66,7 @@ impl Core {
 pub async fn steer(core: Arc<Core>) {
     let mut events = core.events.subscribe();
     while !core.stop.is_cancelled() {
-        if core.leads_up_to_date() && core.may_lead() {
+        if core.is_caught_up_leader() && core.can_lead() {
             steer_once(&core).await;
         } else {
             core.clock.resign();
@@ -74,7 +74,7 @@ pub async fn steer(core: Arc<Core>) {
         if core.leader() != Some(core.node) || core.fenced_off.lock().is_some() {
             core.next_event(&mut events).await;
         } else if core.clock.is_synced() {
-            tokio::time::sleep_until(beat::within(STEER_INTERVAL)).await;
+            tokio::time::sleep_until(beat::aligned_deadline(STEER_INTERVAL)).await;
         } else {
             tokio::time::sleep(START_INTERVAL).await;
         }
@@ -96,6 +96,6 @@ async fn steer_once(core: &Core) {
     };
     if propose::append(core, vec![proposal], now).await.is_ok() {
         tracing::info!(by_ms, cause = ?step.cause, "cluster time stepped");
-        core.clock.stepped();
+        core.clock.on_step_applied();
     }
 }

@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strowger_lease::{BootTime, Leases, Pulses};
+use strowger_lease::{BootTime, HeartbeatTracker, Leases};
 use strowger_port::{
     IncarnationNumber, Machine, NodeNumber, Outcome, ProposeFuture, Proposer, RequestId, RowsRead,
 };
@@ -21,31 +21,31 @@ use tokio::runtime::Runtime;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use crate::commits::CommitTimes;
+use crate::commits::CommitHistogram;
 use crate::compatibility::Build;
 use crate::config::ClusterConfig;
 use crate::core::{self, Core};
 use crate::error::{CallError, MemberError, OpenError, StoreError};
-use crate::event::{ClusterEvent, ClusterFigures, FencedOff, Liveness, Member};
-use crate::identity::{self, ClusterId, Identity, Token};
-use crate::intake::Intake;
+use crate::event::{ClusterEvent, ClusterStats, FenceReason, Liveness, Member};
+use crate::identity::{self, ClusterId, Identity, JoinToken};
+use crate::intake::ProposalQueue;
 use crate::limits;
 use crate::liveness::{Peers, death, election, silence};
-use crate::propose::{Haste, Origin};
-use crate::raft::backlog::Answers;
+use crate::propose::{ProposalOrigin, ProposalPriority};
+use crate::raft::backlog::MatchIndexes;
 use crate::raft::log::LogStore;
 use crate::raft::machine::{Applier, ApplyOutputs};
 use crate::raft::network::Network;
-use crate::raft::{self, OwnCommand, OwnReply, Raft};
+use crate::raft::{self, InternalCommand, InternalReply, Raft};
 use crate::store::keys::GroupId;
 use crate::store::{Store, StoredRows, Threads};
-use crate::transport::wire::Kind;
-use crate::transport::{Serving, Transport};
+use crate::transport::wire::StreamKind;
+use crate::transport::{ServeFuture, Transport};
 use crate::{admission, amnesia, availability, membership, propose, wipe};
 
 /// The priority class of a daemon's request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lane {
+pub enum RequestPriority {
     /// Small and urgent requests.
     Control,
     /// Large requests; they yield to everything else.
@@ -59,9 +59,9 @@ pub trait PeerHandler: Send + Sync + 'static {
     fn call(
         &self,
         from: NodeNumber,
-        lane: Lane,
+        lane: RequestPriority,
         body: Vec<u8>,
-    ) -> Serving<'_, Result<Vec<u8>, String>>;
+    ) -> ServeFuture<'_, Result<Vec<u8>, String>>;
 
     /// Handles a one-way message. Must not block.
     fn message(&self, from: NodeNumber, body: Vec<u8>);
@@ -153,12 +153,12 @@ impl Cluster {
     }
 
     /// Notes that this node was told to end. From now on the loss of peers is expected.
-    pub fn begin_ending(&self) {
+    pub fn begin_shutdown(&self) {
         self.core.peers.is_ending.store(true, Ordering::Relaxed);
     }
 
-    /// True since [`Cluster::begin_ending`].
-    pub fn is_ending(&self) -> bool {
+    /// True since [`Cluster::begin_shutdown`].
+    pub fn is_shutting_down(&self) -> bool {
         self.core.peers.is_ending.load(Ordering::Relaxed)
     }
 
@@ -180,7 +180,7 @@ impl Cluster {
             tracing::warn!("Raft shutdown timed out");
         }
         let Self { core, owner } = self;
-        core.store.end_rewriting();
+        core.store.cancel_compaction();
         drop(core);
         let runtime = owner.runtime.lock().take();
         end(runtime, owner.threads.as_deref());
@@ -235,7 +235,7 @@ impl Cluster {
 
     /// Like [`Proposer::propose`], with the log index of the entry (0 unless committed).
     pub async fn propose_indexed(&self, command: Vec<u8>, deadline: Duration) -> (Outcome, u64) {
-        let origin = Origin::Here(Haste::Now);
+        let origin = ProposalOrigin::Here(ProposalPriority::Now);
         self.core.propose(command, origin, deadline).await
     }
 
@@ -261,12 +261,12 @@ impl Cluster {
     }
 
     /// True while this node leads and has applied everything that earlier leaders committed.
-    pub fn leads_up_to_date(&self) -> bool {
-        self.core.leads_up_to_date()
+    pub fn is_caught_up_leader(&self) -> bool {
+        self.core.is_caught_up_leader()
     }
 
     /// True while this node holds the leader's lease, so that it is worth taking on new work. That
-    /// does not allow anything that another node might do in its place: see [`Cluster::may_act`].
+    /// does not allow anything that another node might do in its place: see [`Cluster::can_act`].
     pub fn lease_valid(&self) -> bool {
         self.core.lease_valid()
     }
@@ -280,18 +280,18 @@ impl Cluster {
 
     /// True while this node may act on its own: it holds the leader's lease and that of the voters.
     /// The latter is short, and may be missing for a moment on a machine that stood still.
-    pub fn may_act(&self) -> bool {
-        !self.lease_left().is_zero()
+    pub fn can_act(&self) -> bool {
+        !self.lease_remaining().is_zero()
     }
 
     /// Rises when this node may have been declared down, before it may act again.
-    pub fn lease_checks(&self) -> u64 {
-        self.core.pulses.checks() + self.core.leases.lapses()
+    pub fn lease_revalidations(&self) -> u64 {
+        self.core.pulses.revalidations() + self.core.leases.lapses()
     }
 
     /// For how long this node may act on its own if it hears nothing more; zero when it may not.
-    pub fn lease_left(&self) -> Duration {
-        self.core.lease_left()
+    pub fn lease_remaining(&self) -> Duration {
+        self.core.lease_remaining()
     }
 
     /// Whether `node` is alive, as far as this node knows.
@@ -302,8 +302,8 @@ impl Cluster {
     /// On the leader: while `begins` is the last value given for `node`, it is granted no lease,
     /// because a command that declares it down is being proposed. After the call with `true`,
     /// check once more whether the node is really dead.
-    pub fn declares(&self, node: NodeNumber, begins: bool) {
-        self.core.peers.declares(node, begins);
+    pub fn set_declaring_down(&self, node: NodeNumber, begins: bool) {
+        self.core.peers.set_declaring_down(node, begins);
     }
 
     /// Subscribes to events from now on.
@@ -316,13 +316,13 @@ impl Cluster {
     pub fn fence_off(&self, index: u64) {
         let core = self.core.clone();
         self.owner.handle.spawn(async move {
-            core.fence_off(FencedOff::StateDiffers { index });
+            core.fence_off(FenceReason::StateDiffers { index });
         });
     }
 
     /// The reason why this node is fenced off, if it is.
-    pub fn fenced_off(&self) -> Option<FencedOff> {
-        self.core.fence()
+    pub fn fence_reason(&self) -> Option<FenceReason> {
+        self.core.fence_reason()
     }
 
     /// The program of this node.
@@ -331,7 +331,7 @@ impl Cluster {
     }
 
     /// Members that were refused for their build, and have not connected with another since.
-    pub fn incompatible(&self) -> Vec<(NodeNumber, Build)> {
+    pub fn incompatible_nodes(&self) -> Vec<(NodeNumber, Build)> {
         let refused = self.core.transport.incompatible().into_iter();
         refused
             .filter(|(node, _)| self.members().iter().any(|member| member.node == *node))
@@ -341,7 +341,7 @@ impl Cluster {
 
     /// Members that came back with data older than what they had acknowledged, as far as this
     /// node has seen. They are fenced off.
-    pub fn forgetful(&self) -> Vec<NodeNumber> {
+    pub fn amnesiac_nodes(&self) -> Vec<NodeNumber> {
         self.core
             .peers_with_lost_data
             .lock()
@@ -352,18 +352,18 @@ impl Cluster {
 
     /// Nodes that were admitted with a join token and have never started. Reads the store, so call
     /// it from a thread that may block.
-    pub fn awaited(&self) -> Vec<NodeNumber> {
+    pub fn pending_joins(&self) -> Vec<NodeNumber> {
         let core = &self.core;
         let members: BTreeSet<NodeNumber> =
             core.members().iter().map(|member| member.node).collect();
-        let found = admission::awaited(&core.store, core.group, core.date_ms(), &members);
+        let found = admission::pending_joins(&core.store, core.group, core.date_ms(), &members);
         // A store that cannot be read is reported by those who need its rows.
         found.unwrap_or_default()
     }
 
     /// Figures of agreement and storage.
-    pub fn figures(&self) -> ClusterFigures {
-        self.core.figures()
+    pub fn stats(&self) -> ClusterStats {
+        self.core.stats()
     }
 
     /// The members as this node knows them.
@@ -386,20 +386,22 @@ impl Cluster {
         &self,
         node: Option<NodeNumber>,
         ttl: Duration,
-    ) -> Result<Token, MemberError> {
+    ) -> Result<JoinToken, MemberError> {
         let core = self.core.clone();
         self.run(async move {
             let ttl = u64::try_from(ttl.min(limits::TOKEN_TTL_MAX).as_millis()).unwrap_or(0);
             let expires_ms = core.date_ms().saturating_add(ttl);
-            let (token, secret_hash) = core.identity.token(core.member_addresses(), expires_ms);
-            let command = OwnCommand::Invite {
+            let (token, secret_hash) = core
+                .identity
+                .issue_token(core.member_addresses(), expires_ms);
+            let command = InternalCommand::Invite {
                 secret_hash,
                 node,
                 expires_ms,
             };
-            match core.own(command, Duration::from_secs(5)).await {
-                Some(OwnReply::Done) => Ok(token),
-                Some(OwnReply::NodeTaken(node)) => Err(MemberError::Refused(format!(
+            match core.propose_internal(command, Duration::from_secs(5)).await {
+                Some(InternalReply::Done) => Ok(token),
+                Some(InternalReply::NodeTaken(node)) => Err(MemberError::Refused(format!(
                     "node ID {node} is already in use"
                 ))),
                 Some(other) => Err(MemberError::Refused(format!("{other:?}"))),
@@ -462,7 +464,7 @@ impl Cluster {
     }
 
     /// The log entry up to which nothing deleted is left on this node's disk.
-    pub fn wiped(&self) -> u64 {
+    pub fn wiped_index(&self) -> u64 {
         self.core.wiped.load(Ordering::Relaxed)
     }
 
@@ -471,8 +473,8 @@ impl Cluster {
     ///
     /// # Errors
     /// [`StoreError`] when the store cannot be read.
-    pub fn has_remains(&self) -> Result<bool, StoreError> {
-        wipe::has_remains(&self.core.store)
+    pub fn has_pending_wipe(&self) -> Result<bool, StoreError> {
+        wipe::has_pending_wipe(&self.core.store)
     }
 
     /// Sets the handler for requests from other daemons.
@@ -487,14 +489,14 @@ impl Cluster {
     pub async fn call(
         &self,
         node: NodeNumber,
-        lane: Lane,
+        lane: RequestPriority,
         body: Vec<u8>,
         deadline: Duration,
     ) -> Result<Vec<u8>, CallError> {
         let core = self.core.clone();
         let kind = match lane {
-            Lane::Control => Kind::Call,
-            Lane::Bulk => Kind::CallBulk,
+            RequestPriority::Control => StreamKind::Call,
+            RequestPriority::Bulk => StreamKind::CallBulk,
         };
         let asked = self.run(async move {
             if node == core.node {
@@ -530,25 +532,27 @@ impl Proposer for Cluster {
         Box::pin(async move { self.propose_indexed(command, deadline).await.0 })
     }
 
-    fn propose_patiently(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
-        let proposed = self
-            .core
-            .propose(command, Origin::Here(Haste::InCompany), deadline);
+    fn propose_deferred(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
+        let proposed = self.core.propose(
+            command,
+            ProposalOrigin::Here(ProposalPriority::InCompany),
+            deadline,
+        );
         Box::pin(async move { proposed.await.0 })
     }
 
-    fn propose_at_once(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
-        let proposed = self.core.propose(command, Origin::Urgent, deadline);
+    fn propose_urgent(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
+        let proposed = self.core.propose(command, ProposalOrigin::Urgent, deadline);
         Box::pin(async move { proposed.await.0 })
     }
 
-    fn propose_again(
+    fn retry_proposal(
         &self,
         request: RequestId,
         command: Vec<u8>,
         deadline: Duration,
     ) -> ProposeFuture<'_> {
-        Box::pin(self.core.propose_again(request, command, deadline))
+        Box::pin(self.core.retry_proposal(request, command, deadline))
     }
 }
 
@@ -609,7 +613,7 @@ async fn start(
     let store = Store::open_with(&store_dir, config.store_files_max).map_err(unopened)?;
     threads.get_or_init(|| store.threads().clone());
     store
-        .fault()
+        .error_latch()
         .data_dir
         .get_or_init(|| config.data_dir.clone());
     // Compare before a new incarnation is counted: otherwise an old store would catch up by being
@@ -621,11 +625,11 @@ async fn start(
             incarnations,
         });
     }
-    if let Some(forgot) = amnesia::remembered(&store)? {
+    if let Some(forgot) = amnesia::stored_fence(&store)? {
         return Err(OpenError::FencedOff(forgot));
     }
     let incarnation = store.next_incarnation()?;
-    identity::note_incarnation(&config.data_dir, incarnation)?;
+    identity::record_incarnation(&config.data_dir, incarnation)?;
     let syncs = Arc::new(AtomicU64::new(0));
     let log = LogStore::open(store.clone(), group, syncs.clone())?;
     let outputs = ApplyOutputs::default();
@@ -640,7 +644,7 @@ async fn start(
     for (node, address) in &identity.seeds {
         transport.set_address(*node, address);
     }
-    let answers = Answers::default();
+    let answers = MatchIndexes::default();
     let network = Network {
         node: identity.node,
         transport: transport.clone(),
@@ -658,7 +662,7 @@ async fn start(
     .await
     // The library applies committed entries immediately, so this may fail here.
     .map_err(|error| match outputs.beyond.get() {
-        Some(level) => OpenError::FencedOff(FencedOff::TooOld(*level)),
+        Some(level) => OpenError::FencedOff(FenceReason::TooOld(*level)),
         None => OpenError::Agreement(error.to_string()),
     })?;
     // From here on this node acknowledges entries that the copy of an unfinished repair lacks.
@@ -679,13 +683,13 @@ async fn start(
         transport,
         peers: Arc::new(Peers::new(events.clone())),
         leases: Leases::new(config.timing.lease),
-        pulses: Arc::new(Pulses::new(identity.node, BootTime::now())),
-        watch: death::thread(store.threads(), stop.clone())?,
+        pulses: Arc::new(HeartbeatTracker::new(identity.node, BootTime::now())),
+        watch: death::spawn_thread(store.threads(), stop.clone())?,
         events,
         handler: arc_swap::ArcSwapOption::empty(),
-        intake: Intake::default(),
+        intake: ProposalQueue::default(),
         sequence: AtomicU64::new(0),
-        commits: CommitTimes::default(),
+        commits: CommitHistogram::default(),
         forced_elections: AtomicU64::new(0),
         fenced_off: Mutex::new(None),
         availability: availability::Availability::new(&store),
@@ -700,7 +704,7 @@ async fn start(
         peers_with_lost_data: Mutex::default(),
         receiving: tokio::sync::Mutex::new(()),
         changing: tokio::sync::Mutex::new(()),
-        wiped: AtomicU64::new(wipe::wiped(&store)?),
+        wiped: AtomicU64::new(wipe::wiped_index(&store)?),
         stop,
         identity,
         store,
@@ -713,8 +717,8 @@ async fn start(
 
 /// A disk error may be temporary, so it gets its own variant; all others are errors of the store.
 fn unopened(error: StoreError) -> OpenError {
-    if error.is_of_disk() {
-        return OpenError::FencedOff(FencedOff::Disk(error.to_string()));
+    if error.is_io() {
+        return OpenError::FencedOff(FenceReason::Disk(error.to_string()));
     }
     error.into()
 }
@@ -728,7 +732,7 @@ fn unrepairable(error: StoreError) -> OpenError {
                 why: format!("{}: {source}", path.display()),
             }
         }
-        StoreError::Beyond(level) => OpenError::FencedOff(FencedOff::TooOld(level)),
+        StoreError::Beyond(level) => OpenError::FencedOff(FenceReason::TooOld(level)),
         error => error.into(),
     }
 }
@@ -753,13 +757,13 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
     let (deaths, died) = mpsc::channel(limits::MEMBERS_MAX);
     let (silent, fell_silent) = mpsc::channel(limits::MEMBERS_MAX);
     let watcher = death::Watcher {
-        member: core.member(),
+        member: core.watch_identity(),
         transport: core.transport.clone(),
         peers: core.peers.clone(),
         deaths,
         silent,
     };
-    let answering = death::answer(listener, watcher.member.clone(), core.stop.clone());
+    let answering = death::serve_watchers(listener, watcher.member.clone(), core.stop.clone());
     core.watch.spawn(answering);
     core.transport.start(core.clone());
     spawn("raft-metrics", core, move |core| {
@@ -770,13 +774,13 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
     spawn("lease-check", core, core::check_leases_and_clocks);
     spawn("store-faults", core, core::watch_store_faults);
     spawn("availability", core, availability::report_regularly);
-    spawn("log-compaction", core, crate::raft::size::bound);
+    spawn("log-compaction", core, crate::raft::size::enforce_limit);
     spawn("disk-stalls", core, core::watch_disk_stalls);
-    spawn("learner-promotion", core, membership::promote);
-    spawn("peer-discovery", core, membership::introduce);
+    spawn("learner-promotion", core, membership::promote_learners);
+    spawn("peer-discovery", core, membership::announce_self);
     spawn("amnesia-check", core, amnesia::check);
     spawn("amnesia-report", core, amnesia::report_regularly);
-    spawn("proposals", core, propose::pump);
+    spawn("proposals", core, propose::run_batcher);
     spawn_consumer(
         "failure-detector",
         core,
@@ -786,8 +790,8 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
             loop {
                 tokio::select! {
                     () = core.stop.cancelled() => return,
-                    Some(dead) = died.recv() => tokio::spawn(election::after_death(core.clone(), dead)),
-                    Some(node) = fell_silent.recv() => tokio::spawn(silence::follow(core.clone(), node)),
+                    Some(dead) = died.recv() => tokio::spawn(election::on_node_failure(core.clone(), dead)),
+                    Some(node) = fell_silent.recv() => tokio::spawn(silence::handle_silence(core.clone(), node)),
                 };
             }
         },

@@ -11,23 +11,23 @@ pub const BOUNDS_MS: [u64; 10] = [2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000]
 
 /// Times of commits since the start of the node.
 #[derive(Debug, Default)]
-pub struct CommitTimes {
+pub struct CommitHistogram {
     classes: [AtomicU64; BOUNDS_MS.len() + 1],
     sum_us: AtomicU64,
 }
 
 /// The counts at one moment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct CommitFigures {
+pub struct CommitStats {
     /// Commits by class of their time; the last class has no limit.
     pub classes: [u64; BOUNDS_MS.len() + 1],
     /// Sum of all times, in microseconds.
     pub sum_us: u64,
 }
 
-impl CommitTimes {
+impl CommitHistogram {
     /// Counts a commit.
-    pub fn add(&self, took: Duration) {
+    pub fn record(&self, took: Duration) {
         let fits = |bound: &u64| took <= Duration::from_millis(*bound);
         let class = BOUNDS_MS.iter().position(fits).unwrap_or(BOUNDS_MS.len());
         if let Some(count) = self.classes.get(class) {
@@ -38,10 +38,10 @@ impl CommitTimes {
     }
 
     /// The counts so far.
-    pub fn figures(&self) -> CommitFigures {
-        let mut figures = CommitFigures {
+    pub fn stats(&self) -> CommitStats {
+        let mut figures = CommitStats {
             sum_us: self.sum_us.load(Ordering::Relaxed),
-            ..CommitFigures::default()
+            ..CommitStats::default()
         };
         for (shown, count) in figures.classes.iter_mut().zip(&self.classes) {
             *shown = count.load(Ordering::Relaxed);
@@ -56,11 +56,11 @@ mod tests {
 
     #[test]
     fn commits_are_counted_by_class() {
-        let times = CommitTimes::default();
+        let times = CommitHistogram::default();
         for ms in [1, 2, 3, 2_000, 9_000] {
-            times.add(Duration::from_millis(ms));
+            times.record(Duration::from_millis(ms));
         }
-        let figures = times.figures();
+        let figures = times.stats();
         assert_eq!(figures.classes, [2, 1, 0, 0, 0, 0, 0, 0, 0, 1, 1]);
         assert_eq!(figures.sum_us, 11_006_000);
     }

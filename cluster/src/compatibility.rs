@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use strowger_port::{FEATURE_LEVEL, NodeNumber};
 
 use crate::core::Core;
-use crate::event::FencedOff;
+use crate::event::FenceReason;
 
 /// The program that a node runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,14 +56,14 @@ impl Core {
         &self,
         voters: &BTreeSet<NodeNumber>,
         needed: usize,
-    ) -> Option<FencedOff> {
+    ) -> Option<FenceReason> {
         let refused = self.transport.incompatible();
         let remaining = voters.iter().filter(|node| !refused.contains_key(node));
         let is_outvoted = remaining.count() < needed;
         let (node, peer) = refused
             .into_iter()
             .find(|(_, peer)| peer.has_lease || is_outvoted)?;
-        Some(FencedOff::Incompatible {
+        Some(FenceReason::Incompatible {
             node,
             ours: self.config.build.version.clone(),
             theirs: peer.build.version,

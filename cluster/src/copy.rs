@@ -13,13 +13,14 @@ use strowger_port::{NodeNumber, Table};
 use crate::cluster::Cluster;
 use crate::error::StoreError;
 use crate::limits;
-use crate::raft::snapshot::{Chunk, Pin, Staged, Staging, encode_chunk};
+use crate::raft::snapshot::{Chunk, PinnedView, SnapshotReader, SnapshotWriter, encode_chunk};
 use crate::store::Family;
 use crate::store::keys::{self, GroupId};
 
 /// The log position of a copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Taken {
+#[serde(rename = "Taken")]
+pub struct CopyPosition {
     /// Term of the last entry that the copy contains.
     pub term: u64,
     /// The leader of that term.
@@ -31,8 +32,8 @@ pub struct Taken {
 /// The rows at one entry, read piece by piece. The store keeps the old versions of these rows
 /// until this is dropped.
 pub struct RowsCopy {
-    taken: Taken,
-    pin: Pin,
+    taken: CopyPosition,
+    pin: PinnedView,
 }
 
 /// Some of the copied rows.
@@ -43,20 +44,20 @@ impl Cluster {
     ///
     /// # Errors
     /// [`StoreError`] when they cannot be read, or nothing was applied yet.
-    pub async fn copy(&self) -> Result<RowsCopy, StoreError> {
+    pub async fn copy_rows(&self) -> Result<RowsCopy, StoreError> {
         let (meta, pin) = self.applier().view().await?;
         let last = meta.last_log_id.ok_or(StoreError::Format {
             what: "the applied position",
             why: "no log entry has been applied yet".to_owned(),
         })?;
-        let taken = Taken::of(last);
+        let taken = CopyPosition::from_log_id(last);
         Ok(RowsCopy { taken, pin })
     }
 }
 
 impl RowsCopy {
     /// The log position of the copy.
-    pub fn taken(&self) -> Taken {
+    pub fn position(&self) -> CopyPosition {
         self.taken
     }
 
@@ -85,7 +86,7 @@ impl CopiedRows {
         let is_here = self.0.family == keys::family_of(table);
         let rows = self.0.rows.iter().filter(move |_| is_here);
         rows.filter_map(move |(key, value)| {
-            let (own, _) = keys::of_row(GroupId::FIRST, key)?;
+            let (own, _) = keys::parse_row(GroupId::FIRST, key)?;
             (own == table).then_some(value.as_slice())
         })
     }
@@ -102,7 +103,7 @@ impl CopiedRows {
 }
 
 /// A file of copied rows.
-pub struct RowsFile(Staging);
+pub struct RowsFile(SnapshotWriter);
 
 impl RowsFile {
     /// Starts a file at `path`, which must not exist.
@@ -111,7 +112,7 @@ impl RowsFile {
     /// The system's error.
     pub fn create(path: &Path) -> io::Result<Self> {
         let file = File::create_new(path)?;
-        Ok(Self(Staging::into_file(path.to_owned(), file)))
+        Ok(Self(SnapshotWriter::from_file(path.to_owned(), file)))
     }
 
     /// Adds rows in their encoded form.
@@ -136,10 +137,10 @@ impl RowsFile {
     /// # Errors
     /// As [`RowsFile::verify`]. Then `each` has had rows of a damaged file.
     pub fn read(path: &Path, mut each: impl FnMut(Table, &[u8], &[u8])) -> io::Result<()> {
-        let mut staged = Staged::open(path)?;
+        let mut staged = SnapshotReader::open(path)?;
         while let Some(chunk) = staged.next()? {
             for (key, value) in &chunk.rows {
-                if let Some((table, key)) = keys::of_row(GroupId::FIRST, key) {
+                if let Some((table, key)) = keys::parse_row(GroupId::FIRST, key) {
                     each(table, key, value);
                 }
             }
@@ -152,11 +153,11 @@ impl RowsFile {
     /// # Errors
     /// As [`RowsFile::read`].
     pub fn any(path: &Path, mut each: impl FnMut(Table, &[u8], &[u8]) -> bool) -> io::Result<bool> {
-        let mut staged = Staged::open(path)?;
+        let mut staged = SnapshotReader::open(path)?;
         while let Some(chunk) = staged.next()? {
             let mut rows = chunk.rows.iter();
             let is_found = rows.any(|(key, value)| {
-                let row = keys::of_row(GroupId::FIRST, key);
+                let row = keys::parse_row(GroupId::FIRST, key);
                 row.is_some_and(|(table, key)| each(table, key, value))
             });
             if is_found {
@@ -173,14 +174,14 @@ impl RowsFile {
     pub fn encoded_chunks(
         path: &Path,
     ) -> io::Result<impl Iterator<Item = io::Result<Vec<u8>>> + use<>> {
-        let mut staged = Staged::open(path)?;
+        let mut staged = SnapshotReader::open(path)?;
         Ok(std::iter::from_fn(move || staged.next_encoded().transpose()).fuse())
     }
 
     /// True if the file at `path` is in the postcard format. Its first chunk then starts with the number
     /// of the `state` family, where MessagePack has a map marker.
     pub fn is_postcard(path: &Path) -> bool {
-        let first = Staged::open(path).and_then(|mut staged| staged.next_encoded());
+        let first = SnapshotReader::open(path).and_then(|mut staged| staged.next_encoded());
         matches!(first, Ok(Some(chunk)) if chunk.first() == Some(&1))
     }
 
@@ -189,7 +190,7 @@ impl RowsFile {
     /// # Errors
     /// The system's error, or `InvalidData` when the file is damaged.
     pub fn verify(path: &Path) -> io::Result<()> {
-        Staged::verify(path)
+        SnapshotReader::verify(path)
     }
 }
 

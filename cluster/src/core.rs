@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use arc_swap::ArcSwapOption;
 use openraft::type_config::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
-use strowger_lease::{ClusterClock, LeaseAnswer, LeaseRequest, Leases, Pulses};
+use strowger_lease::{ClusterClock, HeartbeatTracker, LeaseRequest, LeaseResponse, Leases};
 use strowger_port::{IncarnationNumber, NodeNumber};
 use tokio::sync::broadcast;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -17,24 +17,24 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use crate::availability::Availability;
 use crate::beat;
 use crate::cluster::PeerHandler;
-use crate::commits::CommitTimes;
+use crate::commits::CommitHistogram;
 use crate::config::ClusterConfig;
-use crate::event::{ClusterEvent, ClusterFigures, FencedOff, Liveness};
+use crate::event::{ClusterEvent, ClusterStats, FenceReason, Liveness};
 use crate::identity::Identity;
-use crate::intake::Intake;
+use crate::intake::ProposalQueue;
 use crate::limits;
-use crate::liveness::clocks::Clocks;
+use crate::liveness::clocks::ClockConverter;
 use crate::liveness::death::Watcher;
 use crate::liveness::election::Position;
 use crate::liveness::{BootTime, Peers, silence, succession};
-use crate::raft::backlog::Answers;
+use crate::raft::backlog::MatchIndexes;
 use crate::raft::log::LogStore;
 use crate::raft::machine::{Applier, ApplyOutputs};
 use crate::raft::{Raft, StoredMembership, wall_clock_ms};
 use crate::store::Store;
 use crate::store::keys::GroupId;
 use crate::transport::Transport;
-use crate::transport::wire::Kind;
+use crate::transport::wire::StreamKind;
 
 /// Shared by the tasks of one node.
 pub struct Core {
@@ -47,25 +47,25 @@ pub struct Core {
     pub data_dir: PathBuf,
     pub raft: Raft,
     pub log: LogStore,
-    pub answers: Answers,
+    pub answers: MatchIndexes,
     pub applier: Applier,
     pub outputs: ApplyOutputs,
     pub syncs: Arc<AtomicU64>,
     pub transport: Arc<Transport>,
     pub peers: Arc<Peers>,
     pub leases: Leases,
-    pub pulses: Arc<Pulses>,
+    pub pulses: Arc<HeartbeatTracker>,
     /// Runs the tasks of the death watch.
     pub watch: tokio::runtime::Handle,
     pub clock: Arc<ClusterClock>,
     pub events: broadcast::Sender<ClusterEvent>,
     pub handler: ArcSwapOption<Arc<dyn PeerHandler>>,
     /// Proposals wait here until they go into an entry or to the leader.
-    pub intake: Intake,
+    pub intake: ProposalQueue,
     pub sequence: AtomicU64,
-    pub commits: CommitTimes,
+    pub commits: CommitHistogram,
     pub forced_elections: AtomicU64,
-    pub fenced_off: Mutex<Option<FencedOff>>,
+    pub fenced_off: Mutex<Option<FenceReason>>,
     pub(crate) availability: Availability,
     pub(crate) repairs: crate::repair::source::Sessions,
     /// When the last scrub completed, in ms since 1970 UTC.
@@ -95,7 +95,7 @@ pub struct Core {
 impl Core {
     /// Waits for the next tick of a periodic task; false when the node stops or is fenced
     /// off, which ends such a task.
-    pub(crate) async fn next_turn(&self, pause: &mut tokio::time::Interval) -> bool {
+    pub(crate) async fn next_tick(&self, pause: &mut tokio::time::Interval) -> bool {
         tokio::select! {
             () = self.stop.cancelled() => false,
             _ = pause.tick() => self.fenced_off.lock().is_none(),
@@ -108,7 +108,7 @@ impl Core {
         tokio::select! {
             () = self.stop.cancelled() => {}
             _ = events.recv() => {}
-            () = tokio::time::sleep_until(beat::within(limits::EVENT_AWAITED)) => {}
+            () = tokio::time::sleep_until(beat::aligned_deadline(limits::EVENT_AWAITED)) => {}
         }
     }
 
@@ -119,7 +119,7 @@ impl Core {
 
     /// True while this node leads and has applied an entry of its own term. Then it has also
     /// applied every entry that earlier leaders committed.
-    pub fn leads_up_to_date(&self) -> bool {
+    pub fn is_caught_up_leader(&self) -> bool {
         let last_applied_leader = *self.outputs.last_applied_leader.lock();
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -143,25 +143,25 @@ impl Core {
 
     /// True while this node holds the leader's lease.
     pub fn lease_valid(&self) -> bool {
-        !self.store.fault().fenced.is_cancelled()
+        !self.store.error_latch().fenced.is_cancelled()
             && !self.stalled.load(Ordering::Relaxed)
-            && (self.leases.valid(BootTime::now()) || self.leads_alone())
+            && (self.leases.is_valid(BootTime::now()) || self.leads_alone())
     }
 
     /// For how long this node may act on its own if it hears nothing more; zero when it may not.
-    pub fn lease_left(&self) -> Duration {
+    pub fn lease_remaining(&self) -> Duration {
         let of_leader = if !self.lease_valid() {
             Duration::ZERO
         } else if self.leads_alone() {
             self.leases.length()
         } else {
-            self.leases.left(BootTime::now())
+            self.leases.time_left(BootTime::now())
         };
-        of_leader.min(self.pulses.left(BootTime::now()))
+        of_leader.min(self.pulses.lease_remaining(BootTime::now()))
     }
 
     /// True while a quorum has confirmed this leader recently enough to accept new work.
-    pub fn may_lead(&self) -> bool {
+    pub fn can_lead(&self) -> bool {
         !self.stalled.load(Ordering::Relaxed)
             && (!self.leases.confirmed_remaining(BootTime::now()).is_zero() || self.leads_alone())
     }
@@ -188,13 +188,13 @@ impl Core {
     }
 
     /// Why this node is fenced. A store fault counts at once, before Raft has been stopped.
-    pub fn fence(&self) -> Option<FencedOff> {
+    pub fn fence_reason(&self) -> Option<FenceReason> {
         let why = self.fenced_off.lock().clone();
-        why.or_else(|| self.store.fault().raised())
+        why.or_else(|| self.store.error_latch().fence_reason())
     }
 
     /// Stops voting and serving until a restart or, after corruption or divergence, a repair.
-    pub fn fence_off(self: &Arc<Self>, why: FencedOff) {
+    pub fn fence_off(self: &Arc<Self>, why: FenceReason) {
         {
             let mut fenced = self.fenced_off.lock();
             if fenced.is_some() {
@@ -202,9 +202,9 @@ impl Core {
             }
             *fenced = Some(why.clone());
         }
-        self.store.fault().fenced.cancel();
-        if matches!(why, FencedOff::StateDiffers { .. }) {
-            self.store.fault().persist(&why);
+        self.store.error_latch().fenced.cancel();
+        if matches!(why, FenceReason::StateDiffers { .. }) {
+            self.store.error_latch().persist(&why);
         }
         tracing::error!(%why, "node is self-fencing");
         let _ = self.events.send(ClusterEvent::FencedOff(why));
@@ -217,7 +217,7 @@ impl Core {
     }
 
     /// Figures for the daemon.
-    pub fn figures(&self) -> ClusterFigures {
+    pub fn stats(&self) -> ClusterStats {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let last = metrics.last_log_index.unwrap_or(0);
@@ -231,7 +231,7 @@ impl Core {
                 )
             })
             .collect();
-        ClusterFigures {
+        ClusterStats {
             term: metrics.current_term,
             leader: metrics.current_leader,
             applied: *self.outputs.applied.borrow(),
@@ -246,22 +246,24 @@ impl Core {
             snapshots_installed: self.outputs.figures.installed.load(Ordering::Relaxed),
             snapshots_begun: self.outputs.figures.begun.load(Ordering::Relaxed),
             clock_offset_ms: self.leases.own_offset(),
-            commits: self.commits.figures(),
+            commits: self.commits.stats(),
         }
     }
 
     /// Answers a request for a lease.
-    pub fn grant(&self, from: NodeNumber, request: &LeaseRequest) -> LeaseAnswer {
-        let heard = self.peers.unless_declared(from, request.incarnation, || {
-            if self.fenced_off.lock().is_some() || self.stalled.load(Ordering::Relaxed) {
-                return Duration::ZERO;
-            }
-            let now = BootTime::now();
-            self.confirm_alone(now);
-            self.leases.grant(from, request.offset_ms, now)
-        });
+    pub fn grant_lease(&self, from: NodeNumber, request: &LeaseRequest) -> LeaseResponse {
+        let heard = self
+            .peers
+            .unless_declaring_down(from, request.incarnation, || {
+                if self.fenced_off.lock().is_some() || self.stalled.load(Ordering::Relaxed) {
+                    return Duration::ZERO;
+                }
+                let now = BootTime::now();
+                self.confirm_alone(now);
+                self.leases.grant(from, request.offset_ms, now)
+            });
         let remaining = heard.unwrap_or_default();
-        LeaseAnswer {
+        LeaseResponse {
             remaining_ms: u64::try_from(remaining.as_millis()).unwrap_or(0),
             lease_ms: u64::try_from(self.leases.length().as_millis()).unwrap_or(0),
             wall_ms: wall_clock_ms(),
@@ -270,7 +272,7 @@ impl Core {
     }
 
     /// Waits until this node learns that `leader` is not the leader any more.
-    pub async fn led_by_another(&self, leader: NodeNumber) {
+    pub async fn wait_leader_change(&self, leader: NodeNumber) {
         let mut metrics = self.raft.server_metrics();
         while metrics.borrow_and_update().current_leader == Some(leader) {
             if metrics.changed().await.is_err() {
@@ -291,10 +293,10 @@ impl Core {
         let end = match gap.take_if(|gap| unbroken(gap)) {
             Some(gap) => gap.end,
             None => {
-                let (leader, kind) = (granted.leader, Kind::Position);
+                let (leader, kind) = (granted.leader, StreamKind::Position);
                 let asked = self
                     .transport
-                    .ask::<_, Position>(leader, kind, &(), patience);
+                    .rpc::<_, Position>(leader, kind, &(), patience);
                 let Ok(Position(end)) = asked.await else {
                     return false;
                 };
@@ -342,17 +344,18 @@ struct Gap {
 pub async fn renew_leases(core: Arc<Core>) {
     let mut gap = None;
     let mut check: Option<tokio::task::JoinHandle<()>> = None;
-    let mut pause = beat::every(limits::LEASE_RENEWAL);
+    let mut pause = beat::aligned_interval(limits::LEASE_RENEWAL);
     // The leader that has granted a long lease at the last turn.
     let mut ample = None;
-    while core.next_turn(&mut pause).await {
+    while core.next_tick(&mut pause).await {
         if core.stalled.load(Ordering::Relaxed) {
             continue;
         }
         let Some(leader) = core.leader().filter(|leader| *leader != core.node) else {
             continue;
         };
-        if ample.take() == Some(leader) && core.leases.left(BootTime::now()) >= limits::LEASE_AMPLE
+        if ample.take() == Some(leader)
+            && core.leases.time_left(BootTime::now()) >= limits::LEASE_AMPLE
         {
             continue;
         }
@@ -364,16 +367,16 @@ pub async fn renew_leases(core: Arc<Core>) {
         };
         let sent = BootTime::now();
         let sent_wall = wall_clock_ms();
-        let asked = core.transport.ask::<_, LeaseAnswer>(
+        let asked = core.transport.rpc::<_, LeaseResponse>(
             leader,
-            Kind::Lease,
+            StreamKind::Lease,
             &request,
             core.leases.length() / 2,
         );
         let answer = tokio::select! {
             answer = asked => answer,
             // A new leader should receive our request soon.
-            () = core.led_by_another(leader) => continue,
+            () = core.wait_leader_change(leader) => continue,
         };
         let Ok(answer) = answer else { continue };
         core.follow_clock(&answer, sent);
@@ -383,7 +386,7 @@ pub async fn renew_leases(core: Arc<Core>) {
         let ours = sent_wall.saturating_add(u64::try_from(travel.as_millis() / 2).unwrap_or(0));
         let offset = i64::try_from(ours).unwrap_or(0) - i64::try_from(answer.wall_ms).unwrap_or(0);
         let remaining = Duration::from_millis(answer.remaining_ms);
-        let regains = !remaining.is_zero() && core.leases.note_lapse(answered);
+        let regains = !remaining.is_zero() && core.leases.record_lapse(answered);
         let granted = Granted {
             leader,
             sent,
@@ -391,15 +394,15 @@ pub async fn renew_leases(core: Arc<Core>) {
             remaining,
         };
         if !regains || core.catches_up(&mut gap, granted).await {
-            core.leases.granted(sent, remaining, offset);
+            core.leases.on_granted(sent, remaining, offset);
         }
         let length = Duration::from_millis(answer.lease_ms);
-        core.leases.heard(length);
-        ample = (!core.needs_check()).then_some(leader);
+        core.leases.observe_length(length);
+        ample = (!core.needs_revalidation()).then_some(leader);
         let is_checking = check.as_ref().is_some_and(|check| !check.is_finished());
-        if !remaining.is_zero() && !is_checking && core.needs_check() {
+        if !remaining.is_zero() && !is_checking && core.needs_revalidation() {
             let confirmed = sent.plus(remaining).minus(length);
-            let checking = silence::check(core.clone(), leader, confirmed);
+            let checking = silence::revalidate(core.clone(), leader, confirmed);
             check = Some(tokio::spawn(checking));
         }
     }
@@ -411,9 +414,9 @@ pub async fn follow_raft(core: Arc<Core>, watcher: Watcher) {
     let mut last_leader = (None, 0);
     let mut members = Arc::new(StoredMembership::default());
     let mut watches: HashMap<NodeNumber, DropGuard> = HashMap::new();
-    let mut clocks = Clocks::new();
+    let mut clocks = ClockConverter::new();
     loop {
-        clocks.look();
+        clocks.sample();
         // The metrics change several times for each entry, so do little here.
         let (leader, acked, running, membership) = {
             let now = metrics.borrow_and_update();
@@ -424,11 +427,11 @@ pub async fn follow_raft(core: Arc<Core>, watcher: Watcher) {
         };
         if leader != last_leader {
             // The leases are reset even if this node was elected again: another node may have led meanwhile.
-            core.leases.lead(false, BootTime::now());
+            core.leases.set_leading(false, BootTime::now());
         }
         core.leases
-            .lead(leader.0 == Some(core.node), BootTime::now());
-        if let Some(at) = acked.and_then(|at| clocks.moment_of(at)) {
+            .set_leading(leader.0 == Some(core.node), BootTime::now());
+        if let Some(at) = acked.and_then(|at| clocks.to_boot_time(at)) {
             core.leases.confirm(at);
         }
         if leader != last_leader {
@@ -440,7 +443,7 @@ pub async fn follow_raft(core: Arc<Core>, watcher: Watcher) {
         }
         if membership != members {
             // Old and new quorums may not overlap, so there may be leases that this node does not know of.
-            core.leases.unsure(BootTime::now());
+            core.leases.set_uncertain_until(BootTime::now());
             let voters = membership.membership().get_joint_config();
             core.answers.set_voters(voters.clone());
             watch_members(&core, &membership, &mut watches, &watcher);
@@ -452,10 +455,10 @@ pub async fn follow_raft(core: Arc<Core>, watcher: Watcher) {
         {
             // Raft ends when applying fails. Report that cause, because the operator needs
             // it.
-            let fault = core.store.fault().raised();
-            let too_old = core.outputs.beyond.get().copied().map(FencedOff::TooOld);
+            let fault = core.store.error_latch().fence_reason();
+            let too_old = core.outputs.beyond.get().copied().map(FenceReason::TooOld);
             let why = fault.or(too_old);
-            core.fence_off(why.unwrap_or_else(|| FencedOff::Agreement(error.to_string())));
+            core.fence_off(why.unwrap_or_else(|| FenceReason::Agreement(error.to_string())));
         }
         tokio::select! {
             () = core.stop.cancelled() => return,
@@ -495,7 +498,7 @@ fn watch_members(
 
 /// On the leader: finds members whose lease has certainly run out, and clocks that are wrong.
 pub async fn check_leases_and_clocks(core: Arc<Core>) {
-    let mut pause = beat::every(limits::LEASE_MARGIN);
+    let mut pause = beat::aligned_interval(limits::LEASE_MARGIN);
     let mut events = core.events.subscribe();
     let mut alarmed = BTreeSet::new();
     let mut handed_over: Option<Instant> = None;
@@ -505,7 +508,7 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
             _ = pause.tick() => {}
         }
         if core.leader() != Some(core.node) {
-            core.peers.withdraw();
+            core.peers.clear_lease_verdicts();
             // The new leader watches the clocks now.
             alarmed.clear();
             // Every change of the leader is an event. Until then there is nothing to judge here.
@@ -514,12 +517,12 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
         }
         let now = BootTime::now();
         core.confirm_alone(now);
-        core.check_as_leader();
-        succession::ask_voters(&core).await;
+        core.revalidate_as_leader();
+        succession::poll_voters(&core).await;
         let now = BootTime::now();
         for member in core.members() {
-            if member.node != core.node && core.leases.surely_over(member.node, now) {
-                core.peers.lease_over(member.node);
+            if member.node != core.node && core.leases.has_expired(member.node, now) {
+                core.peers.mark_lease_expired(member.node);
             }
         }
         for (node, offset_ms) in core.leases.offsets_from_median(core.node) {
@@ -553,7 +556,7 @@ async fn step_down(core: &Core) {
         .filter(|(_, offset)| offset.abs() > limits::CLOCK_OFFSET_MAX_MS)
         .map(|(node, _)| node)
         .collect();
-    let heir = core.heir(|node| !off.contains(&node));
+    let heir = core.pick_successor(|node| !off.contains(&node));
     if let Some(heir) = heir
         && let Err(error) = core.raft.trigger().transfer_leader(heir).await
     {
@@ -564,13 +567,13 @@ async fn step_down(core: &Core) {
 /// Gives up lease and leadership while the disk does not answer. A node whose writes hang applies
 /// nothing, but a leader could go on sending heartbeats, which need no disk.
 pub async fn watch_disk_stalls(core: Arc<Core>) {
-    let mut pause = beat::every(limits::DISK_LOOK);
+    let mut pause = beat::aligned_interval(limits::DISK_LOOK);
     loop {
         tokio::select! {
             () = core.stop.cancelled() => return,
             _ = pause.tick() => {}
         }
-        let stalled = core.store.writing_for() > limits::DISK_STALL_MAX;
+        let stalled = core.store.oldest_write_age() > limits::DISK_STALL_MAX;
         if core.stalled.swap(stalled, Ordering::Relaxed) == stalled {
             continue;
         }
@@ -585,9 +588,9 @@ pub async fn watch_disk_stalls(core: Arc<Core>) {
 
 /// Fences this node off when the store reports a fault.
 pub async fn watch_store_faults(core: Arc<Core>) {
-    let mut fault = core.store.fault().watch();
+    let mut fault = core.store.error_latch().watch();
     loop {
-        if let Some(why) = core.store.fault().raised() {
+        if let Some(why) = core.store.error_latch().fence_reason() {
             return core.fence_off(why);
         }
         tokio::select! {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use strowger_port::NodeNumber;
 
-use crate::event::FencedOff;
+use crate::event::FenceReason;
 
 /// Reading or writing the store failed.
 #[derive(Debug, thiserror::Error)]
@@ -54,7 +54,7 @@ impl StoreError {
     }
 
     /// True when the system refused a file operation. The stored data may still be sound.
-    pub fn is_of_disk(&self) -> bool {
+    pub fn is_io(&self) -> bool {
         match self {
             Self::Engine(error) => error.kind() == rocksdb::ErrorKind::IOError,
             Self::File { .. } => true,
@@ -144,7 +144,7 @@ pub enum OpenError {
     /// The node is fenced off: with this data, or with this version of the program, it can never
     /// take part.
     #[error("{0}")]
-    FencedOff(FencedOff),
+    FencedOff(FenceReason),
     /// An earlier run was fenced for corruption or divergence, with this message.
     #[error("{0}")]
     StillFenced(String),

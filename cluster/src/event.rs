@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use strowger_port::{IncarnationNumber, NodeNumber};
 
-use crate::commits::CommitFigures;
+use crate::commits::CommitStats;
 
 /// Whether a peer is alive, as far as this node knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +35,7 @@ pub enum Liveness {
 
 /// The reason why a node is fenced off, that is, stopped voting and serving.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum FencedOff {
+pub enum FenceReason {
     /// A stored value did not match its checksum.
     #[error("SW0401: the store is corrupt: {0}")]
     Store(String),
@@ -112,7 +112,7 @@ pub enum ClusterEvent {
     /// Members, their roles or addresses changed.
     Membership,
     /// This node stopped voting and serving.
-    FencedOff(FencedOff),
+    FencedOff(FenceReason),
 }
 
 /// Role of a member.
@@ -143,7 +143,7 @@ pub struct Member {
 
 /// Figures of agreement and storage on this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ClusterFigures {
+pub struct ClusterStats {
     /// Present term.
     pub term: u64,
     /// Present leader.
@@ -175,5 +175,5 @@ pub struct ClusterFigures {
     /// Estimated distance of this node's clock from the leader's, in milliseconds.
     pub clock_offset_ms: i64,
     /// How long the commands that this node proposed took to be committed.
-    pub commits: CommitFigures,
+    pub commits: CommitStats,
 }

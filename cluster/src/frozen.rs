@@ -9,26 +9,26 @@ use openraft::raft::{
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use strowger_frozen::Listing;
-use strowger_lease::{LeaseAnswer, LeaseRequest};
+use strowger_lease::{LeaseRequest, LeaseResponse};
 use strowger_port::FEATURE_LEVEL;
 use strowger_port::{NodeNumber, Proposal};
 
-use crate::amnesia::{AmnesiaAnswer, AmnesiaReport, Seen};
-use crate::identity::{BootstrapReply, BootstrapRequest, Identity, Token};
+use crate::amnesia::{AmnesiaReport, AmnesiaResponse, HighWaterMark};
+use crate::identity::{BootstrapReply, BootstrapRequest, Identity, JoinToken};
 use crate::liveness::election::Position;
-use crate::liveness::silence::SilenceQuestion;
+use crate::liveness::silence::SilenceQuery;
 use crate::liveness::succession::SinceOtherLeader;
-use crate::membership::{Hello, HelloAnswer};
-use crate::propose::Answer;
-use crate::propose::Haste;
-use crate::raft::machine::{Applied, Installing};
+use crate::membership::{Hello, HelloResponse};
+use crate::propose::ProposalPriority;
+use crate::propose::ProposalResult;
+use crate::raft::machine::{AppliedPosition, InstallMarker};
 use crate::raft::network::SnapshotHeader;
 use crate::raft::snapshot::Chunk;
-use crate::raft::{Entry, LogId, OwnCommand, OwnReply, Payload, Types, Vote};
+use crate::raft::{Entry, InternalCommand, InternalReply, LogId, Payload, Types, Vote};
 use crate::repair::source::{RepairPeer, RepairRequest, RepairSnapshot};
 use crate::store::{decode, encode};
 use crate::transport::handshake::BuildAnnouncement;
-use crate::transport::wire::Kind;
+use crate::transport::wire::StreamKind;
 use crate::{admission, copy};
 
 /// A listing under construction.
@@ -51,16 +51,16 @@ fn log_snapshot_and_what_is_local_keep_their_encodings() {
     Added(Listing::default())
         .and::<Entry>("Entry")
         .and::<Payload>("Payload")
-        .and::<OwnCommand>("OwnCommand")
+        .and::<InternalCommand>("OwnCommand")
         .and::<Vote>("Vote")
         .and::<Option<LogId>>("Option<LogId>")
-        .and::<Applied>("Applied")
-        .and::<Installing>("Installing")
+        .and::<AppliedPosition>("Applied")
+        .and::<InstallMarker>("Installing")
         .and::<Chunk>("Chunk")
-        .and::<copy::Taken>("Taken")
-        .and::<admission::Token>("Token")
+        .and::<copy::CopyPosition>("Taken")
+        .and::<admission::JoinTokenRow>("Token")
         .and::<Identity>("Identity")
-        .and::<Seen>("Seen")
+        .and::<HighWaterMark>("Seen")
         .check("disk");
 }
 
@@ -74,27 +74,27 @@ fn messages_between_nodes_keep_their_encodings() {
         .and::<TransferLeaderRequest<Types>>("TransferLeaderRequest")
         .and::<SnapshotHeader>("SnapshotHeader")
         .and::<SnapshotResponse<Types>>("SnapshotResponse")
-        .and::<(Haste, Vec<Proposal>)>("ProposeRequest")
-        .and::<Vec<Answer>>("Vec<Answer>")
-        .and::<Option<OwnReply>>("Option<OwnReply>")
+        .and::<(ProposalPriority, Vec<Proposal>)>("ProposeRequest")
+        .and::<Vec<ProposalResult>>("Vec<Answer>")
+        .and::<Option<InternalReply>>("Option<OwnReply>")
         .and::<LeaseRequest>("LeaseRequest")
-        .and::<LeaseAnswer>("LeaseAnswer")
+        .and::<LeaseResponse>("LeaseAnswer")
         .and::<Position>("Position")
         .and::<Hello>("Hello")
-        .and::<HelloAnswer>("HelloAnswer")
+        .and::<HelloResponse>("HelloAnswer")
         .and::<NodeNumber>("NodeNumber")
         .and::<AmnesiaReport>("AmnesiaReport")
-        .and::<AmnesiaAnswer>("AmnesiaAnswer")
+        .and::<AmnesiaResponse>("AmnesiaAnswer")
         .and::<Vote>("Vote")
         .and::<SinceOtherLeader>("SinceOtherLeader")
-        .and::<SilenceQuestion>("SilenceQuestion")
+        .and::<SilenceQuery>("SilenceQuestion")
         .and::<crate::Unavailable>("Unavailable")
         .and::<RepairRequest>("RepairRequest")
         .and::<RepairPeer>("RepairPeer")
         .and::<RepairSnapshot>("RepairSnapshot")
         .and::<BootstrapRequest>("BootstrapRequest")
         .and::<BootstrapReply>("BootstrapReply")
-        .and::<Token>("Token")
+        .and::<JoinToken>("Token")
         .and::<BuildAnnouncement>("BuildAnnouncement")
         .check("wire");
 }
@@ -122,7 +122,7 @@ fn kinds_of_requests_keep_their_numbers() {
         "Repair",
     ];
     for (number, name) in (1..).zip(kept) {
-        let kind = Kind::from_byte(number).map(|kind| format!("{kind:?}"));
+        let kind = StreamKind::from_byte(number).map(|kind| format!("{kind:?}"));
         assert_eq!(kind.as_deref(), Some(name), "{number} is on the wire");
     }
 }

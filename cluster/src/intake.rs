@@ -12,27 +12,27 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::limits;
-use crate::propose::{Haste, Origin, Waiting};
+use crate::propose::{PendingProposal, ProposalOrigin, ProposalPriority};
 
 /// Waiting proposals in the order of their arrival. Many add to it, and one pump takes from it.
 #[derive(Default)]
-pub struct Intake {
+pub struct ProposalQueue {
     queue: Mutex<Queue>,
     ready: Notify,
 }
 
 #[derive(Default)]
 struct Queue {
-    waiting: VecDeque<Waiting>,
-    load: Load,
+    waiting: VecDeque<PendingProposal>,
+    load: ProposalLoad,
     /// The pump sleeps until this is true.
-    awaited: Option<fn(&Load) -> bool>,
+    awaited: Option<fn(&ProposalLoad) -> bool>,
     is_closed: bool,
 }
 
 /// A summary of the waiting proposals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Load {
+pub struct ProposalLoad {
     proposals: usize,
     /// Bytes of their commands.
     bytes: usize,
@@ -40,19 +40,19 @@ pub struct Load {
     urgent: usize,
 }
 
-impl Load {
-    fn add(&mut self, one: &Waiting) {
+impl ProposalLoad {
+    fn add(&mut self, one: &PendingProposal) {
         self.proposals += 1;
         self.bytes += one.bytes();
-        self.hasty += usize::from(one.origin.haste() == Haste::Now);
-        self.urgent += usize::from(one.origin == Origin::Urgent);
+        self.hasty += usize::from(one.origin.priority() == ProposalPriority::Now);
+        self.urgent += usize::from(one.origin == ProposalOrigin::Urgent);
     }
 
-    fn remove(&mut self, one: &Waiting) {
+    fn remove(&mut self, one: &PendingProposal) {
         self.proposals -= 1;
         self.bytes -= one.bytes();
-        self.hasty -= usize::from(one.origin.haste() == Haste::Now);
-        self.urgent -= usize::from(one.origin == Origin::Urgent);
+        self.hasty -= usize::from(one.origin.priority() == ProposalPriority::Now);
+        self.urgent -= usize::from(one.origin == ProposalOrigin::Urgent);
     }
 
     /// True if calls are silent until one of these proposals is committed.
@@ -73,9 +73,9 @@ impl Load {
     }
 }
 
-impl Intake {
+impl ProposalQueue {
     /// Adds a proposal. False if too many wait, or if the node has closed.
-    pub fn push(&self, one: Waiting) -> bool {
+    pub fn push(&self, one: PendingProposal) -> bool {
         let mut queue = self.queue.lock();
         if queue.is_closed || queue.waiting.len() >= limits::PROPOSALS_WAITING_MAX {
             return false;
@@ -91,38 +91,38 @@ impl Intake {
     }
 
     /// The proposals that wait now.
-    pub fn load(&self) -> Load {
+    pub fn load(&self) -> ProposalLoad {
         self.queue.lock().load
     }
 
     /// Waits until there is a proposal.
-    pub async fn any(&self) {
+    pub async fn wait_nonempty(&self) {
         self.wait(|load| load.proposals > 0).await;
     }
 
     /// Waits until a proposal is in haste, until there are enough of them, or until the time is over.
-    pub async fn find_company(&self, until: Instant) {
+    pub async fn wait_while_deferred(&self, until: Instant) {
         let found = self.wait(|load| load.hasty > 0 || load.is_enough());
         let _ = tokio::time::timeout_at(until, found).await;
     }
 
     /// Waits until there are enough proposals, until one is urgent, or until the time is over.
-    pub async fn fill(&self, until: Instant) {
-        let _ = tokio::time::timeout_at(until, self.wait(Load::is_enough)).await;
+    pub async fn wait_for_batch(&self, until: Instant) {
+        let _ = tokio::time::timeout_at(until, self.wait(ProposalLoad::is_enough)).await;
     }
 
     /// Waits for this time, unless a proposal is urgent or an entry is full.
     pub async fn linger(&self, time: Duration) {
         if !time.is_zero() {
-            let _ = tokio::time::timeout(time, self.wait(Load::must_go)).await;
+            let _ = tokio::time::timeout(time, self.wait(ProposalLoad::must_go)).await;
         }
     }
 
     /// If many proposals wait and more keep coming, waits for the end of that burst, at most
     /// [`limits::BURST_MAX`]. Those who propose are busy meanwhile, and could not use a reply.
-    pub async fn outlast_burst(&self) {
+    pub async fn wait_burst_end(&self) {
         let until = Instant::now() + limits::BURST_MAX;
-        let mut before = Load::default();
+        let mut before = ProposalLoad::default();
         loop {
             let load = self.load();
             if !load.is_enough() || load.must_go() || load == before || Instant::now() >= until {
@@ -134,11 +134,11 @@ impl Intake {
     }
 
     /// Takes the oldest proposals, as many as one entry holds.
-    pub fn take(&self) -> Vec<Waiting> {
+    pub fn take_batch(&self) -> Vec<PendingProposal> {
         let mut queue = self.queue.lock();
         let mut batch =
             Vec::with_capacity(queue.waiting.len().min(limits::PROPOSALS_PER_ENTRY_MAX));
-        let mut taken = Load::default();
+        let mut taken = ProposalLoad::default();
         while !taken.is_full()
             && let Some(one) = queue.waiting.pop_front()
         {
@@ -159,7 +159,7 @@ impl Intake {
         drop(before);
     }
 
-    async fn wait(&self, is_ready: fn(&Load) -> bool) {
+    async fn wait(&self, is_ready: fn(&ProposalLoad) -> bool) {
         loop {
             {
                 let mut queue = self.queue.lock();
@@ -182,23 +182,27 @@ mod tests {
 
     use super::*;
 
-    const HASTY: Origin = Origin::Here(Haste::Now);
-    const PATIENT: Origin = Origin::Here(Haste::InCompany);
+    const HASTY: ProposalOrigin = ProposalOrigin::Here(ProposalPriority::Now);
+    const PATIENT: ProposalOrigin = ProposalOrigin::Here(ProposalPriority::InCompany);
     const MINUTE: Duration = Duration::from_secs(60);
 
-    fn waiting(origin: Origin, bytes: usize) -> Waiting {
+    fn waiting(origin: ProposalOrigin, bytes: usize) -> PendingProposal {
         let request = RequestId {
             node: 1,
             incarnation: 1,
             sequence: 1,
         };
         let command = vec![0; bytes];
-        Waiting::new(Proposal { request, command }, origin).0
+        PendingProposal::new(Proposal { request, command }, origin).0
     }
 
     /// An intake with `count` proposals. The `later` ones follow, each so many ms after the one before.
-    fn intake(count: usize, origin: Origin, later: Vec<(u64, Origin)>) -> Arc<Intake> {
-        let intake = Arc::new(Intake::default());
+    fn intake(
+        count: usize,
+        origin: ProposalOrigin,
+        later: Vec<(u64, ProposalOrigin)>,
+    ) -> Arc<ProposalQueue> {
+        let intake = Arc::new(ProposalQueue::default());
         (0..count).for_each(|n| assert!(intake.push(waiting(origin, n))));
         let adding = intake.clone();
         tokio::spawn(async move {
@@ -222,11 +226,14 @@ mod tests {
         for (count, later, ms) in [
             (almost + 1, vec![], 0),
             (almost, vec![(5, PATIENT)], 5),
-            (1, vec![(5, HASTY), (5, Origin::Urgent)], 10),
+            (1, vec![(5, HASTY), (5, ProposalOrigin::Urgent)], 10),
             (1, vec![(5, HASTY)], MINUTE.as_millis()),
         ] {
             let intake = intake(count, HASTY, later);
-            assert_eq!(ms_of(intake.fill(Instant::now() + MINUTE)).await, ms);
+            assert_eq!(
+                ms_of(intake.wait_for_batch(Instant::now() + MINUTE)).await,
+                ms
+            );
         }
     }
 
@@ -237,7 +244,7 @@ mod tests {
             (1, vec![(5, PATIENT), (5, HASTY)], 10),
         ] {
             let intake = intake(count, PATIENT, later);
-            let finding = intake.find_company(Instant::now() + MINUTE);
+            let finding = intake.wait_while_deferred(Instant::now() + MINUTE);
             assert_eq!(ms_of(finding).await, ms);
         }
     }
@@ -248,13 +255,13 @@ mod tests {
         for (count, origin, ms) in [
             (1, HASTY, 0),
             (many, HASTY, pause),
-            (many, Origin::Urgent, 0),
+            (many, ProposalOrigin::Urgent, 0),
         ] {
             let intake = intake(count, origin, vec![]);
-            assert_eq!(ms_of(intake.outlast_burst()).await, ms);
+            assert_eq!(ms_of(intake.wait_burst_end()).await, ms);
         }
         let endless = intake(many, HASTY, vec![]);
-        let mut burst = std::pin::pin!(endless.outlast_burst());
+        let mut burst = std::pin::pin!(endless.wait_burst_end());
         let began = Instant::now();
         while futures_util::poll!(&mut burst).is_pending() {
             assert!(endless.push(waiting(HASTY, 1)));
@@ -269,23 +276,29 @@ mod tests {
         for bytes in [limits::ENTRY_BYTES_MAX, 7] {
             assert!(intake.push(waiting(PATIENT, bytes)));
         }
-        let taken = || -> Vec<usize> { intake.take().iter().map(Waiting::bytes).collect() };
+        let taken = || -> Vec<usize> {
+            intake
+                .take_batch()
+                .iter()
+                .map(PendingProposal::bytes)
+                .collect()
+        };
         assert_eq!(taken(), Vec::from_iter(0..limits::PROPOSALS_PER_ENTRY_MAX));
         assert_eq!(
             taken(),
             [limits::PROPOSALS_PER_ENTRY_MAX, limits::ENTRY_BYTES_MAX]
         );
         assert_eq!(taken(), [7]);
-        assert_eq!(intake.load(), Load::default());
+        assert_eq!(intake.load(), ProposalLoad::default());
     }
 
     #[tokio::test]
     async fn full_or_closed_intake_refuses() {
-        let intake = Intake::default();
+        let intake = ProposalQueue::default();
         let pushed = std::iter::repeat_with(|| intake.push(waiting(HASTY, 1)));
         let taken = pushed.take_while(|is_taken| *is_taken).count();
         assert_eq!(taken, limits::PROPOSALS_WAITING_MAX);
         intake.close();
-        assert!(intake.take().is_empty() && !intake.push(waiting(HASTY, 1)));
+        assert!(intake.take_batch().is_empty() && !intake.push(waiting(HASTY, 1)));
     }
 }

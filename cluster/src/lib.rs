@@ -62,8 +62,8 @@ mod transport;
 mod wipe;
 
 pub use availability::Unavailable;
-pub use cluster::{Cluster, Lane, PeerHandler};
+pub use cluster::{Cluster, PeerHandler, RequestPriority};
 pub use compatibility::Build;
 pub use config::{ClusterConfig, Timing};
 pub use error::{CallError, IdentityError, JoinError, MemberError, OpenError, StoreError};
-pub use event::{ClusterEvent, ClusterFigures, FencedOff, Liveness, Member, Role};
+pub use event::{ClusterEvent, ClusterStats, FenceReason, Liveness, Member, Role};

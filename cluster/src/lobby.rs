@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 /// The slots and the connections in them, the oldest first.
-pub struct Lobby {
+pub struct PreAuthLimiter {
     places: usize,
     guests: Mutex<VecDeque<Guest>>,
 }
@@ -24,12 +24,12 @@ struct Guest {
 }
 
 /// One slot; it is free again when this is dropped.
-pub struct Place {
-    lobby: Arc<Lobby>,
+pub struct PreAuthSlot {
+    lobby: Arc<PreAuthLimiter>,
     sent_away: CancellationToken,
 }
 
-impl Lobby {
+impl PreAuthLimiter {
     /// A lobby with this many slots, at least one.
     pub fn new(places: usize) -> Arc<Self> {
         Arc::new(Self {
@@ -39,7 +39,7 @@ impl Lobby {
     }
 
     /// Gives a connection from `source` a slot, if necessary by closing another connection.
-    pub fn enter(self: &Arc<Self>, source: IpAddr) -> Place {
+    pub fn acquire(self: &Arc<Self>, source: IpAddr) -> PreAuthSlot {
         let sent_away = CancellationToken::new();
         let mut guests = self.guests.lock();
         if guests.len() >= self.places
@@ -52,7 +52,7 @@ impl Lobby {
             source,
             sent_away: sent_away.clone(),
         });
-        Place {
+        PreAuthSlot {
             lobby: self.clone(),
             sent_away,
         }
@@ -70,9 +70,9 @@ fn least_missed(guests: &VecDeque<Guest>) -> Option<usize> {
     guests.iter().position(has_most)
 }
 
-impl Place {
+impl PreAuthSlot {
     /// Runs `work` as long as the slot is kept; `None` when the slot was lost.
-    pub async fn keep<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+    pub async fn run_until_evicted<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             done = work => Some(done),
             () = self.sent_away.cancelled() => None,
@@ -80,7 +80,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for PreAuthSlot {
     fn drop(&mut self) {
         // A connection that was closed for another one is not on the list any more.
         if !self.sent_away.is_cancelled() {
@@ -99,23 +99,23 @@ mod tests {
         IpAddr::from([192, 0, 2, host])
     }
 
-    fn is_kept(place: &Place) -> bool {
+    fn is_kept(place: &PreAuthSlot) -> bool {
         !place.sent_away.is_cancelled()
     }
 
     #[test]
     fn source_with_the_most_places_loses_its_oldest() {
-        let lobby = Lobby::new(4);
-        let member = lobby.enter(from(1));
-        let strangers: Vec<Place> = (0..3).map(|_| lobby.enter(from(9))).collect();
-        let other = lobby.enter(from(2));
+        let lobby = PreAuthLimiter::new(4);
+        let member = lobby.acquire(from(1));
+        let strangers: Vec<PreAuthSlot> = (0..3).map(|_| lobby.acquire(from(9))).collect();
+        let other = lobby.acquire(from(2));
         let kept: Vec<bool> = strangers.iter().map(is_kept).collect();
         assert_eq!(kept, [false, true, true]);
-        let again = lobby.enter(from(9));
+        let again = lobby.acquire(from(9));
         assert!(is_kept(&member) && is_kept(&other) && is_kept(&again));
         assert_eq!(lobby.guests.lock().len(), 4);
         drop(member);
-        let free = lobby.enter(from(3));
+        let free = lobby.acquire(from(3));
         assert!(
             is_kept(&strangers[2]) && is_kept(&free),
             "a free place is used"

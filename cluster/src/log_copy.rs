@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use strowger_port::Proposal;
 
 use crate::cluster::Cluster;
-use crate::copy::Taken;
+use crate::copy::CopyPosition;
 use crate::error::StoreError;
 use crate::raft::{Entry, LogId, Payload};
 
@@ -23,7 +23,7 @@ pub struct LogEntry {
 
 impl LogEntry {
     /// `None` for elections, membership changes and join tokens, which a restore discards.
-    pub(crate) fn of(entry: &Entry) -> Option<Self> {
+    pub(crate) fn from_entry(entry: &Entry) -> Option<Self> {
         let EntryPayload::Normal(data) = &entry.payload else {
             return None;
         };
@@ -41,8 +41,8 @@ impl LogEntry {
     }
 }
 
-impl Taken {
-    pub(crate) fn of(id: LogId) -> Self {
+impl CopyPosition {
+    pub(crate) fn from_log_id(id: LogId) -> Self {
         Self {
             term: id.leader_id.term,
             leader: id.leader_id.node_id,
@@ -62,7 +62,7 @@ impl Cluster {
         first: u64,
         last: u64,
         bytes_max: usize,
-    ) -> Result<Option<(Vec<LogEntry>, Taken)>, StoreError> {
+    ) -> Result<Option<(Vec<LogEntry>, CopyPosition)>, StoreError> {
         let entries = self.log().read(first, last + 1, bytes_max)?;
         // A purge may run concurrently.
         let is_contiguous = (first..)
@@ -71,8 +71,8 @@ impl Cluster {
         let reached = entries.last().filter(|_| is_contiguous);
         Ok(reached.map(|last| {
             (
-                entries.iter().filter_map(LogEntry::of).collect(),
-                Taken::of(last.log_id()),
+                entries.iter().filter_map(LogEntry::from_entry).collect(),
+                CopyPosition::from_log_id(last.log_id()),
             )
         }))
     }

@@ -16,10 +16,10 @@ use strowger_port::{IncarnationNumber, NodeNumber};
 use crate::beat;
 use crate::core::Core;
 use crate::error::{CallError, MemberError};
-use crate::event::{FencedOff, Liveness, Member, Role};
+use crate::event::{FenceReason, Liveness, Member, Role};
 use crate::limits;
-use crate::raft::{OwnCommand, Peer};
-use crate::transport::wire::Kind;
+use crate::raft::{InternalCommand, Peer};
+use crate::transport::wire::StreamKind;
 
 /// A node announces that it has started.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -32,7 +32,8 @@ pub struct Hello {
 
 /// The answer to a node's announcement.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum HelloAnswer {
+#[serde(rename = "HelloAnswer")]
+pub enum HelloResponse {
     /// The node is a member with this address, or will be in a moment.
     Known,
     /// Ask this node, which is the leader.
@@ -89,25 +90,29 @@ impl Core {
     }
 
     /// Answers a node that has started.
-    pub async fn hello(&self, from: NodeNumber, hello: Hello) -> Result<HelloAnswer, String> {
+    pub async fn handle_hello(
+        &self,
+        from: NodeNumber,
+        hello: Hello,
+    ) -> Result<HelloResponse, String> {
         if self.is_removed_node(from) {
-            return Ok(HelloAnswer::Removed);
+            return Ok(HelloResponse::Removed);
         }
-        if self.fence().is_some() {
-            return Ok(HelloAnswer::NoLeader);
+        if self.fence_reason().is_some() {
+            return Ok(HelloResponse::NoLeader);
         }
         self.transport.set_address(from, &hello.address);
         match self.leader() {
             Some(leader) if leader != self.node => {
                 let address = self.transport.address(leader).unwrap_or_default();
-                return Ok(HelloAnswer::Leader(leader, address));
+                return Ok(HelloResponse::Leader(leader, address));
             }
-            None => return Ok(HelloAnswer::NoLeader),
+            None => return Ok(HelloResponse::NoLeader),
             Some(_) => {}
         }
         let known = self.address_in_membership(from);
         if known.as_deref() == Some(hello.address.as_str()) {
-            return Ok(HelloAnswer::Known);
+            return Ok(HelloResponse::Known);
         }
         if known.is_none() && self.members().len() >= limits::MEMBERS_MAX {
             return Err(format!(
@@ -127,7 +132,7 @@ impl Core {
         self.change(change, true)
             .await
             .map_err(|error| error.to_string())?;
-        Ok(HelloAnswer::Known)
+        Ok(HelloResponse::Known)
     }
 
     fn address_in_membership(&self, node: NodeNumber) -> Option<String> {
@@ -196,16 +201,16 @@ impl Core {
     pub async fn remove(self: &Arc<Self>, node: NodeNumber) -> Result<(), MemberError> {
         match self.leader() {
             None => Err(MemberError::NoQuorum),
-            Some(leader) if leader == self.node => self.remove_here(node).await,
+            Some(leader) if leader == self.node => self.remove_as_leader(node).await,
             Some(leader) => self.ask_to_remove(leader, node).await,
         }
     }
 
     async fn ask_to_remove(&self, leader: NodeNumber, node: NodeNumber) -> Result<(), MemberError> {
-        let kind = Kind::Remove;
+        let kind = StreamKind::Remove;
         let asked = self
             .transport
-            .ask::<_, ()>(leader, kind, &node, CHANGE_TIMEOUT);
+            .rpc::<_, ()>(leader, kind, &node, CHANGE_TIMEOUT);
         asked.await.map_err(|error| match error {
             CallError::Refused { why, .. } => MemberError::Refused(why),
             _ => MemberError::NoQuorum,
@@ -213,7 +218,7 @@ impl Core {
     }
 
     /// Removes `node`; called on the leader.
-    pub async fn remove_here(&self, node: NodeNumber) -> Result<(), MemberError> {
+    pub async fn remove_as_leader(&self, node: NodeNumber) -> Result<(), MemberError> {
         let members = self.members();
         let member = members.iter().find(|member| member.node == node);
         let member = member.ok_or(MemberError::Unknown(node))?;
@@ -232,7 +237,9 @@ impl Core {
             Role::Learner => ChangeMembers::RemoveNodes(BTreeSet::from([node])),
         };
         self.change(change, false).await?;
-        let noted = self.own_here(OwnCommand::Remove { node }).await;
+        let noted = self
+            .propose_internal_as_leader(InternalCommand::Remove { node })
+            .await;
         noted.ok_or(MemberError::NoQuorum)?;
         tracing::info!(node, "node removed");
         Ok(())
@@ -242,7 +249,7 @@ impl Core {
     /// change needs a majority that includes the leader, and after its removal this node can
     /// answer nobody.
     async fn leave(&self) -> Result<(), MemberError> {
-        let heir = self.heir(|_| true).ok_or(MemberError::NoQuorum)?;
+        let heir = self.pick_successor(|_| true).ok_or(MemberError::NoQuorum)?;
         let handing = self.raft.trigger().transfer_leader(heir).await;
         handing.map_err(|error| MemberError::Refused(error.to_string()))?;
         let follows = async {
@@ -257,13 +264,13 @@ impl Core {
         let leader = leader.map_err(|_| MemberError::NoQuorum)?;
         let asked = self.ask_to_remove(leader, self.node).await;
         // A removed node is disconnected, perhaps before it gets the answer.
-        let removed = matches!(*self.fenced_off.lock(), Some(FencedOff::Removed));
+        let removed = matches!(*self.fenced_off.lock(), Some(FenceReason::Removed));
         asked.or_else(|error| if removed { Ok(()) } else { Err(error) })
     }
 
     /// Another living voter that satisfies `fits` and has the most complete log. Leadership can
     /// be handed to it.
-    pub fn heir(&self, fits: impl Fn(NodeNumber) -> bool) -> Option<NodeNumber> {
+    pub fn pick_successor(&self, fits: impl Fn(NodeNumber) -> bool) -> Option<NodeNumber> {
         let others = self.members().into_iter().filter(|member| {
             let alive = matches!(member.liveness, Liveness::Alive { .. });
             member.node != self.node && member.role == Role::Voter && alive && fits(member.node)
@@ -276,15 +283,15 @@ impl Core {
     pub fn is_removed_node(&self, node: NodeNumber) -> bool {
         crate::admission::is_removed(&self.store, self.group, node).unwrap_or_else(|error| {
             // This fences the node. A peer that was told it had been removed would shut down.
-            self.store.fault().raise(&error);
+            self.store.error_latch().raise(&error);
             false
         })
     }
 }
 
 /// On the leader: turns learners that have caught up into voters.
-pub async fn promote(core: Arc<Core>) {
-    let mut pause = beat::every(PROMOTION_PAUSE);
+pub async fn promote_learners(core: Arc<Core>) {
+    let mut pause = beat::aligned_interval(PROMOTION_PAUSE);
     loop {
         tokio::select! {
             () = core.stop.cancelled() => return,
@@ -331,9 +338,9 @@ pub async fn promote(core: Arc<Core>) {
 
 /// Announces this node until the membership contains it with its present address, and again
 /// whenever it does not.
-pub async fn introduce(core: Arc<Core>) {
+pub async fn announce_self(core: Arc<Core>) {
     let mut hint = None;
-    let mut pause = beat::every(HELLO_PAUSE);
+    let mut pause = beat::aligned_interval(HELLO_PAUSE);
     let mut events = core.events.subscribe();
     let mut turn = 0_usize;
     loop {
@@ -352,7 +359,7 @@ pub async fn introduce(core: Arc<Core>) {
             incarnation: core.incarnation,
         };
         if core.leader() == Some(core.node) {
-            if let Err(error) = core.hello(core.node, hello).await {
+            if let Err(error) = core.handle_hello(core.node, hello).await {
                 tracing::warn!(error, "cannot commit the leader's new address");
             }
             continue;
@@ -361,16 +368,19 @@ pub async fn introduce(core: Arc<Core>) {
         let Some(target) = hint.take().or_else(|| next_seed(&core, turn)) else {
             continue;
         };
-        let asked =
-            core.transport
-                .ask::<_, HelloAnswer>(target, Kind::Hello, &hello, HELLO_TIMEOUT);
+        let asked = core.transport.rpc::<_, HelloResponse>(
+            target,
+            StreamKind::Hello,
+            &hello,
+            HELLO_TIMEOUT,
+        );
         match asked.await {
-            Ok(HelloAnswer::Leader(leader, address)) => {
+            Ok(HelloResponse::Leader(leader, address)) => {
                 core.transport.set_address(leader, &address);
                 hint = Some(leader);
             }
-            Ok(HelloAnswer::Removed) => return core.fence_off(FencedOff::Removed),
-            Ok(HelloAnswer::Known | HelloAnswer::NoLeader) => {}
+            Ok(HelloResponse::Removed) => return core.fence_off(FenceReason::Removed),
+            Ok(HelloResponse::Known | HelloResponse::NoLeader) => {}
             Err(error) => tracing::debug!(target, %error, "no response to hello"),
         }
     }

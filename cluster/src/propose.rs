@@ -23,15 +23,16 @@ use tokio::time::Instant;
 
 use crate::core::Core;
 use crate::error::CallError;
-use crate::intake::{Intake, Load};
+use crate::intake::{ProposalLoad, ProposalQueue};
 use crate::limits;
 use crate::liveness::BootTime;
-use crate::raft::{Data, OwnCommand, OwnReply, Payload, Replies};
-use crate::transport::wire::Kind;
+use crate::raft::{EntryData, InternalCommand, InternalReply, Payload, Replies};
+use crate::transport::wire::StreamKind;
 
 /// Result of one attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Answer {
+#[serde(rename = "Answer")]
+pub enum ProposalResult {
     /// Applied at this index with this reply.
     Applied(
         u64,
@@ -45,7 +46,8 @@ pub enum Answer {
 
 /// How soon a proposal has to go on its way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Haste {
+#[serde(rename = "Haste")]
+pub enum ProposalPriority {
     /// As soon as possible.
     Now,
     /// Together with another one, if one comes soon.
@@ -54,22 +56,22 @@ pub enum Haste {
 
 /// Where a proposal comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Origin {
+pub enum ProposalOrigin {
     /// This node.
-    Here(Haste),
+    Here(ProposalPriority),
     /// This node as the leader, and calls are silent until it is committed. It is tried once and never
     /// forwarded: under another leader the reason for it may be gone.
     Urgent,
     /// Another node, which takes this one for the leader. It is not forwarded again.
-    Forwarded(Haste),
+    Forwarded(ProposalPriority),
 }
 
-impl Origin {
+impl ProposalOrigin {
     /// How soon a proposal from there has to go on its way.
-    pub fn haste(self) -> Haste {
+    pub fn priority(self) -> ProposalPriority {
         match self {
             Self::Here(haste) | Self::Forwarded(haste) => haste,
-            Self::Urgent => Haste::Now,
+            Self::Urgent => ProposalPriority::Now,
         }
     }
 
@@ -80,24 +82,27 @@ impl Origin {
 }
 
 /// A proposal waiting for its turn.
-pub struct Waiting {
+pub struct PendingProposal {
     proposal: Proposal,
     /// Where it comes from.
-    pub origin: Origin,
+    pub origin: ProposalOrigin,
     state: Arc<AtomicU8>,
     asker: Asker,
 }
 
 /// A task that waits for the answer to its proposal.
 struct Asker {
-    tell: oneshot::Sender<Answer>,
+    tell: oneshot::Sender<ProposalResult>,
     /// The runtime of that task.
     home: Handle,
 }
 
-impl Waiting {
+impl PendingProposal {
     /// A proposal of the present task, and its answer.
-    pub fn new(proposal: Proposal, origin: Origin) -> (Self, oneshot::Receiver<Answer>) {
+    pub fn new(
+        proposal: Proposal,
+        origin: ProposalOrigin,
+    ) -> (Self, oneshot::Receiver<ProposalResult>) {
         let (tell, answer) = oneshot::channel();
         let home = Handle::current();
         let waiting = Self {
@@ -131,7 +136,7 @@ impl Core {
     pub async fn propose(
         &self,
         command: Vec<u8>,
-        origin: Origin,
+        origin: ProposalOrigin,
         deadline: Duration,
     ) -> (Outcome, u64) {
         let until = Instant::now() + deadline;
@@ -154,7 +159,7 @@ impl Core {
     }
 
     /// Proposes `command` under the id of an earlier proposal.
-    pub async fn propose_again(
+    pub async fn retry_proposal(
         &self,
         request: RequestId,
         command: Vec<u8>,
@@ -162,7 +167,7 @@ impl Core {
     ) -> Outcome {
         let until = Instant::now() + deadline;
         let proposal = Proposal { request, command };
-        let origin = Origin::Here(Haste::Now);
+        let origin = ProposalOrigin::Here(ProposalPriority::Now);
         match self.propose_as(proposal, origin, until).await.0 {
             // These attempts appended nothing, but an earlier one may have.
             Outcome::NoQuorum => Outcome::Unknown(request),
@@ -173,7 +178,7 @@ impl Core {
     async fn propose_as(
         &self,
         proposal: Proposal,
-        origin: Origin,
+        origin: ProposalOrigin,
         until: Instant,
     ) -> (Outcome, u64) {
         let request = proposal.request;
@@ -186,15 +191,15 @@ impl Core {
         }
         loop {
             match self.attempt(proposal.clone(), origin, until).await {
-                Answer::Applied(index, reply) => {
-                    self.commits.add(begun.elapsed());
+                ProposalResult::Applied(index, reply) => {
+                    self.commits.record(begun.elapsed());
                     return (Outcome::Committed(reply), index);
                 }
-                Answer::NotAppended => {}
-                Answer::Uncertain => perhaps = true,
+                ProposalResult::NotAppended => {}
+                ProposalResult::Uncertain => perhaps = true,
             }
             let is_late = Instant::now() + RETRY_PAUSE >= until;
-            if is_late || origin == Origin::Urgent || self.stop.is_cancelled() {
+            if is_late || origin == ProposalOrigin::Urgent || self.stop.is_cancelled() {
                 let outcome = if perhaps {
                     Outcome::Unknown(request)
                 } else {
@@ -207,11 +212,16 @@ impl Core {
     }
 
     /// Sends a proposal through the pump once.
-    async fn attempt(&self, proposal: Proposal, origin: Origin, until: Instant) -> Answer {
-        let (waiting, answer) = Waiting::new(proposal, origin);
+    async fn attempt(
+        &self,
+        proposal: Proposal,
+        origin: ProposalOrigin,
+        until: Instant,
+    ) -> ProposalResult {
+        let (waiting, answer) = PendingProposal::new(proposal, origin);
         let state = waiting.state.clone();
         if !self.intake.push(waiting) {
-            return Answer::NotAppended;
+            return ProposalResult::NotAppended;
         }
         match tokio::time::timeout_at(until, answer).await {
             Ok(Ok(answer)) => answer,
@@ -219,8 +229,8 @@ impl Core {
             _ => {
                 match state.compare_exchange(QUEUED, GIVEN_UP, Ordering::AcqRel, Ordering::Acquire)
                 {
-                    Ok(_) => Answer::NotAppended,
-                    Err(_) => Answer::Uncertain,
+                    Ok(_) => ProposalResult::NotAppended,
+                    Err(_) => ProposalResult::Uncertain,
                 }
             }
         }
@@ -229,29 +239,31 @@ impl Core {
     /// Handles proposals that another node forwarded to this leader.
     pub async fn propose_forwarded(
         &self,
-        (haste, proposals): (Haste, Vec<Proposal>),
-    ) -> Vec<Answer> {
+        (haste, proposals): (ProposalPriority, Vec<Proposal>),
+    ) -> Vec<ProposalResult> {
         let until = Instant::now() + ATTEMPT_MAX;
         let attempts = proposals
             .into_iter()
-            .map(|proposal| self.attempt(proposal, Origin::Forwarded(haste), until));
+            .map(|proposal| self.attempt(proposal, ProposalOrigin::Forwarded(haste), until));
         futures_util::future::join_all(attempts).await
     }
 
     /// Commits a command of the cluster itself, here or on the leader.
-    pub async fn own(
+    pub async fn propose_internal(
         self: &Arc<Self>,
-        command: OwnCommand,
+        command: InternalCommand,
         deadline: Duration,
-    ) -> Option<OwnReply> {
+    ) -> Option<InternalReply> {
         let until = Instant::now() + deadline;
         while Instant::now() < until {
             let reply = match self.leader() {
-                Some(leader) if leader == self.node => self.own_here(command.clone()).await,
+                Some(leader) if leader == self.node => {
+                    self.propose_internal_as_leader(command.clone()).await
+                }
                 Some(leader) => {
-                    let asked = self.transport.ask::<_, Option<OwnReply>>(
+                    let asked = self.transport.rpc::<_, Option<InternalReply>>(
                         leader,
-                        Kind::Own,
+                        StreamKind::Own,
                         &command,
                         ATTEMPT_MAX,
                     );
@@ -268,12 +280,15 @@ impl Core {
     }
 
     /// Commits a command of the cluster itself; called on the leader.
-    pub async fn own_here(&self, command: OwnCommand) -> Option<OwnReply> {
+    pub async fn propose_internal_as_leader(
+        &self,
+        command: InternalCommand,
+    ) -> Option<InternalReply> {
         let payload = Payload::Own {
             stamp_ms: self.date_ms(),
             command,
         };
-        let write = self.raft.client_write(Data(Arc::new(payload)));
+        let write = self.raft.client_write(EntryData(Arc::new(payload)));
         match tokio::time::timeout(ATTEMPT_MAX, write).await {
             Ok(Ok(written)) => written.data.own,
             _ => None,
@@ -282,7 +297,7 @@ impl Core {
 }
 
 /// Gathers waiting proposals and sends them, until the node closes.
-pub async fn pump(core: Arc<Core>) {
+pub async fn run_batcher(core: Arc<Core>) {
     let _closing = Closing(&core.intake);
     let intake = &core.intake;
     let slots = Arc::new(Semaphore::new(limits::ENTRIES_IN_FLIGHT_MAX));
@@ -295,15 +310,20 @@ pub async fn pump(core: Arc<Core>) {
             .next(began)
             .filter(|_| leads && spacing.is_dense(began));
         if let Some(until) = rests {
-            intake.fill(until).await;
+            intake.wait_for_batch(until).await;
         }
-        let rested = rests.filter(|_| intake.load() != Load::default());
-        if core.stop.run_until_cancelled(intake.any()).await.is_none() {
+        let rested = rests.filter(|_| intake.load() != ProposalLoad::default());
+        if core
+            .stop
+            .run_until_cancelled(intake.wait_nonempty())
+            .await
+            .is_none()
+        {
             return;
         }
         if rested.is_none() && began.elapsed() < limits::LULL {
             let until = Instant::now() + company_wait(&core);
-            intake.find_company(until).await;
+            intake.wait_while_deferred(until).await;
         }
         let patience = if intake.load().is_urgent() {
             Duration::ZERO
@@ -316,11 +336,11 @@ pub async fn pump(core: Arc<Core>) {
         let leads = core.leader() == Some(core.node);
         let waits = spacing.next(Instant::now()).filter(|_| leads);
         if let Some(until) = waits {
-            intake.fill(until).await;
+            intake.wait_for_batch(until).await;
         }
-        intake.outlast_burst().await;
+        intake.wait_burst_end().await;
         intake.linger(core.config.linger).await;
-        let batch = intake.take();
+        let batch = intake.take_batch();
         began = Instant::now();
         spacing.note(began, waits.or(rested), batch.len());
         tokio::spawn(dispatch(core.clone(), batch, slot));
@@ -328,7 +348,7 @@ pub async fn pump(core: Arc<Core>) {
 }
 
 /// Closes the intake when the pump ends, so that nobody waits for it in vain.
-struct Closing<'a>(&'a Intake);
+struct Closing<'a>(&'a ProposalQueue);
 
 impl Drop for Closing<'_> {
     fn drop(&mut self) {
@@ -402,16 +422,16 @@ async fn turn(slots: &Arc<Semaphore>, until: Instant) -> Option<OwnedSemaphorePe
     }
 }
 
-async fn dispatch(core: Arc<Core>, batch: Vec<Waiting>, slot: OwnedSemaphorePermit) {
+async fn dispatch(core: Arc<Core>, batch: Vec<PendingProposal>, slot: OwnedSemaphorePermit) {
     let leader = core.leader();
     let here = leader == Some(core.node);
-    let Some(leader) = leader.filter(|_| !here || core.may_lead() && core.clock.is_synced()) else {
+    let Some(leader) = leader.filter(|_| !here || core.can_lead() && core.clock.is_synced()) else {
         // They never count as sent, so a proposer whose time ends just now is still sure of the result.
-        let refuse = |waiting: Waiting| (waiting.asker, Answer::NotAppended);
+        let refuse = |waiting: PendingProposal| (waiting.asker, ProposalResult::NotAppended);
         return deliver(batch.into_iter().map(refuse).collect());
     };
     let mut sent = Vec::with_capacity(batch.len());
-    let mut haste = Haste::InCompany;
+    let mut haste = ProposalPriority::InCompany;
     for waiting in batch {
         let claimed =
             waiting
@@ -421,10 +441,10 @@ async fn dispatch(core: Arc<Core>, batch: Vec<Waiting>, slot: OwnedSemaphorePerm
             continue;
         }
         if waiting.origin.stays_here() && !here {
-            drop(waiting.asker.tell.send(Answer::NotAppended));
+            drop(waiting.asker.tell.send(ProposalResult::NotAppended));
         } else {
-            if waiting.origin.haste() == Haste::Now {
-                haste = Haste::Now;
+            if waiting.origin.priority() == ProposalPriority::Now {
+                haste = ProposalPriority::Now;
             }
             sent.push(waiting);
         }
@@ -448,9 +468,9 @@ async fn dispatch(core: Arc<Core>, batch: Vec<Waiting>, slot: OwnedSemaphorePerm
 }
 
 /// Hands each runtime all its answers at once, so that its thread is woken once and not for each.
-fn deliver(mut answers: Vec<(Asker, Answer)>) {
+fn deliver(mut answers: Vec<(Asker, ProposalResult)>) {
     while let Some(home) = answers.first().map(|(asker, _)| asker.home.clone()) {
-        let is_there = |(asker, _): &mut (Asker, Answer)| asker.home.id() == home.id();
+        let is_there = |(asker, _): &mut (Asker, ProposalResult)| asker.home.id() == home.id();
         let there: Vec<_> = answers.extract_if(.., is_there).collect();
         home.spawn(async move {
             for (asker, answer) in there {
@@ -466,13 +486,13 @@ pub async fn append(
     core: &Core,
     proposals: Vec<Proposal>,
     now: BootTime,
-) -> Result<Vec<Answer>, Answer> {
+) -> Result<Vec<ProposalResult>, ProposalResult> {
     let count = proposals.len();
     let payload = Payload::Batch {
         stamp_ms: core.clock.stamp_ms(now),
         proposals,
     };
-    let write = core.raft.client_write(Data(Arc::new(payload)));
+    let write = core.raft.client_write(EntryData(Arc::new(payload)));
     match tokio::time::timeout(ATTEMPT_MAX, write).await {
         Ok(Ok(written)) => {
             let index = written.log_id.index;
@@ -483,40 +503,43 @@ pub async fn append(
                     count,
                     "state machine did not reply to every proposal"
                 );
-                return Err(Answer::Uncertain);
+                return Err(ProposalResult::Uncertain);
             }
             Ok(replies
                 .into_iter()
-                .map(|reply| Answer::Applied(index, reply))
+                .map(|reply| ProposalResult::Applied(index, reply))
                 .collect())
         }
         // The library guarantees that nothing was appended after this error.
         Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
-            Err(Answer::NotAppended)
+            Err(ProposalResult::NotAppended)
         }
-        Ok(Err(_)) | Err(_) => Err(Answer::Uncertain),
+        Ok(Err(_)) | Err(_) => Err(ProposalResult::Uncertain),
     }
 }
 
 async fn forward(
     core: &Arc<Core>,
     leader: u64,
-    proposals: (Haste, Vec<Proposal>),
-) -> Result<Vec<Answer>, Answer> {
+    proposals: (ProposalPriority, Vec<Proposal>),
+) -> Result<Vec<ProposalResult>, ProposalResult> {
     let count = proposals.1.len();
-    let asked =
-        core.transport
-            .ask::<_, Vec<Answer>>(leader, Kind::Propose, &proposals, ATTEMPT_MAX);
+    let asked = core.transport.rpc::<_, Vec<ProposalResult>>(
+        leader,
+        StreamKind::Propose,
+        &proposals,
+        ATTEMPT_MAX,
+    );
     // A dead leader never answers. Its successor is asked as soon as there is one.
     let asked = tokio::select! {
         biased;
         asked = asked => asked,
-        () = core.led_by_another(leader) => return Err(Answer::Uncertain),
+        () = core.wait_leader_change(leader) => return Err(ProposalResult::Uncertain),
     };
     match asked {
         Ok(answers) if answers.len() == count => Ok(answers),
-        Ok(_) | Err(CallError::Timeout(_)) => Err(Answer::Uncertain),
-        Err(_) => Err(Answer::NotAppended),
+        Ok(_) | Err(CallError::Timeout(_)) => Err(ProposalResult::Uncertain),
+        Err(_) => Err(ProposalResult::NotAppended),
     }
 }
 

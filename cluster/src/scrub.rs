@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use rocksdb::{Direction, IteratorMode, ReadOptions};
 use strowger_port::Table;
 
-use crate::store::{Family, keys, unseal};
+use crate::store::{Family, keys, verify_checksum};
 use crate::{Cluster, Liveness, Role, StoreError, limits};
 
 /// One pass over the store. It holds no snapshot between steps, so it never delays the purge after an erasure.
@@ -39,7 +39,7 @@ impl Scrub {
     ) -> Result<bool, StoreError> {
         self.verify(cluster, is_readable).inspect_err(|error| {
             if error.is_corruption() && cluster.is_dispensable() {
-                cluster.core.store.fault().raise(error);
+                cluster.core.store.error_latch().raise(error);
             }
         })
     }
@@ -67,8 +67,8 @@ impl Scrub {
                 return Ok(true);
             }
             bytes += key.len() + sealed.len();
-            let value = unseal(family, &key, sealed.into_vec())?;
-            if let Some((table, key)) = keys::of_row(cluster.core.group, &key)
+            let value = verify_checksum(family, &key, sealed.into_vec())?;
+            if let Some((table, key)) = keys::parse_row(cluster.core.group, &key)
                 && keys::family_of(table) == family
                 && !is_readable(table, key, &value)
             {

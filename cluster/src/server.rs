@@ -9,22 +9,22 @@ use serde::de::DeserializeOwned;
 use strowger_port::NodeNumber;
 
 use crate::admission;
-use crate::cluster::Lane;
+use crate::cluster::RequestPriority;
 use crate::core::Core;
-use crate::event::FencedOff;
-use crate::identity::{BootstrapReply, BootstrapRequest, hash_of};
+use crate::event::FenceReason;
+use crate::identity::{BootstrapReply, BootstrapRequest, fingerprint};
 use crate::limits;
 use crate::liveness::BootTime;
-use crate::liveness::death::{Greeting, Member};
+use crate::liveness::death::{Greeting, WatchIdentity};
 use crate::liveness::election::Position;
 use crate::raft::network::SnapshotHeader;
-use crate::raft::snapshot::{SnapshotRows, Staging};
-use crate::raft::{OwnCommand, OwnReply, Snapshot};
+use crate::raft::snapshot::{SnapshotRows, SnapshotWriter};
+use crate::raft::{InternalCommand, InternalReply, Snapshot};
 use crate::store::keys;
 use crate::store::{Family, decode, encode};
 use crate::transport::handshake::BuildAnnouncement;
-use crate::transport::wire::{self, Kind};
-use crate::transport::{Serve, Serving};
+use crate::transport::wire::{self, StreamKind};
+use crate::transport::{Serve, ServeFuture};
 
 fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
     decode("request", body).map_err(|error| error.to_string())
@@ -40,7 +40,7 @@ type Never = std::convert::Infallible;
 
 impl Core {
     /// This node's identity for the death watch.
-    pub fn member(&self) -> Member {
+    pub fn watch_identity(&self) -> WatchIdentity {
         let ours = Greeting {
             cluster: self.identity.cluster,
             node: self.node,
@@ -48,7 +48,7 @@ impl Core {
         };
         let key = self.identity.derive_key("strowger 2026 death watch");
         let pulses = self.pulses.clone();
-        Member {
+        WatchIdentity {
             ours,
             key,
             pulses,
@@ -59,60 +59,64 @@ impl Core {
     async fn answer(
         self: Arc<Self>,
         from: NodeNumber,
-        kind: Kind,
+        kind: StreamKind,
         body: Vec<u8>,
     ) -> Result<Vec<u8>, String> {
         // A node that may have lost data gives no vote and takes no entries.
         let takes_part = matches!(
             kind,
-            Kind::Vote | Kind::PreVote | Kind::Append | Kind::Transfer
+            StreamKind::Vote | StreamKind::PreVote | StreamKind::Append | StreamKind::Transfer
         );
-        if takes_part && self.store.fault().fenced.is_cancelled() {
+        if takes_part && self.store.error_latch().fenced.is_cancelled() {
             tokio::time::sleep(limits::REFUSAL_DELAY).await;
             return Err("this node is fenced off".to_owned());
         }
         if takes_part {
-            self.takes_part(from)?;
+            self.check_participation(from)?;
         }
-        if kind == Kind::Append {
-            self.leases.met(from, BootTime::now());
+        if kind == StreamKind::Append {
+            self.leases.observe_leader(from, BootTime::now());
         }
         match kind {
-            Kind::Amnesia => {
+            StreamKind::Amnesia => {
                 let report = read(&body)?;
                 let answer =
                     tokio::task::spawn_blocking(move || self.answer_amnesia_check(from, &report));
                 reply(answer.await.map_err(|error| error.to_string())?)
             }
-            Kind::Vote => reply(self.raft.vote(read(&body)?).await),
-            Kind::PreVote => reply(self.raft.pre_vote(read(&body)?).await),
-            Kind::Append => reply(self.raft.append_entries(read(&body)?).await),
-            Kind::Transfer => reply(self.raft.handle_transfer_leader(read(&body)?).await),
-            Kind::Propose => reply::<_, Never>(Ok(self.propose_forwarded(read(&body)?).await)),
-            Kind::Own => reply::<_, Never>(Ok(self.own_here(read(&body)?).await)),
-            Kind::Lease => reply::<_, Never>(Ok(self.grant(from, &read(&body)?))),
-            Kind::Hello => reply(self.hello(from, read(&body)?).await),
-            Kind::OtherLeader => {
+            StreamKind::Vote => reply(self.raft.vote(read(&body)?).await),
+            StreamKind::PreVote => reply(self.raft.pre_vote(read(&body)?).await),
+            StreamKind::Append => reply(self.raft.append_entries(read(&body)?).await),
+            StreamKind::Transfer => reply(self.raft.handle_transfer_leader(read(&body)?).await),
+            StreamKind::Propose => {
+                reply::<_, Never>(Ok(self.propose_forwarded(read(&body)?).await))
+            }
+            StreamKind::Own => {
+                reply::<_, Never>(Ok(self.propose_internal_as_leader(read(&body)?).await))
+            }
+            StreamKind::Lease => reply::<_, Never>(Ok(self.grant_lease(from, &read(&body)?))),
+            StreamKind::Hello => reply(self.handle_hello(from, read(&body)?).await),
+            StreamKind::OtherLeader => {
                 reply::<_, Never>(Ok(self.since_other_leader(from, &read(&body)?)))
             }
-            Kind::Silence => reply::<_, Never>(Ok(self.reports(&read(&body)?))),
-            Kind::Position => reply::<_, Never>(Ok(Position(self.log.last()))),
-            Kind::Remove => reply(self.remove_here(read(&body)?).await),
-            Kind::Availability => {
+            StreamKind::Silence => reply::<_, Never>(Ok(self.handle_silence_query(&read(&body)?))),
+            StreamKind::Position => reply::<_, Never>(Ok(Position(self.log.last()))),
+            StreamKind::Remove => reply(self.remove_as_leader(read(&body)?).await),
+            StreamKind::Availability => {
                 self.availability.record(from, read(&body)?);
                 Ok(encode(&()))
             }
-            Kind::Repair => self.serve_repair(from, read(&body)?).await,
-            Kind::Call => self.hand_over(from, Lane::Control, body).await,
-            Kind::CallBulk => self.hand_over(from, Lane::Bulk, body).await,
-            Kind::Snapshot => Err("snapshots are streamed".to_owned()),
+            StreamKind::Repair => self.serve_repair(from, read(&body)?).await,
+            StreamKind::Call => self.hand_over(from, RequestPriority::Control, body).await,
+            StreamKind::CallBulk => self.hand_over(from, RequestPriority::Bulk, body).await,
+            StreamKind::Snapshot => Err("snapshots are streamed".to_owned()),
         }
     }
 
     async fn hand_over(
         &self,
         from: NodeNumber,
-        lane: Lane,
+        lane: RequestPriority,
         body: Vec<u8>,
     ) -> Result<Vec<u8>, String> {
         match self.handler.load_full() {
@@ -134,7 +138,7 @@ impl Core {
                 Err(_) => Err("snapshot transfer stalled".to_owned()),
             }
         };
-        self.takes_part(from)?;
+        self.check_participation(from)?;
         // Receive one snapshot at a time. A broken earlier transfer ends by its own timeout.
         let turn = tokio::time::timeout(idle, self.receiving.lock()).await;
         let _turn = turn.map_err(|_| "another snapshot is being received".to_owned())?;
@@ -147,7 +151,7 @@ impl Core {
         }
         let header: SnapshotHeader = read(&frame().await?)?;
         let failed = |error: std::io::Error| format!("cannot store the snapshot: {error}");
-        let mut staging = Staging::start(&self.data_dir).map_err(failed)?;
+        let mut staging = SnapshotWriter::start(&self.data_dir).map_err(failed)?;
         let mut hasher = blake3::Hasher::new();
         let mut progress = self.availability.begin_snapshot();
         loop {
@@ -168,21 +172,21 @@ impl Core {
             meta: header.meta,
             snapshot: SnapshotRows::Staged(file),
         };
-        self.leases.met(from, BootTime::now());
+        self.leases.observe_leader(from, BootTime::now());
         progress.installing();
         reply(self.raft.install_full_snapshot(header.vote, snapshot).await)
     }
 
     async fn admit(self: Arc<Self>, request: BootstrapRequest) -> BootstrapReply {
-        let secret_hash = hash_of(&request.secret);
+        let secret_hash = fingerprint(&request.secret);
         // A guessed token must not cause an entry in the log. But a token made just now may not
         // be committed here yet, so wait a moment.
         let until = tokio::time::Instant::now() + limits::TOKEN_WAIT;
         loop {
-            match admission::is_token(&self.store, self.group, &secret_hash) {
+            match admission::is_known_token(&self.store, self.group, &secret_hash) {
                 Ok(true) => break,
                 Ok(false) => {}
-                Err(error) => self.store.fault().raise(&error),
+                Err(error) => self.store.error_latch().raise(&error),
             }
             if self.unavailable().is_some() {
                 return BootstrapReply::NoQuorum;
@@ -192,15 +196,15 @@ impl Core {
             }
             tokio::time::sleep(limits::TOKEN_WAIT / 20).await;
         }
-        let command = OwnCommand::Admit {
+        let command = InternalCommand::Admit {
             secret_hash,
-            key_hash: hash_of(&request.request),
+            key_hash: fingerprint(&request.request),
             node: request.node,
         };
-        match self.own(command, Duration::from_secs(5)).await {
-            Some(OwnReply::Admitted(node)) => {
+        match self.propose_internal(command, Duration::from_secs(5)).await {
+            Some(InternalReply::Admitted(node)) => {
                 let members = self.member_addresses();
-                match self.identity.welcome(node, &request.request, members) {
+                match self.identity.grant_join(node, &request.request, members) {
                     Ok(welcome) => {
                         tracing::info!(node, address = request.address, "node admitted");
                         BootstrapReply::Admitted(Box::new(welcome))
@@ -208,11 +212,11 @@ impl Core {
                     Err(error) => BootstrapReply::Refused(error.to_string()),
                 }
             }
-            Some(OwnReply::Wrong) => BootstrapReply::Wrong,
-            Some(OwnReply::Used) => BootstrapReply::Used,
-            Some(OwnReply::Expired) => BootstrapReply::Expired,
-            Some(OwnReply::NodeTaken(node)) => BootstrapReply::NodeTaken(node),
-            Some(OwnReply::OtherNode(node)) => BootstrapReply::OtherNode(node),
+            Some(InternalReply::Wrong) => BootstrapReply::Wrong,
+            Some(InternalReply::Used) => BootstrapReply::Used,
+            Some(InternalReply::Expired) => BootstrapReply::Expired,
+            Some(InternalReply::NodeTaken(node)) => BootstrapReply::NodeTaken(node),
+            Some(InternalReply::OtherNode(node)) => BootstrapReply::OtherNode(node),
             Some(other) => BootstrapReply::Refused(format!("{other:?}")),
             None => BootstrapReply::NoQuorum,
         }
@@ -223,9 +227,9 @@ impl Serve for Core {
     fn serve(
         self: Arc<Self>,
         from: NodeNumber,
-        kind: Kind,
+        kind: StreamKind,
         body: Vec<u8>,
-    ) -> Serving<'static, Result<Vec<u8>, String>> {
+    ) -> ServeFuture<'static, Result<Vec<u8>, String>> {
         Box::pin(self.answer(from, kind, body))
     }
 
@@ -233,7 +237,7 @@ impl Serve for Core {
         self: Arc<Self>,
         from: NodeNumber,
         stream: RecvStream,
-    ) -> Serving<'static, Result<Vec<u8>, String>> {
+    ) -> ServeFuture<'static, Result<Vec<u8>, String>> {
         Box::pin(async move {
             let result = self.receive_snapshot(from, stream).await;
             if let Err(error) = &result {
@@ -249,7 +253,7 @@ impl Serve for Core {
         }
     }
 
-    fn bootstrap(self: Arc<Self>, body: Vec<u8>) -> Serving<'static, Vec<u8>> {
+    fn bootstrap(self: Arc<Self>, body: Vec<u8>) -> ServeFuture<'static, Vec<u8>> {
         Box::pin(async move {
             let answer = match read(&body) {
                 Ok(request) => self.admit(request).await,
@@ -266,8 +270,8 @@ impl Serve for Core {
         }
     }
 
-    fn removed(self: Arc<Self>) {
-        self.fence_off(FencedOff::Removed);
+    fn on_removed(self: Arc<Self>) {
+        self.fence_off(FenceReason::Removed);
     }
 
     fn is_removed(&self, node: NodeNumber) -> bool {

@@ -28,7 +28,7 @@ use crate::store::{Family, Store, decode, encode, keys};
 type Noted = (Family, Vec<u8>);
 
 /// The log entry up to which nothing deleted is left on the disk.
-pub fn wiped(store: &Store) -> Result<u64, StoreError> {
+pub fn wiped_index(store: &Store) -> Result<u64, StoreError> {
     match store.read(Family::Local, keys::WIPED)? {
         Some(value) => decode("position of the last wipe", &value),
         None => Ok(0),
@@ -36,7 +36,7 @@ pub fn wiped(store: &Store) -> Result<u64, StoreError> {
 }
 
 /// True when rows are noted that the last wipe did not cover.
-pub fn has_remains(store: &Store) -> Result<bool, StoreError> {
+pub fn has_pending_wipe(store: &Store) -> Result<bool, StoreError> {
     // One note for each family can be about all of it. Such a note comes with a snapshot, and can
     // wait until something is to be wiped.
     let noted = noted(store, Family::ALL.len() + 1)?;
@@ -111,7 +111,7 @@ fn rewrite(store: &Arc<Store>, stop: &CancellationToken, upto: u64) -> Result<bo
         if !is_unseen(store, stop) {
             return Ok(false);
         }
-        let _rewriting = store.rewriting();
+        let _rewriting = store.compaction_guard();
         for family in [Family::Crm, Family::CrmIdx] {
             let of_family = noted.iter().filter(|(of, _)| *of == family);
             merge_noted(store, family, of_family.map(|(_, key)| key.as_slice()));
@@ -121,7 +121,7 @@ fn rewrite(store: &Arc<Store>, stop: &CancellationToken, upto: u64) -> Result<bo
         }
         let mut batch = WriteBatch::default();
         for (family, key) in &noted {
-            batch.delete_cf(store.family(Family::Local), keys::remains(*family, key));
+            batch.delete_cf(store.family(Family::Local), keys::wipe_marker(*family, key));
         }
         store.write(batch, false)?;
         if noted.len() < limits::WIPE_NOTES_MAX {
@@ -131,7 +131,7 @@ fn rewrite(store: &Arc<Store>, stop: &CancellationToken, upto: u64) -> Result<bo
     if !is_unseen(store, stop) {
         return Ok(false);
     }
-    let _rewriting = store.rewriting();
+    let _rewriting = store.compaction_guard();
     store.flush()?;
     for family in [Family::Raft, Family::State, Family::Local] {
         merge(store, family, None);
@@ -160,7 +160,7 @@ fn noted(store: &Store, limit: usize) -> Result<Vec<Noted>, StoreError> {
     let mut noted = Vec::new();
     for item in walk.take(limit) {
         let (key, _) = item?;
-        if let Some((family, row)) = keys::of_remains(&key) {
+        if let Some((family, row)) = keys::parse_wipe_marker(&key) {
             noted.push((family, row.to_vec()));
         }
     }

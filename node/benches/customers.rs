@@ -14,7 +14,7 @@ use rand::{RngExt, SeedableRng};
 use strowger_actors::command_client::CommandClient;
 use strowger_cluster::{Cluster, ClusterConfig, identity};
 use strowger_core::crm::Profile;
-use strowger_core::crm::rules::customers::customers_with;
+use strowger_core::crm::rules::customers::customers_by_number;
 use strowger_core::ids::{CustomerId, NodeId, TenantId};
 use strowger_core::limits::IMPORT_ROWS;
 use strowger_core::number::E164;
@@ -106,7 +106,7 @@ fn read(cluster: &Cluster, tenant: &TenantId, rows: u64, seed: u64) -> Vec<Durat
         .map(|_| {
             let number = number(random.random_range(0..rows));
             let begun = Instant::now();
-            let found = customers_with(&*stored, tenant, number);
+            let found = customers_by_number(&*stored, tenant, number);
             let took = begun.elapsed();
             assert!((1..=2).contains(&found.len()), "{number}");
             took

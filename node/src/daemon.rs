@@ -16,25 +16,25 @@ use rustls::client::ResolvesClientCert;
 use strowger_actors::host::ActorHost;
 use strowger_actors::wake::WakeHub;
 use strowger_cluster::identity::Identity;
-use strowger_cluster::{Cluster, ClusterConfig, FencedOff, Liveness, Role, Timing, repair};
+use strowger_cluster::{Cluster, ClusterConfig, FenceReason, Liveness, Role, Timing, repair};
 use strowger_core::call::quality::LiveQuality;
 use strowger_core::ids::{LegId, NodeId, RecordingId};
 use strowger_core::ports::Machine;
 use strowger_core::site::Site;
-use strowger_core::state::engine::machine::{encode_step, is_own_affair};
+use strowger_core::state::engine::machine::{encode_step, is_proposer_local};
 use strowger_core::state::{ExchangeMachine, SharedState};
 use strowger_crm::{connector, segmentation, sync};
 use strowger_cti::{Feed, Handlers};
 use strowger_http::api;
-use strowger_lookup::LookUps;
+use strowger_lookup::Lookups;
 use strowger_media::EngineConfig;
 use strowger_notifications::{voicemail, webhooks};
-use strowger_platform::alarms::Conditions;
+use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::blobs::{BlobSource, Blobs};
 use strowger_platform::certificate::{Certificate, Certificates};
 use strowger_platform::config::NodeConfig;
 use strowger_platform::disk::{self, DiskWatch};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::runtime::{self, SideRuntime};
 use strowger_platform::secrets::Vault;
 use strowger_platform::{bootstrap, descriptors, limits, logging, systemd};
@@ -42,17 +42,17 @@ use strowger_reporting::reports;
 use strowger_service::cluster::liveness;
 use strowger_service::desktop::softphone::WebPorts;
 use strowger_service::pbx::provisioning;
-use strowger_service::{Gauges, NodeContext};
+use strowger_service::{NodeContext, NodeFacade};
 use strowger_sip::endpoint::{Endpoint, EndpointConfig};
-use strowger_sip::ladder::Carried;
-use strowger_sip::transport::{Network, OwnCertificate, RateLimits};
-use strowger_speech::sounds::Sounds;
-use strowger_speech::tts::{self, Voices};
-use strowger_statistics::mos::ScoreCounts;
+use strowger_sip::ladder::TracedMessage;
+use strowger_sip::transport::{LocalCertResolver, Network, RateLimits};
+use strowger_speech::sounds::AudioCache;
+use strowger_speech::tts::{self, TtsEngine};
+use strowger_statistics::mos::MosHistogram;
 use strowger_telephony::audio::quality;
 use strowger_telephony::failover::{addresses, host_status};
 use strowger_telephony::trunk::tls;
-use strowger_telephony::{Parts, SipPorts, Telephony};
+use strowger_telephony::{SipPorts, Telephony, TelephonyDeps};
 use tokio::runtime::Handle;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinHandle;
@@ -66,9 +66,9 @@ const CLOSING: Duration = Duration::from_millis(1_500);
 struct Calls(Telephony);
 
 #[async_trait]
-impl Gauges for Calls {
+impl NodeFacade for Calls {
     fn serves_sip(&self) -> bool {
-        self.0.serves()
+        self.0.is_serving()
     }
 
     fn rtp_ports_in_use(&self) -> u64 {
@@ -93,12 +93,13 @@ impl Gauges for Calls {
 
     fn call_actors(&self) -> u64 {
         let call_registry = self.0.shared().call_registry();
-        let alive = call_registry.map_or(0, strowger_actors::call_registry::CallRegistry::alive);
+        let alive =
+            call_registry.map_or(0, strowger_actors::call_registry::CallRegistry::actor_count);
         let local = self
             .0
             .shared()
-            .survivor()
-            .map_or(0, |survivor| survivor.pinned().len());
+            .survivability()
+            .map_or(0, |survivor| survivor.pinned_addresses().len());
         u64::try_from(alive + local).unwrap_or(u64::MAX)
     }
 
@@ -112,26 +113,26 @@ impl Gauges for Calls {
         stats.map_or((0, 0), |stats| (stats.received_total(), stats.sent_total()))
     }
 
-    fn carried(&self, threads: &[String]) -> Vec<Carried> {
+    fn sip_trace(&self, threads: &[String]) -> Vec<TracedMessage> {
         let endpoint = self.0.shared().endpoint();
-        endpoint.map_or_else(Vec::new, |endpoint| endpoint.carried(threads))
+        endpoint.map_or_else(Vec::new, |endpoint| endpoint.traced_messages(threads))
     }
 
-    fn carried_bytes(&self) -> u64 {
-        let bytes = self.0.shared().endpoint().map(Endpoint::carried_bytes);
+    fn sip_trace_bytes(&self) -> u64 {
+        let bytes = self.0.shared().endpoint().map(Endpoint::trace_bytes);
         bytes.map_or(0, |bytes| u64::try_from(bytes).unwrap_or(u64::MAX))
     }
 
-    fn forget_carried(&self, is_written: &dyn Fn(&str) -> bool) {
+    fn purge_sip_traces(&self, is_written: &dyn Fn(&str) -> bool) {
         if let Some(endpoint) = self.0.shared().endpoint() {
-            endpoint.forget_carried(is_written);
+            endpoint.erase_traces(is_written);
         }
     }
 
     fn dropped(&self) -> Vec<(&'static str, &'static str, u64)> {
         let mut dropped = Vec::new();
         if let Some(stats) = self.0.shared().endpoint().map(Endpoint::stats) {
-            let causes = strowger_sip::stats::Drop::ALL.iter();
+            let causes = strowger_sip::stats::DropReason::ALL.iter();
             dropped
                 .extend(causes.map(|cause| ("sip", cause.as_str(), stats.dropped_total(*cause))));
         }
@@ -155,41 +156,41 @@ impl Gauges for Calls {
         dropped
     }
 
-    fn data(&self) -> Option<PathBuf> {
-        std::path::absolute(self.0.shared().disk.folder()).ok()
+    fn data_dir(&self) -> Option<PathBuf> {
+        std::path::absolute(self.0.shared().disk.dir()).ok()
     }
 
-    fn has_room(&self) -> bool {
-        self.0.shared().has_room()
+    fn has_disk_space(&self) -> bool {
+        self.0.shared().has_disk_space()
     }
 
-    fn voices(&self) -> Arc<Voices> {
+    fn tts(&self) -> Arc<TtsEngine> {
         Arc::clone(&self.0.shared().voices)
     }
 
-    async fn networks_told(&self) {
-        host_status::told(self.0.shared()).await;
+    async fn wait_networks_reported(&self) {
+        host_status::wait_reported(self.0.shared()).await;
     }
 
-    async fn answering(&self, addresses: Vec<IpAddr>) -> Option<(IpAddr, [u8; 6])> {
+    async fn find_address_conflict(&self, addresses: Vec<IpAddr>) -> Option<(IpAddr, [u8; 6])> {
         let shared = Arc::clone(self.0.shared());
         let runtime = shared.runtime.clone();
         // The connection to the kernel that this may open also serves calls.
-        let asking = async move { addresses::answering(&shared, &addresses).await };
+        let asking = async move { addresses::find_conflict(&shared, &addresses).await };
         runtime.spawn(asking).await.ok().flatten()
     }
 
-    fn addresses_of(&self, uri: &str) -> Vec<String> {
+    fn resolved_addresses(&self, uri: &str) -> Vec<String> {
         let reached = self.0.shared().families();
-        self.0.shared().names.shown(uri, reached)
+        self.0.shared().names.display_addresses(uri, reached)
     }
 
-    fn forwards(&self, site: &Site) -> Vec<String> {
-        self.0.shared().forwards(site)
+    fn port_forwards(&self, site: &Site) -> Vec<String> {
+        self.0.shared().describe_port_forwards(site)
     }
 
-    fn refused(&self) -> Vec<(&'static str, u64)> {
-        self.0.shared().strangers.refused()
+    fn rejected_guest_calls(&self) -> Vec<(&'static str, u64)> {
+        self.0.shared().strangers.rejection_counts()
     }
 
     fn logins_failed(&self) -> u64 {
@@ -201,11 +202,11 @@ impl Gauges for Calls {
         u64::try_from(banned).unwrap_or(u64::MAX)
     }
 
-    fn sounds(&self) -> HashMap<LegId, LiveQuality> {
-        quality::sounds(self.0.shared())
+    fn live_quality(&self) -> HashMap<LegId, LiveQuality> {
+        quality::live_qualities(self.0.shared())
     }
 
-    fn scores(&self) -> Vec<(&'static str, ScoreCounts)> {
+    fn mos_counts(&self) -> Vec<(&'static str, MosHistogram)> {
         self.0.shared().quality.scores().to_vec()
     }
 
@@ -217,12 +218,12 @@ impl Gauges for Calls {
         self.0.shared().recordings.is_lost(id)
     }
 
-    fn lost_sounds(&self) -> (u64, BTreeSet<RecordingId>) {
+    fn lost_audio(&self) -> (u64, BTreeSet<RecordingId>) {
         let (calls, messages) = self.0.shared().recordings.lost();
         (u64::try_from(calls).unwrap_or(u64::MAX), messages)
     }
 
-    fn look_ups(&self) -> Option<Arc<LookUps>> {
+    fn lookups(&self) -> Option<Arc<Lookups>> {
         Some(Arc::clone(&self.0.shared().look_ups))
     }
 }
@@ -241,18 +242,18 @@ struct Node {
 /// ready. A second signal ends the process at once.
 ///
 /// # Errors
-/// A [`Fault`] if a part does not start, or the node is fenced off.
-pub fn run(config: NodeConfig) -> Result<(), Fault> {
+/// A [`OperatorError`] if a part does not start, or the node is fenced off.
+pub fn run(config: NodeConfig) -> Result<(), OperatorError> {
     let (file, data) = (config.file.clone(), config.data.clone());
     strowger_platform::http_client::proxy::install(config.proxy.clone());
-    runtime::run(run_to_end(config)).map_err(|fault| fault.of_node(&file, &data))
+    runtime::run(run_to_end(config)).map_err(|fault| fault.with_node_paths(&file, &data))
 }
 
-async fn run_to_end(config: NodeConfig) -> Result<(), Fault> {
+async fn run_to_end(config: NodeConfig) -> Result<(), OperatorError> {
     let mut signals = Signals::listen()?;
-    descriptors::raise()?;
+    descriptors::raise_limit()?;
     let hangups = signal(SignalKind::hangup())
-        .map_err(|error| Fault::of(code::START, &error, "check the log"))?;
+        .map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))?;
     strowger_supervisor::spawn_consumer(
         "log-rotation",
         &(),
@@ -264,7 +265,7 @@ async fn run_to_end(config: NodeConfig) -> Result<(), Fault> {
         },
     );
     tokio::select! {
-        () = disk::wait_for_room(&config.data) => {}
+        () = disk::wait_until_writable(&config.data) => {}
         () = signals.told() => return Ok(()),
     }
     let node = tokio::select! {
@@ -281,7 +282,7 @@ async fn run_to_end(config: NodeConfig) -> Result<(), Fault> {
         why = node.removed(&config) => Some(why),
     };
     tracing::info!("shutting down");
-    systemd::ending();
+    systemd::notify_stopping();
     tokio::select! {
         () = node.end() => tracing::info!("ended"),
         () = signals.told() => tracing::warn!("shutdown forced"),
@@ -289,22 +290,26 @@ async fn run_to_end(config: NodeConfig) -> Result<(), Fault> {
     }
     match removed {
         None => Ok(()),
-        Some(why) => Err(Fault::of(code::START, &why, "check the log")),
+        Some(why) => Err(OperatorError::from_error(
+            code::START,
+            &why,
+            "check the log",
+        )),
     }
 }
 
 impl Node {
-    async fn start(config: &NodeConfig) -> Result<Self, Fault> {
+    async fn start(config: &NodeConfig) -> Result<Self, OperatorError> {
         let (identity, vault) = bootstrap::load(config)?;
         let vault = Arc::new(vault);
         let state = SharedState::checked();
         let wakes = WakeHub::default();
         let machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
         let (feed, moves) = (Arc::new(Feed::default()), wakes.cluster());
-        let machine = machine.observed_by(feed.clone());
+        let machine = machine.with_observer(feed.clone());
         #[cfg(debug_assertions)]
         let machine = strowger_platform::failpoint::from_environment(machine);
-        let cluster = open(config, machine.of_node(NodeId(config.id))).await?;
+        let cluster = open(config, machine.for_node(NodeId(config.id))).await?;
         strowger_platform::clock::follow(&cluster);
         let parts = (identity, vault, state, wakes);
         let started = Self::serve(config, cluster.clone(), parts).await;
@@ -340,14 +345,18 @@ impl Node {
         config: &NodeConfig,
         cluster: Cluster,
         (identity, vault, state, wakes): (Identity, Arc<Vault>, SharedState, WakeHub),
-    ) -> Result<Self, Fault> {
-        if let Some(index) = state.read().diverged(NodeId(config.id)) {
-            let why = FencedOff::StateDiffers { index };
-            return Err(Fault::of(code::START, &why, "check the log"));
+    ) -> Result<Self, OperatorError> {
+        if let Some(index) = state.read().diverged_at(NodeId(config.id)) {
+            let why = FenceReason::StateDiffers { index };
+            return Err(OperatorError::from_error(
+                code::START,
+                &why,
+                "check the log",
+            ));
         }
-        strowger_tools::demo::note_pid(&config.file);
+        strowger_tools::demo::update_pid_file(&config.file);
         let blobs = Blobs::new(&config.data);
-        let authority = bootstrap::pem(identity.authority_certificate());
+        let authority = bootstrap::pem(identity.ca_certificate());
         let own = certificate_of_sip(config, identity.clone(), state.clone())?;
         let certificates = Certificates {
             https: certificate(config, identity)?,
@@ -355,17 +364,17 @@ impl Node {
         };
         let peers = PeerService::new(&cluster, Arc::clone(&blobs), certificates.clone());
         cluster.set_handler(Arc::clone(&peers) as Arc<dyn strowger_cluster::PeerHandler>);
-        let sounds = Arc::new(Sounds::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
-        let voices = Voices::new(&config.voice, Arc::clone(&sounds), cluster.clone());
-        peers.set_voices(Arc::clone(&voices));
-        let conditions = Conditions::default();
+        let sounds = Arc::new(AudioCache::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
+        let voices = TtsEngine::new(&config.voice, Arc::clone(&sounds), cluster.clone());
+        peers.set_tts(Arc::clone(&voices));
+        let conditions = NodeAlarms::default();
         let checked = (Arc::clone(&voices), state.clone(), conditions.clone());
         strowger_supervisor::spawn("tts-check", &checked, |(voices, state, conditions)| {
             tts::check::run(voices, state, conditions)
         });
         let cards_wanted = wakes.clone();
         let archive = config.archive.clone().map(Arc::new);
-        let telephony = Telephony::start(Parts {
+        let telephony = Telephony::start(TelephonyDeps {
             node: NodeId(config.id),
             address: config.listen.address,
             cluster: cluster.clone(),
@@ -376,13 +385,13 @@ impl Node {
             sounds,
             voices,
             sip: EndpointConfig {
-                certificate: Some(Arc::clone(&own) as OwnCertificate),
+                certificate: Some(Arc::clone(&own) as LocalCertResolver),
                 ..sip(config, vault.sip_key())
             },
             media: EngineConfig {
-                workers: runtime::sound_threads(),
+                workers: runtime::media_threads(),
                 ports: config.listen.rtp.clone(),
-                pairs_max: descriptors::shares().rtp_pairs,
+                pairs_max: descriptors::fd_budget().rtp_pairs,
                 in_kernel: Some(config.listen.address).filter(|_| config.listen.rtp_in_kernel),
                 ..EngineConfig::default()
             },
@@ -401,7 +410,7 @@ impl Node {
             archive: archive.clone(),
         })
         .await
-        .map_err(|error| Fault::of(code::START, &error, "check the log"))?;
+        .map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))?;
         peers.set_recordings(Arc::clone(&telephony.shared().recordings));
         if let Some(endpoint) = telephony.shared().endpoint() {
             peers.set_signalling(endpoint.clone());
@@ -410,7 +419,7 @@ impl Node {
             peers.set_actors(Arc::clone(host));
         }
         let taker = telephony.clone();
-        peers.set_messages(Arc::new(move |body| taker.take_in(body)));
+        peers.set_message_handler(Arc::new(move |body| taker.handle_peer_message(body)));
         let gauges = Arc::new(Calls(telephony.clone()));
         let context = NodeContext::new(
             cluster.clone(),
@@ -430,7 +439,7 @@ impl Node {
         if let Some(archive) = archive {
             context.archive.get_or_init(|| archive);
         }
-        let cards = connector::screen_pop::Cards {
+        let cards = connector::screen_pop::ScreenPopLookup {
             node: NodeId(config.id),
             state: context.state.clone(),
             commands: context.commands.clone(),
@@ -443,9 +452,9 @@ impl Node {
         strowger_supervisor::spawn("crm-lookup", &cards, move |cards| {
             connector::screen_pop::run(cards, cards_wanted.clone())
         });
-        descriptors::tell(&context.conditions);
+        descriptors::alarm_if_low(&context.conditions);
         context.spawn("sip-certificate", move |context| {
-            Arc::clone(&own).keep(context.conditions.clone())
+            Arc::clone(&own).run_renewal(context.conditions.clone())
         });
         context.phone_files.set_ports(strowger_site::phones::Ports {
             files: config.listen.provisioning,
@@ -456,7 +465,7 @@ impl Node {
             ws: config.listen.ws,
             wss: config.listen.wss,
         });
-        context.phone_files.set_authority(&authority);
+        context.phone_files.set_ca_certificate(&authority);
         context.spawn("prompt-repair", move |context| {
             Arc::clone(&blobs).repair(context.cluster.clone(), state.clone(), context.stop.clone())
         });
@@ -477,8 +486,8 @@ impl Node {
         let mut is_started = false;
         while !self.tell_status() {
             // Only a command of the operator helps then, and the operator still waits for the start.
-            if !is_started && self.context.is_hindered() {
-                systemd::ready();
+            if !is_started && self.context.has_host_problem() {
+                systemd::notify_ready();
                 is_started = true;
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -506,17 +515,17 @@ impl Node {
         );
         let _ = std::io::Write::write_all(&mut std::io::stdout(), line.as_bytes());
         let _ = std::io::Write::flush(&mut std::io::stdout());
-        systemd::ready();
+        systemd::notify_ready();
     }
 
     /// Shows the service manager whether the node serves, and why not. Returns whether it does.
     fn tell_status(&self) -> bool {
-        let why = self.context.unready();
+        let why = self.context.unready_reasons();
         if why.is_empty() {
-            systemd::status("serves");
+            systemd::notify_status("serves");
             return true;
         }
-        systemd::status(&format!("not ready: {}", why.join(", ")));
+        systemd::notify_status(&format!("not ready: {}", why.join(", ")));
         false
     }
 
@@ -561,11 +570,11 @@ impl Node {
             let state = self.context.state.read();
             let others = state.nodes.values();
             let mut others = others.filter(|node| node.is_serving() && node.id.0 != config.id);
-            state.has_room() && others.next().is_some()
+            state.has_disk_quorum() && others.next().is_some()
         };
         others
             || Calls(self.telephony.clone()).call_actors() == 0
-            || disk::takes_writes(&config.data).is_ok()
+            || disk::check_writable(&config.data).is_ok()
     }
 
     /// Waits until this node is fenced off: it was removed from the cluster, its copy of the state
@@ -573,19 +582,19 @@ impl Node {
     /// should learn that, and the end of the process lets the others take over at once. After a
     /// failure of the disk it may be started again. A node with a corrupt store answers 503 until `strowgerd repair` asks
     /// for its data directory.
-    async fn removed(&self, config: &NodeConfig) -> FencedOff {
+    async fn removed(&self, config: &NodeConfig) -> FenceReason {
         let mut events = self.cluster.events();
         loop {
-            match self.cluster.fenced_off() {
+            match self.cluster.fence_reason() {
                 // That it is fenced off is an event. If this listener misses events, it looks at once.
                 None => drop(events.recv().await),
-                Some(why @ FencedOff::Disk(_)) if self.may_end_for_disk(config) => return why,
+                Some(why @ FenceReason::Disk(_)) if self.may_end_for_disk(config) => return why,
                 Some(
-                    why @ (FencedOff::Removed
-                    | FencedOff::StateDiffers { .. }
-                    | FencedOff::Forgot { .. }
-                    | FencedOff::Incompatible { .. }
-                    | FencedOff::TooOld(_)),
+                    why @ (FenceReason::Removed
+                    | FenceReason::StateDiffers { .. }
+                    | FenceReason::Forgot { .. }
+                    | FenceReason::Incompatible { .. }
+                    | FenceReason::TooOld(_)),
                 ) => return why,
                 Some(why) if repair::staging_dir(&config.data).exists() => return why,
                 Some(_) => tokio::time::sleep(Duration::from_millis(100)).await,
@@ -596,7 +605,7 @@ impl Node {
     /// Shuts the node down in order.
     async fn end(self) {
         self.context.ending.store(true, Ordering::Relaxed);
-        self.cluster.begin_ending();
+        self.cluster.begin_shutdown();
         let own = self.cluster.node();
         if self.cluster.leader() == Some(own) {
             let heir = self.cluster.members().into_iter().find(|member| {
@@ -623,13 +632,15 @@ async fn begin_office(
     context: &Arc<NodeContext>,
     config: &NodeConfig,
     runtime: &Handle,
-) -> Result<JoinHandle<()>, Fault> {
+) -> Result<JoinHandle<()>, OperatorError> {
     let (served, address) = (Arc::clone(context), api_address(config));
     let listening = runtime.spawn(async move { api::serve(&served, address).await });
     let api = listening
         .await
-        .map_err(|error| Fault::of(code::START, &error, "check the log"))?
-        .map_err(|error| Fault::of(code::BIND, &error, "free the port, or correct [listen] api"))?;
+        .map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))?
+        .map_err(|error| {
+            OperatorError::from_error(code::BIND, &error, "free the port, or correct [listen] api")
+        })?;
     let _office = runtime.enter();
     start_jobs(context, config);
     Ok(api)
@@ -683,13 +694,17 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
 }
 
 /// The certificate for HTTPS, which is served everywhere but on loopback.
-fn certificate(config: &NodeConfig, identity: Identity) -> Result<Option<Arc<Certificate>>, Fault> {
+fn certificate(
+    config: &NodeConfig,
+    identity: Identity,
+) -> Result<Option<Arc<Certificate>>, OperatorError> {
     let own = config.listen.address;
     if own.is_loopback() {
         return Ok(None);
     }
-    let made = Certificate::of(identity, &[own, Ipv4Addr::LOCALHOST.into()]);
-    let made = made.map_err(|error| Fault::of(code::START, &error, "check the log"))?;
+    let made = Certificate::for_https(identity, &[own, Ipv4Addr::LOCALHOST.into()]);
+    let made =
+        made.map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))?;
     Ok(Some(made))
 }
 
@@ -698,10 +713,10 @@ fn certificate_of_sip(
     config: &NodeConfig,
     identity: Identity,
     state: SharedState,
-) -> Result<Arc<Certificate>, Fault> {
-    let names = move || tls::names(&state.read());
+) -> Result<Arc<Certificate>, OperatorError> {
+    let names = move || tls::certificate_names(&state.read());
     let made = Certificate::for_sip(identity, names, config.tls.clone());
-    made.map_err(|error| Fault::of(code::START, &error, "check the log"))
+    made.map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))
 }
 
 /// Closes the cluster part and the store, on a thread that may block. The log is synced when
@@ -722,25 +737,26 @@ pub fn cluster_config(config: &NodeConfig) -> ClusterConfig {
     if std::thread::available_parallelism().is_ok_and(|processors| processors.get() < 4) {
         settings.timing = Timing::STARVED;
     }
-    let files = descriptors::shares().store_files;
+    let files = descriptors::fd_budget().store_files;
     settings.store_files_max = i32::try_from(files).unwrap_or(i32::MAX);
-    settings.is_own_affair = is_own_affair;
+    settings.is_own_affair = is_proposer_local;
     settings.encode_step = encode_step;
     settings
 }
 
 /// Opens the cluster part and the store, on a thread that may block.
-async fn open(config: &NodeConfig, machine: impl Machine) -> Result<Cluster, Fault> {
+async fn open(config: &NodeConfig, machine: impl Machine) -> Result<Cluster, OperatorError> {
     let settings = cluster_config(config);
     let opening = tokio::task::spawn_blocking(move || Cluster::open(settings, machine));
     let opened = opening.await;
-    let opened = opened.map_err(|error| Fault::of(code::START, &error, "check the log"))?;
+    let opened =
+        opened.map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))?;
     if let Err(error) = &opened {
         repair::report_failed_start(&cluster_config(config), error).await;
     }
     opened.map_err(|error| {
         let next = "run `strowger explain` with this code";
-        Fault::of(code::START, &error, next).at(config.file.display().to_string())
+        OperatorError::from_error(code::START, &error, next).at(config.file.display().to_string())
     })
 }
 
@@ -754,7 +770,7 @@ fn sip(config: &NodeConfig, token_key: [u8; 32]) -> EndpointConfig {
                 .collect(),
         },
         product: format!("Strowger/{}", strowger_platform::VERSION),
-        connections_max: descriptors::shares().sip,
+        connections_max: descriptors::fd_budget().sip,
         byes_wait: true,
         hep: config
             .log
@@ -783,9 +799,11 @@ struct Signals {
 }
 
 impl Signals {
-    fn listen() -> Result<Self, Fault> {
-        let listen =
-            |kind| signal(kind).map_err(|error| Fault::of(code::START, &error, "check the log"));
+    fn listen() -> Result<Self, OperatorError> {
+        let listen = |kind| {
+            signal(kind)
+                .map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))
+        };
         Ok(Self {
             terminate: listen(SignalKind::terminate())?,
             interrupt: listen(SignalKind::interrupt())?,

@@ -8,11 +8,11 @@ use serde::de::DeserializeOwned;
 use strowger_core::encoding;
 use strowger_core::state::FEATURE_LEVEL;
 use strowger_frozen::Listing;
-use strowger_platform::peer::{Held, PeerRequest, PeerStatus, Piece, SipMessages};
-use strowger_platform::secrets::Hashes;
-use strowger_recording::chunk::Passages;
-use strowger_telephony::failover::checkpoint::{Checkpoint, WithKeys};
-use strowger_telephony::failover::peer_relay::Forward;
+use strowger_platform::peer::{BlobChunk, BlobsPresent, PeerRequest, PeerStatus, SipMessages};
+use strowger_platform::secrets::DigestHashes;
+use strowger_recording::chunk::ChunkIndex;
+use strowger_telephony::failover::checkpoint::{Checkpoint, KeyedCheckpoint};
+use strowger_telephony::failover::peer_relay::PeerRelayMessage;
 
 fn add<T: Serialize + DeserializeOwned + 'static>(listing: Listing, what: &str) -> Listing {
     listing.of::<T>(what, encoding::encode, |bytes| encoding::decode(bytes).ok())
@@ -22,15 +22,15 @@ fn add<T: Serialize + DeserializeOwned + 'static>(listing: Listing, what: &str) 
 fn checkpoints_secrets_and_messages_keep_their_encodings() {
     let listing = add::<Checkpoint>(Listing::default(), "Checkpoint");
     let read = |bytes: &[u8]| encoding::decode::<Checkpoint>(bytes).ok();
-    let listing = listing.in_order("CheckpointInOrder", 59, encoding::encode_in_order, read);
-    let listing = add::<WithKeys>(listing, "WithKeys");
-    let listing = add::<Hashes>(listing, "Hashes");
-    let listing = add::<Forward>(listing, "Forward");
+    let listing = listing.in_order("CheckpointInOrder", 59, encoding::encode_positional, read);
+    let listing = add::<KeyedCheckpoint>(listing, "WithKeys");
+    let listing = add::<DigestHashes>(listing, "Hashes");
+    let listing = add::<PeerRelayMessage>(listing, "Forward");
     let listing = add::<PeerRequest>(listing, "PeerRequest");
     let listing = add::<PeerStatus>(listing, "PeerStatus");
-    let listing = add::<Piece>(listing, "Piece");
-    let listing = add::<Held>(listing, "Held");
-    let listing = add::<Passages>(listing, "Passages");
+    let listing = add::<BlobChunk>(listing, "Piece");
+    let listing = add::<BlobsPresent>(listing, "Held");
+    let listing = add::<ChunkIndex>(listing, "Passages");
     let listing = add::<SipMessages>(listing, "SipMessages");
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/frozen");
     listing.check(&folder, FEATURE_LEVEL);

@@ -8,7 +8,7 @@ use strowger_backup::migrate::{self, MigrateOptions};
 use strowger_backup::{BackupOptions, RestoreOptions};
 use strowger_node::daemon;
 use strowger_platform::config::NodeConfig;
-use strowger_platform::fault::{Exit, Fault, code};
+use strowger_platform::fault::{Exit, OperatorError, code};
 use strowger_platform::{doctor, logging, systemd};
 use strowger_tools::demo::{self, DemoOptions};
 use strowger_tools::setup::{self, MoveOptions, SetupOptions};
@@ -127,7 +127,7 @@ fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(fault) => {
             eprintln!("{fault}");
-            systemd::status(&fault.to_string());
+            systemd::notify_status(&fault.to_string());
             tracing::error!(code = %fault.code, %fault, "command failed");
             ExitCode::from(fault.exit as u8)
         }
@@ -145,12 +145,12 @@ fn usage(error: &clap::Error) -> ExitCode {
     let what = text.trim_start_matches("error: ").trim_end();
     eprintln!(
         "{}",
-        Fault::new(code::USAGE, what, "see `strowgerd --help`")
+        OperatorError::new(code::USAGE, what, "see `strowgerd --help`")
     );
     ExitCode::from(Exit::Usage as u8)
 }
 
-fn run(file: &Path) -> Result<(), Fault> {
+fn run(file: &Path) -> Result<(), OperatorError> {
     let config = NodeConfig::load(file)?;
     logging::start(&config.log)?;
     daemon::run(config)

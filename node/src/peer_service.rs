@@ -4,25 +4,25 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock, Weak};
 
 use strowger_actors::host::ActorHost;
-use strowger_cluster::{Cluster, Lane, PeerHandler};
+use strowger_cluster::{Cluster, PeerHandler, RequestPriority};
 use strowger_core::encoding;
 use strowger_core::ports::NodeNumber;
 use strowger_platform::blobs::Blobs;
 use strowger_platform::certificate::Certificates;
 use strowger_platform::limits;
 use strowger_platform::peer::{
-    ACTORS, ActorRequest, EDGE, Held, PeerRequest, Piece, SipMessages, status,
+    ACTORS, ActorRequest, BlobChunk, BlobsPresent, EDGE, PeerRequest, SipMessages, status,
 };
-use strowger_recording::chunk::Passages;
+use strowger_recording::chunk::ChunkIndex;
 use strowger_recording::writer::Recordings;
 use strowger_sip::endpoint::Endpoint;
-use strowger_speech::tts::Voices;
+use strowger_speech::tts::TtsEngine;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 
 /// A function that takes in one-way messages; false if it does not understand one.
-pub type Messages = dyn Fn(&[u8]) -> bool + Send + Sync;
+pub type PeerMessageHandler = dyn Fn(&[u8]) -> bool + Send + Sync;
 
 /// Answers the other daemons; give it to [`Cluster::set_handler`].
 ///
@@ -36,7 +36,7 @@ pub struct PeerService {
     daemon: Handle,
     messages: OnceLock<mpsc::Sender<(NodeNumber, Vec<u8>)>>,
     recordings: OnceLock<Arc<Recordings>>,
-    voices: OnceLock<Arc<Voices>>,
+    voices: OnceLock<Arc<TtsEngine>>,
     signalling: OnceLock<Endpoint>,
     actors: OnceLock<Arc<ActorHost>>,
 }
@@ -63,7 +63,7 @@ impl PeerService {
 
     /// Sets the receiver of one-way messages, which takes them in order. Only the first call counts.
     /// Earlier messages are dropped, like datagrams.
-    pub fn set_messages(&self, take: Arc<Messages>) {
+    pub fn set_message_handler(&self, take: Arc<PeerMessageHandler>) {
         let (queue, waiting) = mpsc::channel::<(NodeNumber, Vec<u8>)>(limits::MESSAGES_WAITING);
         if self.messages.set(queue).is_err() {
             return;
@@ -88,7 +88,7 @@ impl PeerService {
     }
 
     /// Sets the voices of this node. Only the first call counts. Before it, no sound of a text is kept.
-    pub fn set_voices(&self, voices: Arc<Voices>) {
+    pub fn set_tts(&self, voices: Arc<TtsEngine>) {
         let _ = self.voices.set(voices);
     }
 
@@ -124,41 +124,41 @@ impl PeerService {
                 let piece = self
                     .blobs
                     .store()
-                    .piece(id, offset, limits::BLOB_PIECE_BYTES)
+                    .read_range(id, offset, limits::BLOB_PIECE_BYTES)
                     .await;
-                encoding::encode(&Piece(piece))
+                encoding::encode(&BlobChunk(piece))
             }
             PeerRequest::Hold(ids) => {
                 let mut held = true;
                 for id in ids {
                     held &= self.blobs.fetch_from(cluster, from, id).await;
                 }
-                encoding::encode(&Held(held))
+                encoding::encode(&BlobsPresent(held))
             }
             PeerRequest::Record(passages) => {
-                let held = self.recorded(move |own| own.take_in(&passages));
-                encoding::encode(&Held(held.await?))
+                let held = self.recorded(move |own| own.write_chunks(&passages));
+                encoding::encode(&BlobsPresent(held.await?))
             }
             PeerRequest::Passages(id) => {
-                let found = self.recorded(move |own| own.store().passages(id));
-                encoding::encode(&Passages(found.await?))
+                let found = self.recorded(move |own| own.store().chunks(id));
+                encoding::encode(&ChunkIndex(found.await?))
             }
             PeerRequest::Passage(id, number) => {
-                let found = self.recorded(move |own| own.store().passage(id, number));
-                encoding::encode(&Piece(found.await?))
+                let found = self.recorded(move |own| own.store().read_chunk(id, number));
+                encoding::encode(&BlobChunk(found.await?))
             }
             PeerRequest::Spoken(spoken) => {
                 let held = match self.voices.get() {
-                    Some(voices) => voices.take_in(spoken).await,
+                    Some(voices) => voices.cache_from_peer(spoken).await,
                     None => false,
                 };
-                encoding::encode(&Held(held))
+                encoding::encode(&BlobsPresent(held))
             }
             PeerRequest::Ladder(threads) => {
                 let endpoint = self.signalling.get().cloned();
                 // Many long texts are looked through.
                 let reading = tokio::task::spawn_blocking(move || {
-                    endpoint.map(|endpoint| endpoint.carried(&threads))
+                    endpoint.map(|endpoint| endpoint.traced_messages(&threads))
                 });
                 let carried = reading.await.map_err(|why| why.to_string())?;
                 encoding::encode(&SipMessages(carried.unwrap_or_default()))
@@ -168,7 +168,7 @@ impl PeerService {
 }
 
 impl PeerHandler for PeerService {
-    fn call(&self, from: NodeNumber, _lane: Lane, body: Vec<u8>) -> Answering<'_> {
+    fn call(&self, from: NodeNumber, _lane: RequestPriority, body: Vec<u8>) -> Answering<'_> {
         let own = self.own.upgrade();
         let work = self.daemon.spawn(async move {
             match (own, body.split_first()) {

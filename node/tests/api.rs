@@ -43,15 +43,15 @@ use strowger_core::state::command::Command;
 use strowger_core::state::engine::machine::encode_command;
 use strowger_core::state::{ExchangeMachine, SharedState};
 use strowger_http::api;
-use strowger_lookup::LookUps;
+use strowger_lookup::Lookups;
 use strowger_node::peer_service::PeerService;
 use strowger_platform::blobs::{BlobSource, Blobs};
 use strowger_platform::bootstrap;
 use strowger_platform::certificate::Certificates;
 use strowger_platform::config::NodeConfig;
-use strowger_service::{Gauges, NodeContext};
-use strowger_speech::sounds::Sounds;
-use strowger_speech::tts::Voices;
+use strowger_service::{NodeContext, NodeFacade};
+use strowger_speech::sounds::AudioCache;
+use strowger_speech::tts::TtsEngine;
 use strowger_tests::ports::free_port;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -59,9 +59,9 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 
 /// The rest of a node, which does nothing but speak and look things up, and says whether the disks have room.
-struct Still(Arc<Voices>, Arc<AtomicBool>, Arc<LookUps>);
+struct Still(Arc<TtsEngine>, Arc<AtomicBool>, Arc<Lookups>);
 
-impl Gauges for Still {
+impl NodeFacade for Still {
     fn serves_sip(&self) -> bool {
         true
     }
@@ -82,15 +82,15 @@ impl Gauges for Still {
         Vec::new()
     }
 
-    fn voices(&self) -> Arc<Voices> {
+    fn tts(&self) -> Arc<TtsEngine> {
         Arc::clone(&self.0)
     }
 
-    fn has_room(&self) -> bool {
+    fn has_disk_space(&self) -> bool {
         self.1.load(Ordering::Relaxed)
     }
 
-    fn look_ups(&self) -> Option<Arc<LookUps>> {
+    fn lookups(&self) -> Option<Arc<Lookups>> {
         Some(Arc::clone(&self.2))
     }
 }
@@ -141,15 +141,15 @@ async fn bench() -> Bench {
             .propose(encode_command(&command), Duration::from_secs(10))
             .await;
     }
-    let sounds = Arc::new(Sounds::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
+    let sounds = Arc::new(AudioCache::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
     let program = format!("sh {} {{voice}}", folder.path().join("speaks").display());
-    let voices = Voices::new(&program, sounds, cluster.clone());
+    let voices = TtsEngine::new(&program, sounds, cluster.clone());
     let has_room = Arc::new(AtomicBool::new(true));
     let (vault, conditions) = (
         Arc::new(vault),
-        strowger_platform::alarms::Conditions::default(),
+        strowger_platform::alarms::NodeAlarms::default(),
     );
-    let look_ups = LookUps::new(
+    let look_ups = Lookups::new(
         cluster.clone(),
         state.clone(),
         Arc::clone(&vault),
@@ -301,7 +301,7 @@ async fn health_tells_that_signalling_hangs() {
     for (age_s, status, state) in [(0, 200, "up"), (20, 503, "suspect")] {
         let last = Instant::now().checked_sub(Duration::from_secs(age_s));
         let last = last.expect("this machine has run for longer");
-        bench.context.sign_of_life.note(last);
+        bench.context.sign_of_life.record_heartbeat(last);
         for path in ["/health/live", "/health/ready"] {
             let (found, _, text) = bench.ask_as(None, "GET", path, None).await;
             let told = text.contains("signalling and call processing have been stalled");
@@ -761,7 +761,7 @@ async fn ten_thousand_extensions_are_imported_in_one_request() {
 #[tokio::test(flavor = "multi_thread")]
 async fn busy_task_does_not_take_its_pause_for_a_lost_majority() {
     let bench = bench().await;
-    let mut lost = std::pin::pin!(bench.context.majority_lost());
+    let mut lost = std::pin::pin!(bench.context.until_quorum_lost());
     assert!(futures_util::poll!(&mut lost).is_pending());
     // So long a task may need to encode a large change, and meanwhile it does not look.
     std::thread::sleep(strowger_platform::limits::MAJORITY_WAIT * 2);

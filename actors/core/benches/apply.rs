@@ -10,7 +10,7 @@ use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
 use strowger_core::acd::skill::SkillRule;
 use strowger_core::call::Cause;
 use strowger_core::ids::{AgentId, CallId, Extension};
-use strowger_core::ports::{Meta, Proposal, RequestId};
+use strowger_core::ports::{EntryMeta, Proposal, RequestId};
 use strowger_core::site::{ExtensionSpec, NumberSpec, QueueSpec, Strategy, Target};
 use strowger_core::state::command::{Command, Observation};
 use strowger_core::state::encode_row;
@@ -46,7 +46,7 @@ fn centre(agents: u32) -> World {
 }
 
 /// Commits one call from arrival to end, each step in an entry of its own. Returns the entries.
-fn life(world: &mut World) -> Vec<(Meta, Vec<Proposal>)> {
+fn life(world: &mut World) -> Vec<(EntryMeta, Vec<Proposal>)> {
     let from = world.log.len();
     let reply = world.invite_at(1, "1001", "4009");
     let call: CallId = world.arrived.pop().unwrap_or_else(|| panic!("{reply:?}"));
@@ -96,7 +96,7 @@ fn assignments(agents: u32, queues: u32, waiting: u32, rounds: u32) {
     let name = |n: u32| format!("q{}", n % queues);
     site.queues = (0..queues)
         .map(|n| {
-            let mut spec = QueueSpec::plain(Strategy::LongestIdle, 15_000, 0, 0);
+            let mut spec = QueueSpec::basic(Strategy::LongestIdle, 15_000, 0, 0);
             // The last queue asks for a skill that nobody has.
             if n + 1 == queues {
                 spec.skills = SkillRule::AtLeast("none".into(), 1);
@@ -201,7 +201,7 @@ fn lives(bench: &mut Criterion) {
         bench.iter(|| {
             index += 1;
             let stamp_ms = world.now;
-            world.copy.apply(Meta { index, stamp_ms }, &tick)
+            world.copy.apply(EntryMeta { index, stamp_ms }, &tick)
         });
     });
 }

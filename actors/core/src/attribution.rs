@@ -7,13 +7,13 @@
 use std::collections::BTreeSet;
 
 use crate::call::cdr::CdrRow;
-use crate::call::{CallRow, Exit};
+use crate::call::{CallRow, QueueExit};
 use crate::conversation::ConversationRow;
 use crate::ids::{AgentId, CampaignName, ClientName, QueueName};
 use crate::pbx::transfer::{Talk, Transfer};
 use crate::recording::RecordingRow;
 use crate::site::Site;
-use crate::statistics::counted::Counted;
+use crate::statistics::counted::CountedFact;
 use crate::statistics::tally::Fact;
 use crate::time::TimeMs;
 
@@ -34,8 +34,8 @@ pub struct Attribution<'r> {
     agent: Option<&'r AgentId>,
     listed_agents: Option<&'r BTreeSet<AgentId>>,
     transfers: &'r [Transfer],
-    exits: &'r [Exit],
-    counted: &'r [Counted],
+    exits: &'r [QueueExit],
+    counted: &'r [CountedFact],
 }
 
 impl<'r> Attribution<'r> {
@@ -133,7 +133,7 @@ impl<'r> Attribution<'r> {
             .filter_map(|transfer| transfer.talk.as_ref())
     }
 
-    fn answers(self) -> impl DoubleEndedIterator<Item = &'r Counted> {
+    fn answers(self) -> impl DoubleEndedIterator<Item = &'r CountedFact> {
         self.counted
             .iter()
             .filter(|counted| matches!(counted.fact, Fact::Answered { .. }))

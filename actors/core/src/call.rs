@@ -21,22 +21,22 @@ use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
-pub use self::caller::{Caller, Shown};
+pub use self::caller::{Caller, PresentedCallerId};
 pub use self::flow::{FlowRef, LegTarget, Transport};
-pub use self::forward::{Forward, Forwarded, Forwarder, Why};
-pub use self::guest::{AckProof, Stranger};
-pub use self::queue_entry::{Exit, ExitCause, Offer, PassedOver, Visit};
-use crate::acd::monitoring::Listener;
-use crate::acd::outage::OutageHeard;
+pub use self::forward::{ForwardInfo, ForwardReason, ForwardTargets, Forwarder};
+pub use self::guest::{AckProof, GuestState};
+pub use self::queue_entry::{ExitCause, Offer, QueueEntry, QueueExit, SkippedAgent};
+use crate::acd::monitoring::CallMonitor;
+use crate::acd::outage::OutageEncounter;
 use crate::acd::survey::Survey;
-use crate::acd::wait_reason::Hindrance;
+use crate::acd::wait_reason::WaitReason;
 use crate::call::quality::LegQuality;
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::segment::Segment;
-use crate::call::stage::{Bridged, Dialling, Stage};
+use crate::call::stage::{Bridged, CallbackDial, Stage};
 pub use crate::codec::Codec;
-use crate::crm::CallerCard;
-use crate::desktop::notes::Summary;
+use crate::crm::ScreenPop;
+use crate::desktop::notes::WrapUpSummary;
 use crate::ids::{
     AgentId, BlobId, CallId, CaseId, ClientName, CustomerId, Extension, LegId, NodeId, TenantId,
     TrunkName,
@@ -47,7 +47,7 @@ use crate::pbx::ring_group::GroupRing;
 use crate::pbx::transfer::{ReceivingAgent, Transfer};
 use crate::recording::Recording;
 use crate::srtp::MediaKind;
-use crate::statistics::counted::Counted;
+use crate::statistics::counted::CountedFact;
 use crate::targets::canary::CanaryMark;
 use crate::time::TimeMs;
 
@@ -254,7 +254,8 @@ pub enum LegRole {
 
 /// The desired state of a leg.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Desired {
+#[serde(rename = "Desired")]
+pub enum DesiredLegState {
     /// In: keep alerting. Out: ring the far end.
     Alert,
     /// Talk: answer the caller; keep the answered party.
@@ -265,7 +266,8 @@ pub enum Desired {
 
 /// The last observed state of a leg.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Observed {
+#[serde(rename = "Observed")]
+pub enum ObservedLegState {
     /// Nothing yet.
     Fresh,
     /// Answered, and the answer is committed.
@@ -284,9 +286,9 @@ pub struct LegRow {
     /// Where it was sent; `None` for the caller's leg.
     pub target: Option<LegTarget>,
     /// Desired state.
-    pub want: Desired,
+    pub want: DesiredLegState,
     /// Observed state.
-    pub seen: Observed,
+    pub seen: ObservedLegState,
     /// SIP Call-ID, once known.
     pub sip_call_id: String,
     /// Contact URI of the far end, once known.
@@ -310,7 +312,7 @@ pub struct LegRow {
     #[serde(with = "crate::encoding::optional_bytes")]
     pub checkpoint: Option<Vec<u8>>,
     /// The forward that led to this leg; `None` for a party that was dialled.
-    pub forwarded: Option<Forwarded>,
+    pub forwarded: Option<ForwardInfo>,
     /// The address that did not take the call, if the host of the target has others that this call
     /// has not tried.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -364,11 +366,11 @@ pub struct Emergency {
 impl LegRow {
     /// True until its end was seen.
     pub fn is_live(&self) -> bool {
-        self.seen != Observed::Ended
+        self.seen != ObservedLegState::Ended
     }
 
     /// True for a supervisor who listens, or is about to.
-    pub fn is_supervisors(&self) -> bool {
+    pub fn is_monitor(&self) -> bool {
         matches!(self.role, LegRole::Supervisor(_))
     }
 
@@ -379,7 +381,7 @@ impl LegRow {
 
     /// True for an outgoing leg that has come from another call, and that nobody has answered yet.
     pub fn rings_from_other_call(&self) -> bool {
-        self.epochs > 0 && self.target.is_some() && self.seen == Observed::Fresh
+        self.epochs > 0 && self.target.is_some() && self.seen == ObservedLegState::Fresh
     }
 
     /// True while another node could resume it.
@@ -396,7 +398,8 @@ impl LegRow {
 
 /// The result that a feature code's confirmation tone reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Confirmation {
+#[serde(rename = "Confirmation")]
+pub enum ConfirmationTone {
     /// Done.
     Done,
     /// Refused.
@@ -447,17 +450,17 @@ pub struct CallRow {
     /// Transfers that its parties asked for, oldest first.
     pub transfers: Vec<Transfer>,
     /// The numbers to which phones that rang for it forward it, and that were not tried yet.
-    pub forward: Option<Forward>,
+    pub forward: Option<ForwardTargets>,
     /// Forwards that led nowhere, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub not_forwarded: Vec<Forwarded>,
+    pub not_forwarded: Vec<ForwardInfo>,
     /// Set for a call to an emergency service.
     pub emergency: Option<Emergency>,
     /// The number outside to which the site sends the caller, instead of the dialled one.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outside: Option<String>,
     /// Its stay in a queue.
-    pub visit: Option<Visit>,
+    pub visit: Option<QueueEntry>,
     /// Prompt to be played once after the answer.
     pub greeting: Option<BlobId>,
     /// Music for a party that is on hold.
@@ -466,7 +469,7 @@ pub struct CallRow {
     /// hear each other.
     pub announcement: Option<BlobId>,
     /// Queues left for another destination by rule, oldest first.
-    pub exits: Vec<Exit>,
+    pub exits: Vec<QueueExit>,
     /// Its parts so far, oldest first; those without an end go on.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub segments: Vec<Segment>,
@@ -492,7 +495,7 @@ pub struct CallRow {
     pub joined: Option<CallId>,
     /// Supervisors who listen, or have joined the talk.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub listeners: Vec<Listener>,
+    pub listeners: Vec<CallMonitor>,
     /// Its recording.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub recording: Recording,
@@ -510,19 +513,19 @@ pub struct CallRow {
     pub data: data::CallData,
     /// Outcomes and note of its agents.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub summary: Summary,
+    pub summary: WrapUpSummary,
     /// The client company for which it is answered: that of the dialled number, or of the first queue.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
     /// Facts of it that figures count, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub counted: Vec<Counted>,
+    pub counted: Vec<CountedFact>,
     /// Why the caller had to wait in the last queue; `None` if an agent was offered the call at once.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub hindrance: Option<Hindrance>,
+    pub hindrance: Option<WaitReason>,
     /// The last outage notice that the caller heard.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub outage: Option<OutageHeard>,
+    pub outage: Option<OutageEncounter>,
     /// The IVR canaries that it reached.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub canaries: Vec<CanaryMark>,
@@ -531,7 +534,7 @@ pub struct CallRow {
     pub last_minute: Option<LegId>,
     /// The question to a company's own system which customer it is with.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub card: Option<CallerCard>,
+    pub card: Option<ScreenPop>,
     /// The tier of the customer when it was known who calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub tier: Option<String>,
@@ -543,7 +546,7 @@ pub struct CallRow {
     pub case: Option<CaseId>,
     /// Set for a caller who has proved nothing, and calls from no network or machine that is trusted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub stranger: Option<Stranger>,
+    pub stranger: Option<GuestState>,
     /// The source of such a caller, if only few may call from there at once.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub source: Option<IpAddr>,
@@ -582,7 +585,7 @@ impl CallRow {
 
     /// The legs whose far ends talk with each other; none while the call waits, rings or is held for a
     /// question.
-    pub fn talking(&self) -> impl Iterator<Item = &LegRow> {
+    pub fn connected_legs(&self) -> impl Iterator<Item = &LegRow> {
         let far = match self.stage {
             Stage::Bridged(Bridged { far }) => Some(far),
             _ => None,
@@ -595,15 +598,16 @@ impl CallRow {
 
     /// The legs at the other end for `leg`: everybody its far end talks with.
     pub fn peers(&self, leg: LegId) -> impl Iterator<Item = &LegRow> {
-        let talks = self.talking().any(|one| one.id == leg);
-        self.talking().filter(move |one| talks && one.id != leg)
+        let talks = self.connected_legs().any(|one| one.id == leg);
+        self.connected_legs()
+            .filter(move |one| talks && one.id != leg)
     }
 
     /// The leg of the agent who is to hear an announcement about the caller, and the announcement.
-    pub fn announced(&self) -> Option<(LegId, BlobId)> {
+    pub fn pending_whisper(&self) -> Option<(LegId, BlobId)> {
         let agent = match &self.stage {
             Stage::Bridged(Bridged { far }) => *far,
-            Stage::Dialling(Dialling { near, .. }) => (*near)?,
+            Stage::Dialling(CallbackDial { near, .. }) => (*near)?,
             _ => return None,
         };
         let leg = self.leg(agent).filter(|leg| !leg.held)?;
@@ -612,7 +616,7 @@ impl CallRow {
     }
 
     /// Keeps the time of hold up to date: to be called when a leg or the stage changed.
-    pub fn note_hold(&mut self, now: TimeMs) {
+    pub fn update_hold_time(&mut self, now: TimeMs) {
         let held = self.is_held();
         match self.held_since {
             None if held => self.held_since = Some(now),
@@ -628,11 +632,11 @@ impl CallRow {
     /// on while one of them holds.
     pub(crate) fn is_held(&self) -> bool {
         let asks = matches!(self.stage, Stage::Consulting(_));
-        asks || !self.are_several() && self.talking().any(|leg| leg.is_live() && leg.held)
+        asks || !self.is_multiparty() && self.connected_legs().any(|leg| leg.is_live() && leg.held)
     }
 
     /// True for the caller's leg.
-    pub fn is_callers(&self, leg: &LegRow) -> bool {
+    pub fn is_caller_leg(&self, leg: &LegRow) -> bool {
         self.caller().is_some_and(|caller| caller.id == leg.id)
     }
 
@@ -658,7 +662,7 @@ impl CallRow {
     }
 
     /// Lets the phones of an extension ring until then at least.
-    pub(crate) fn ring_until(&mut self, until: TimeMs) {
+    pub(crate) fn extend_ring_timeout(&mut self, until: TimeMs) {
         if let Stage::Ringing(ringing) = &mut self.stage
             && ringing.group.is_none()
         {
@@ -680,33 +684,33 @@ impl CallRow {
     }
 
     /// True if the call needs this service address.
-    pub fn uses(&self, address: IpAddr) -> bool {
+    pub fn uses_address(&self, address: IpAddr) -> bool {
         let is_there = |leg: &LegRow| leg.is_live() && leg.address == Some(address);
         self.address == address || self.legs.iter().any(is_there)
     }
 
     /// True while the exchange itself calls first: for a callback, a campaign, or an extension that is to call.
-    pub fn calls_back(&self) -> bool {
+    pub fn is_switch_originated(&self) -> bool {
         let is_callback = matches!(
             self.stage,
             Stage::Dialling(_) | Stage::Offering(_) | Stage::VoicemailPreview(_)
         );
-        is_callback || self.is_prompting() || self.is_unattended() || self.sends_fax
+        is_callback || self.is_originating() || self.is_unattended() || self.sends_fax
     }
 
     /// True while phones ring of the extension that is to call: there is no caller's leg yet.
-    pub fn is_prompting(&self) -> bool {
+    pub fn is_originating(&self) -> bool {
         matches!(self.stage, Stage::Originating(_))
     }
 
     /// True if these phones are asked to answer by themselves.
-    pub fn asks_to_answer(&self) -> bool {
+    pub fn requests_auto_answer(&self) -> bool {
         matches!(&self.stage, Stage::Originating(prompting) if prompting.auto_answer)
             || matches!(&self.stage, Stage::Connecting(stage) if stage.auto_answer)
     }
 
     /// True if the exchange has called the caller, who did not dial, and who has not talked yet.
-    pub fn was_prompted(&self) -> bool {
+    pub fn was_originated(&self) -> bool {
         let caller = self.caller().filter(|_| self.callback.is_none());
         let is_called = caller.is_some_and(|caller| {
             // An agent who requests a preview by feature code is answered before the dialling too.
@@ -722,7 +726,7 @@ impl CallRow {
 
     /// The leg of an agent who has answered a caller of a queue and still hears the announcement
     /// about the caller: the two have not heard each other yet.
-    pub fn introducing(&self) -> Option<LegId> {
+    pub fn whisper_leg(&self) -> Option<LegId> {
         match self.stage {
             Stage::Bridged(Bridged { far }) => self.announcement.map(|_| far),
             _ => None,
@@ -730,18 +734,18 @@ impl CallRow {
     }
 
     /// True while the call has a place in a queue: until the caller hears the agent.
-    pub fn has_place(&self) -> bool {
-        self.is_waiting() || self.introducing().is_some()
+    pub fn has_queue_position(&self) -> bool {
+        self.is_waiting() || self.whisper_leg().is_some()
     }
 
     /// The audio for a party on hold, or passed on to somebody who has not answered yet. Without music it hears the
     /// ringing tone: in silence people think that the call is lost.
-    pub(crate) fn meanwhile(&self) -> Audio {
+    pub(crate) fn hold_audio(&self) -> Audio {
         self.hold_music.map_or(Audio::Ringing, Audio::Music)
     }
 
     /// The audio that the far end of a leg hears, once its prompts have been played.
-    pub fn hears(&self, leg: &LegRow) -> Audio {
+    pub fn steady_audio(&self, leg: &LegRow) -> Audio {
         let observed = CallObserved {
             greeted: true,
             adverts: self.visit.as_ref().map_or(0, |visit| visit.adverts),

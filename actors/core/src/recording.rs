@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::call::reconcile::{Audio, CallObserved, Phase};
+use crate::call::reconcile::{Audio, CallObserved, LegPhase};
 use crate::call::{CallRow, LegRole, LegRow};
 use crate::ids::{
     AgentId, BlobId, CallId, ClientName, LegId, NodeId, QueueName, RecordingId, TenantId,
@@ -22,7 +22,7 @@ use crate::limits;
 use crate::recording::archive::ArchiveObject;
 use crate::site::RecordRule;
 use crate::time::TimeMs;
-use crate::voicemail::mailbox::Spoken;
+use crate::voicemail::mailbox::CallerRecording;
 
 /// The announcement that a call is recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,7 +87,7 @@ impl Recording {
 
 /// The far ends that are recorded now.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Tape {
+pub struct RecordedLegs {
     /// The recording.
     pub recording: RecordingId,
     /// The epoch of the call. It tells the sound of one owner from that of the next.
@@ -157,7 +157,7 @@ pub struct RecordingRow {
     )]
     pub key: Vec<u8>,
     /// The nodes that have noted that all of its sound is on their disks. Nodes that were removed since
-    /// may be among them: `State::holders_of` leaves these out.
+    /// may be among them: `State::replica_nodes` leaves these out.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub copies: BTreeSet<NodeId>,
     /// Samples that each of these copies has.
@@ -192,7 +192,8 @@ pub struct SealedKey {
 
 /// The sound of a recording that a node has on its disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SoundCopy {
+#[serde(rename = "SoundCopy")]
+pub struct AudioReplica {
     /// The recording.
     pub recording: RecordingId,
     /// Samples that are there, each undamaged. `None` if a copy that was whole is damaged or missing.
@@ -206,7 +207,7 @@ impl RecordingRow {
     }
 
     /// The row of something that the caller has spoken alone.
-    pub(crate) fn new(spoken: Spoken, call: &CallRow, ended_at: Option<TimeMs>) -> Self {
+    pub(crate) fn new(spoken: CallerRecording, call: &CallRow, ended_at: Option<TimeMs>) -> Self {
         Self {
             id: spoken.recording,
             call: call.id,
@@ -239,13 +240,13 @@ impl RecordingRow {
     }
 
     /// The row of the recording that a call has.
-    pub(crate) fn of(call: &CallRow, ended_at: Option<TimeMs>) -> Option<Self> {
+    pub(crate) fn for_call(call: &CallRow, ended_at: Option<TimeMs>) -> Option<Self> {
         let attribution = call.attribution();
         let campaign_queue = attribution.campaign_queue.filter(|queue| {
             call.recording.queues.contains(*queue)
                 && attribution.routed_queues().all(|routed| routed != *queue)
         });
-        let (from, to) = call.ends();
+        let (from, to) = call.calling_and_called();
         Some(Self {
             id: call.recording.id?,
             call: call.id,
@@ -273,7 +274,7 @@ impl RecordingRow {
 
     /// The row as it is to be written over the one that is there: that has the key, and people may have
     /// left something on it. `None` if it was deleted while the call went on.
-    pub(crate) fn over(&self, known: Option<Self>) -> Option<Self> {
+    pub(crate) fn merged_with(&self, known: Option<Self>) -> Option<Self> {
         match known {
             Some(known) => Some(Self {
                 is_held: known.is_held,
@@ -301,8 +302,8 @@ impl CallRow {
     /// while one of two holds the other.
     pub(crate) fn is_recordable(&self) -> bool {
         let is_up = |leg: &&LegRow| leg.is_live() && leg.answered_at.is_some();
-        let talks = self.talking().filter(is_up).count() > 1;
-        talks && self.introducing().is_none() && !self.is_held() && !self.is_private()
+        let talks = self.connected_legs().filter(is_up).count() > 1;
+        talks && self.whisper_leg().is_none() && !self.is_held() && !self.is_private()
     }
 
     /// True for a party that knows that it is recorded: it has heard the announcement. Agents do not hear
@@ -316,7 +317,7 @@ impl CallRow {
     /// The announcement that this leg is to hear now, instead of `own`, because the call is to be
     /// recorded. A caller hears it while waiting for an agent. In a talk, each party hears it that does not
     /// know, and so do those who could talk with nobody else meanwhile.
-    pub(crate) fn informs(
+    pub(crate) fn recording_notice_for(
         &self,
         leg: &LegRow,
         own: &Audio,
@@ -327,11 +328,11 @@ impl CallRow {
         let knows = |one: &LegRow| self.knows_of_recording(one, observed);
         let is_free = match own {
             Audio::Bridge(_) | Audio::Mix(_) if self.recording.running().is_some() => {
-                let talks = self.talking().any(|one| one.id == leg.id);
+                let talks = self.connected_legs().any(|one| one.id == leg.id);
                 talks && (!knows(leg) || !self.peers(leg.id).any(knows))
             }
             Audio::Music(_) | Audio::Silence | Audio::Ringing | Audio::Say(..) => {
-                self.has_place() && self.is_callers(leg) && !leg.held && !knows(leg)
+                self.has_queue_position() && self.is_caller_leg(leg) && !leg.held && !knows(leg)
             }
             _ => false,
         };
@@ -339,7 +340,7 @@ impl CallRow {
     }
 
     /// Since when the far end of a leg has been able to hear the announcement, at the latest.
-    pub fn informed_since(&self, leg: LegId) -> Option<TimeMs> {
+    pub fn notice_audible_since(&self, leg: LegId) -> Option<TimeMs> {
         let notice = self.recording.notice?;
         let answered_at = self.leg(leg)?.answered_at?;
         // It may have come from another call. The time of a transfer is noted as earlier by up to this.
@@ -359,36 +360,36 @@ impl CallRow {
     }
 
     /// The caller who speaks into a mailbox or for a flow now.
-    fn own_tape(&self, observed: &CallObserved) -> Option<Tape> {
-        let spoken = self.speaks()?;
+    fn own_tape(&self, observed: &CallObserved) -> Option<RecordedLegs> {
+        let spoken = self.caller_recording()?;
         let caller = self.caller().filter(|leg| leg.is_live() && !leg.held)?;
         let seen = observed.legs.get(&caller.id)?;
-        (seen.phase == Phase::Up).then(|| Tape {
+        (seen.phase == LegPhase::Up).then(|| RecordedLegs {
             recording: spoken.recording,
             epoch: self.epoch,
             began_at: spoken.since,
             customers: BTreeSet::from([caller.id]),
             others: BTreeSet::new(),
-            silence_ms: Some(self.ending_silence_ms()),
+            silence_ms: Some(self.silence_timeout_ms()),
             prompt: None,
         })
     }
 
     /// The far ends to be recorded now: those who are connected, do not hold, and know that they are
     /// recorded; or the caller who speaks into a mailbox or for a flow.
-    pub(crate) fn tape(&self, observed: &CallObserved) -> Option<Tape> {
+    pub(crate) fn recorded_legs(&self, observed: &CallObserved) -> Option<RecordedLegs> {
         if self.is_training() {
-            return self.training_tape(observed);
+            return self.training_recorded_legs(observed);
         }
-        if self.speaks().is_some() {
+        if self.caller_recording().is_some() {
             return self.own_tape(observed);
         }
         let recording = self.recording.running().filter(|_| self.is_recordable())?;
         let is_up = |leg: &&LegRow| {
             let seen = observed.legs.get(&leg.id);
-            leg.is_live() && seen.is_some_and(|seen| seen.phase == Phase::Up)
+            leg.is_live() && seen.is_some_and(|seen| seen.phase == LegPhase::Up)
         };
-        let talk: Vec<&LegRow> = self.talking().filter(is_up).collect();
+        let talk: Vec<&LegRow> = self.connected_legs().filter(is_up).collect();
         let outside = talk.iter().filter(|leg| self.is_from_outside(leg));
         let mut customers: BTreeSet<LegId> = outside.map(|leg| leg.id).collect();
         if customers.is_empty() || customers.len() == talk.len() {
@@ -399,7 +400,7 @@ impl CallRow {
         let heard = talk.into_iter().filter(is_heard).map(|leg| leg.id);
         let (customers, others): (BTreeSet<LegId>, BTreeSet<LegId>) =
             heard.partition(|leg| customers.contains(leg));
-        (customers.len() + others.len() > 1).then_some(Tape {
+        (customers.len() + others.len() > 1).then_some(RecordedLegs {
             recording,
             epoch: self.epoch,
             began_at: self.recording.began_at,

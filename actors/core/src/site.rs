@@ -47,44 +47,46 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 pub use self::account::AccountSpec;
-pub use self::callback::{Callback, RungFirst};
+pub use self::callback::{Callback, CallbackOrder};
 pub use self::campaign::{CampaignSpec, DiallingMode, Retry};
 pub use self::campaign_content::{ContentSpec, Creative, VariantSpec};
 pub use self::chat::ChatSpec;
-pub use self::client::{Agreed, ClientSpec, PriceSpec, PricedUnit, Quotas};
-pub use self::conference::{RoomSpec, own_room};
+pub use self::client::{ClientSpec, PriceSpec, PricedUnit, Quotas, SlaSpec};
+pub use self::conference::{RoomSpec, parse_personal_room};
 pub use self::connectors::{ConnectorSpec, EmailSpec};
-pub use self::crm_connector::{CallsTo, CrmSpec};
-pub use self::crm_sync::{CopyFrom, CopySpec};
+pub use self::crm_connector::{CallLogTarget, CrmSpec};
+pub use self::crm_sync::{SyncSource, SyncSpec};
 pub use self::desktop::{
-    FaqEntry, FaqFile, GuideChoice, GuideSpec, GuideStep, OutcomeRule, WorkplaceSpec,
+    AgentScriptChoice, AgentScriptSpec, AgentScriptStep, DesktopSpec, FaqEntry, FaqFile,
+    OutcomeRule,
 };
 pub use self::dialer::DialerSpec;
-pub use self::encryption::Secure;
+pub use self::encryption::EncryptionPolicy;
 pub use self::fax::FaxSpec;
-pub use self::feature_codes::Codes;
+pub use self::feature_codes::FeatureCodes;
 pub use self::ivr::{
-    AskSpec, AskedDigits, Attribute, FlowSpec, FlowStep, LookUpStep, MenuSpec, Onward, Prompt,
-    RecordStep, RecordingOwner, Script, endless_way,
+    Attribute, CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupStep, MenuSpec, Prompt,
+    RecordStep, RecordingOwner, Script, find_routing_loop,
 };
 pub use self::kinds::RecordsSpec;
 pub(crate) use self::limit::is_unambiguous;
 pub use self::limit::{LimitSpec, NumberRule, Periods, RateSpec, Tariff, local_ms};
-pub use self::lookup::{AnswersFrom, LookUpSpec};
-pub use self::nat::Public;
+pub use self::lookup::{LookupSource, LookupSpec};
+pub use self::nat::NatSpec;
 pub use self::network::{CredentialSpec, JsonSource, TurnSpec, Web};
 pub use self::pbx::PageSpec;
-pub use self::privacy::{Privacy, Shows};
+pub use self::privacy::{Privacy, PrivacyLevel};
 pub use self::recording::{RecordRule, Recordings};
 pub use self::report::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
-pub use self::ring_group::{RingGroupSpec, RingOrder, endless_groups};
-pub use self::secure_dtmf::{SecretCheck, SecretLookUp, SecretSpec};
-pub use self::segmentation::{SegmentSpec, StandingSpec, TierSpec, ValueForm, ValueSpec};
+pub use self::ring_group::{RingGroupSpec, RingOrder, find_group_loop};
+pub use self::secure_dtmf::{SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec};
+pub use self::segmentation::{ProfileSpec, SegmentSpec, TierSpec, ValueForm, ValueSpec};
 pub use self::sms::{ReceiptIds, SmsAlphabet, SmsProtocol, SmsSpec};
 pub use self::stream::{BotStep, StreamSpec};
 pub use self::transcription::{KeywordSpec, ScenarioSpec, TranscriptionSpec};
 pub use self::trunk::{
-    Account, CallerId, Choice, DialAs, FromAs, KeysAs, RouteSpec, TrunkAuth, TrunkSpec, uri_at,
+    Account, CallerId, DialFormat, FromUserMode, RouteSpec, TrunkAuth, TrunkDtmfMode, TrunkSpec,
+    WeightedEntry, uri_at,
 };
 pub use self::voicemail::{MailboxOwner, MailboxSpec, Mailboxes};
 pub use self::webhook::WebhookSpec;
@@ -95,7 +97,7 @@ use crate::ids::{
     HoursName, LookUpName, MenuName, QueueName, ReportName, SkillName, SpeechId, TeamName,
     TenantId, TrunkName, WebhookName,
 };
-use crate::ivr::speech::{Key, Language};
+use crate::ivr::speech::{DtmfDigit, Language};
 use crate::limits;
 use crate::pbx::business_hours::HoursSpec;
 use crate::pbx::parking::ParkSpec;
@@ -105,7 +107,8 @@ use crate::targets::canary::CanarySpec;
 
 /// How calls follow when a service address gets another holder.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TakeoverMode {
+#[serde(rename = "TakeoverMode")]
+pub enum FailoverMode {
     /// The service address itself moves.
     #[default]
     Address,
@@ -113,7 +116,7 @@ pub enum TakeoverMode {
     Reinvite,
 }
 
-impl TakeoverMode {
+impl FailoverMode {
     /// Both, in the order documents list them.
     pub const ALL: [Self; 2] = [Self::Address, Self::Reinvite];
 
@@ -194,7 +197,7 @@ impl Strategy {
     }
 
     /// The strategy with this word.
-    pub fn from_word(word: &str) -> Option<Self> {
+    pub fn from_name(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|one| one.as_str() == word)
     }
 }
@@ -230,7 +233,7 @@ pub struct ExtensionSpec {
     pub no_intercom: bool,
     /// Whether its signalling and its sound are encrypted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub secure: Secure,
+    pub secure: EncryptionPolicy,
     /// Further limits of its calls outside.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub limits: LimitSpec,
@@ -251,7 +254,7 @@ impl Default for ExtensionSpec {
             caller_id: None,
             emergency_caller_id: None,
             no_intercom: false,
-            secure: Secure::default(),
+            secure: EncryptionPolicy::default(),
             limits: LimitSpec::default(),
             client: None,
         }
@@ -295,7 +298,7 @@ pub struct NumberSpec {
     /// Prompt played once before the target, after the answer.
     pub greeting: Option<BlobId>,
     /// Hours outside which it leads elsewhere; `None` = always open.
-    pub hours: Option<(HoursName, Closed)>,
+    pub hours: Option<(HoursName, AfterHoursAction)>,
     /// Whether calls to it are recorded.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
@@ -303,7 +306,8 @@ pub struct NumberSpec {
 
 /// The treatment of callers outside the hours.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Closed {
+#[serde(rename = "Closed")]
+pub enum AfterHoursAction {
     /// They go to this target instead, without the greeting.
     To(Target),
     /// They are told that nobody is there, in this language, and the call ends.
@@ -322,9 +326,9 @@ pub struct Treatment {
     /// Whether callers are told the expected wait.
     pub expected_wait: bool,
     /// The key that plays the advert, and the advert.
-    pub advert: Option<(Key, BlobId)>,
+    pub advert: Option<(DtmfDigit, BlobId)>,
     /// The key that leaves the queue, and where to.
-    pub exit: Option<(Key, Target)>,
+    pub exit: Option<(DtmfDigit, Target)>,
     /// How long a caller waits at most, ms, and where the caller goes then.
     pub max_wait: Option<(u64, Target)>,
     /// How many callers wait at most, and where further callers go.
@@ -437,7 +441,7 @@ impl Default for QueueSpec {
 
 impl QueueSpec {
     /// A queue without skills, priorities or announcements.
-    pub fn plain(strategy: Strategy, ring_ms: u64, wrap_ms: u64, missed_max: u32) -> Self {
+    pub fn basic(strategy: Strategy, ring_ms: u64, wrap_ms: u64, missed_max: u32) -> Self {
         Self {
             strategy,
             ring_ms,
@@ -467,7 +471,7 @@ impl QueueSpec {
 
     /// True when an agent may serve after `step` steps: because the agent serves this queue, or a
     /// queue or team that a step has added so far. Skills are checked apart.
-    pub fn invites(&self, own: &QueueName, agent: &AgentSpec, step: usize) -> bool {
+    pub fn admits_agent(&self, own: &QueueName, agent: &AgentSpec, step: usize) -> bool {
         let added = |step: &RelaxStep| {
             step.queues.iter().any(|queue| agent.queues.contains(queue))
                 || agent
@@ -597,7 +601,8 @@ pub struct PhoneModel {
 
 /// Whether agents can see that a supervisor listens to them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Listening {
+#[serde(rename = "Listening")]
+pub enum MonitoringVisibility {
     /// Their phones and lists say so.
     #[default]
     Shown,
@@ -605,7 +610,7 @@ pub enum Listening {
     Hidden,
 }
 
-impl Listening {
+impl MonitoringVisibility {
     /// Both, in the order documents list them.
     pub const ALL: [Self; 2] = [Self::Shown, Self::Hidden];
 
@@ -645,7 +650,7 @@ pub struct Site {
     /// Service addresses of the cluster, in the order written.
     pub service_addresses: Vec<IpAddr>,
     /// How calls follow when a service address gets another holder.
-    pub takeover: TakeoverMode,
+    pub takeover: FailoverMode,
     /// Extensions by number.
     pub extensions: BTreeMap<Extension, ExtensionSpec>,
     /// Extensions that were imported and are not in the site's text. They stay when another text is
@@ -678,7 +683,7 @@ pub struct Site {
     pub provisioning: Provisioning,
     /// Codes that phones dial.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub codes: Codes,
+    pub codes: FeatureCodes,
     /// Ring groups by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub ring_groups: BTreeMap<GroupName, RingGroupSpec>,
@@ -714,7 +719,7 @@ pub struct Site {
     pub max_call_ms: u64,
     /// The address of a router in front of all service addresses.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub public: Option<Public>,
+    pub public: Option<NatSpec>,
     /// The public DNS name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub web: Option<Web>,
@@ -732,7 +737,7 @@ pub struct Site {
     pub rooms: BTreeMap<String, RoomSpec>,
     /// Whether agents can see that a supervisor listens.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub listening: Listening,
+    pub listening: MonitoringVisibility,
     /// Rules for all recordings.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub recordings: Recordings,
@@ -751,10 +756,10 @@ pub struct Site {
     pub spoken: BTreeMap<SpeechId, BlobId>,
     /// Words in which values of its texts are said, by language, such as `de`.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub own_words: BTreeMap<String, crate::ivr::prompt_set::OwnWords>,
+    pub own_words: BTreeMap<String, crate::ivr::prompt_set::CustomPromptSet>,
     /// Where flows look something up, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub look_ups: BTreeMap<LookUpName, LookUpSpec>,
+    pub look_ups: BTreeMap<LookUpName, LookupSpec>,
     /// Mailboxes, and how long messages are kept.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub mailboxes: Mailboxes,
@@ -764,10 +769,10 @@ pub struct Site {
     pub emergency_here: BTreeSet<String>,
     /// Outcomes, scripts and other things for agents' screens.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub workplace: WorkplaceSpec,
+    pub workplace: DesktopSpec,
     /// Tables of customers that the exchange copies by itself, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub copies: BTreeMap<CopyName, CopySpec>,
+    pub copies: BTreeMap<CopyName, SyncSpec>,
     /// Companies' own systems in which customers stay, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub crms: BTreeMap<CrmName, CrmSpec>,
@@ -803,7 +808,7 @@ pub struct Site {
     pub records: RecordsSpec,
     /// Values and segments of customers, and how each tier is served.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub standing: StandingSpec,
+    pub standing: ProfileSpec,
 }
 
 impl Default for Site {
@@ -821,7 +826,7 @@ impl Default for Site {
             music: None,
             tiers: BTreeMap::new(),
             service_addresses: Vec::new(),
-            takeover: TakeoverMode::default(),
+            takeover: FailoverMode::default(),
             extensions: BTreeMap::new(),
             imported: BTreeSet::new(),
             numbers: BTreeMap::new(),
@@ -834,7 +839,7 @@ impl Default for Site {
             routes: Vec::new(),
             blobs: BTreeMap::new(),
             provisioning: Provisioning::default(),
-            codes: Codes::default(),
+            codes: FeatureCodes::default(),
             ring_groups: BTreeMap::new(),
             parking: BTreeMap::new(),
             quality: Default::default(),
@@ -852,7 +857,7 @@ impl Default for Site {
             credentials: BTreeMap::new(),
             origins: BTreeSet::new(),
             rooms: BTreeMap::new(),
-            listening: Listening::default(),
+            listening: MonitoringVisibility::default(),
             recordings: Recordings::default(),
             menus: BTreeMap::new(),
             flows: BTreeMap::new(),
@@ -862,7 +867,7 @@ impl Default for Site {
             look_ups: BTreeMap::new(),
             mailboxes: Mailboxes::default(),
             emergency_here: BTreeSet::new(),
-            workplace: WorkplaceSpec::default(),
+            workplace: DesktopSpec::default(),
             copies: BTreeMap::new(),
             crms: BTreeMap::new(),
             clients: BTreeMap::new(),
@@ -876,7 +881,7 @@ impl Default for Site {
             tariff: Tariff::default(),
             files: BTreeMap::new(),
             records: RecordsSpec::default(),
-            standing: StandingSpec::default(),
+            standing: ProfileSpec::default(),
         }
     }
 }
@@ -890,13 +895,13 @@ impl Site {
 
     /// The number that the far end of a trunk is shown for a caller with this one: the extension's own,
     /// or the one that the trunk's rule makes.
-    pub fn shown_beyond(&self, trunk: &TrunkSpec, number: &str) -> String {
+    pub fn outbound_caller_id(&self, trunk: &TrunkSpec, number: &str) -> String {
         let extension = self.extensions.get(&Extension::from(number));
         let own = extension.and_then(|spec| spec.caller_id.as_ref());
         // A trunk without a rule leads to another exchange of the house, which knows the extensions.
         match own.filter(|_| trunk.caller_id != CallerId::default()) {
             Some(own) => own.clone(),
-            None => trunk.caller_id.shown(number),
+            None => trunk.caller_id.presented_number(number),
         }
     }
 

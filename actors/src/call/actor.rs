@@ -7,8 +7,8 @@ use strowger_core::call::reconcile::CallObserved;
 use strowger_supervisor::Crashes;
 use tokio::time::Instant;
 
-use super::dtmf::Typed;
-use super::ivr::Prompted;
+use super::dtmf::DigitBuffer;
+use super::ivr::IvrInputState;
 use super::{CallMessage, CallStart, CallState};
 use crate::call_registry::Restarts;
 use crate::limits;
@@ -56,8 +56,8 @@ impl Actor for CallActor {
             resuming: false,
             resuming_since: None,
             admission: Default::default(),
-            typed: Typed::default(),
-            prompted: Prompted::default(),
+            typed: DigitBuffer::default(),
+            prompted: IvrInputState::default(),
             row: None,
             seen: false,
             looks: myself.send_interval(limits::RECONCILE, || CallMessage::Look),
@@ -96,9 +96,9 @@ impl Actor for CallActor {
         state: &mut CallState,
     ) -> Result<(), ActorProcessingErr> {
         state.looks.abort();
-        state.record(None);
+        state.set_recorded_legs(None);
         for leg in state.observed.legs.keys() {
-            state.context.legs.forget(*leg);
+            state.context.legs.discard(*leg);
         }
         Ok(())
     }
@@ -122,9 +122,9 @@ fn handle(myself: &ActorRef<CallMessage>, message: CallMessage, state: &mut Call
         CallMessage::Lingered => state.lingering = None,
         CallMessage::Announce => state.announce(),
         CallMessage::Resume => state.resuming = false,
-        CallMessage::Typed(count) => state.end_number(count),
-        CallMessage::Unanswered(count) => state.end_answer(count, myself),
-        CallMessage::Found(count, answer) => state.found(count, answer),
+        CallMessage::Typed(count) => state.inter_digit_timeout(count),
+        CallMessage::Unanswered(count) => state.ivr_input_timeout(count, myself),
+        CallMessage::Found(count, answer) => state.lookup_finished(count, answer),
     }
     if waits {
         return;

@@ -4,8 +4,8 @@
 //! tell that call from one that rings, so an owner confirms each call that it has accepted.
 
 use ractor::ActorRef;
-use strowger_core::call::reconcile::Phase;
-use strowger_core::call::{CallRow, Desired, LegRow, Observed};
+use strowger_core::call::reconcile::LegPhase;
+use strowger_core::call::{CallRow, DesiredLegState, LegRow, ObservedLegState};
 use strowger_core::ids::LegId;
 use strowger_core::state::command::Observation;
 use strowger_core::time::TimeMs;
@@ -35,8 +35,8 @@ impl CallState {
         };
         let seen = self.observed.legs.get(&caller.id);
         let is_held =
-            seen.is_some_and(|seen| seen.phase < Phase::Ending && (seen.known || !row.moved));
-        if !is_held || caller.want != Desired::Alert || !self.outbox.is_empty() {
+            seen.is_some_and(|seen| seen.phase < LegPhase::Ending && (seen.known || !row.moved));
+        if !is_held || caller.want != DesiredLegState::Alert || !self.outbox.is_empty() {
             return;
         }
         match self.admission {
@@ -56,7 +56,7 @@ impl CallState {
     pub(super) fn hand_over_admission(&mut self, row: &CallRow) {
         if let Some((caller, _)) = unconfirmed_caller(row)
             && let Some(seen) = self.observed.legs.get(&caller.id)
-            && seen.phase < Phase::Ending
+            && seen.phase < LegPhase::Ending
         {
             self.outbox.push(Observation::Admitted { leg: caller.id });
         }
@@ -89,6 +89,8 @@ impl CallState {
 /// An emergency call always goes on: dialling it twice is better than dropping it.
 fn unconfirmed_caller(row: &CallRow) -> Option<(&LegRow, TimeMs)> {
     let received_at = row.unconfirmed_since.filter(|_| row.emergency.is_none())?;
-    let caller = row.caller().filter(|leg| leg.seen == Observed::Fresh)?;
+    let caller = row
+        .caller()
+        .filter(|leg| leg.seen == ObservedLegState::Fresh)?;
     Some((caller, received_at))
 }

@@ -8,7 +8,7 @@ use super::{CallMessage, CallState};
 
 impl CallState {
     /// How often the caller has asked for the marketing message.
-    pub(super) fn adverts(&self) -> u32 {
+    pub(super) fn advert_requests(&self) -> u32 {
         let state = self.context.state.read();
         let visit = state
             .calls
@@ -18,7 +18,7 @@ impl CallState {
     }
 
     /// Starts the timer of the next queue announcement, if one is due and no timer runs.
-    pub(super) fn plan_announcement(
+    pub(super) fn schedule_announcement(
         &mut self,
         pause_ms: Option<u64>,
         myself: &ActorRef<CallMessage>,

@@ -7,30 +7,30 @@
 //! Keys that are no code are for the other party. The legs are told so for each key, as soon as it is known.
 
 use ractor::ActorRef;
-use strowger_core::call::stage::Dials;
+use strowger_core::call::stage::InCallDtmfMode;
 use strowger_core::ids::LegId;
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::state::command::Observation;
 use tokio::time::Instant;
 
 use super::{CallMessage, CallState};
 use crate::limits;
-use crate::ports::KeysFor;
+use crate::ports::DtmfRecipient;
 
 /// Ends a number before the pause that would end it.
 const COMPLETE: char = '#';
 
 /// True for digits that end with a pause.
-fn is_typed(meaning: &Dials) -> bool {
+fn is_typed(meaning: &InCallDtmfMode) -> bool {
     match meaning {
-        Dials::Number | Dials::Pin(_) | Dials::AgentPin(_) => true,
-        Dials::Codes(_) => false,
+        InCallDtmfMode::Number | InCallDtmfMode::Pin(_) | InCallDtmfMode::AgentPin(_) => true,
+        InCallDtmfMode::Codes(_) => false,
     }
 }
 
 /// Keys that mean nothing yet.
 #[derive(Debug, Default)]
-pub(super) struct Typed {
+pub(super) struct DigitBuffer {
     /// The leg of the phone.
     leg: LegId,
     keys: String,
@@ -43,9 +43,15 @@ pub(super) struct Typed {
     open_at: LegId,
 }
 
-impl Typed {
+impl DigitBuffer {
     /// Takes in a key. Returns all that was dialled, if that is complete.
-    fn take(&mut self, leg: LegId, key: Key, meaning: &Dials, now: Instant) -> Option<String> {
+    fn take(
+        &mut self,
+        leg: LegId,
+        key: DtmfDigit,
+        meaning: &InCallDtmfMode,
+        now: Instant,
+    ) -> Option<String> {
         let key = key.as_char();
         // A code counts only after a pause: the keys may be for a menu at the other end.
         let is_old = |at: Instant| now.saturating_duration_since(at) >= limits::DIALLING_PAUSE;
@@ -55,15 +61,22 @@ impl Typed {
         (self.leg, self.at) = (leg, Some(now));
         self.count = self.count.wrapping_add(1);
         let is_complete = match meaning {
-            Dials::Number | Dials::Pin(_) | Dials::AgentPin(_) if key == COMPLETE => true,
-            Dials::Number | Dials::Codes(_) | Dials::Pin(_) | Dials::AgentPin(_) => {
+            InCallDtmfMode::Number | InCallDtmfMode::Pin(_) | InCallDtmfMode::AgentPin(_)
+                if key == COMPLETE =>
+            {
+                true
+            }
+            InCallDtmfMode::Number
+            | InCallDtmfMode::Codes(_)
+            | InCallDtmfMode::Pin(_)
+            | InCallDtmfMode::AgentPin(_) => {
                 if self.keys.len() < limits::DIALLED_MAX {
                     self.keys.push(key);
                 }
                 match meaning {
-                    Dials::Number | Dials::AgentPin(_) => false,
-                    Dials::Codes(codes) => codes.contains(&self.keys),
-                    Dials::Pin(pin) => self.keys.len() >= pin.len(),
+                    InCallDtmfMode::Number | InCallDtmfMode::AgentPin(_) => false,
+                    InCallDtmfMode::Codes(codes) => codes.contains(&self.keys),
+                    InCallDtmfMode::Pin(pin) => self.keys.len() >= pin.len(),
                 }
             }
         };
@@ -78,64 +91,69 @@ impl Typed {
 
 impl CallState {
     /// The meaning of the keys that the phone of a leg presses now.
-    fn dials(&self, leg: LegId) -> Option<Dials> {
+    fn dials(&self, leg: LegId) -> Option<InCallDtmfMode> {
         let state = self.context.state.read();
         let row = state.calls.get(&self.call)?;
-        state.dials(row, leg)
+        state.in_call_dial_mode(row, leg)
     }
 
     /// Takes in a key that was pressed during a talk.
-    pub(super) fn type_key(&mut self, leg: LegId, key: Key, myself: &ActorRef<CallMessage>) {
+    pub(super) fn handle_in_call_dtmf(
+        &mut self,
+        leg: LegId,
+        key: DtmfDigit,
+        myself: &ActorRef<CallMessage>,
+    ) {
         if self.typed.open_at != leg {
-            self.settle_keys(KeysFor::OtherParty);
+            self.settle_keys(DtmfRecipient::OtherParty);
             self.typed.open_at = leg;
         }
         self.typed.open.push(key.as_char());
-        let has_room = self.outbox.keys() < limits::KEYS_WAITING_MAX;
+        let has_room = self.outbox.pending_digits() < limits::KEYS_WAITING_MAX;
         let Some(meaning) = self.dials(leg).filter(|_| has_room) else {
-            return self.settle_keys(KeysFor::OtherParty);
+            return self.settle_keys(DtmfRecipient::OtherParty);
         };
         if let Some(keys) = self.typed.take(leg, key, &meaning, Instant::now()) {
-            self.settle_keys(KeysFor::Exchange);
+            self.settle_keys(DtmfRecipient::Exchange);
             return self.has_dialled(leg, keys, &meaning);
         }
         let pause = match &meaning {
-            Dials::Number | Dials::Pin(_) | Dials::AgentPin(_) => {
-                self.settle_keys(KeysFor::Exchange);
+            InCallDtmfMode::Number | InCallDtmfMode::Pin(_) | InCallDtmfMode::AgentPin(_) => {
+                self.settle_keys(DtmfRecipient::Exchange);
                 limits::DIALLING_PAUSE
             }
-            Dials::Codes(codes) if self.typed.begins(codes) => limits::CODE_AWAITED,
-            Dials::Codes(_) => return self.settle_keys(KeysFor::OtherParty),
+            InCallDtmfMode::Codes(codes) if self.typed.begins(codes) => limits::CODE_AWAITED,
+            InCallDtmfMode::Codes(_) => return self.settle_keys(DtmfRecipient::OtherParty),
         };
         let count = self.typed.count;
         myself.send_after(pause, move || CallMessage::Typed(count));
     }
 
     /// Says for whom the keys are of which that was not known yet.
-    fn settle_keys(&mut self, party: KeysFor) {
+    fn settle_keys(&mut self, party: DtmfRecipient) {
         let keys = std::mem::take(&mut self.typed.open);
         if !keys.is_empty() {
             let leg = self.typed.open_at;
-            self.context.legs.keys_are_for(leg, &keys, party);
+            self.context.legs.route_dtmf(leg, &keys, party);
         }
     }
 
     /// A pause has followed the key with this number. If that was the last one, the number is
     /// complete, or the keys are no code.
-    pub(super) fn end_number(&mut self, count: u32) {
+    pub(super) fn inter_digit_timeout(&mut self, count: u32) {
         if self.typed.count != count {
             return;
         }
         if self.typed.open.is_empty() {
-            self.dial_typed(self.typed.leg);
+            self.dial_collected_digits(self.typed.leg);
         } else {
             // The rest of a code may still follow: what was typed stays.
-            self.settle_keys(KeysFor::OtherParty);
+            self.settle_keys(DtmfRecipient::OtherParty);
         }
     }
 
     /// Dials the number that a phone has typed so far: after a pause, or because it hangs up.
-    pub(super) fn dial_typed(&mut self, leg: LegId) {
+    pub(super) fn dial_collected_digits(&mut self, leg: LegId) {
         if self.typed.leg != leg || self.typed.keys.is_empty() {
             return;
         }
@@ -145,17 +163,17 @@ impl CallState {
         }
     }
 
-    fn has_dialled(&mut self, leg: LegId, keys: String, meaning: &Dials) {
+    fn has_dialled(&mut self, leg: LegId, keys: String, meaning: &InCallDtmfMode) {
         let digits = match meaning {
-            Dials::Codes(_) => keys,
-            Dials::Number => self.context.legs.as_written(leg, keys),
+            InCallDtmfMode::Codes(_) => keys,
+            InCallDtmfMode::Number => self.context.legs.normalize_dialled(leg, keys),
             // Many press # after the last key.
-            Dials::Pin(_) | Dials::AgentPin(_) if keys.is_empty() => return,
-            Dials::AgentPin(pin) => {
+            InCallDtmfMode::Pin(_) | InCallDtmfMode::AgentPin(_) if keys.is_empty() => return,
+            InCallDtmfMode::AgentPin(pin) => {
                 let is_right = pin.matches(&keys);
                 return self.outbox.push(Observation::PinTyped { leg, is_right });
             }
-            Dials::Pin(pin) => {
+            InCallDtmfMode::Pin(pin) => {
                 let is_right = keys == *pin;
                 return self.outbox.push(Observation::PinTyped { leg, is_right });
             }
@@ -171,12 +189,16 @@ mod tests {
     use super::*;
 
     /// Presses these keys, each after so many seconds, and returns what was dialled.
-    fn press(typed: &mut Typed, keys: &[(u64, char)], meaning: &Dials) -> Vec<String> {
+    fn press(
+        typed: &mut DigitBuffer,
+        keys: &[(u64, char)],
+        meaning: &InCallDtmfMode,
+    ) -> Vec<String> {
         let mut now = typed.at.unwrap_or_else(Instant::now);
         let mut dialled = Vec::new();
         for (pause_s, key) in keys {
             now += Duration::from_secs(*pause_s);
-            let key = Key::parse(*key).expect("a key");
+            let key = DtmfDigit::parse(*key).expect("a key");
             dialled.extend(typed.take(LegId(1), key, meaning, now));
         }
         dialled
@@ -184,8 +206,8 @@ mod tests {
 
     #[test]
     fn a_code_counts_only_after_a_pause() {
-        let code = Dials::Codes(vec!["*2".to_owned(), "*3".to_owned()]);
-        let mut typed = Typed::default();
+        let code = InCallDtmfMode::Codes(vec!["*2".to_owned(), "*3".to_owned()]);
+        let mut typed = DigitBuffer::default();
         assert_eq!(press(&mut typed, &[(0, '*'), (1, '2')], &code), ["*2"]);
         // Somebody answers the questions of a machine.
         let menu = [(9, '1'), (1, '*'), (0, '2'), (1, '#')];
@@ -195,24 +217,24 @@ mod tests {
 
     #[test]
     fn a_pin_is_complete_with_its_last_key() {
-        let pin = Dials::Pin("1234".to_owned());
-        let mut typed = Typed::default();
+        let pin = InCallDtmfMode::Pin("1234".to_owned());
+        let mut typed = DigitBuffer::default();
         let keys = [(0, '1'), (1, '2'), (1, '3'), (1, '4'), (1, '9'), (1, '#')];
         assert_eq!(press(&mut typed, &keys, &pin), ["1234", "9"]);
     }
 
     #[test]
     fn a_number_goes_on_to_its_last_key() {
-        let mut typed = Typed::default();
+        let mut typed = DigitBuffer::default();
         let keys = [(0, '1'), (1, '0'), (0, '0'), (1, '3'), (1, '#'), (0, '#')];
-        let dialled = press(&mut typed, &keys, &Dials::Number);
+        let dialled = press(&mut typed, &keys, &InCallDtmfMode::Number);
         assert_eq!(
             dialled,
             ["1003", ""],
             "an empty number takes the caller back"
         );
         let endless = [(0, '7'); 100];
-        assert!(press(&mut typed, &endless, &Dials::Number).is_empty());
+        assert!(press(&mut typed, &endless, &InCallDtmfMode::Number).is_empty());
         assert_eq!(typed.keys.len(), limits::DIALLED_MAX);
     }
 }

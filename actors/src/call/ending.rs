@@ -1,8 +1,8 @@
 //! Ends of legs that need not wait for a commit, and legs that go on in another call.
 
 use ractor::ActorRef;
-use strowger_core::call::reconcile::Phase;
-use strowger_core::call::{CallRow, Cause, LegRole, LegRow, Observed};
+use strowger_core::call::reconcile::LegPhase;
+use strowger_core::call::{CallRow, Cause, LegRole, LegRow, ObservedLegState};
 use strowger_core::ids::LegId;
 use strowger_core::pbx::transfer::TransferReport;
 use strowger_core::state::State;
@@ -17,9 +17,14 @@ impl CallState {
     /// caller who has not been connected to the agent yet, or whose agent's phone has died, goes on
     /// waiting; a caller whose agent has hung up may be asked about the talk; a party that has just been passed
     /// on; and a party with another call may be connecting the two.
-    pub(super) fn end_with(&mut self, gone: LegId, cause: Cause, myself: &ActorRef<CallMessage>) {
+    pub(super) fn end_peer_leg(
+        &mut self,
+        gone: LegId,
+        cause: Cause,
+        myself: &ActorRef<CallMessage>,
+    ) {
         // It has passed the other party on and hung up at once.
-        if self.outbox.passes_on(gone) {
+        if self.outbox.has_pending_transfer(gone) {
             return;
         }
         let seen = self.observed.legs.get(&gone);
@@ -27,13 +32,13 @@ impl CallState {
         let other = {
             let state = self.context.state.read();
             let row = state.calls.get(&self.call);
-            let row = row.filter(|row| announced || row.introducing() != Some(gone));
+            let row = row.filter(|row| announced || row.whisper_leg() != Some(gone));
             // The last one in a conference room stays there.
             let row = row.filter(|row| row.room().is_none());
             // After a transfer that failed, this party may be rung back.
             let row = row.filter(|row| row.transfers.iter().all(|one| one.leg != gone));
-            let row = row.filter(|row| row.returns_to(gone, cause).is_none());
-            let row = row.filter(|row| state.asks_after(row, gone, cause).is_none());
+            let row = row.filter(|row| row.requeue_target(gone, cause).is_none());
+            let row = row.filter(|row| state.survey_after(row, gone, cause).is_none());
             // The far end may have connected the other party with the one in its other call.
             let row = row.filter(|row| !state.is_in_other_call(row, gone));
             let mut peers = row.into_iter().flat_map(|row| row.peers(gone));
@@ -43,11 +48,11 @@ impl CallState {
         };
         let up = |leg: &LegId| {
             let phase = self.observed.legs.get(leg).map(|seen| seen.phase);
-            phase == Some(Phase::Up)
+            phase == Some(LegPhase::Up)
         };
         // Without a lease this node sends nothing. Then the leg is ended after the commit, by the
         // call's owner.
-        let Some(other) = other.filter(up).filter(|_| self.context.legs.may_signal()) else {
+        let Some(other) = other.filter(up).filter(|_| self.context.legs.can_signal()) else {
             return;
         };
         self.end(other, Cause::NORMAL);
@@ -62,7 +67,7 @@ impl CallState {
 
     /// The caller hung up while phones rang: cancel them without waiting for the commit. The
     /// caller's end is committed before theirs, so that it counts as a missed call for nobody.
-    pub(super) fn take_back(&mut self, gone: LegId) {
+    pub(super) fn cancel_ringing(&mut self, gone: LegId) {
         let rung: Vec<LegId> = {
             let state = self.context.state.read();
             let row = state.calls.get(&self.call);
@@ -73,13 +78,13 @@ impl CallState {
         };
         // Without a lease this node sends nothing. Then the legs are ended after the commit, by the
         // call's owner.
-        if rung.is_empty() || !self.context.legs.may_signal() {
+        if rung.is_empty() || !self.context.legs.can_signal() {
             return;
         }
         for leg in rung {
             let phase = self.observed.legs.get(&leg).map(|seen| seen.phase);
             // An answer that is being committed is left alone: `apply` decides what becomes of it.
-            if matches!(phase, Some(Phase::Calling | Phase::Alerting)) {
+            if matches!(phase, Some(LegPhase::Calling | LegPhase::Alerting)) {
                 self.end(leg, Cause::NORMAL);
             }
         }
@@ -88,14 +93,17 @@ impl CallState {
     /// True for an outgoing leg that was cancelled before its INVITE was sent.
     pub(super) fn is_unsent(&self, row: Option<&CallRow>, leg: LegId) -> bool {
         let own = row.and_then(|row| row.leg(leg));
-        let fresh = own.is_some_and(|leg| leg.target.is_some() && leg.seen == Observed::Fresh);
+        let fresh =
+            own.is_some_and(|leg| leg.target.is_some() && leg.seen == ObservedLegState::Fresh);
         fresh && !self.observed.legs.contains_key(&leg)
     }
 
     /// The legs of this actor that have joined another call, and whether this node owns that one.
-    pub(super) fn joined(&self, state: &State) -> Vec<(LegId, bool)> {
+    pub(super) fn moved_legs(&self, state: &State) -> Vec<(LegId, bool)> {
         let legs = self.observed.legs.keys().filter_map(|leg| {
-            let other = state.joined_by(*leg).filter(|other| *other != self.call)?;
+            let other = state
+                .joined_call(*leg)
+                .filter(|other| *other != self.call)?;
             let owner = state.calls.get(&other).map(|call| call.owner);
             Some((*leg, owner == Some(self.context.node)))
         });
@@ -103,50 +111,50 @@ impl CallState {
     }
 
     /// Refuses the transfers for which phones have asked while their legs joined another call.
-    pub(super) fn refuse_transfers(&self) {
+    pub(super) fn reject_transfers(&self) {
         let asked = self.outbox.transfers();
         let asked: Vec<_> = {
             let state = self.context.state.read();
-            let has_moved = |(leg, _): &(LegId, u32)| state.joined_by(*leg).is_some();
+            let has_moved = |(leg, _): &(LegId, u32)| state.joined_call(*leg).is_some();
             asked.filter(has_moved).collect()
         };
         for (leg, request) in asked {
             let status = 500;
             let report = TransferReport { request, status };
-            self.context.legs.report(leg, report);
+            self.context.legs.notify_transfer(leg, report);
         }
     }
 
     /// Gives up the legs that have joined another call: its actor looks after them. If another node
     /// owns that call, they are dropped here without any message.
-    pub(super) fn hand_over(&mut self, joined: Vec<(LegId, bool)>) {
+    pub(super) fn hand_over_legs(&mut self, joined: Vec<(LegId, bool)>) {
         for (leg, stays_here) in joined {
             self.observed.legs.remove(&leg);
             if !stays_here {
-                self.context.legs.let_go(leg);
+                self.context.legs.relinquish(leg);
             }
         }
     }
 
     /// Ends a call that was committed but never admitted: its caller was refused with 503 while the
     /// outcome of the commit was unknown. No phone may ring for it.
-    pub(super) fn miss_caller(&mut self, row: &CallRow) {
+    pub(super) fn end_unadmitted_call(&mut self, row: &CallRow) {
         let incoming = |leg: &&LegRow| leg.role == LegRole::Caller && leg.target.is_none();
         let fresh = row.caller().filter(incoming);
-        let fresh = fresh.filter(|leg| leg.seen == Observed::Fresh && !row.moved);
+        let fresh = fresh.filter(|leg| leg.seen == ObservedLegState::Fresh && !row.moved);
         let Some(caller) = fresh.map(|leg| leg.id) else {
             return;
         };
         if !self.observed.legs.contains_key(&caller) {
             // An earlier actor that failed may have left the leg.
             self.end(caller, Cause::FAILURE);
-            self.never_began(caller, Cause::FAILURE);
+            self.report_unstarted_leg(caller, Cause::FAILURE);
         }
     }
 
     /// Reports the end of a leg that was never begun: no other part will.
-    pub(super) fn never_began(&mut self, leg: LegId, cause: Cause) {
-        self.phase(leg, Phase::Gone);
+    pub(super) fn report_unstarted_leg(&mut self, leg: LegId, cause: Cause) {
+        self.phase(leg, LegPhase::Gone);
         self.outbox.push(Observation::LegEnded {
             leg,
             sip_call_id: String::new(),

@@ -16,7 +16,7 @@ fn has_in_mix(audio: &Audio, source: LegId) -> bool {
 impl CallState {
     /// The audio of a caller's leg may begin only now. Until then it could not be connected with a
     /// far end, so that is done again for both.
-    pub(super) fn hears_anew(&mut self, caller: LegId) {
+    pub(super) fn reconnect_audio(&mut self, caller: LegId) {
         for (id, leg) in &mut self.observed.legs {
             let hears = leg.audio == Audio::Bridge(caller) || has_in_mix(&leg.audio, caller);
             if *id == caller || hears {
@@ -27,18 +27,18 @@ impl CallState {
 
     /// Proposes once that something has come from a silent stranger, or the ACK from a caller who is known by an address
     /// alone.
-    pub(super) fn tell_heard(&mut self, row: Option<&CallRow>) {
-        let awaited = |row: &CallRow| row.unheard().or(row.awaits_ack());
+    pub(super) fn report_caller_activity(&mut self, row: Option<&CallRow>) {
+        let awaited = |row: &CallRow| row.silent_guest_leg().or(row.leg_awaiting_ack());
         let Some(leg) = row.and_then(awaited) else {
             return;
         };
-        if !self.outbox.has_heard(leg) && self.context.legs.is_heard_of(leg) {
+        if !self.outbox.has_pending_activity(leg) && self.context.legs.has_remote_activity(leg) {
             self.outbox.push(Observation::LegHeard { leg });
         }
     }
 
     /// This leg was taken up. A mix that was made before lacks it.
-    pub(super) fn is_heard_anew(&mut self, source: LegId) {
+    pub(super) fn refresh_mixes(&mut self, source: LegId) {
         let legs = self.observed.legs.values_mut();
         for leg in legs.filter(|leg| has_in_mix(&leg.audio, source)) {
             leg.audio = Audio::Silence;

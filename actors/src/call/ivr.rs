@@ -1,5 +1,5 @@
 //! A caller in a menu, flow or mailbox: waits for keys, and commits the answers that they make
-//! ([`Answering`]), or that there is none. Looks up what a flow wants to know, and commits that.
+//! ([`DigitCollector`]), or that there is none. Looks up what a flow wants to know, and commits that.
 //!
 //! Secret digits are checked here, also those that a party types in a talk. Only the result is committed. The two
 //! hear each other again when that party has stopped typing: the question may have been taken back in the middle.
@@ -10,21 +10,21 @@ use ractor::ActorRef;
 use strowger_core::call::CallRow;
 use strowger_core::call::reconcile::{Audio, Effect};
 use strowger_core::ids::{LegId, RecordingId, TenantId};
-use strowger_core::ivr::flow::dtmf::{Answering, Given};
-use strowger_core::ivr::flow::lookup::Question;
-use strowger_core::ivr::flow::secure_dtmf::{Judged, SecretDigits};
-use strowger_core::ivr::flow::{Expects, MenuAnswer};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::flow::dtmf::{CollectedInput, DigitCollector};
+use strowger_core::ivr::flow::lookup::LookupRequest;
+use strowger_core::ivr::flow::secure_dtmf::{SecretDigits, SecretVerdict};
+use strowger_core::ivr::flow::{ExpectedInput, MenuAnswer};
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::state::command::Observation;
 use tokio::time::Instant;
 
 use super::{CallMessage, CallState};
 use crate::limits;
-use crate::ports::{KeysFor, LookingUp};
+use crate::ports::{DtmfRecipient, LookupFuture};
 
 /// A prompt that the caller hears.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Asked {
+struct ActivePrompt {
     /// The leg whose keys answer it.
     leg: LegId,
     /// Epoch of the call: another owner plays the prompt again.
@@ -39,9 +39,9 @@ struct Asked {
 
 /// A caller in a menu or flow, as far as nothing is committed.
 #[derive(Debug, Default)]
-pub(super) struct Prompted {
-    asked: Option<Asked>,
-    keys: Answering,
+pub(super) struct IvrInputState {
+    asked: Option<ActivePrompt>,
+    keys: DigitCollector,
     /// Rises with each prompt, and with each digit of an answer of several: only the pause after the
     /// last of them ends an answer.
     count: u32,
@@ -57,9 +57,9 @@ pub(super) struct Prompted {
     secret: Option<(LegId, Instant)>,
 }
 
-impl Prompted {
+impl IvrInputState {
     /// Notes which prompt the caller hears now. True if it is another one than before.
-    fn hears(&mut self, asked: Option<Asked>) -> bool {
+    fn hears(&mut self, asked: Option<ActivePrompt>) -> bool {
         if self.asked == asked {
             return false;
         }
@@ -69,7 +69,7 @@ impl Prompted {
         self.commits = self.committed < limits::DIGITS_COMMITTED;
         match asked {
             Some(_) => self.keys.next_prompt(),
-            None => self.keys = Answering::default(),
+            None => self.keys = DigitCollector::default(),
         }
         asked.is_some()
     }
@@ -78,46 +78,50 @@ impl Prompted {
 impl CallState {
     /// Notes which prompt of a menu, flow or mailbox the caller hears by the row, and answers it with keys
     /// that came early.
-    pub(super) fn follow_menu(&mut self, row: Option<&CallRow>, myself: &ActorRef<CallMessage>) {
+    pub(super) fn sync_ivr_prompt(
+        &mut self,
+        row: Option<&CallRow>,
+        myself: &ActorRef<CallMessage>,
+    ) {
         self.follow_sound(row);
         let asked = row.and_then(|row| {
             let (prompt, wait_ms) = row.prompt()?;
-            Some(Asked {
-                leg: row.prompted()?,
+            Some(ActivePrompt {
+                leg: row.prompted_leg()?,
                 epoch: row.epoch,
                 prompt,
                 wait_ms,
-                is_secret: row.awaits_secret().is_some(),
+                is_secret: row.secure_dtmf_requester().is_some(),
             })
         });
         if !self.prompted.hears(asked) {
             return;
         }
         self.observed.answering = None;
-        let asks = row.and_then(|row| Some((&row.tenant, row.guided()?.asks.as_ref()?)));
+        let asks = row.and_then(|row| Some((&row.tenant, row.ivr()?.asks.as_ref()?)));
         if let Some((tenant, question)) = asks {
             return self.look_up(tenant, question, myself);
         }
-        if let Some(guided) = row.and_then(CallRow::guided) {
+        if let Some(guided) = row.and_then(CallRow::ivr) {
             // Another node had the call, or this one had it before.
-            self.prompted.keys.go_on(&guided.typed);
+            self.prompted.keys.resume(&guided.typed);
         }
         if let Some(expects) = self.expects() {
-            let answer = self.prompted.keys.catch_up(&expects);
+            let answer = self.prompted.keys.drain_type_ahead(&expects);
             self.take_answer(answer, myself);
         }
     }
 
     /// Looks something up for the caller, for no longer than the flow allows.
-    fn look_up(&self, tenant: &TenantId, question: &Question, myself: &ActorRef<CallMessage>) {
-        let answer = self.context.legs.look_up(tenant, question);
+    fn look_up(&self, tenant: &TenantId, question: &LookupRequest, myself: &ActorRef<CallMessage>) {
+        let answer = self.context.legs.lookup(tenant, question);
         self.await_answer(answer, question.timeout_ms, myself, std::convert::identity);
     }
 
     /// Waits for something that is looked up, for so many milliseconds at most. `kept` makes of it what is committed.
     fn await_answer(
         &self,
-        answer: LookingUp,
+        answer: LookupFuture,
         wait_ms: u64,
         myself: &ActorRef<CallMessage>,
         kept: impl FnOnce(MenuAnswer) -> MenuAnswer + Send + 'static,
@@ -133,7 +137,7 @@ impl CallState {
     }
 
     /// Something was looked up, or not in time. The number says for which step.
-    pub(super) fn found(&mut self, count: u32, answer: MenuAnswer) {
+    pub(super) fn lookup_finished(&mut self, count: u32, answer: MenuAnswer) {
         if self.prompted.count == count {
             self.propose_answer(answer);
         }
@@ -141,13 +145,13 @@ impl CallState {
 
     /// A caller has typed secret digits. Nothing of them leaves this node, except to the place that the site names.
     fn check_secret(&mut self, digits: &SecretDigits, myself: &ActorRef<CallMessage>) {
-        let Some(Expects::Secret(asked)) = self.expects() else {
+        let Some(ExpectedInput::Secret(asked)) = self.expects() else {
             // The site has changed just now, and does not know the question any more.
             return self.propose_answer(MenuAnswer::Code { is_right: false });
         };
-        let question = match asked.judge(digits) {
-            Judged::Known(answer) => return self.propose_answer(answer),
-            Judged::Asks(question) => question,
+        let question = match asked.validate(digits) {
+            SecretVerdict::Known(answer) => return self.propose_answer(answer),
+            SecretVerdict::Asks(question) => question,
         };
         self.observed.answering = self.prompted.asked.map(|asked| asked.prompt);
         let tenant = {
@@ -156,9 +160,9 @@ impl CallState {
             row.map(|row| row.tenant.clone())
         };
         if let Some(tenant) = tenant {
-            let answer = self.context.legs.check(&tenant, &question);
+            let answer = self.context.legs.verify_secure_dtmf(&tenant, &question);
             self.await_answer(answer, question.timeout_ms, myself, move |answer| {
-                asked.kept(answer)
+                asked.filter_response(answer)
             });
         }
     }
@@ -171,10 +175,10 @@ impl CallState {
 
     /// Takes in a key that is one of the secret digits of a talk, or follows them without a pause. Nobody else gets
     /// it. False for any other key.
-    pub(super) fn secret_key(
+    pub(super) fn capture_secure_dtmf(
         &mut self,
         leg: LegId,
-        key: Key,
+        key: DtmfDigit,
         myself: &ActorRef<CallMessage>,
     ) -> bool {
         let asked = self.prompted.asked.filter(|asked| asked.is_secret);
@@ -186,17 +190,17 @@ impl CallState {
         let keys = key.as_char().to_string();
         self.context
             .legs
-            .keys_are_for(leg, &keys, KeysFor::Exchange);
+            .route_dtmf(leg, &keys, DtmfRecipient::Exchange);
         // If no further key has come by then, the two may hear each other.
         myself.send_after(limits::SECRET_REST, || CallMessage::Look);
         if is_asked {
-            self.answer_key(leg, key, myself);
+            self.handle_ivr_dtmf(leg, key, myself);
         }
         true
     }
 
     /// True for an effect that has to wait, because others would hear the rest of secret digits.
-    pub(super) fn keeps_apart(&self, effect: &Effect) -> bool {
+    pub(super) fn is_deferred_by_secure_dtmf(&self, effect: &Effect) -> bool {
         let connects = matches!(
             effect,
             Effect::Hear(_, Audio::Bridge(_) | Audio::Mix(_)) | Effect::Record(Some(_))
@@ -206,36 +210,41 @@ impl CallState {
 
     /// Has this node say when two nodes have what the caller has spoken.
     fn follow_sound(&mut self, row: Option<&CallRow>) {
-        let saves = row.and_then(|row| Some((row.caller()?.id, row.saves()?)));
+        let saves = row.and_then(|row| Some((row.caller()?.id, row.replicating_recording()?)));
         let recording = saves.map(|(_, spoken)| spoken.recording);
         if self.prompted.saves == recording {
             return;
         }
         self.prompted.saves = recording;
         if let Some((leg, spoken)) = saves {
-            self.context.legs.await_copies(leg, &spoken);
+            self.context.legs.await_replicas(leg, &spoken);
         }
     }
 
     /// The caller has pressed a key in a menu, flow or mailbox.
-    pub(super) fn answer_key(&mut self, leg: LegId, key: Key, myself: &ActorRef<CallMessage>) {
+    pub(super) fn handle_ivr_dtmf(
+        &mut self,
+        leg: LegId,
+        key: DtmfDigit,
+        myself: &ActorRef<CallMessage>,
+    ) {
         if self.prompted.asked.is_some_and(|asked| asked.leg == leg) {
             let expects = self.expects();
-            let answer = self.prompted.keys.press(key, expects.as_ref());
+            let answer = self.prompted.keys.push_digit(key, expects.as_ref());
             self.take_answer(answer, myself);
         }
     }
 
     /// The caller has heard all of a prompt, and may think for a while.
-    pub(super) fn prompt_over(&mut self, prompt: u32, myself: &ActorRef<CallMessage>) {
+    pub(super) fn prompt_finished(&mut self, prompt: u32, myself: &ActorRef<CallMessage>) {
         let asked = self.prompted.asked.filter(|asked| asked.prompt == prompt);
-        let Some(asked) = asked.filter(|_| !self.prompted.keys.is_begun()) else {
+        let Some(asked) = asked.filter(|_| !self.prompted.keys.has_partial_input()) else {
             return;
         };
-        self.prompted.keys.heard_all();
+        self.prompted.keys.prompt_finished();
         let count = self.prompted.count;
         if asked.wait_ms == 0 {
-            return self.end_answer(count, myself);
+            return self.ivr_input_timeout(count, myself);
         }
         let wait = Duration::from_millis(asked.wait_ms);
         myself.send_after(wait, move || CallMessage::Unanswered(count));
@@ -243,38 +252,38 @@ impl CallState {
 
     /// A pause has followed the key or prompt with this number. If that was the last one, the answer is
     /// complete, or there is none.
-    pub(super) fn end_answer(&mut self, count: u32, myself: &ActorRef<CallMessage>) {
+    pub(super) fn ivr_input_timeout(&mut self, count: u32, myself: &ActorRef<CallMessage>) {
         if self.prompted.count == count
             && let Some(expects) = self.expects()
-            && let Some(given) = self.prompted.keys.pause(&expects)
+            && let Some(given) = self.prompted.keys.on_timeout(&expects)
         {
             self.take_given(given, myself);
         }
     }
 
     /// The keys that answer the prompt which this node knows of; `None` if the log is further already.
-    fn expects(&self) -> Option<Expects> {
+    fn expects(&self) -> Option<ExpectedInput> {
         let asked = self.prompted.asked?;
         let state = self.context.state.read();
         let row = state.calls.get(&self.call)?;
         let is_present = row.prompt()?.0 == asked.prompt;
-        state.expects(row).filter(|_| is_present)
+        state.expected_input(row).filter(|_| is_present)
     }
 
-    fn take_given(&mut self, given: Given, myself: &ActorRef<CallMessage>) {
+    fn take_given(&mut self, given: CollectedInput, myself: &ActorRef<CallMessage>) {
         match given {
-            Given::Answer(answer) => self.propose_answer(answer),
-            Given::Secret(digits) => self.check_secret(&digits, myself),
+            CollectedInput::Answer(answer) => self.propose_answer(answer),
+            CollectedInput::Secret(digits) => self.check_secret(&digits, myself),
         }
     }
 
     /// Takes in an answer, or waits for its next digit. The prompt stops with the first key.
-    fn take_answer(&mut self, given: Option<Given>, myself: &ActorRef<CallMessage>) {
+    fn take_answer(&mut self, given: Option<CollectedInput>, myself: &ActorRef<CallMessage>) {
         if let Some(given) = given {
             return self.take_given(given, myself);
         }
         // Other keys do not prolong the pause, or a caller could stay for ever.
-        let typed = self.prompted.keys.typed();
+        let typed = self.prompted.keys.digit_count();
         if typed > self.prompted.typed {
             self.prompted.typed = typed;
             self.observed.answering = self.prompted.asked.map(|asked| asked.prompt);
@@ -282,7 +291,7 @@ impl CallState {
             self.keep_digits();
             let count = self.prompted.count;
             let pause = match self.expects() {
-                Some(Expects::Secret(_)) => limits::SECRET_PAUSE,
+                Some(ExpectedInput::Secret(_)) => limits::SECRET_PAUSE,
                 _ => limits::DIALLING_PAUSE,
             };
             myself.send_after(pause, move || CallMessage::Unanswered(count));
@@ -295,11 +304,11 @@ impl CallState {
         let is_guided = {
             let state = self.context.state.read();
             let row = state.calls.get(&self.call);
-            row.is_some_and(|row| row.guided().is_some())
+            row.is_some_and(|row| row.ivr().is_some())
         };
         let commits = is_guided && self.prompted.commits;
         let asked = self.prompted.asked.filter(|_| commits);
-        if let Some((asked, Expects::Digits(most))) = asked.zip(self.expects()) {
+        if let Some((asked, ExpectedInput::Digits(most))) = asked.zip(self.expects()) {
             self.prompted.committed += 1;
             self.outbox.push(Observation::DigitsTyped {
                 leg: asked.leg,

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use strowger_core::ids::{AgentId, CampaignName, QueueName};
 use strowger_core::site::DiallingMode;
-use strowger_core::state::command::{Command, CrmChange, Pace, Refusal, Reply, TaskChange};
-use strowger_core::state::{Of, State};
+use strowger_core::state::command::{Command, CrmChange, PacingPlan, Rejection, Reply, TaskChange};
+use strowger_core::state::{State, TenantKey};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::context::ActorContext;
@@ -22,7 +22,10 @@ const DEFER_INTERVAL: Duration = Duration::from_millis(50);
 const DEFER_COMMANDS: usize = 10;
 
 /// The campaigns that a queue's actor paces or blends, in the order of the site file.
-pub(super) fn campaigns(state: &State, (tenant, queue): &Of<QueueName>) -> Vec<Of<CampaignName>> {
+pub(super) fn campaigns(
+    state: &State,
+    (tenant, queue): &TenantKey<QueueName>,
+) -> Vec<TenantKey<CampaignName>> {
     let all = state
         .site(tenant)
         .into_iter()
@@ -41,8 +44,8 @@ pub(super) fn campaigns(state: &State, (tenant, queue): &Of<QueueName>) -> Vec<O
 /// Runs a round on every tick while there is work.
 pub(super) async fn run(
     context: Arc<ActorContext>,
-    queue: Of<QueueName>,
-    campaigns: Vec<Of<CampaignName>>,
+    queue: TenantKey<QueueName>,
+    campaigns: Vec<TenantKey<CampaignName>>,
 ) {
     context.until_dnc_checked().await;
     let mut applied = context.effects.applied();
@@ -73,9 +76,9 @@ pub(super) async fn run(
 }
 
 struct Pacer {
-    campaign: Of<CampaignName>,
+    campaign: TenantKey<CampaignName>,
     /// The last plan, when it was proposed, and the delay before it is repeated.
-    last: Option<(Pace, Instant, Duration)>,
+    last: Option<(PacingPlan, Instant, Duration)>,
 }
 
 impl Pacer {
@@ -86,7 +89,7 @@ impl Pacer {
             .is_some_and(|row| row.counts.dialling > 0)
     }
 
-    async fn blend(&self, context: &ActorContext, queue: &Of<QueueName>) {
+    async fn blend(&self, context: &ActorContext, queue: &TenantKey<QueueName>) {
         let blends = context
             .state
             .read()
@@ -133,7 +136,7 @@ impl Pacer {
                 return;
             }
             match self.propose(context, TaskChange::Pace(plan.clone())).await {
-                Some(Reply::Refused(Refusal::NobodyDue(_))) => sleep(DEFER_INTERVAL).await,
+                Some(Reply::Refused(Rejection::NobodyDue(_))) => sleep(DEFER_INTERVAL).await,
                 // A plan that started a call never recurs, because it names the call before.
                 Some(_) | None => {
                     self.last = Some((plan, Instant::now(), delay));

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use strowger_core::ids::QueueName;
-use strowger_core::state::{Of, State};
-use strowger_core::statistics::tally::{Subject, Tally};
+use strowger_core::state::{State, TenantKey};
+use strowger_core::statistics::tally::{StatsCounters, Subject};
 use strowger_core::time::TimeMs;
 
 const MINUTE_MS: u64 = 60_000;
@@ -23,20 +23,20 @@ const STALE_MS: u64 = 150_000;
 
 macro_rules! counters {
     ($($field:ident),*) => {
-        /// The fields of a [`Tally`] that rolling statistics use, in compact form.
+        /// The fields of a [`StatsCounters`] that rolling statistics use, in compact form.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
         pub struct Counters([u64; 13]);
 
         impl Counters {
             /// Extracts them.
-            pub fn of(tally: &Tally) -> Self {
+            pub fn of(tally: &StatsCounters) -> Self {
                 Self([$(tally.$field),*])
             }
 
             /// A tally whose other fields are zero.
-            pub fn tally(self) -> Tally {
+            pub fn tally(self) -> StatsCounters {
                 let [$($field),*] = self.0;
-                Tally { $($field,)* ..Tally::default() }
+                StatsCounters { $($field,)* ..StatsCounters::default() }
             }
         }
     };
@@ -60,7 +60,7 @@ counters!(
 
 impl Counters {
     /// The running totals of a queue.
-    pub fn of_queue(state: &State, (tenant, name): &Of<QueueName>) -> Self {
+    pub fn for_queue(state: &State, (tenant, name): &TenantKey<QueueName>) -> Self {
         let row = state
             .figures
             .get(&(tenant.clone(), Subject::Queue(name.clone())));
@@ -169,16 +169,16 @@ impl Window {
 
 /// A node's cache of all windows. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct Windows(Arc<Mutex<BTreeMap<Of<QueueName>, Window>>>);
+pub struct Windows(Arc<Mutex<BTreeMap<TenantKey<QueueName>, Window>>>);
 
 impl Windows {
     /// All windows, also stale ones.
-    pub fn lock(&self) -> MutexGuard<'_, BTreeMap<Of<QueueName>, Window>> {
+    pub fn lock(&self) -> MutexGuard<'_, BTreeMap<TenantKey<QueueName>, Window>> {
         self.0.lock()
     }
 
     /// A queue's window, unless it has to be rebuilt.
-    pub fn current(&self, queue: &Of<QueueName>, now: TimeMs) -> Option<Window> {
+    pub fn current(&self, queue: &TenantKey<QueueName>, now: TimeMs) -> Option<Window> {
         self.lock()
             .get(queue)
             .filter(|window| window.is_fresh(now) && now < window.day.end)
@@ -188,7 +188,7 @@ impl Windows {
     /// Stores a rebuilt window. Fresh samples outlast midnight.
     pub fn rebuild(
         &self,
-        queue: Of<QueueName>,
+        queue: TenantKey<QueueName>,
         (day, midnight): (Range<TimeMs>, Counters),
         samples: Vec<Sample>,
         now: TimeMs,
@@ -210,7 +210,7 @@ impl Windows {
     }
 
     /// Stores a published window. During a handover both actors publish, and the longer history wins.
-    pub(crate) fn accept(&self, queue: Of<QueueName>, window: Window) {
+    pub(crate) fn accept(&self, queue: TenantKey<QueueName>, window: Window) {
         let mut windows = self.lock();
         let is_better = |own: &Window| {
             own.is_fresh(window.updated_at) && own.trend().count() > window.trend().count()

@@ -16,7 +16,7 @@ use strowger_actors::call::CallContext;
 use strowger_actors::call_limiter::CallLimiter;
 use strowger_actors::call_registry::CallRegistry;
 use strowger_actors::command_client::CommandClient;
-use strowger_actors::ports::{Answer, LegEvent};
+use strowger_actors::ports::{LegAnswer, LegEvent};
 use strowger_actors::wake::WakeHub;
 use strowger_actors::wake_dispatcher::WakeDispatcher;
 use strowger_core::call::cdr::CdrRow;
@@ -24,9 +24,9 @@ use strowger_core::call::reconcile::Audio;
 use strowger_core::call::rules::join::OtherLeg;
 use strowger_core::call::{Caller, Cause, Codec, Disposition};
 use strowger_core::ids::{AgentId, BlobId, CallId, Extension, LegId, NodeId, QueueName};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::ports::{
-    Meta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table,
+    EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table,
 };
 use strowger_core::state::command::{Action, CallArrived, Command, Reply, SiteApply};
 use strowger_core::state::{SharedState, Wake, WakeSink, decode_row};
@@ -57,7 +57,7 @@ impl Exchange {
             incarnation: 1,
             sequence: *index,
         };
-        let meta = Meta {
+        let meta = EntryMeta {
             index: *index,
             stamp_ms: 1_000_000 + *index * 10,
         };
@@ -98,7 +98,7 @@ impl Proposer for Door {
         })
     }
 
-    fn propose_again(
+    fn retry_proposal(
         &self,
         _request: RequestId,
         command: Vec<u8>,
@@ -166,14 +166,14 @@ impl Bench {
     /// A call from extension 1001, with an actor.
     async fn call(&self, to: &str) -> (CallId, LegId) {
         let (call, leg) = self.arrive(to);
-        let permit = self.limiter.enter().expect("there is room");
+        let permit = self.limiter.try_acquire().expect("there is room");
         self.call_registry.admit(call, leg, permit).await;
         (call, leg)
     }
 
     /// A call from extension 1001.
     fn arrive(&self, to: &str) -> (CallId, LegId) {
-        self.arrive_from(Caller::at_extension(Extension::from("1001")), to)
+        self.arrive_from(Caller::from_extension(Extension::from("1001")), to)
     }
 
     fn arrive_from(&self, from: Caller, to: &str) -> (CallId, LegId) {
@@ -193,7 +193,7 @@ impl Bench {
             node,
             epoch,
             data: Default::default(),
-            is_stranger: !from.is_proven(),
+            is_stranger: !from.is_authenticated(),
             received_at: self.received_at,
             source: None,
             ack: Default::default(),
@@ -276,7 +276,7 @@ impl Bench {
 
     fn event(&self, call: CallId, leg: LegId, event: LegEvent) {
         assert!(
-            self.call_registry.leg(call, leg, event),
+            self.call_registry.send_leg_event(call, leg, event),
             "the call has an actor"
         );
     }
@@ -320,7 +320,7 @@ impl Bench {
 }
 
 fn answer() -> LegEvent {
-    LegEvent::Answered(Answer {
+    LegEvent::Answered(LegAnswer {
         sip_call_id: String::from("far"),
         remote: None,
         codec: Codec::Pcmu,
@@ -541,7 +541,7 @@ async fn caller_is_refused_when_call_ends_before_actor_looks() {
         incarnation: 1,
     });
     assert_eq!(bench.exchange.state().read().holder(address), None);
-    let permit = bench.limiter.enter().expect("no call is there");
+    let permit = bench.limiter.try_acquire().expect("no call is there");
     bench.call_registry.admit(call, caller, permit).await;
     bench.expect(&[&format!("end {} 200", caller.n())]).await;
     bench.event(call, caller, ended(Cause::NORMAL));
@@ -553,7 +553,10 @@ async fn call_of_refused_caller_rings_nobody() {
     let mut bench = Bench::new().await;
     let (call, caller) = bench.arrive("1090");
     // `WakeDispatcher::sweep` has found the call without an actor.
-    bench.call_registry.open(call, bench.limiter.enter()).await;
+    bench
+        .call_registry
+        .ensure_actor(call, bench.limiter.try_acquire())
+        .await;
     bench.expect(&[&format!("end {} 503", caller.n())]).await;
     bench.over(call).await;
     let records = bench.exchange.records();
@@ -611,7 +614,10 @@ async fn unannounced_incarnation_resumes_no_older_call() {
     // Entries still to come may give the second incarnation's calls to another node.
     wakes.wake(vec![Wake::Call(call)]);
     tokio::time::sleep(Duration::from_secs(10)).await;
-    assert!(!bench.call_registry.has(call), "sweeps have passed it by");
+    assert!(
+        !bench.call_registry.contains(call),
+        "sweeps have passed it by"
+    );
     bench.begin_life(3);
     wakes.wake(vec![Wake::Call(call)]);
     let far = bench.far_leg(call);
@@ -743,7 +749,7 @@ async fn an_agent_hears_the_announcement_and_then_both_are_bridged() {
         );
         bench.expect(&[&format!("hear {c} music")]).await;
         let before = bench.commits();
-        let key = Key::parse('#').expect("a key");
+        let key = DtmfDigit::parse('#').expect("a key");
         let over = if by_key {
             LegEvent::Key(key)
         } else {
@@ -758,7 +764,7 @@ async fn an_agent_hears_the_announcement_and_then_both_are_bridged() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
         let state = bench.exchange.state();
-        assert_eq!(state.read().calls[&call].introducing(), None);
+        assert_eq!(state.read().calls[&call].whisper_leg(), None);
     }
 }
 

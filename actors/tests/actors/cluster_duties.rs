@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use strowger_actors::command_client::CommandClient;
-use strowger_actors::membership::{ClusterDuties, Membership};
+use strowger_actors::membership::{ClusterJobs, Membership};
 use strowger_core::ids::NodeId;
-use strowger_core::ports::{Meta, Outcome, Proposal, ProposeFuture, Proposer, RequestId};
-use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::ports::{EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId};
+use strowger_core::state::command::{Command, Rejection, Reply};
 use strowger_core::state::engine::machine::encode_command;
 use strowger_core::time::TimeMs;
 use strowger_kit::rows::Copy;
@@ -27,7 +27,7 @@ impl Log {
             incarnation: 1,
             sequence: *index,
         };
-        let meta = Meta {
+        let meta = EntryMeta {
             index: *index,
             stamp_ms: 1_000_000 + *index,
         };
@@ -60,7 +60,7 @@ impl Proposer for Door {
         Box::pin(async move { Outcome::Committed(self.0.commit(command)) })
     }
 
-    fn propose_again(
+    fn retry_proposal(
         &self,
         _request: RequestId,
         command: Vec<u8>,
@@ -86,19 +86,19 @@ impl Membership for Alone {
     }
     fn surrender_lease(&self, _declared: TimeMs) {}
 
-    fn leads(&self) -> bool {
+    fn is_leader(&self) -> bool {
         true
     }
-    fn leads_up_to_date(&self) -> bool {
+    fn is_caught_up_leader(&self) -> bool {
         self.up_to_date.load(Ordering::Acquire)
     }
-    fn over(&self, _node: NodeId) -> Option<u64> {
+    fn expired_incarnation(&self, _node: NodeId) -> Option<u64> {
         Some(self.over)
     }
     fn now(&self) -> TimeMs {
         TimeMs(1_000_000)
     }
-    fn fence_off(&self, index: u64) {
+    fn fence(&self, index: u64) {
         panic!("told to fence itself off at {index}");
     }
 }
@@ -107,14 +107,14 @@ fn log() -> Arc<Log> {
     Arc::new(Log(Mutex::new((Copy::new(), 0))))
 }
 
-fn cluster_duties(log: &Arc<Log>, over: u64) -> ClusterDuties {
+fn cluster_duties(log: &Arc<Log>, over: u64) -> ClusterJobs {
     let up_to_date = AtomicBool::new(true);
     cluster_duties_as(log, Arc::new(Alone { over, up_to_date }))
 }
 
-fn cluster_duties_as(log: &Arc<Log>, cluster: Arc<Alone>) -> ClusterDuties {
+fn cluster_duties_as(log: &Arc<Log>, cluster: Arc<Alone>) -> ClusterJobs {
     let state = log.0.lock().expect("nobody panicked").0.state.clone();
-    ClusterDuties {
+    ClusterJobs {
         witness: false,
         node: NodeId(1),
         address: IpAddr::from([127, 0, 0, 1]),
@@ -134,9 +134,9 @@ async fn a_command_of_an_inactive_level_never_reaches_the_log() {
     let level_2 = Command::ArchivePurged(Vec::new());
     let before = duties.state.read().meta.index;
     let reply = commands.propose(&level_2, Duration::from_secs(1)).await;
-    assert_eq!(reply, Ok(Reply::Refused(Refusal::Unreadable)));
+    assert_eq!(reply, Ok(Reply::Refused(Rejection::Unreadable)));
     assert_eq!(duties.state.read().meta.index, before);
-    duties.raise().await;
+    duties.raise_feature_level().await;
     let reply = commands.propose(&level_2, Duration::from_secs(1)).await;
     assert_eq!(reply, Ok(Reply::Done));
 }
@@ -147,11 +147,11 @@ async fn leader_declares_nobody_down_before_it_is_up() {
     log.begin_life(1, 1);
     log.begin_life(2, 1);
     let cluster_duties = cluster_duties(&log, 0);
-    cluster_duties.declare().await;
+    cluster_duties.declare_dead_nodes().await;
     assert!(log.is_up(2), "calls of node 2 had no heir");
-    cluster_duties.announce().await;
+    cluster_duties.announce_up().await;
     assert!(log.is_up(1), "the leader says that it is up");
-    cluster_duties.declare().await;
+    cluster_duties.declare_dead_nodes().await;
     assert!(!log.is_up(2), "and then who is not");
 }
 
@@ -160,9 +160,9 @@ async fn end_of_unannounced_incarnation_ends_the_one_before() {
     let log = log();
     log.begin_life(1, 2);
     log.begin_life(2, 7);
-    cluster_duties(&log, 6).declare().await;
+    cluster_duties(&log, 6).declare_dead_nodes().await;
     assert!(log.is_up(2), "an older life was over long ago");
-    cluster_duties(&log, 8).declare().await;
+    cluster_duties(&log, 8).declare_dead_nodes().await;
     assert!(!log.is_up(2), "calls of node 2 waited for it to come back");
 }
 
@@ -176,9 +176,9 @@ async fn new_leader_applies_earlier_entries_before_it_declares() {
         up_to_date: AtomicBool::new(false),
     });
     let cluster_duties = cluster_duties_as(&log, Arc::clone(&cluster));
-    cluster_duties.declare().await;
+    cluster_duties.declare_dead_nodes().await;
     assert!(log.is_up(2), "node 1 may be down itself by now");
     cluster.up_to_date.store(true, Ordering::Release);
-    cluster_duties.declare().await;
+    cluster_duties.declare_dead_nodes().await;
     assert!(!log.is_up(2));
 }

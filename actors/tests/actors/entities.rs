@@ -22,7 +22,7 @@ use strowger_core::ports::{Outcome, ProposeFuture, Proposer, RequestId};
 use strowger_core::security::access::{Role, TokenSpec};
 use strowger_core::state::command::Command;
 use strowger_core::state::engine::machine::decode_command;
-use strowger_core::state::{Of, WakeSink, encode_row};
+use strowger_core::state::{TenantKey, WakeSink, encode_row};
 use strowger_core::time::TimeMs;
 use strowger_kit::site::{agent_key, site, tenant};
 use strowger_kit::world::World;
@@ -57,7 +57,7 @@ impl Proposer for Node {
         Box::pin(async move { Outcome::Committed(encode_row(&reply)) })
     }
 
-    fn propose_again(
+    fn retry_proposal(
         &self,
         _: RequestId,
         command: Vec<u8>,
@@ -87,13 +87,17 @@ impl Effects for Node {
     fn register(&self, _: Registration, unregister: CancellationToken) -> BoxFuture<'_, ()> {
         Box::pin(unregister.cancelled_owned())
     }
-    fn next_task_due(&self, _: Of<AgentId>, _: Vec<CampaignName>) -> BoxFuture<'_, Option<TimeMs>> {
+    fn next_task_due(
+        &self,
+        _: TenantKey<AgentId>,
+        _: Vec<CampaignName>,
+    ) -> BoxFuture<'_, Option<TimeMs>> {
         Box::pin(async { None })
     }
     fn load_windows(&self, _: Windows) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }
-    fn service_level(&self, _: &Windows, _: &Of<QueueName>) -> Option<u64> {
+    fn service_level(&self, _: &Windows, _: &TenantKey<QueueName>) -> Option<u64> {
         None
     }
 }

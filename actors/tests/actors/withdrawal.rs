@@ -10,10 +10,10 @@ use strowger_actors::command_client::{CommandClient, CommandError};
 use strowger_actors::limits::ARRIVAL;
 use strowger_actors::withdrawal::Withdrawal;
 use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{Caller, Desired, LegRow, Observed};
+use strowger_core::call::{Caller, DesiredLegState, LegRow, ObservedLegState};
 use strowger_core::ids::{CallId, Extension, NodeId};
 use strowger_core::ports::{
-    Meta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table,
+    EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table,
 };
 use strowger_core::state::command::{CallArrived, Command, Reply, SiteApply};
 use strowger_core::state::engine::machine::decode_reply;
@@ -35,7 +35,7 @@ struct Written {
 impl Written {
     fn write(&mut self, proposal: Proposal) -> Vec<u8> {
         self.index += 1;
-        let meta = Meta {
+        let meta = EntryMeta {
             index: self.index,
             stamp_ms: 1_000_000 + self.index * 10,
         };
@@ -99,7 +99,7 @@ impl Proposer for Door {
         })
     }
 
-    fn propose_again(
+    fn retry_proposal(
         &self,
         request: RequestId,
         command: Vec<u8>,
@@ -120,10 +120,10 @@ impl Proposer for Unheard {
             incarnation: 1,
             sequence: 1,
         };
-        self.propose_again(request, command, deadline)
+        self.retry_proposal(request, command, deadline)
     }
 
-    fn propose_again(
+    fn retry_proposal(
         &self,
         request: RequestId,
         _command: Vec<u8>,
@@ -140,7 +140,7 @@ impl Proposer for Unheard {
 async fn two_proposals_take_no_longer_than_one_may() {
     let begun = tokio::time::Instant::now();
     let commands = CommandClient::new(Arc::new(Unheard));
-    let outcome = commands.propose_twice(&Command::Tick, ARRIVAL).await;
+    let outcome = commands.propose_with_retry(&Command::Tick, ARRIVAL).await;
     assert!(
         matches!(outcome, Err(CommandError::Unknown(_))),
         "{outcome:?}"
@@ -216,7 +216,7 @@ async fn refused() -> (Arc<Log>, Withdrawal, CallLimiter) {
         state: log.state(),
         request,
         refusal_known: Arc::new(AtomicBool::new(true)),
-        permit: limiter.enter().expect("there is room"),
+        permit: limiter.try_acquire().expect("there is room"),
     };
     (log, withdrawal, limiter)
 }
@@ -227,24 +227,26 @@ fn is_ending(log: &Log, call: Option<CallId>) {
     let state = state.read();
     let row = call.and_then(|call| state.calls.get(&call));
     let row = row.expect("its owner has still to end the other leg");
-    let over = |leg: &LegRow| leg.seen == Observed::Ended || matches!(leg.want, Desired::End(_));
+    let over = |leg: &LegRow| {
+        leg.seen == ObservedLegState::Ended || matches!(leg.want, DesiredLegState::End(_))
+    };
     assert!(row.legs.iter().all(over), "{row:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_call_that_was_made_after_all_ends() {
     let (log, withdrawal, limiter) = refused().await;
-    let withdrawn = tokio::spawn(withdrawal.carry_out());
+    let withdrawn = tokio::spawn(withdrawal.run());
     tokio::time::sleep(Duration::from_secs(60)).await;
     assert!(!withdrawn.is_finished(), "nobody knows yet");
-    assert_eq!(limiter.alive(), 1, "it keeps its place");
+    assert_eq!(limiter.in_use(), 1, "it keeps its place");
 
     let replies = log.arrive();
     assert!(matches!(replies[0], Reply::Call { .. }), "{replies:?}");
     assert!(replies.len() > 1, "it was asked for again meanwhile");
     assert!(replies.iter().all(|reply| *reply == replies[0]));
     let call = withdrawn.await.expect("no panic");
-    assert_eq!(limiter.alive(), 0);
+    assert_eq!(limiter.in_use(), 0);
     is_ending(&log, call);
 }
 
@@ -252,7 +254,7 @@ async fn a_call_that_was_made_after_all_ends() {
 async fn a_call_that_was_not_made_yet_is_never_made() {
     let (log, withdrawal, _limiter) = refused().await;
     let on_its_way = log.with(|log| log.late.take()).expect("it was written");
-    assert_eq!(withdrawal.carry_out().await, None);
+    assert_eq!(withdrawal.run().await, None);
     log.with(|log| log.late = Some(on_its_way));
     assert_eq!(log.arrive(), [Reply::Done], "its id is taken");
     assert_eq!(log.state().read().calls.len(), 0);
@@ -284,7 +286,7 @@ async fn moved(known: bool) {
     assert_eq!(owner, Some(NodeId(2)));
     // A caller who may not have received the refusal may have been answered by now.
     withdrawal.refusal_known.store(known, Ordering::Release);
-    let call = withdrawal.carry_out().await;
+    let call = withdrawal.run().await;
     if known {
         is_ending(&log, call);
     } else {

@@ -35,7 +35,7 @@ pub enum CallState {
 
 impl CallState {
     /// The word.
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Ringing => "ringing",
             Self::Transferring => "transferring",
@@ -75,7 +75,7 @@ mod tests {
         ];
         for state in all {
             let described = serde_json::to_value(state).expect("a word");
-            assert_eq!(described, state.word());
+            assert_eq!(described, state.as_str());
         }
     }
 }

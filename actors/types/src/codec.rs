@@ -35,13 +35,13 @@ impl Codec {
     }
 
     /// True if it has sound above 4 kHz.
-    pub const fn is_wide(self) -> bool {
+    pub const fn is_wideband(self) -> bool {
         matches!(self, Self::G722 | Self::Opus)
     }
 
     /// True if sound passes between the two without being decoded and encoded again: both are the
     /// same, or both are G.711.
-    pub const fn suits(self, other: Self) -> bool {
+    pub const fn is_relay_compatible(self, other: Self) -> bool {
         matches!(
             (self, other),
             (Self::Pcmu | Self::Pcma, Self::Pcmu | Self::Pcma)

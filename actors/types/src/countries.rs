@@ -17,7 +17,7 @@ pub struct Country {
     /// Digits that are dialled before a calling code.
     pub abroad: &'static str,
     /// Digits of numbers that are dialled without any prefix.
-    pub dialled: Dialled,
+    pub dialled: LocalNumberLength,
     /// Beginnings of numbers that are as long as local ones and belong to services: these have no
     /// area code.
     pub services: &'static [&'static str],
@@ -25,7 +25,7 @@ pub struct Country {
 
 /// How long the numbers are that people dial without any prefix. Shorter ones belong to services.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Dialled {
+pub enum LocalNumberLength {
     /// Numbers of one's own area, without its code.
     Local {
         /// Digits of the shortest usual one.
@@ -43,12 +43,12 @@ pub enum Dialled {
     },
 }
 
-const fn local(shortest: usize, longest: usize) -> Dialled {
-    Dialled::Local { shortest, longest }
+const fn local(shortest: usize, longest: usize) -> LocalNumberLength {
+    LocalNumberLength::Local { shortest, longest }
 }
 
-const fn whole(shortest: usize, longest: usize) -> Dialled {
-    Dialled::Whole { shortest, longest }
+const fn whole(shortest: usize, longest: usize) -> LocalNumberLength {
+    LocalNumberLength::Whole { shortest, longest }
 }
 
 macro_rules! countries {
@@ -140,7 +140,7 @@ countries! {
 
 /// The country that people mean by its letters or its calling code: `DE`, `49`, `+49` or `0049`.
 /// `None` for one that is not in the table.
-pub fn named(text: &str) -> Option<&'static Country> {
+pub fn lookup(text: &str) -> Option<&'static Country> {
     let name = text.trim().to_ascii_uppercase();
     // The letters that people write for Great Britain are not those of the standard.
     let name = if name == "UK" { "GB" } else { name.as_str() };
@@ -176,10 +176,10 @@ mod tests {
             ("1", "US"),
             ("7", "RU"),
         ] {
-            assert_eq!(named(text).map(|one| one.letters), Some(letters), "{text}");
+            assert_eq!(lookup(text).map(|one| one.letters), Some(letters), "{text}");
         }
         for text in ["", "049", "Germany", "999"] {
-            assert_eq!(named(text), None, "{text}");
+            assert_eq!(lookup(text), None, "{text}");
         }
         assert_eq!(by_code("86").map(|one| one.letters), Some("CN"));
         assert_eq!(by_code("DE"), None);
@@ -193,8 +193,8 @@ mod tests {
             let texts = [country.code, country.trunk, country.abroad];
             let mut texts = texts.iter().chain(country.services);
             assert!(texts.all(|text| digits(text)), "{country:?}");
-            let (Dialled::Local { shortest, longest } | Dialled::Whole { shortest, longest }) =
-                country.dialled;
+            let (LocalNumberLength::Local { shortest, longest }
+            | LocalNumberLength::Whole { shortest, longest }) = country.dialled;
             assert!(shortest <= longest, "{country:?}");
         }
     }

@@ -8,7 +8,7 @@ const CURLY: [char; 6] = ['“', '”', '„', '‘', '’', '‚'];
 const TOLD: usize = 60;
 
 /// The fault of a text, in words. `message` is what the reader says, and `offset` the byte at which it found the fault.
-pub fn told(text: &str, offset: Option<usize>, message: &str) -> String {
+pub fn explain_toml_error(text: &str, offset: Option<usize>, message: &str) -> String {
     let message = message.lines().collect::<Vec<_>>().join(", ");
     let Some(before) = offset.and_then(|offset| text.get(..offset)) else {
         return message;
@@ -45,9 +45,9 @@ mod tests {
             ("„Köln", "string values must be quoted", "straight quotes"),
             ("name = \"a\"", "something\nelse", "something, else"),
         ] {
-            let told = told(text, text.find(place), message);
+            let told = explain_toml_error(text, text.find(place), message);
             assert!(told.contains(wanted), "{told}");
         }
-        assert_eq!(told(text, None, "no"), "no");
+        assert_eq!(explain_toml_error(text, None, "no"), "no");
     }
 }

@@ -7,17 +7,17 @@ mod lead;
 mod script;
 mod typing;
 
-pub use self::lead::due_lead;
+pub use self::lead::lead_summary;
 
 use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use jiff::tz::TimeZone;
 use ratatui::layout::{Position, Rect};
-use strowger_api::{Action, Case, CaseWish, Desk, DeskCall, DeskMessage, DeskProduct, Faq};
+use strowger_api::{Action, Case, CaseRequest, Desk, DeskCall, DeskMessage, DeskProduct, Faq};
 
 use super::cases::Cases;
-use super::desk::{DeskStage, Followed, outcomes_below};
-use super::keys::{self, Act};
-use super::talk::{self, Talk};
+use super::desk::{DeskStage, ScriptProgress, child_outcomes};
+use super::keys::{self, AgentKeyAction};
+use super::talk::{self, WrapUpEditor};
 use super::words::{Language, Text};
 use crate::error::{self, Failure};
 use crate::text;
@@ -64,9 +64,9 @@ pub enum Mode {
     /// They belong to a text that a call has cut short. They do nothing before Enter or Esc.
     Over,
     /// They belong to the number, or the question, for an action.
-    Typing(Act, String),
+    Typing(AgentKeyAction, String),
     /// A digit makes a choice for an action.
-    Choice(Act),
+    Choice(AgentKeyAction),
 }
 
 /// Something that happened.
@@ -114,7 +114,7 @@ pub enum Effect {
     /// Read all cases of the agent.
     AllCases,
     /// Change a case.
-    Change(String, Box<CaseWish>),
+    Change(String, Box<CaseRequest>),
     /// End the program.
     Quit,
 }
@@ -152,11 +152,11 @@ pub struct App {
     /// Outcomes chosen so far, from the first level on.
     pub chosen: Vec<String>,
     /// The answers that the agent has chosen in the script.
-    pub followed: Followed,
+    pub followed: ScriptProgress,
     /// Answers to the last question, until they are closed.
     pub found: Option<Vec<Faq>>,
     /// The case of the talk, the next call, and the answer to a question.
-    pub talk: Talk,
+    pub talk: WrapUpEditor,
     /// The agent's own cases.
     pub cases: Cases,
     /// All that belongs to the customer is shown with its fields.
@@ -198,9 +198,9 @@ impl App {
             mode: Mode::Keys,
             note: Note::default(),
             chosen: Vec::new(),
-            followed: Followed::default(),
+            followed: ScriptProgress::default(),
             found: None,
-            talk: Talk::default(),
+            talk: WrapUpEditor::default(),
             cases: Cases::default(),
             is_whole: false,
             language,
@@ -228,8 +228,7 @@ impl App {
         let mut effects = match msg {
             Msg::Key(key) => self.key(key, now),
             Msg::Paste(text) => {
-                text.chars()
-                    .for_each(|letter| self.type_letter(letter, now));
+                text.chars().for_each(|letter| self.type_char(letter, now));
                 Vec::new()
             }
             Msg::Click(column, row) => self.click(Position::new(column, row), now),
@@ -241,19 +240,19 @@ impl App {
                 self.given(&actions, outcome, now);
                 Vec::new()
             }
-            Msg::Found(found) => self.take_answers(found, now),
-            Msg::Products(call, words, found) => self.take_products((call, words), found, now),
+            Msg::Found(found) => self.faq_loaded(found, now),
+            Msg::Products(call, words, found) => self.products_loaded((call, words), found, now),
             Msg::Opened(read) => {
-                self.opened(*read, now);
+                self.case_loaded(*read, now);
                 Vec::new()
             }
             Msg::Listed(Ok(cases)) => {
                 self.cases.all = Some(cases);
-                self.cases.join(&mut self.desk);
+                self.cases.merge_into(&mut self.desk);
                 Vec::new()
             }
             Msg::Listed(Err(failure)) => {
-                self.tell(error::sentence(&failure.problem()), true, now);
+                self.tell(error::format_problem_short(&failure.problem()), true, now);
                 Vec::new()
             }
             Msg::Changed => {
@@ -267,26 +266,28 @@ impl App {
             effects.extend(self.send_note());
         }
         let late = self.late.extract_if(.., |(due, _)| *due <= now);
-        let typed = late.map(|(_, action)| action).chain(self.talk.due(now));
+        let typed = late
+            .map(|(_, action)| action)
+            .chain(self.talk.autosave(now));
         effects.extend(typed.map(|action| Effect::Give(vec![action])));
-        effects.extend(self.late_way(now));
+        effects.extend(self.retry_script_path(now));
         let is_due = self.is_due || now - self.looked_at >= LOOK_MS;
         if is_due && !self.is_looking {
             (self.is_due, self.is_looking, self.looked_at) = (false, true, now);
             effects.push(Effect::Look);
         }
         // The keys go by what is here, and not by what the exchange has of it already.
-        self.talk.put_on(&mut self.desk);
+        self.talk.apply_to(&mut self.desk);
         effects
     }
 
     /// True once the desk was read.
-    pub fn is_known(&self) -> bool {
+    pub fn is_loaded(&self) -> bool {
         !self.desk.agent.is_empty()
     }
 
     /// How long no node has answered, if that is worth saying.
-    pub fn silence(&self, now: i64) -> Option<u64> {
+    pub fn offline_ms(&self, now: i64) -> Option<u64> {
         let silence = now - self.heard_at;
         let is_long = silence > LOOK_MS + SILENT_MS;
         u64::try_from(silence).ok().filter(|_| is_long)
@@ -321,12 +322,12 @@ impl App {
     /// The names among which a digit chooses.
     pub fn choices(&self) -> Vec<String> {
         match self.mode {
-            Mode::Choice(Act::Who) => {
+            Mode::Choice(AgentKeyAction::Who) => {
                 let card = self.desk.card.iter();
                 let candidates = card.flat_map(|card| &card.candidates);
                 candidates.map(|one| one.name.clone()).collect()
             }
-            Mode::Choice(Act::Pause) => self.desk.pauses.clone(),
+            Mode::Choice(AgentKeyAction::Pause) => self.desk.pauses.clone(),
             Mode::Choice(act) => self.choices_for_customer(act),
             Mode::Keys
             | Mode::Note
@@ -356,7 +357,7 @@ impl App {
             // The screen says itself for how long no node has answered.
             Err(Failure::NoNode { .. } | Failure::NoAnswer { .. }) => return Vec::new(),
             Err(failure) => {
-                self.tell(error::sentence(&failure.problem()), true, now);
+                self.tell(error::format_problem_short(&failure.problem()), true, now);
                 return Vec::new();
             }
         };
@@ -376,15 +377,15 @@ impl App {
         if desk.call.as_ref().is_some_and(is_next) {
             self.leave_lead(now);
         }
-        let stage = DeskStage::of(&desk);
-        if stage != DeskStage::of(&self.desk) {
+        let stage = DeskStage::from_desk(&desk);
+        if stage != DeskStage::from_desk(&self.desk) {
             let (shown, since) = &self.message;
             if stage == DeskStage::Rings && now - since >= MESSAGE_SEEN_MS {
                 self.read_until.clone_from(shown);
             }
             if stage == DeskStage::Rings {
                 self.leave_lead(now);
-                self.make_way();
+                self.yield_to_ringing();
                 self.found = None;
             }
         }
@@ -397,12 +398,12 @@ impl App {
         }
         self.tell_unanswered(&desk, now);
         self.desk = desk;
-        self.cases.join(&mut self.desk);
+        self.cases.merge_into(&mut self.desk);
         let is_typing = matches!(
             self.mode,
-            Mode::Case | Mode::Missing | Mode::Choice(Act::Fill)
+            Mode::Case | Mode::Missing | Mode::Choice(AgentKeyAction::Fill)
         );
-        let last = self.talk.take(&self.desk, is_typing, self.looked_at);
+        let last = self.talk.sync_from(&self.desk, is_typing, self.looked_at);
         let last = last.into_iter().map(|action| Effect::Give(vec![action]));
         last.chain(self.begin_note()).collect()
     }
@@ -426,7 +427,7 @@ impl App {
         // In a talk, another party was called than the one on the card.
         let called = self.desk.call.as_ref();
         let called = called.filter(|call| call.id == vain.call && call.direction == "out");
-        let stage = DeskStage::of(&self.desk);
+        let stage = DeskStage::from_desk(&self.desk);
         let called = called.filter(|_| matches!(stage, DeskStage::Rings | DeskStage::Dials));
         let card = self
             .desk
@@ -455,8 +456,9 @@ impl App {
             matches!(fault, Failure::NoNode { .. } | Failure::NoAnswer { .. })
         });
         for action in actions {
-            self.talk.given(action, outcome.is_ok(), is_silence, now);
-            self.way_given(action, outcome.is_ok(), is_silence, now);
+            self.talk
+                .on_response(action, outcome.is_ok(), is_silence, now);
+            self.script_path_sent(action, outcome.is_ok(), is_silence, now);
         }
         // Words that nobody wants are not sent again and again. During the call, the exchange may still take them.
         let status = match fault {
@@ -474,9 +476,9 @@ impl App {
             Ok(()) => return,
             Err(failure) => failure,
         };
-        self.tell(error::sentence(&failure.problem()), true, now);
+        self.tell(error::format_problem_short(&failure.problem()), true, now);
         let again = now + NOTE_AGAIN_MS;
-        self.keep_lead(actions, is_silence, again);
+        self.lead_failed(actions, is_silence, again);
         match actions {
             [Action::Note { call, .. }]
             | [
@@ -537,23 +539,23 @@ impl App {
             (KeyCode::Esc | KeyCode::Enter, Mode::Note) => return self.end_note(now),
             (KeyCode::Esc | KeyCode::Enter, Mode::Case | Mode::Missing) => {
                 let goes_on = key.code == KeyCode::Enter && self.mode == Mode::Case;
-                self.end_text(now);
+                self.end_input(now);
                 if goes_on {
                     self.begin_case_field(0);
                 }
-                return self.send_talk();
+                return self.save_customer_input();
             }
-            (KeyCode::Enter, Mode::Choice(Act::CaseField)) => {
+            (KeyCode::Enter, Mode::Choice(AgentKeyAction::CaseField)) => {
                 self.begin_case_field(self.talk.place + 1);
             }
-            (KeyCode::Esc, _) | (KeyCode::Enter, Mode::Over) => self.end_text(now),
+            (KeyCode::Esc, _) | (KeyCode::Enter, Mode::Over) => self.end_input(now),
             // One more than there are letters leaves the case out.
-            (KeyCode::Backspace, Mode::Case) if self.talk.text().is_empty() => {
-                self.talk.leave_out(now);
-                self.end_text(now);
+            (KeyCode::Backspace, Mode::Case) if self.talk.case_text().is_empty() => {
+                self.talk.discard_case(now);
+                self.end_input(now);
             }
-            (KeyCode::Backspace, Mode::Case) => self.talk.write(talk::erase, now),
-            (KeyCode::Backspace, Mode::Missing) => self.talk.answer(talk::erase, now),
+            (KeyCode::Backspace, Mode::Case) => self.talk.edit_case_text(talk::pop_char, now),
+            (KeyCode::Backspace, Mode::Missing) => self.talk.edit_answer(talk::pop_char, now),
             (KeyCode::Backspace, Mode::Typing(_, typed)) => {
                 typed.pop();
             }
@@ -564,12 +566,12 @@ impl App {
             }
             (KeyCode::Enter, Mode::Typing(act, typed)) => {
                 let (act, typed) = (*act, std::mem::take(typed));
-                self.end_text(now);
+                self.end_input(now);
                 return self.typed(act, typed, now);
             }
-            (KeyCode::Char(letter), Mode::Keys) => return self.press_alone(letter, now),
+            (KeyCode::Char(letter), Mode::Keys) => return self.press_shortcut(letter, now),
             (KeyCode::Char(letter), Mode::Choice(_)) => return self.pick(letter, now),
-            (KeyCode::Char(letter), _) => self.type_letter(letter, now),
+            (KeyCode::Char(letter), _) => self.type_char(letter, now),
             _ => {}
         }
         Vec::new()
@@ -591,8 +593,8 @@ impl App {
         let give = |action| vec![Effect::Give(vec![action])];
         self.mode = Mode::Keys;
         let effects = match act {
-            Act::Who => self.customer_at(place).map(give),
-            Act::Pause => self.pause_at(place).map(give),
+            AgentKeyAction::Who => self.customer_at(place).map(give),
+            AgentKeyAction::Pause => self.pause_at(place).map(give),
             _ => self.pick_for_customer(act, place, now),
         };
         effects.unwrap_or_else(|| {
@@ -623,7 +625,7 @@ impl App {
             self.read_until.clone_from(&self.message.0);
             return Vec::new();
         }
-        let stage = DeskStage::of(&self.desk);
+        let stage = DeskStage::from_desk(&self.desk);
         if let Some(place) = place(letter) {
             if stage == DeskStage::WrapUp {
                 return self.choose(place);
@@ -631,16 +633,16 @@ impl App {
             if self.desk.call.is_none() {
                 return self.pick_case(place);
             }
-            return self.follow(place);
+            return self.advance_script(place);
         }
-        let found = keys::present(&self.desk).find(|key| key.letter == letter);
+        let found = keys::available_keys(&self.desk).find(|key| key.letter == letter);
         found.map_or_else(Vec::new, |key| self.act(key.act, now))
     }
 
     /// Chooses an outcome. When nothing is below it, it is sent with everything that is written about the talk, and the
     /// time after the call ends. A pause that was asked for begins then.
     fn choose(&mut self, place: usize) -> Vec<Effect> {
-        let Some(one) = outcomes_below(&self.desk, &self.chosen).get(place).cloned() else {
+        let Some(one) = child_outcomes(&self.desk, &self.chosen).get(place).cloned() else {
             return Vec::new();
         };
         self.chosen.push(one.name);
@@ -650,83 +652,88 @@ impl App {
         let is_noted = self.note.due.take().is_some();
         let outcome = std::mem::take(&mut self.chosen).join("/");
         let note = is_noted.then(|| self.note.text.clone());
-        vec![Effect::Give(self.talk.end(Some(outcome), note))]
+        vec![Effect::Give(self.talk.submit(Some(outcome), note))]
     }
 
-    fn act(&mut self, act: Act, now: i64) -> Vec<Effect> {
+    fn act(&mut self, act: AgentKeyAction, now: i64) -> Vec<Effect> {
         let call = self.desk.call.as_ref().map(|call| call.id.clone());
         let (call, agent) = (call.unwrap_or_default(), self.desk.agent.clone());
         let action = match act {
-            Act::Answer => Action::Answer { call },
-            Act::NotNow => Action::Decline { call },
-            Act::Hold => Action::Hold { call },
-            Act::Resume => Action::Resume { call },
-            Act::Complete => Action::CallComplete { call },
-            Act::TakeBack => Action::CallReconnect { call },
-            Act::Join => joined(call, None),
-            Act::HangUp => Action::CallHangup { call },
-            Act::Record => {
+            AgentKeyAction::Answer => Action::Answer { call },
+            AgentKeyAction::NotNow => Action::Decline { call },
+            AgentKeyAction::Hold => Action::Hold { call },
+            AgentKeyAction::Resume => Action::Resume { call },
+            AgentKeyAction::Complete => Action::CallComplete { call },
+            AgentKeyAction::TakeBack => Action::CallReconnect { call },
+            AgentKeyAction::Join => joined(call, None),
+            AgentKeyAction::HangUp => Action::CallHangup { call },
+            AgentKeyAction::Record => {
                 let shown = self.desk.call.as_ref();
                 let state = shown.and_then(|call| call.recording.as_deref());
                 let on = state != Some("on");
                 Action::CallRecord { call, on }
             }
-            Act::MoreTime => Action::WrapUpMore { agent, ms: MORE_MS },
+            AgentKeyAction::MoreTime => Action::WrapUpMore { agent, ms: MORE_MS },
             // The last words of a case belong to the end of the talk.
-            Act::Done if self.desk.call.is_some() => {
-                return vec![Effect::Give(self.talk.end(None, None))];
+            AgentKeyAction::Done if self.desk.call.is_some() => {
+                return vec![Effect::Give(self.talk.submit(None, None))];
             }
-            Act::Done => Action::WrapUpDone { agent },
-            Act::Ready => Action::AgentReady { agent },
-            Act::SignIn => Action::AgentSignIn {
+            AgentKeyAction::Done => Action::WrapUpDone { agent },
+            AgentKeyAction::Ready => Action::AgentReady { agent },
+            AgentKeyAction::SignIn => Action::AgentSignIn {
                 agent,
                 extension: None,
             },
-            Act::SignOut => Action::AgentSignOut { agent },
-            Act::Help => Action::Help { agent, text: None },
-            Act::Pause if self.desk.pauses.is_empty() => Action::AgentPause {
+            AgentKeyAction::SignOut => Action::AgentSignOut { agent },
+            AgentKeyAction::Help => Action::Help { agent, text: None },
+            AgentKeyAction::Pause if self.desk.pauses.is_empty() => Action::AgentPause {
                 agent,
                 reason: String::new(),
             },
-            Act::Pause | Act::Who => {
+            AgentKeyAction::Pause | AgentKeyAction::Who => {
                 self.mode = Mode::Choice(act);
                 return Vec::new();
             }
-            Act::Note => {
+            AgentKeyAction::Note => {
                 self.mode = Mode::Note;
                 return Vec::new();
             }
-            Act::Transfer | Act::Consult | Act::Add | Act::Dial | Act::DialLast | Act::Search => {
+            AgentKeyAction::Transfer
+            | AgentKeyAction::Consult
+            | AgentKeyAction::Add
+            | AgentKeyAction::Dial
+            | AgentKeyAction::DialLast
+            | AgentKeyAction::Search => {
                 let last = self.desk.last_caller.as_ref();
                 // The customer of the talk that is being wrapped up is called again most of the time.
-                let is_after = act == Act::Dial && self.desk.call.is_some();
-                let last = last.filter(|_| act == Act::DialLast || is_after);
+                let is_after = act == AgentKeyAction::Dial && self.desk.call.is_some();
+                let last = last.filter(|_| act == AgentKeyAction::DialLast || is_after);
                 let typed = last.map(|one| one.number.clone()).unwrap_or_default();
                 self.mode = Mode::Typing(act, typed);
                 return Vec::new();
             }
-            Act::Quit => return self.quit(),
+            AgentKeyAction::Quit => return self.quit(),
             _ => return self.act_for_customer(act, now),
         };
         vec![Effect::Give(vec![action])]
     }
 
     /// Carries out the action for which a number or a question was typed.
-    fn typed(&mut self, act: Act, text: String, now: i64) -> Vec<Effect> {
+    fn typed(&mut self, act: AgentKeyAction, text: String, now: i64) -> Vec<Effect> {
         let call = self.desk.call.as_ref().map(|call| call.id.clone());
         let call = call.unwrap_or_default();
         if text.trim().is_empty() {
-            return self.typed_nothing(act, now);
+            return self.submit_empty(act, now);
         }
         let action = match act {
-            Act::Search => return vec![Effect::Search(text)],
-            _ if act.takes_words() => return self.typed_for_customer(act, text, now),
-            Act::Add => joined(call, Some(text)),
-            Act::Transfer | Act::Consult => Action::CallTransfer {
+            AgentKeyAction::Search => return vec![Effect::Search(text)],
+            _ if act.takes_text() => return self.typed_for_customer(act, text, now),
+            AgentKeyAction::Add => joined(call, Some(text)),
+            AgentKeyAction::Transfer | AgentKeyAction::Consult => Action::CallTransfer {
                 call,
                 to: text,
                 by: None,
-                consult: act == Act::Consult,
+                consult: act == AgentKeyAction::Consult,
             },
             _ => Action::CallDial {
                 extension: self.desk.extension.clone().unwrap_or_default(),

@@ -27,7 +27,7 @@ pub fn due_at(case: &Case) -> Option<&str> {
 }
 
 /// True for a case of which a date has passed.
-pub fn is_late(case: &Case, at: &str) -> bool {
+pub fn is_overdue(case: &Case, at: &str) -> bool {
     let now = text::instant_ms(at).unwrap_or(i64::MIN);
     let due = due_at(case).and_then(text::instant_ms);
     case.overdue || due.is_some_and(|due| due < now)
@@ -35,7 +35,7 @@ pub fn is_late(case: &Case, at: &str) -> bool {
 
 impl Cases {
     /// Puts the cases that are to be shown on a desk, the most urgent first.
-    pub fn join(&self, desk: &mut Desk) {
+    pub fn merge_into(&self, desk: &mut Desk) {
         if let Some(all) = &self.all {
             desk.cases.clone_from(all);
         }
@@ -52,15 +52,15 @@ impl Cases {
     }
 
     /// The case for the keys.
-    pub fn at_hand<'d>(&self, desk: &'d Desk) -> Option<&'d Case> {
+    pub fn selected<'d>(&self, desk: &'d Desk) -> Option<&'d Case> {
         let picked = self.picked.as_ref();
         let chosen = desk.cases.iter().find(|case| picked == Some(&case.id));
         chosen.or(desk.cases.first())
     }
 
     /// The agent begins to change the case at hand. A note that was not taken belongs to the case before.
-    pub fn begin(&mut self, desk: &Desk) {
-        let case = self.at_hand(desk).map(|case| case.id.clone());
+    pub fn begin_edit(&mut self, desk: &Desk) {
+        let case = self.selected(desk).map(|case| case.id.clone());
         if case != self.meant {
             self.note.clear();
         }
@@ -68,14 +68,14 @@ impl Cases {
     }
 
     /// Chooses the case at this place. Returns its id.
-    pub fn pick(&mut self, desk: &Desk, place: usize) -> Option<String> {
+    pub fn select(&mut self, desk: &Desk, place: usize) -> Option<String> {
         let id = desk.cases.get(place)?.id.clone();
         self.picked = Some(id.clone());
         Some(id)
     }
 
     /// A case was read, or changed. One that is closed leaves the lists.
-    pub fn take(&mut self, case: Case, desk: &mut Desk) {
+    pub fn update(&mut self, case: Case, desk: &mut Desk) {
         let is_closed = case.state == "closed";
         let lists = self.all.iter_mut().chain([&mut desk.cases]);
         for list in lists {

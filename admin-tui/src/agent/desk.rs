@@ -29,7 +29,7 @@ pub enum DeskStage {
 
 impl DeskStage {
     /// The agent's present work.
-    pub fn of(desk: &Desk) -> Self {
+    pub fn from_desk(desk: &Desk) -> Self {
         let call = desk.call.as_ref();
         let waits = desk.can.iter().any(|word| word == "answer");
         match call.map(|call| (call.state.as_str(), call.direction.as_str())) {
@@ -51,7 +51,7 @@ impl DeskStage {
 }
 
 /// The outcomes below those that were chosen.
-pub fn outcomes_below<'d>(desk: &'d Desk, chosen: &[String]) -> &'d [DeskOutcome] {
+pub fn child_outcomes<'d>(desk: &'d Desk, chosen: &[String]) -> &'d [DeskOutcome] {
     let first = &desk.outcomes.tree[..];
     chosen.iter().fold(first, |level, name| {
         let found = level.iter().find(|one| one.name == *name);
@@ -61,7 +61,7 @@ pub fn outcomes_below<'d>(desk: &'d Desk, chosen: &[String]) -> &'d [DeskOutcome
 
 /// The answers that the agent has chosen in a script, in the call in which that was.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Followed {
+pub struct ScriptProgress {
     /// The call.
     pub call: String,
     /// The script.
@@ -71,7 +71,7 @@ pub struct Followed {
 }
 
 /// The answers chosen so far in the script on the desk. When the program was started anew, the exchange knows them.
-pub fn answers_in<'d>(desk: &'d Desk, followed: &'d Followed) -> &'d [String] {
+pub fn script_answers<'d>(desk: &'d Desk, followed: &'d ScriptProgress) -> &'d [String] {
     let (Some(call), Some(script)) = (&desk.call, &desk.script) else {
         return &[];
     };
@@ -84,11 +84,11 @@ pub fn answers_in<'d>(desk: &'d Desk, followed: &'d Followed) -> &'d [String] {
 
 /// The step of the script at which the agent is: the first one, unless answers have led on. After the call there is
 /// none, since the digits choose the outcome.
-pub fn step_of<'d>(desk: &'d Desk, followed: &Followed) -> Option<&'d DeskStep> {
+pub fn current_step<'d>(desk: &'d Desk, followed: &ScriptProgress) -> Option<&'d DeskStep> {
     desk.call.as_ref().filter(|call| call.state != "wrap_up")?;
     let steps = &desk.script.as_ref()?.steps;
     let mut now = steps.first()?;
-    for answer in answers_in(desk, followed) {
+    for answer in script_answers(desk, followed) {
         let choice = now.choices.iter().find(|choice| choice.label == *answer);
         let next = choice.and_then(|choice| steps.iter().find(|step| step.id == choice.go));
         now = next.unwrap_or(now);

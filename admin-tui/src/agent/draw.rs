@@ -15,11 +15,11 @@ use ratatui::style::{Color, Modifier, Style};
 use strowger_api::{Customer, DeskCall, DeskCard, DeskContact};
 
 use super::app::{App, Mode};
-use super::desk::{DeskStage, outcomes_below, step_of};
-use super::keys::{self, Act};
+use super::desk::{DeskStage, child_outcomes, current_step};
+use super::keys::{self, AgentKeyAction};
 use super::words::{Language, Text};
 use crate::limits;
-use crate::text::{clean, duration, fit, fit_right, width, wrap};
+use crate::text::{duration, fit, fit_right, sanitise, width, wrap};
 
 /// Lines of a step of the script, and of an answer; the rest is cut off.
 const TEXT_LINES: usize = 8;
@@ -30,12 +30,12 @@ const OLD_S: i64 = 3_600;
 
 /// Styles, without colours if `NO_COLOR` is set.
 #[derive(Clone, Copy, Debug)]
-pub struct Look {
+pub struct AgentTheme {
     /// True for a screen with colours.
     pub has_color: bool,
 }
 
-impl Look {
+impl AgentTheme {
     fn of(self, color: Color) -> Style {
         match self.has_color {
             true => Style::new().fg(color),
@@ -74,7 +74,7 @@ enum Row {
 }
 
 /// Draws the screen. Returns the places that the mouse can press, each with its letter.
-pub fn draw(frame: &mut Frame<'_>, app: &App, look: Look, now: i64) -> Vec<(Rect, char)> {
+pub fn draw(frame: &mut Frame<'_>, app: &App, look: AgentTheme, now: i64) -> Vec<(Rect, char)> {
     let area = frame.area();
     let columns = usize::from(area.width);
     if area.width < limits::TERMINAL_MIN.0 || area.height < limits::TERMINAL_MIN.1 {
@@ -127,7 +127,7 @@ fn put(frame: &mut Frame<'_>, area: Rect, x: u16, y: u16, text: &str, style: Sty
         return x;
     }
     let space = usize::from(area.width - x);
-    let text = clean(text);
+    let text = sanitise(text);
     let text = match width(&text) > space {
         true => fit(&text, space),
         false => text.into_owned(),
@@ -142,7 +142,7 @@ fn put_keys(
     frame: &mut Frame<'_>,
     (area, mut x, y): (Rect, u16, u16),
     keys: &[(char, String)],
-    look: Look,
+    look: AgentTheme,
 ) -> Vec<(Rect, char)> {
     let mut hits = Vec::new();
     for (letter, text) in keys {
@@ -201,10 +201,10 @@ fn stage_word(stage: DeskStage) -> Text {
 /// The agent, the state and its time, and the queue with the most callers.
 fn title(app: &App, columns: usize, now: i64) -> String {
     let (desk, language) = (&app.desk, app.language);
-    if !app.is_known() {
+    if !app.is_loaded() {
         return fit(" Strowger", columns);
     }
-    let stage = DeskStage::of(desk);
+    let stage = DeskStage::from_desk(desk);
     let begun = desk
         .call
         .as_ref()
@@ -235,7 +235,7 @@ fn title(app: &App, columns: usize, now: i64) -> String {
         let waiting = Text::Waiting.say(language);
         format!("{}: {} {waiting} ", queue.title, queue.waiting)
     });
-    let (left, right) = (clean(&left), clean(&right));
+    let (left, right) = (sanitise(&left), sanitise(&right));
     // The queue is left out first.
     match width(&left) + width(&right) < columns {
         true => format!("{left}{}", fit_right(&right, columns - width(&left))),
@@ -252,7 +252,7 @@ fn followed(pending: &str, language: Language) -> String {
 }
 
 /// The customer on the line: name, number, and what is special.
-fn card(app: &App, look: Look) -> Vec<Row> {
+fn card(app: &App, look: AgentTheme) -> Vec<Row> {
     let (desk, language) = (&app.desk, app.language);
     let Some(call) = &desk.call else {
         return Vec::new();
@@ -314,13 +314,13 @@ fn colleague(call: &DeskCall, language: Language) -> Option<String> {
 
 /// The text in lines of at most so many columns.
 fn folded(text: &str, columns: usize) -> Vec<String> {
-    let lines = text.lines().flat_map(|line| wrap(&clean(line), columns));
+    let lines = text.lines().flat_map(|line| wrap(&sanitise(line), columns));
     lines.take(TEXT_LINES).collect()
 }
 
 /// The step of the script with the answers that lead on.
-fn script(app: &App, columns: usize, look: Look) -> Vec<Row> {
-    let Some(step) = step_of(&app.desk, &app.followed) else {
+fn script(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
+    let Some(step) = current_step(&app.desk, &app.followed) else {
         return Vec::new();
     };
     let said = folded(&step.say, columns.saturating_sub(3)).into_iter();
@@ -331,7 +331,7 @@ fn script(app: &App, columns: usize, look: Look) -> Vec<Row> {
 }
 
 /// The answers to a question: the best one whole, and the others in a line each.
-fn answers(app: &App, columns: usize, look: Look) -> Vec<Row> {
+fn answers(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     let language = app.language;
     let Some(found) = &app.found else {
         return Vec::new();
@@ -355,7 +355,7 @@ fn answers(app: &App, columns: usize, look: Look) -> Vec<Row> {
 }
 
 /// A line across the screen with a heading.
-fn rule(heading: &str, columns: usize, look: Look) -> Row {
+fn rule(heading: &str, columns: usize, look: AgentTheme) -> Row {
     let words = format!("── {heading} ");
     let rest = "─".repeat(columns.saturating_sub(width(&words)));
     Row::Line(words + &rest, look.dim())
@@ -419,7 +419,7 @@ fn day(at: &str, zone: &TimeZone) -> Option<jiff::civil::Date> {
     Some(at.to_zoned(zone.clone()).date())
 }
 
-fn contacts(app: &App, columns: usize, look: Look) -> Vec<Row> {
+fn contacts(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     let all = app.desk.card.iter().flat_map(|card| &card.contacts);
     let mut rows: Vec<Row> = all
         .map(|contact| Row::Line(earlier(app, contact, columns), Style::new()))
@@ -488,12 +488,12 @@ fn earlier(app: &App, contact: &DeskContact, columns: usize) -> String {
         .as_ref()
         .map(|id| app.desk.agent_names.get(id).unwrap_or(id));
     let who = agent.or(contact.queue.as_ref());
-    let who = clean(who.map_or("", String::as_str));
+    let who = sanitise(who.map_or("", String::as_str));
     let what_columns = columns.saturating_sub(1 + 14 + 8 + 2 + 16);
     format!(
         " {}{}{}  {}",
         fit(&when.unwrap_or_default(), 14),
-        fit(&clean(&what), what_columns),
+        fit(&sanitise(&what), what_columns),
         fit_right(&duration(lasted), 8),
         fit(&who, 16),
     )
@@ -515,16 +515,16 @@ fn key_rows(app: &App, columns: usize) -> Vec<Row> {
             columns,
         );
     }
-    if !app.is_known() {
+    if !app.is_loaded() {
         return Vec::new();
     }
     let mut rows = Vec::new();
-    if DeskStage::of(desk) == DeskStage::WrapUp {
-        let outcomes = outcomes_below(desk, &app.chosen);
+    if DeskStage::from_desk(desk) == DeskStage::WrapUp {
+        let outcomes = child_outcomes(desk, &app.chosen);
         let names = outcomes.iter().map(|one| one.name.as_str()).collect();
         rows = flow(numbered(names), columns);
     }
-    let others = keys::present(desk).filter(|key| !key.act.has_own_place());
+    let others = keys::available_keys(desk).filter(|key| !key.act.is_inline());
     let all = others.map(|key| {
         let word = key.word.say(language);
         let text = match key.letter {
@@ -538,28 +538,40 @@ fn key_rows(app: &App, columns: usize) -> Vec<Row> {
 }
 
 /// The note, and what is being typed.
-fn typing(app: &App, look: Look) -> Vec<Row> {
+fn typing(app: &App, look: AgentTheme) -> Vec<Row> {
     let (desk, language) = (&app.desk, app.language);
     let line = |name: Text, typed: &str, help: Text| {
         let (name, help) = (name.say(language), help.say(language));
         Row::Line(format!(" {name}: {typed}▏  ({help})"), look.strong())
     };
     match &app.mode {
-        Mode::Typing(Act::Search, typed) => vec![line(Text::Question, &end(typed), Text::Taken)],
-        Mode::Typing(Act::CaseNote, typed) => vec![line(Text::CaseNote, &end(typed), Text::Taken)],
-        Mode::Typing(Act::CaseField, typed) => vec![customer::case_field(app, typed, look)],
-        Mode::Typing(Act::CallAgain, typed) => vec![line(Text::Time, typed, Text::Taken)],
-        Mode::Typing(Act::LeadProduct, typed) => {
+        Mode::Typing(AgentKeyAction::Search, typed) => {
+            vec![line(Text::Question, &end(typed), Text::Taken)]
+        }
+        Mode::Typing(AgentKeyAction::CaseNote, typed) => {
+            vec![line(Text::CaseNote, &end(typed), Text::Taken)]
+        }
+        Mode::Typing(AgentKeyAction::CaseField, typed) => {
+            vec![customer::case_field(app, typed, look)]
+        }
+        Mode::Typing(AgentKeyAction::CallAgain, typed) => {
+            vec![line(Text::Time, typed, Text::Taken)]
+        }
+        Mode::Typing(AgentKeyAction::LeadProduct, typed) => {
             vec![line(Text::LeadProduct, &end(typed), Text::Taken)]
         }
-        Mode::Typing(Act::LeadNote, typed) => vec![line(Text::LeadNote, &end(typed), Text::Taken)],
-        Mode::Typing(Act::LeadNext, typed) => vec![line(Text::LeadNext, &end(typed), Text::Taken)],
+        Mode::Typing(AgentKeyAction::LeadNote, typed) => {
+            vec![line(Text::LeadNote, &end(typed), Text::Taken)]
+        }
+        Mode::Typing(AgentKeyAction::LeadNext, typed) => {
+            vec![line(Text::LeadNext, &end(typed), Text::Taken)]
+        }
         Mode::Typing(_, typed) => vec![line(Text::Number, typed, Text::Taken)],
-        Mode::Choice(Act::Who) => vec![line(Text::Who, "", Text::Digit)],
-        Mode::Choice(Act::LeadProduct) => vec![line(Text::Lead, "", Text::Digit)],
-        Mode::Choice(Act::Pause) => vec![line(Text::Why, "", Text::Digit)],
-        Mode::Choice(Act::Fill) | Mode::Missing => vec![customer::question(app, look)],
-        Mode::Choice(Act::CaseField) => vec![customer::case_field(app, "", look)],
+        Mode::Choice(AgentKeyAction::Who) => vec![line(Text::Who, "", Text::Digit)],
+        Mode::Choice(AgentKeyAction::LeadProduct) => vec![line(Text::Lead, "", Text::Digit)],
+        Mode::Choice(AgentKeyAction::Pause) => vec![line(Text::Why, "", Text::Digit)],
+        Mode::Choice(AgentKeyAction::Fill) | Mode::Missing => vec![customer::question(app, look)],
+        Mode::Choice(AgentKeyAction::CaseField) => vec![customer::case_field(app, "", look)],
         Mode::Choice(act) => {
             let key = keys::KEYS.iter().find(|key| key.act == *act);
             vec![line(key.map_or(Text::Why, |key| key.word), "", Text::Digit)]
@@ -570,10 +582,10 @@ fn typing(app: &App, look: Look) -> Vec<Row> {
                 true => Text::CaseNote,
                 false => Text::Subject,
             };
-            vec![line(name, &end(app.talk.text()), Text::Typed)]
+            vec![line(name, &end(app.talk.case_text()), Text::Typed)]
         }
         Mode::Note => {
-            let name = match app.is_note_earlier() {
+            let name = match app.is_editing_previous_note() {
                 true => Text::EarlierNote,
                 false => Text::Note,
             };
@@ -583,7 +595,7 @@ fn typing(app: &App, look: Look) -> Vec<Row> {
             let words = Text::TalkOver.say(language);
             vec![Row::Line(format!(" {words}"), look.strong())]
         }
-        Mode::Keys if DeskStage::of(desk) == DeskStage::WrapUp => {
+        Mode::Keys if DeskStage::from_desk(desk) == DeskStage::WrapUp => {
             let is_due = desk.wrap_up.as_ref().is_some_and(|one| one.awaits_outcome);
             let chosen = match app.chosen.is_empty() {
                 true => desk.wrap_up.as_ref().and_then(|one| one.outcome.clone()),
@@ -621,9 +633,9 @@ fn end(text: &str) -> String {
 }
 
 /// The line at the bottom: trouble first, then what a supervisor has written, then the day.
-fn news(app: &App, look: Look, now: i64) -> Row {
+fn news(app: &App, look: AgentTheme, now: i64) -> Row {
     let (desk, language) = (&app.desk, app.language);
-    if let Some(silence) = app.silence(now) {
+    if let Some(silence) = app.offline_ms(now) {
         let words = Text::Attaching.say(language);
         return Row::Line(format!(" {}  {words}", duration(silence)), look.loud());
     }
@@ -631,7 +643,7 @@ fn news(app: &App, look: Look, now: i64) -> Row {
         return Row::Line(format!(" {}", Text::CutOff.say(language)), look.loud());
     }
     let is_text = !matches!(app.mode, Mode::Keys | Mode::Choice(_));
-    if is_text && DeskStage::of(desk) == DeskStage::Rings {
+    if is_text && DeskStage::from_desk(desk) == DeskStage::Rings {
         return Row::Line(format!(" {}", Text::EnterFirst.say(language)), look.loud());
     }
     if let Some(notice) = app.notice(now) {
@@ -647,7 +659,7 @@ fn news(app: &App, look: Look, now: i64) -> Row {
         let text = format!(" [m {read}] {}: {}", message.from, message.text);
         return Row::Line(text, look.loud());
     }
-    if !app.is_known() {
+    if !app.is_loaded() {
         return Row::Line(String::new(), Style::new());
     }
     let mean = duration(desk.today.mean_talk_ms.unwrap_or(0));

@@ -4,12 +4,12 @@
 use strowger_api::Desk;
 
 use super::desk::DeskStage;
-use super::talk::known_case;
+use super::talk::existing_case;
 use super::words::Text;
 
 /// The effect of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Act {
+pub enum AgentKeyAction {
     /// Answers the ringing phone.
     Answer,
     /// Leaves the caller to another agent.
@@ -106,9 +106,9 @@ pub enum Act {
     Quit,
 }
 
-impl Act {
+impl AgentKeyAction {
     /// True if words are typed for it, and no number or question.
-    pub fn takes_words(self) -> bool {
+    pub fn takes_text(self) -> bool {
         matches!(
             self,
             Self::CaseNote
@@ -121,7 +121,7 @@ impl Act {
     }
 
     /// True for a key that stands beside the thing that it is about, and not among the others.
-    pub fn has_own_place(self) -> bool {
+    pub fn is_inline(self) -> bool {
         matches!(
             self,
             Self::Taken | Self::Declined | Self::Confirm | Self::Fill | Self::Records | Self::Note
@@ -131,7 +131,7 @@ impl Act {
 
 /// A key.
 #[derive(Debug)]
-pub struct Key {
+pub struct AgentKeyBinding {
     /// The letter.
     pub letter: char,
     /// Its word on the screen.
@@ -139,18 +139,18 @@ pub struct Key {
     /// The stages in which it is there.
     stages: &'static [DeskStage],
     /// Its effect.
-    pub act: Act,
+    pub act: AgentKeyAction,
     /// The command that it gives; empty if it is there whether or not the exchange takes one.
     command: &'static str,
 }
 
 macro_rules! keys {
     ($($letter:literal $word:ident $stages:ident $act:ident $command:literal;)*) => {
-        &[$(Key {
+        &[$(AgentKeyBinding {
             letter: $letter,
             word: Text::$word,
             stages: $stages,
-            act: Act::$act,
+            act: AgentKeyAction::$act,
             command: $command,
         }),*]
     };
@@ -187,7 +187,7 @@ const ALWAYS: &[DeskStage] = &[
 
 /// Every key, in the order of the screen. The blank is the first letter of answering, and the second of
 /// hanging up.
-pub static KEYS: &[Key] = keys![
+pub static KEYS: &[AgentKeyBinding] = keys![
     ' ' Answer RINGS Answer "answer";
     'd' NotNow RINGS NotNow "decline";
     'w' Who CALLED Who "";
@@ -235,31 +235,33 @@ pub static KEYS: &[Key] = keys![
 ];
 
 /// The keys that make sense now, by the stage and by what the exchange says.
-pub fn present(desk: &Desk) -> impl Iterator<Item = &'static Key> {
-    let stage = DeskStage::of(desk);
+pub fn available_keys(desk: &Desk) -> impl Iterator<Item = &'static AgentKeyBinding> {
+    let stage = DeskStage::from_desk(desk);
     let is_taken = move |command: &str| desk.can.iter().any(|one| one == command);
-    let has_sense = move |act: Act| match act {
-        Act::DialLast => desk.last_caller.is_some(),
-        Act::HangUp => {
+    let has_sense = move |act: AgentKeyAction| match act {
+        AgentKeyAction::DialLast => desk.last_caller.is_some(),
+        AgentKeyAction::HangUp => {
             // A caller is left to a colleague instead.
             let call = desk.call.as_ref();
             stage != Rings || call.is_some_and(|call| call.direction == "out")
         }
-        Act::Who => {
+        AgentKeyAction::Who => {
             let card = desk.card.as_ref();
             card.is_some_and(|card| card.candidates.len() > 1)
         }
-        Act::Records => {
+        AgentKeyAction::Records => {
             let card = desk.card.as_ref();
             card.is_some_and(|card| !card.records.is_empty())
         }
-        Act::CallAgain => {
+        AgentKeyAction::CallAgain => {
             let draft = desk.draft.as_ref();
             desk.tasks.task.is_some() || draft.is_some_and(|draft| draft.case.is_some())
         }
-        Act::CloseToo => known_case(desk).is_some(),
-        Act::CallBack | Act::CloseCase | Act::CaseNote => !desk.cases.is_empty(),
-        Act::Step => desk.cases.iter().any(|case| case.step.is_some()),
+        AgentKeyAction::CloseToo => existing_case(desk).is_some(),
+        AgentKeyAction::CallBack | AgentKeyAction::CloseCase | AgentKeyAction::CaseNote => {
+            !desk.cases.is_empty()
+        }
+        AgentKeyAction::Step => desk.cases.iter().any(|case| case.step.is_some()),
         _ => true,
     };
     KEYS.iter().filter(move |key| {

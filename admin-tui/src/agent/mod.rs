@@ -26,11 +26,11 @@ use std::time::Duration;
 
 use app::{App, Effect, Msg};
 use crossterm::event::{Event, EventStream, MouseButton, MouseEventKind};
-use draw::Look;
+use draw::AgentTheme;
 use futures_util::StreamExt;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use strowger_api::{Action, CasePage, CaseWish, Command, ops};
+use strowger_api::{Action, CasePage, CaseRequest, Command, ops};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::{self, Sender};
 use tokio::task::JoinHandle;
@@ -58,7 +58,7 @@ pub fn run(client: Client) -> Result<(), Failure> {
         });
     }
     // A command takes as long as the nodes need to agree, and a note may wait behind the one before.
-    let commands = client.beside(limits::ANSWER_TIMEOUT)?;
+    let commands = client.fork(limits::ANSWER_TIMEOUT)?;
     let broken = |error: io::Error| Failure::Terminal {
         why: error.to_string(),
     };
@@ -79,14 +79,14 @@ async fn work(client: Client, commands: Client) -> io::Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut hang_up = signal(SignalKind::hangup())?;
     let has_color = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    let look = Look { has_color };
+    let look = AgentTheme { has_color };
     let mut app = App::new(Language::from_env(), zone(), now());
-    let mut screen = Screen::take(true)?;
+    let mut screen = Screen::enter(true)?;
     let mut keys = EventStream::new();
     let mut tick = tokio::time::interval(limits::TICK_INTERVAL);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
-    tokio::spawn(feed::stream(client.clone(), told));
-    tokio::spawn(feed::learn(client.clone()));
+    tokio::spawn(feed::stream_events(client.clone(), told));
+    tokio::spawn(feed::run_discovery(client.clone()));
     let (mut drawn, mut giving) = (0, None);
     loop {
         let msg = tokio::select! {
@@ -235,7 +235,7 @@ fn list_cases(client: &Client, to: &Sender<Msg>) {
 }
 
 /// Changes a case; the answer becomes a message.
-fn change(client: &Client, case: &str, wish: Box<CaseWish>, to: &Sender<Msg>) -> JoinHandle<()> {
+fn change(client: &Client, case: &str, wish: Box<CaseRequest>, to: &Sender<Msg>) -> JoinHandle<()> {
     let (client, to) = (client.clone(), to.clone());
     let request = ops::case_edit(case);
     tokio::task::spawn_blocking(move || {

@@ -3,7 +3,9 @@
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use strowger_api::{Action, Case, CaseWish, Desk, DeskDraft, DeskProduct, MissingField, NextCall};
+use strowger_api::{
+    Action, Case, CaseRequest, Desk, DeskDraft, DeskProduct, MissingField, NextCall,
+};
 
 use super::words::{Language, Text};
 use crate::text;
@@ -19,7 +21,7 @@ const DAY_MS: i64 = 24 * HOUR_MS;
 
 /// The question for a missing field, or for one that may be old, and the answer so far.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Asked {
+pub struct FieldPrompt {
     /// The field.
     pub field: MissingField,
     /// The answer.
@@ -29,9 +31,9 @@ pub struct Asked {
     is_saved: bool,
 }
 
-impl Asked {
+impl FieldPrompt {
     /// The question for a field, with what is known so far. Nothing is saved before a letter was typed.
-    pub fn begin(field: MissingField) -> Self {
+    pub fn for_field(field: MissingField) -> Self {
         Self {
             text: field.value.clone().unwrap_or_default(),
             field,
@@ -52,14 +54,14 @@ impl Asked {
 
 /// The things that an agent writes about a talk.
 #[derive(Debug, Default)]
-pub struct Talk {
+pub struct WrapUpEditor {
     call: String,
     /// The case that is opened or changed with the end of the talk.
-    pub case: Option<CaseWish>,
+    pub case: Option<CaseRequest>,
     /// The next call with the customer.
     pub next: Option<NextCall>,
     /// The question that the agent has begun to answer.
-    pub asked: Option<Asked>,
+    pub asked: Option<FieldPrompt>,
     /// The place of the field that is being filled in, among those of the case.
     pub place: usize,
     /// The products among which a digit chooses one for the lead.
@@ -71,17 +73,17 @@ pub struct Talk {
     settled_at: i64,
 }
 
-impl Talk {
+impl WrapUpEditor {
     /// Takes over what the exchange has about the talk on the desk, unless something newer is here. Returns the last
     /// words about the talk before, if there is another one now. The desk was asked for at `began`.
-    pub fn take(&mut self, desk: &Desk, is_typing: bool, began: i64) -> Vec<Action> {
+    pub fn sync_from(&mut self, desk: &Desk, is_typing: bool, began: i64) -> Vec<Action> {
         let call = desk.call.as_ref().map(|call| call.id.as_str());
         let call = call.unwrap_or_default();
         let mut last = Vec::new();
         // The next question has its turn when the agent has left this one.
         self.asked.take_if(|asked| asked.is_saved && !is_typing);
         if call != self.call {
-            last = self.rest();
+            last = self.flush();
             *self = Self {
                 call: call.to_owned(),
                 ..Self::default()
@@ -98,7 +100,7 @@ impl Talk {
     }
 
     /// The commands that save what has waited long enough.
-    pub fn due(&mut self, now: i64) -> Vec<Action> {
+    pub fn autosave(&mut self, now: i64) -> Vec<Action> {
         let is_due = |due: &mut i64| *due <= now;
         let draft = self.due.take_if(is_due).map(|_| self.draft());
         if draft.is_some() {
@@ -117,8 +119,8 @@ impl Talk {
     }
 
     /// The commands that save everything now.
-    pub fn rest(&mut self) -> Vec<Action> {
-        self.due(i64::MAX)
+    pub fn flush(&mut self) -> Vec<Action> {
+        self.autosave(i64::MAX)
     }
 
     /// Case and next call as they are kept until the talk ends.
@@ -136,7 +138,7 @@ impl Talk {
     }
 
     /// Puts case and next call on a desk, as they are here.
-    pub fn put_on(&self, desk: &mut Desk) {
+    pub fn apply_to(&self, desk: &mut Desk) {
         let has_any = self.case.is_some() || self.next.is_some();
         desk.draft = has_any.then(|| DeskDraft {
             call: self.call.clone(),
@@ -146,7 +148,7 @@ impl Talk {
     }
 
     /// The commands that end the talk with all that is written about it. It stays here until the exchange has taken it.
-    pub fn end(&mut self, outcome: Option<String>, note: Option<String>) -> Vec<Action> {
+    pub fn submit(&mut self, outcome: Option<String>, note: Option<String>) -> Vec<Action> {
         // The exchange may still have a case that was left out a moment ago, and would open it with the end.
         let is_left_out = self.case.is_none() && self.next.is_none() && self.settled_at == i64::MAX;
         let draft = is_left_out.then(|| self.draft());
@@ -165,7 +167,7 @@ impl Talk {
     }
 
     /// A command was answered. After a failure, the texts go on from here; `is_silence` if no node has answered.
-    pub fn given(&mut self, action: &Action, is_taken: bool, is_silence: bool, now: i64) {
+    pub fn on_response(&mut self, action: &Action, is_taken: bool, is_silence: bool, now: i64) {
         let again = (!is_taken && is_silence).then_some(now + AGAIN_MS);
         match action {
             Action::EndTalk { call, draft, .. } if *call == self.call => {
@@ -188,7 +190,7 @@ impl Talk {
     }
 
     /// The text of the case: the subject of a new one, or a note on one that is there already.
-    pub fn text(&self) -> &str {
+    pub fn case_text(&self) -> &str {
         let case = self.case.as_ref();
         let text = case.and_then(|case| match case.case {
             Some(_) => case.note.as_deref(),
@@ -198,7 +200,7 @@ impl Talk {
     }
 
     /// Changes the text of the case.
-    pub fn write(&mut self, change: impl FnOnce(&mut String), now: i64) {
+    pub fn edit_case_text(&mut self, change: impl FnOnce(&mut String), now: i64) {
         let Some(case) = &mut self.case else {
             return;
         };
@@ -211,7 +213,7 @@ impl Talk {
     }
 
     /// Writes down a field of the case; an empty text leaves it out.
-    pub fn fill(&mut self, name: String, text: String, now: i64) {
+    pub fn set_case_field(&mut self, name: String, text: String, now: i64) {
         let Some(case) = &mut self.case else {
             return;
         };
@@ -223,7 +225,7 @@ impl Talk {
     }
 
     /// Changes the answer to the question for a missing field.
-    pub fn answer(&mut self, change: impl FnOnce(&mut String), now: i64) {
+    pub fn edit_answer(&mut self, change: impl FnOnce(&mut String), now: i64) {
         if let Some(asked) = &mut self.asked {
             change(&mut asked.text);
             (asked.due, asked.is_saved) = (Some(now + PAUSE_MS), false);
@@ -231,19 +233,19 @@ impl Talk {
     }
 
     /// Begins a case, or goes on with one.
-    pub fn begin(&mut self, case: CaseWish, now: i64) {
+    pub fn begin_case(&mut self, case: CaseRequest, now: i64) {
         self.case = Some(case);
         self.due = Some(now + PAUSE_MS);
     }
 
     /// Writes no case about the talk after all.
-    pub fn leave_out(&mut self, now: i64) {
+    pub fn discard_case(&mut self, now: i64) {
         self.case = None;
         self.due = Some(now);
     }
 
     /// Notes when the customer is to be called again: for the campaign of the talk, or for its case.
-    pub fn call_again(&mut self, desk: &Desk, at: String, now: i64) {
+    pub fn schedule_follow_up(&mut self, desk: &Desk, at: String, now: i64) {
         if desk.tasks.task.is_some() {
             let next = self.next.take().unwrap_or_default();
             self.next = Some(NextCall { at, ..next });
@@ -254,10 +256,10 @@ impl Talk {
     }
 
     /// Lets the outcome close the case of this talk as well, or not after all.
-    pub fn close_too(&mut self, desk: &Desk, now: i64) {
+    pub fn toggle_close_case(&mut self, desk: &Desk, now: i64) {
         let known = match &self.case {
             Some(case) => case.case.clone(),
-            None => known_case(desk),
+            None => existing_case(desk),
         };
         let Some(id) = known else {
             return;
@@ -272,26 +274,26 @@ impl Talk {
     }
 
     /// True if the outcome closes the case as well.
-    pub fn closes(&self) -> bool {
+    pub fn closes_case(&self) -> bool {
         let case = self.case.as_ref();
         case.is_some_and(|case| case.state.as_deref() == Some("closed"))
     }
 }
 
 /// Adds a letter if there is room for it.
-pub fn add(text: &mut String, letter: char) {
+pub fn push_char(text: &mut String, letter: char) {
     if !letter.is_control() && text.len() + letter.len_utf8() <= TEXT_BYTES {
         text.push(letter);
     }
 }
 
 /// Takes the last letter away.
-pub fn erase(text: &mut String) {
+pub fn pop_char(text: &mut String) {
     text.pop();
 }
 
 /// A case in a few words.
-pub fn name_of(case: &Case) -> String {
+pub fn case_label(case: &Case) -> String {
     let parts = [case.title.as_str(), case.subject.as_str()];
     let parts: Vec<&str> = parts.into_iter().filter(|part| !part.is_empty()).collect();
     parts.join(": ")
@@ -311,7 +313,7 @@ pub fn open_cases(desk: &Desk) -> Vec<&Case> {
 }
 
 /// The case of the talk that is there already, so that the outcome can close it.
-pub fn known_case(desk: &Desk) -> Option<String> {
+pub fn existing_case(desk: &Desk) -> Option<String> {
     let draft = desk.draft.as_ref().and_then(|draft| draft.case.as_ref());
     if let Some(draft) = draft {
         return draft.case.clone();
@@ -321,27 +323,27 @@ pub fn known_case(desk: &Desk) -> Option<String> {
 }
 
 /// The cases among which a digit chooses: a new one of each kind, and those that are open.
-pub fn offered(desk: &Desk, language: Language) -> Vec<(String, CaseWish)> {
+pub fn case_choices(desk: &Desk, language: Language) -> Vec<(String, CaseRequest)> {
     let new = Text::New.say(language);
     let kinds = desk.case_kinds.iter().map(|kind| {
-        let wish = CaseWish {
+        let wish = CaseRequest {
             kind: Some(kind.name.clone()),
-            ..CaseWish::default()
+            ..CaseRequest::default()
         };
         (format!("{new} {}", kind.title), wish)
     });
     let open = open_cases(desk).into_iter().map(|case| {
-        let wish = CaseWish {
+        let wish = CaseRequest {
             case: Some(case.id.clone()),
-            ..CaseWish::default()
+            ..CaseRequest::default()
         };
-        (name_of(case), wish)
+        (case_label(case), wish)
     });
     kinds.chain(open).collect()
 }
 
 /// Times on which people agree, each as the exchange reads it; the last one is typed.
-pub fn times(desk: &Desk, zone: &TimeZone) -> [(Text, Option<String>); 5] {
+pub fn follow_up_times(desk: &Desk, zone: &TimeZone) -> [(Text, Option<String>); 5] {
     let now = text::instant_ms(&desk.at).unwrap_or_default();
     let at = |ms: i64| Timestamp::from_millisecond(now + ms).unwrap_or_default();
     let morning = |ms: i64| {

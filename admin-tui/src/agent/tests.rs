@@ -9,10 +9,10 @@ use jiff::tz::TimeZone;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use serde_json::{Value, json};
-use strowger_api::{Action, CaseWish, Desk, Faq};
+use strowger_api::{Action, CaseRequest, Desk, Faq};
 
 use super::app::{App, Effect, Msg};
-use super::draw::{self, Look};
+use super::draw::{self, AgentTheme};
 use super::words::Language;
 use crate::error::Failure;
 use crate::text;
@@ -105,7 +105,7 @@ fn wrap_up() -> Value {
 }
 
 /// The end of the talk with an outcome, and with a case.
-fn ended(outcome: &str, case: Option<CaseWish>) -> Action {
+fn ended(outcome: &str, case: Option<CaseRequest>) -> Action {
     Action::EndTalk {
         call: "call_1".to_owned(),
         outcome: Some(outcome.to_owned()),
@@ -179,7 +179,7 @@ impl Station {
     fn screen(&mut self, columns: u16, rows: u16) -> Vec<String> {
         let mut terminal = Terminal::new(TestBackend::new(columns, rows)).expect("a test screen");
         let (app, now) = (&self.app, self.now);
-        let look = Look { has_color: false };
+        let look = AgentTheme { has_color: false };
         let mut hits = Vec::new();
         terminal
             .draw(|frame| hits = draw::draw(frame, app, look, now))

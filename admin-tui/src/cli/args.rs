@@ -16,7 +16,7 @@ use super::crm::customer::CustomerVerb;
 use super::crm::record::RecordVerb;
 use super::crm::segments::SegmentVerb;
 use super::desktop::faq::FaqVerb;
-use super::ivr::flow::{FlowVerb, LookUpVerb};
+use super::ivr::flow::{FlowVerb, LookupVerb};
 use super::ivr::tts::SayArgs;
 use super::operations::alarm::AlarmVerb;
 use super::operations::dead_letter::DeadLetterVerb;
@@ -33,7 +33,7 @@ use super::security::login::LoginArgs;
 use super::security::token::{AuditArgs, TokenVerb};
 use super::security::user::UserVerb;
 use super::site::SiteVerb;
-use super::statistics::figures::FiguresArgs;
+use super::statistics::figures::StatsArgs;
 use super::statistics::statement::StatementVerb;
 use super::trunk::TrunkVerb;
 use super::voicemail::MailboxVerb;
@@ -207,7 +207,7 @@ pub enum Verb {
     LookUp {
         /// The subcommand.
         #[command(subcommand)]
-        verb: LookUpVerb,
+        verb: LookupVerb,
     },
     /// Preview text-to-speech (TTS) in a file or on a phone
     Say(SayArgs),
@@ -368,7 +368,7 @@ pub enum Verb {
     },
     /// Real-time and historical statistics by queue, agent, team, client, tier or tenant
     #[command(name = "stats", alias = "figures")]
-    Figures(Box<FiguresArgs>),
+    Figures(Box<StatsArgs>),
     /// Forecast call volume from the statistics or a file
     Forecast(Box<super::acd::planning::forecast::ForecastArgs>),
     /// Calculate agents (Erlang C and A) or trunk channels (Erlang B)

@@ -10,12 +10,12 @@ use crate::error::Failure;
 use crate::{limits, render};
 
 /// True if somebody sits at a terminal and can be asked.
-pub fn is_somebody_there() -> bool {
+pub fn is_interactive() -> bool {
     io::stdin().is_terminal() && io::stderr().is_terminal()
 }
 
 /// True if the answer to a question is yes.
-pub fn agreed(question: &str) -> Result<bool, Failure> {
+pub fn prompt_yes_no(question: &str) -> Result<bool, Failure> {
     eprint!("{question} [yes/no] ");
     let mut answer = String::new();
     let mut typed = io::stdin().lock().take(limits::ANSWER_LETTERS_MAX);
@@ -27,7 +27,7 @@ pub fn agreed(question: &str) -> Result<bool, Failure> {
 }
 
 /// The customer with an id, or those with a number, as somebody recognises them.
-pub fn people(
+pub fn describe_customers(
     session: &Session,
     customer: Option<&str>,
     number: Option<&str>,

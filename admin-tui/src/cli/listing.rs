@@ -12,11 +12,11 @@ use super::Session;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Shape, shape};
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// The order of a list, and how long it is shown.
 #[derive(Clone, Debug, Default, clap::Args)]
-pub struct Order {
+pub struct ListDisplayArgs {
     /// Sort by a column, such as STATE; -STATE sorts in descending order
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     pub sort: Option<String>,
@@ -27,18 +27,18 @@ pub struct Order {
 
 /// Selects the rows of a list that has no filters of its own.
 #[derive(Clone, Debug, Default, clap::Args)]
-pub struct AnyList {
+pub struct GenericListArgs {
     /// Only rows containing this text
     #[arg(long, value_name = "TEXT")]
     pub find: Option<String>,
     /// Order and time.
     #[command(flatten)]
-    pub order: Order,
+    pub order: ListDisplayArgs,
 }
 
 /// The states that a word means.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct States(Vec<&'static str>);
+pub struct StateFilter(Vec<&'static str>);
 
 /// States of agents; behind each the word that screens have for it, if that is another one.
 const OF_AGENTS: [(&str, &str); 8] = [
@@ -68,16 +68,16 @@ const OF_CALLS: [(&str, &str); 12] = [
     ("clearing", "ending"),
 ];
 
-fn agent_state(typed: &str) -> Result<States, String> {
+fn agent_state(typed: &str) -> Result<StateFilter, String> {
     states(&OF_AGENTS, typed)
 }
 
-fn call_state(typed: &str) -> Result<States, String> {
+fn call_state(typed: &str) -> Result<StateFilter, String> {
     states(&OF_CALLS, typed)
 }
 
 /// The states that somebody means, also by the words of the screens and with other signs between them.
-fn states(all: &[(&'static str, &'static str)], typed: &str) -> Result<States, String> {
+fn states(all: &[(&'static str, &'static str)], typed: &str) -> Result<StateFilter, String> {
     let wanted = typed.trim().to_lowercase().replace(['-', ' '], "_");
     let meant = all
         .iter()
@@ -87,10 +87,10 @@ fn states(all: &[(&'static str, &'static str)], typed: &str) -> Result<States, S
         let words: Vec<&str> = all.iter().map(|(word, _)| *word).collect();
         return Err(format!("use one of {}", words.join(", ")));
     }
-    Ok(States(meant))
+    Ok(StateFilter(meant))
 }
 
-impl States {
+impl StateFilter {
     /// True for an item in one of these states.
     fn has(&self, item: &Value) -> bool {
         item["state"]
@@ -101,21 +101,21 @@ impl States {
 
 /// Selects agents.
 #[derive(Debug, clap::Args)]
-pub struct AgentList {
+pub struct AgentListArgs {
     /// Filter by queue name or prefix
     #[arg(long, value_name = "NAME")]
     pub queue: Option<String>,
     /// Filter by state, such as ready or talking
     #[arg(long, value_name = "STATE", value_parser = agent_state)]
-    pub state: Option<States>,
+    pub state: Option<StateFilter>,
     /// Order and time.
     #[command(flatten)]
-    pub order: Order,
+    pub order: ListDisplayArgs,
 }
 
 /// Selects live calls.
 #[derive(Debug, clap::Args)]
-pub struct CallList {
+pub struct CallListArgs {
     /// Filter by queue name or prefix
     #[arg(long, value_name = "NAME")]
     pub queue: Option<String>,
@@ -124,7 +124,7 @@ pub struct CallList {
     pub agent: Option<String>,
     /// Filter by state, such as queued or bridged
     #[arg(long, value_name = "STATE", value_parser = call_state)]
-    pub state: Option<States>,
+    pub state: Option<StateFilter>,
     /// Filter by calling or called number
     #[arg(long, value_name = "N")]
     pub number: Option<String>,
@@ -133,18 +133,18 @@ pub struct CallList {
     pub client: Option<String>,
     /// Order and time.
     #[command(flatten)]
-    pub order: Order,
+    pub order: ListDisplayArgs,
 }
 
 /// Lists agents.
-pub fn agents(session: &Session, asked: &AgentList) -> Result<Exit, Failure> {
+pub fn agents(session: &Session, asked: &AgentListArgs) -> Result<Exit, Failure> {
     let is_meant = |one: &Value| asked.state.as_ref().is_none_or(|state| state.has(one));
     let request = ops::agent_list().params(&[("queue", asked.queue.clone())]);
     list(session, (request, &shape::AGENT), &asked.order, is_meant)
 }
 
 /// Lists live calls.
-pub fn calls(session: &Session, asked: &CallList) -> Result<Exit, Failure> {
+pub fn calls(session: &Session, asked: &CallListArgs) -> Result<Exit, Failure> {
     let is_meant = |one: &Value| {
         let has = |number: &String| {
             let now = [&one["now_from"]["number"], &one["now_to"]["number"]];
@@ -169,10 +169,10 @@ pub fn calls(session: &Session, asked: &CallList) -> Result<Exit, Failure> {
 }
 
 /// Lists what is at a path.
-pub fn any<T>(
+pub fn list_generic<T>(
     session: &Session,
     list_at: (Request<Vec<T>>, &Shape),
-    asked: &AnyList,
+    asked: &GenericListArgs,
 ) -> Result<Exit, Failure> {
     let wanted = asked.find.as_ref().map(|text| text.to_lowercase());
     let is_meant = |one: &Value| wanted.as_ref().is_none_or(|text| stands_in(one, text));
@@ -180,7 +180,7 @@ pub fn any<T>(
 }
 
 /// A list that the exchange gives in pages.
-pub struct Paged<'a> {
+pub struct PagedList<'a> {
     /// The request, with its filters.
     pub request: Request<Vec<Value>>,
     /// The field of a row that `after` names.
@@ -192,7 +192,7 @@ pub struct Paged<'a> {
 }
 
 /// Prints a list that comes in pages, and says if it has more rows than were wanted.
-pub fn paged(session: &Session, list: Paged<'_>, shape: &Shape) -> Result<Exit, Failure> {
+pub fn print_paged(session: &Session, list: PagedList<'_>, shape: &Shape) -> Result<Exit, Failure> {
     let most = list.limit.unwrap_or(limits::RECORDS_USUAL);
     let cursor = |rows: &[Value]| {
         let field = &rows.last()?[list.cursor];
@@ -222,16 +222,16 @@ pub fn paged(session: &Session, list: Paged<'_>, shape: &Shape) -> Result<Exit, 
     if let Some(next) = next {
         let next = format!(
             "next page: --after {}; use --limit N for more",
-            clean(&next)
+            sanitise(&next)
         );
-        tell_of_cut(session.output, list.limit, &next);
+        warn_truncated(session.output, list.limit, &next);
     }
     exit
 }
 
 /// Says on stderr that a list has more rows than were printed, and how to get them. Programs that asked for a number
 /// of rows know that there may be more.
-pub fn tell_of_cut(output: render::Output, limit: Option<usize>, next: &str) {
+pub fn warn_truncated(output: render::Output, limit: Option<usize>, next: &str) {
     let most = limit.unwrap_or(limits::RECORDS_USUAL);
     match (output, limit) {
         (render::Output::Table, _) | (render::Output::Csv, None) => {
@@ -272,12 +272,12 @@ fn same(one: &str, other: &str) -> bool {
 pub(crate) fn list<T>(
     session: &Session,
     (request, shape): (Request<Vec<T>>, &Shape),
-    order: &Order,
+    order: &ListDisplayArgs,
     is_meant: impl Fn(&Value) -> bool,
 ) -> Result<Exit, Failure> {
     order.check(shape)?;
     let path = request.target();
-    shown(order, || {
+    print_or_watch(order, || {
         let mut items: Vec<Value> = session.client.get(path)?;
         items.retain(&is_meant);
         order.apply(shape, &mut items);
@@ -302,8 +302,8 @@ fn text_of(output: render::Output, (path, shape): (&str, &Shape), items: &[Value
 
 /// Prints a text, again and again if it is watched. Then a node may fail in between: the next text comes
 /// from another one.
-pub fn shown(
-    order: &Order,
+pub fn print_or_watch(
+    order: &ListDisplayArgs,
     mut text: impl FnMut() -> Result<String, Failure>,
 ) -> Result<Exit, Failure> {
     let first = text()?;
@@ -319,7 +319,7 @@ pub fn shown(
         };
         // Clears the screen, and begins at its top.
         let before = if is_screen { "\u{1b}[H\u{1b}[2J" } else { "" };
-        let printed = render::put(&format!("{before}{text_now}"));
+        let printed = render::write_stdout(&format!("{before}{text_now}"));
         if printed.is_err() {
             // The reader has ended, as `| head` does.
             return Ok(Exit::Done);
@@ -329,7 +329,7 @@ pub fn shown(
     }
 }
 
-impl Order {
+impl ListDisplayArgs {
     /// The field that the list is sorted by, and whether the last come first.
     fn field(&self, shape: &Shape) -> Option<(Option<&'static str>, bool)> {
         let wanted = self.sort.as_deref()?;
@@ -406,7 +406,7 @@ mod tests {
             ("longest_wait_ms", "acb"),
             ("-queue", "cba"),
         ] {
-            let order = Order {
+            let order = ListDisplayArgs {
                 sort: Some(sort.to_owned()),
                 watch: false,
             };
@@ -419,7 +419,7 @@ mod tests {
                 .collect();
             assert_eq!(names.concat(), wanted, "{sort}");
         }
-        let order = Order {
+        let order = ListDisplayArgs {
             sort: Some("colour".to_owned()),
             watch: false,
         };
@@ -429,7 +429,7 @@ mod tests {
     #[test]
     fn sort_accepts_heading_aliases() {
         for sort in ["POSITION", "PLACE"] {
-            let order = Order {
+            let order = ListDisplayArgs {
                 sort: Some(sort.to_owned()),
                 watch: false,
             };
@@ -449,7 +449,7 @@ mod tests {
 
     #[test]
     fn states_are_named_as_lists_and_screens_do() {
-        let found = |state: Result<States, String>| state.map(|state| state.0.join(" "));
+        let found = |state: Result<StateFilter, String>| state.map(|state| state.0.join(" "));
         for (typed, wanted) in [
             ("signed_out", "signed_out"),
             ("signed-out", "signed_out"),

@@ -30,7 +30,7 @@ mod transcript;
 mod trunk;
 mod voicemail;
 
-pub use self::recording::link_to_recording;
+pub use self::recording::create_recording_link;
 pub use self::site::edit::{edit_request, objects_request, setting_text};
 
 use std::cell::OnceCell;
@@ -57,7 +57,7 @@ use self::voicemail::MailboxVerb;
 use crate::client::Client;
 use crate::endpoint::Access;
 use crate::error::{Exit, Failure};
-use crate::files::{self, Files};
+use crate::files::{self, CredentialFiles};
 use crate::render::{self, Output, shape};
 use crate::{console, limits, nodes};
 
@@ -97,11 +97,11 @@ pub fn main(line: impl Iterator<Item = OsString>) -> Exit {
 
 fn run(mut args: Args) -> Result<Exit, Failure> {
     if args.api.is_empty() {
-        args.api = files::usual_nodes();
+        args.api = files::default_nodes();
     }
     let (api, output) = (args.api, args.output);
     let timeout = patience(&args.verb);
-    let given = Files {
+    let given = CredentialFiles {
         token: args.token_file,
         ca: args.ca_file,
     };
@@ -113,7 +113,7 @@ fn run(mut args: Args) -> Result<Exit, Failure> {
     });
     // The answer is out already.
     if let (Ok(_), Some(client)) = (&done, client.get()) {
-        nodes::look_around(client);
+        nodes::discover_if_stale(client);
     }
     done
 }
@@ -121,7 +121,7 @@ fn run(mut args: Args) -> Result<Exit, Failure> {
 /// Carries out a command. Some need no `session`, since there may be no cluster yet.
 fn carry_out(
     verb: Verb,
-    (output, given): (Output, &Files),
+    (output, given): (Output, &CredentialFiles),
     session: impl Fn() -> Result<Session, Failure>,
 ) -> Result<Exit, Failure> {
     match verb {
@@ -168,7 +168,7 @@ fn carry_out(
         Verb::Trunk { verb } => trunk::trunk(&session()?, verb),
         Verb::Route { verb } => pbx::route::route(&session()?, verb),
         Verb::Flow { verb } => ivr::flow::flow(&session()?, verb),
-        Verb::LookUp { verb } => ivr::flow::look_up(&session()?, &verb),
+        Verb::LookUp { verb } => ivr::flow::run_lookup(&session()?, &verb),
         Verb::Alarm { verb } => operations::alarm::run(&session()?, &verb),
         Verb::Actor { verb } => cluster::actor::run(&session()?, verb),
         Verb::Blocklist { verb } => pbx::blocklist::run(&session()?, verb),
@@ -195,13 +195,13 @@ fn carry_out(
 /// Finds token and certificate, and prepares the way to the nodes at `api`.
 fn session(
     api: &[String],
-    given: &Files,
+    given: &CredentialFiles,
     (output, timeout): (Output, Duration),
 ) -> Result<Session, Failure> {
-    let files = given.clone().find(api);
+    let files = given.clone().with_defaults(api);
     let access = Access::read(api, files.token.as_deref(), files.ca.as_deref())?;
     let client = Client::new(access, timeout)?;
-    nodes::recall(&client);
+    nodes::load_cached(&client);
     Ok(Session { client, output })
 }
 

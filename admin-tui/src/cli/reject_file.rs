@@ -12,7 +12,7 @@ use strowger_table::{REJECT_COLUMNS, Row, Table, cell};
 use super::table::TableArgs;
 use crate::error::{Exit, Failure};
 use crate::limits;
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// Reports rejected rows as they occur. If no file can be written, as in a dry run, all of them are printed.
 pub struct Rejects {
@@ -76,7 +76,7 @@ impl Rejects {
     pub fn add(&mut self, row: &Row, reason: &str) {
         self.add_quietly(row, reason);
         if self.path.is_none() || self.count <= limits::DOUBTS_TOLD as u64 {
-            eprintln!("line {} rejected: {}", row.line, clean(reason));
+            eprintln!("line {} rejected: {}", row.line, sanitise(reason));
         }
     }
 

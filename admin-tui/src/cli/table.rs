@@ -16,7 +16,7 @@ use super::reject_file::Rejects;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{Output, Shape, shape};
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// Bytes of text after which a batch is sent. With one more row and JSON escapes, it still fits a request.
 const BATCH_BYTES: usize = 1 << 20;
@@ -30,7 +30,7 @@ pub struct TableArgs {
     #[arg(long)]
     pub dry_run: bool,
     /// Read a column, given by heading or number, as this field; `COLUMN=-` ignores it. Repeatable
-    #[arg(long, value_name = "COLUMN=FIELD", value_parser = mapping)]
+    #[arg(long, value_name = "COLUMN=FIELD", value_parser = parse_mapping)]
     pub map: Vec<(String, String)>,
     /// Sheet of the workbook; by default the visible one with matching columns
     #[arg(long, value_name = "NAME")]
@@ -52,7 +52,7 @@ pub struct NotationArgs {
 }
 
 /// Parses the value of `--map`.
-pub fn mapping(text: &str) -> Result<(String, String), &'static str> {
+pub fn parse_mapping(text: &str) -> Result<(String, String), &'static str> {
     let (column, field) = text.rsplit_once('=').ok_or("expected COLUMN=FIELD")?;
     Ok((column.trim().to_owned(), field.trim().to_owned()))
 }
@@ -137,7 +137,7 @@ impl TableArgs {
                     eprintln!("{done} of {} rows, {rate} rows/s", table.row_count);
                 }
             }
-            bytes += headings + row.filled().map(str::len).sum::<usize>();
+            bytes += headings + row.non_empty_cells().map(str::len).sum::<usize>();
             done += 1;
             batch.push(row);
         }
@@ -155,7 +155,7 @@ impl TableArgs {
 pub fn failure(code: &str, file: &Path, error: Error) -> Failure {
     let problem = Problem {
         code: code.to_owned(),
-        place: Some(error.place(file.display())),
+        place: Some(error.location(file.display())),
         what: error.what,
         next: Some(error.next),
     };
@@ -169,7 +169,7 @@ pub fn failure(code: &str, file: &Path, error: Error) -> Failure {
 /// Prints how the table was understood.
 pub fn report(table: &Table) {
     for line in table.report() {
-        eprintln!("{}", clean(&line));
+        eprintln!("{}", sanitise(&line));
     }
 }
 
@@ -181,13 +181,13 @@ pub(super) struct Retry {
 
 impl Retry {
     /// Pauses and returns true if the request should be sent again. The first failure is printed.
-    pub(super) fn after(&mut self, failure: &Failure) -> bool {
+    pub(super) fn wait_if_retryable(&mut self, failure: &Failure) -> bool {
         if failure.exit() != Exit::Unreachable {
             return false;
         }
         let deadline = *self.deadline.get_or_insert_with(|| {
             let seconds = limits::IMPORT_PATIENCE.as_secs();
-            let cause = crate::error::line(&failure.problem());
+            let cause = crate::error::format_problem(&failure.problem());
             eprintln!("retrying for up to {seconds} s: {cause}");
             Instant::now() + limits::IMPORT_PATIENCE
         });
@@ -205,7 +205,7 @@ pub(super) fn send<T: DeserializeOwned, B: Serialize>(
     let (client, mut retry) = (&session.client, Retry::default());
     loop {
         match client.request(request.method(), request.target(), Some(body)) {
-            Err(failure) if retry.after(&failure) => {}
+            Err(failure) if retry.wait_if_retryable(&failure) => {}
             answer => return client.decode(&answer?),
         }
     }

@@ -16,11 +16,14 @@ use strowger_api::ops::{self, Request};
 use strowger_api::{Action, Agent};
 
 use super::app::{App, Effect, Mode, Notice};
-use super::ask::{AtPhone, Freedom, Item, Question, Reply, Service, Then};
-use super::keys::{Act, BINDINGS, Verb};
-use super::target::{Kind, Target};
+use super::ask::{
+    CustomerAction, InputPrompt, PhoneAction, PromptChoice, PromptInputMode, PromptPurpose,
+    PromptReply,
+};
+use super::keys::{BINDINGS, ConsoleKeyAction, Verb};
+use super::target::{Target, TargetKind};
 use super::view::View;
-use super::views::{agent_label, page_name, thing_name};
+use super::views::{agent_label, breadcrumb, target_name};
 use super::words::{english, with_aliases};
 use crate::error::{self, Failure};
 use crate::text;
@@ -36,14 +39,14 @@ const FIRST: i64 = i64::MAX;
 
 /// A request that changes something.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Order {
+pub enum WriteRequest {
     /// A command.
     Command(Action),
     /// The method, target and body of another request.
     Request(&'static str, String, Value),
 }
 
-impl Order {
+impl WriteRequest {
     fn send<R, B>(request: Request<R, B>, body: Value) -> Self {
         Self::Request(request.method(), request.to_string(), body)
     }
@@ -55,23 +58,23 @@ impl Order {
 
 /// Something that the user does.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Deed {
+pub struct UserAction {
     /// The deed in the language of the user.
     pub what: String,
     /// The request for it.
-    pub order: Order,
+    pub order: WriteRequest,
     /// The request that takes it back, if there is one.
-    pub back: Option<Order>,
+    pub back: Option<WriteRequest>,
 }
 
 /// The effect of a key.
 enum Plan {
     /// It is done at once.
-    Now(Deed),
+    Now(UserAction),
     /// It is done after a yes.
-    Sure(Deed),
+    Sure(UserAction),
     /// Something has to be known first.
-    Ask(Question),
+    Ask(InputPrompt),
     /// This is opened.
     Show(Target),
     /// A form is loaded or saved.
@@ -82,19 +85,19 @@ enum Plan {
     No(String),
 }
 
-fn deed(what: String, action: Action, back: Option<Action>) -> Deed {
-    Deed {
-        what: text::clean(&what).into_owned(),
-        order: Order::Command(action),
-        back: back.map(Order::Command),
+fn deed(what: String, action: Action, back: Option<Action>) -> UserAction {
+    UserAction {
+        what: text::sanitise(&what).into_owned(),
+        order: WriteRequest::Command(action),
+        back: back.map(WriteRequest::Command),
     }
 }
 
 /// True for a command that is carried out only after a yes, also if it takes another one back.
-fn is_harmful(order: &Order) -> bool {
+fn is_harmful(order: &WriteRequest) -> bool {
     matches!(
         order,
-        Order::Command(
+        WriteRequest::Command(
             Action::AgentSignOut { .. }
                 | Action::NodeDrain { .. }
                 | Action::TrunkUse { on: false, .. }
@@ -104,14 +107,16 @@ fn is_harmful(order: &Order) -> bool {
 
 impl App {
     /// Begins what a key stands for that needs a thing or an answer.
-    pub(super) fn plan_for(&mut self, act: Act, now: Instant) -> Vec<Effect> {
+    pub(super) fn plan_for(&mut self, act: ConsoleKeyAction, now: Instant) -> Vec<Effect> {
         let plan = match act {
-            Act::Command => Plan::Ask(self.commands(now)),
-            Act::Phone => Plan::Ask(self.phone_question(None)),
-            Act::New => self.plan_new(),
-            Act::Settings => self.plan_sections(config::Choice::Section),
-            Act::Tell(text) => Plan::No(self.words().say(text).to_owned()),
-            Act::Do(verb) => match self.meant(now) {
+            ConsoleKeyAction::Command => Plan::Ask(self.commands(now)),
+            ConsoleKeyAction::Phone => Plan::Ask(self.phone_question(None)),
+            ConsoleKeyAction::New => self.plan_new(),
+            ConsoleKeyAction::Settings => self.plan_sections(config::Choice::Section),
+            ConsoleKeyAction::Tell(text) => {
+                Plan::No(self.translations().translate(text).to_owned())
+            }
+            ConsoleKeyAction::Do(verb) => match self.intended_target(now) {
                 Some(target) => self.plan(verb, &target),
                 None => return Vec::new(),
             },
@@ -130,7 +135,7 @@ impl App {
             Plan::Show(target) => self.open_page(target),
             Plan::Link(call) => return vec![Effect::Link(call)],
             Plan::No(text) => {
-                let text = text::clean(&text).into_owned();
+                let text = text::sanitise(&text).into_owned();
                 self.notice = Some(Notice { text, is_bad: true });
             }
         }
@@ -138,24 +143,24 @@ impl App {
     }
 
     /// Goes on after a key in a question.
-    pub(super) fn replied(&mut self, reply: Reply, now: Instant) -> Vec<Effect> {
+    pub(super) fn on_reply(&mut self, reply: PromptReply, now: Instant) -> Vec<Effect> {
         let (answer, place) = match reply {
-            Reply::NotYet => return Vec::new(),
-            Reply::Nothing => {
+            PromptReply::NotYet => return Vec::new(),
+            PromptReply::Nothing => {
                 self.mode = Mode::Browse;
                 return Vec::new();
             }
-            Reply::Given(answer, place) => (answer, place),
+            PromptReply::Given(answer, place) => (answer, place),
         };
         let Mode::Ask(question) = std::mem::replace(&mut self.mode, Mode::Browse) else {
             return Vec::new();
         };
         match question.then {
-            Then::Command(acts) => {
+            PromptPurpose::Command(acts) => {
                 let act = place.and_then(|place| acts.get(place).copied());
-                act.map_or_else(Vec::new, |act| self.act(act, now))
+                act.map_or_else(Vec::new, |act| self.dispatch(act, now))
             }
-            Then::Phone(wanted) => {
+            PromptPurpose::Phone(wanted) => {
                 self.phone = Some(answer).filter(|answer| !answer.is_empty());
                 match wanted {
                     Some(wanted) => {
@@ -175,17 +180,17 @@ impl App {
     /// Takes the last deed back.
     pub(super) fn undo(&mut self, now: Instant) -> Vec<Effect> {
         // After a while nobody remembers what that was.
-        let is_forgotten = self.done(now).is_none();
+        let is_forgotten = self.recent_action(now).is_none();
         let last = self.last.take();
         let back = last.as_ref().and_then(|last| last.back.clone());
         let (Some(last), Some(back)) = (last, back) else {
-            let text = self.words().say("nothing to undo").to_owned();
+            let text = self.translations().translate("nothing to undo").to_owned();
             return self.follow(Plan::No(text));
         };
         let values = [("deed", last.what.as_str())];
-        let what = self.words().fill("undo: {deed}", &values);
+        let what = self.translations().format("undo: {deed}", &values);
         let is_harmful = is_harmful(&back) || is_forgotten;
-        let undoing = Deed {
+        let undoing = UserAction {
             what,
             order: back,
             back: None,
@@ -199,11 +204,20 @@ impl App {
     }
 
     /// Notes the result of a deed.
-    pub(super) fn notify(&mut self, deed: Deed, outcome: Result<(), Failure>, now: Instant) {
+    pub(super) fn show_result(
+        &mut self,
+        deed: UserAction,
+        outcome: Result<(), Failure>,
+        now: Instant,
+    ) {
         match outcome {
             Ok(()) => (self.last, self.done_at) = (Some(deed), Some(now)),
             Err(failure) => {
-                let text = format!("{}: {}", deed.what, error::sentence(&failure.problem()));
+                let text = format!(
+                    "{}: {}",
+                    deed.what,
+                    error::format_problem_short(&failure.problem())
+                );
                 self.notice = Some(Notice { text, is_bad: true });
             }
         }
@@ -215,57 +229,63 @@ impl App {
             _ if matches!(verb, Verb::Edit | Verb::Lend | Verb::Invite) => {
                 self.plan_config(verb, target)
             }
-            Kind::Agent => self.plan_for_agent(verb, target),
-            Kind::Call => self.plan_for_call(verb, target),
-            Kind::Customer if verb == Verb::List => self.plan_for_list(target),
-            Kind::Unreached | Kind::Customer | Kind::Callback => {
+            TargetKind::Agent => self.plan_for_agent(verb, target),
+            TargetKind::Call => self.plan_for_call(verb, target),
+            TargetKind::Customer if verb == Verb::List => self.plan_add_to_campaign(target),
+            TargetKind::Unreached | TargetKind::Customer | TargetKind::Callback => {
                 self.plan_for_customer(verb, target)
             }
-            Kind::Talk if verb == Verb::Hear => {
-                self.at_phone(AtPhone::Recording(target.id.clone()))
+            TargetKind::Talk if verb == Verb::Hear => {
+                self.at_phone(PhoneAction::Recording(target.id.clone()))
             }
-            Kind::Talk if verb == Verb::Mark => self.plan_to_mark(target),
-            Kind::Talk if verb == Verb::Link => Plan::Link(target.id.clone()),
-            Kind::Talk if verb == Verb::Review => self.plan_review(target),
-            Kind::Review => Plan::Link(target.id.clone()),
-            Kind::Case => self.plan_for_case(verb, target),
-            Kind::Campaign => self.plan_for_campaign(verb, target),
-            Kind::Task if verb == Verb::Drop => self.plan_to_drop(target),
-            Kind::Task if verb == Verb::Date => {
-                self.plan_to_call_at(target, Service::TaskTime(target.id.clone()))
+            TargetKind::Talk if verb == Verb::Mark => self.plan_rating_prompt(target),
+            TargetKind::Talk if verb == Verb::Link => Plan::Link(target.id.clone()),
+            TargetKind::Talk if verb == Verb::Review => self.plan_review(target),
+            TargetKind::Review => Plan::Link(target.id.clone()),
+            TargetKind::Case => self.plan_for_case(verb, target),
+            TargetKind::Campaign => self.plan_for_campaign(verb, target),
+            TargetKind::Task if verb == Verb::Drop => self.plan_drop_task(target),
+            TargetKind::Task if verb == Verb::Date => {
+                self.plan_reschedule(target, CustomerAction::TaskTime(target.id.clone()))
             }
-            Kind::Message => self.plan_for_message(verb, &target.id),
-            Kind::Phone | Kind::Node | Kind::Trunk | Kind::Hours => {
+            TargetKind::Message => self.plan_for_message(verb, &target.id),
+            TargetKind::Phone | TargetKind::Node | TargetKind::Trunk | TargetKind::Hours => {
                 self.plan_for_machine(verb, target)
             }
-            Kind::Conversation | Kind::MessageProblem => self.plan_for_conversation(verb, target),
-            Kind::Actor
-            | Kind::Channel
-            | Kind::Alarm
-            | Kind::Queue
-            | Kind::Mailbox
-            | Kind::Talk
-            | Kind::Talks
-            | Kind::Cases
-            | Kind::Tasks
-            | Kind::Task
-            | Kind::Trial
-            | Kind::Step
-            | Kind::Segment
-            | Kind::Report
-            | Kind::List => self.no_plan(),
+            TargetKind::Conversation | TargetKind::MessageProblem => {
+                self.plan_for_conversation(verb, target)
+            }
+            TargetKind::Actor
+            | TargetKind::Channel
+            | TargetKind::Alarm
+            | TargetKind::Queue
+            | TargetKind::Mailbox
+            | TargetKind::Talk
+            | TargetKind::Talks
+            | TargetKind::Cases
+            | TargetKind::Tasks
+            | TargetKind::Task
+            | TargetKind::Trial
+            | TargetKind::Step
+            | TargetKind::Segment
+            | TargetKind::Report
+            | TargetKind::List => self.no_plan(),
         }
     }
 
     fn no_plan(&self) -> Plan {
-        Plan::No(self.words().say("action not available here").to_owned())
+        Plan::No(
+            self.translations()
+                .translate("action not available here")
+                .to_owned(),
+        )
     }
 
     fn plan_for_call(&self, verb: Verb, target: &Target) -> Plan {
-        let words = self.words();
+        let words = self.translations();
         let call = target.id.clone();
-        let who = thing_name(&self.model, target);
-        let with = |text: &str| words.fill(text, &[("call", who.as_str())]);
+        let who = target_name(&self.model, target);
+        let with = |text: &str| words.format(text, &[("call", who.as_str())]);
         match verb {
             Verb::First => {
                 let waits = self.model.board.callers.iter().find(|one| one.call == call);
@@ -288,11 +308,11 @@ impl App {
             Verb::Prefer => {
                 let text = with("reserve {call} for which agent?");
                 let items = self.agents(|one| one.state != "signed_out", |one| one.id.clone());
-                Plan::Ask(Question::new(
+                Plan::Ask(InputPrompt::new(
                     text,
-                    Then::Prefer(call),
+                    PromptPurpose::Prefer(call),
                     items,
-                    Freedom::None,
+                    PromptInputMode::None,
                 ))
             }
             Verb::HangUp => Plan::Sure(deed(
@@ -307,9 +327,9 @@ impl App {
                     Verb::TakeOver => "take_over",
                     _ => "listen",
                 };
-                self.at_phone(AtPhone::Listen { call, mode })
+                self.at_phone(PhoneAction::Listen { call, mode })
             }
-            Verb::Hear => self.at_phone(AtPhone::Recording(call)),
+            Verb::Hear => self.at_phone(PhoneAction::Recording(call)),
             Verb::Link => Plan::Link(call),
             Verb::PassOn | Verb::AskFirst => {
                 let consult = verb == Verb::AskFirst;
@@ -319,8 +339,8 @@ impl App {
                     with("transfer {call} to which number?")
                 };
                 let items = self.agents(|one| one.state == "ready", extension_of);
-                let then = Then::PassOn { call, consult };
-                Plan::Ask(Question::new(text, then, items, Freedom::Number))
+                let then = PromptPurpose::PassOn { call, consult };
+                Plan::Ask(InputPrompt::new(text, then, items, PromptInputMode::Number))
             }
             Verb::Connect => {
                 let what = with("complete transfer of {call}");
@@ -362,22 +382,22 @@ impl App {
     }
 
     /// Plans what the user hears at a phone. The phone is asked for once.
-    fn at_phone(&self, wanted: AtPhone) -> Plan {
-        let words = self.words();
+    fn at_phone(&self, wanted: PhoneAction) -> Plan {
+        let words = self.translations();
         let Some(at) = self.phone.clone() else {
             return Plan::Ask(self.phone_question(Some(wanted)));
         };
-        let name = |kind, id: &str| thing_name(&self.model, &Target::new(kind, id));
+        let name = |kind, id: &str| target_name(&self.model, &Target::new(kind, id));
         match wanted {
-            AtPhone::Listen { call, mode } => {
+            PhoneAction::Listen { call, mode } => {
                 let text = match mode {
                     "whisper" => english("whisper on {call} from {at}"),
                     "join" => english("barge into {call} from {at}"),
                     "take_over" => english("take over {call} from extension {at}"),
                     _ => english("listen to {call} from {at}"),
                 };
-                let who = name(Kind::Call, &call);
-                let what = words.fill(text, &[("at", at.as_str()), ("call", who.as_str())]);
+                let who = name(TargetKind::Call, &call);
+                let what = words.format(text, &[("at", at.as_str()), ("call", who.as_str())]);
                 let action = Action::CallListen {
                     call,
                     at,
@@ -392,17 +412,17 @@ impl App {
                     Plan::Now(deed)
                 }
             }
-            AtPhone::Recording(call) => {
-                let who = name(Kind::Call, &call);
-                let what = words.fill(
+            PhoneAction::Recording(call) => {
+                let who = name(TargetKind::Call, &call);
+                let what = words.format(
                     "play recording of {call} on {at}",
                     &[("call", who.as_str()), ("at", at.as_str())],
                 );
                 Plan::Now(play(what, ops::recording_play(&call), &at))
             }
-            AtPhone::Message(id) => {
-                let who = page_name(&self.model, words, &Target::new(Kind::Message, &id));
-                let what = words.fill(
+            PhoneAction::Message(id) => {
+                let who = breadcrumb(&self.model, words, &Target::new(TargetKind::Message, &id));
+                let what = words.format(
                     "play {message} on {at}",
                     &[("message", who.as_str()), ("at", at.as_str())],
                 );
@@ -411,23 +431,31 @@ impl App {
         }
     }
 
-    fn phone_question(&self, wanted: Option<AtPhone>) -> Question {
-        let text = self.words().say("what is your extension?").to_owned();
-        Question::new(text, Then::Phone(wanted), Vec::new(), Freedom::Text)
+    fn phone_question(&self, wanted: Option<PhoneAction>) -> InputPrompt {
+        let text = self
+            .translations()
+            .translate("what is your extension?")
+            .to_owned();
+        InputPrompt::new(
+            text,
+            PromptPurpose::Phone(wanted),
+            Vec::new(),
+            PromptInputMode::Text,
+        )
     }
 
     fn plan_for_customer(&self, verb: Verb, target: &Target) -> Plan {
-        let words = self.words();
-        let who = thing_name(&self.model, target);
-        let with = |text: &str| words.fill(text, &[("who", who.as_str())]);
+        let words = self.translations();
+        let who = target_name(&self.model, target);
+        let with = |text: &str| words.format(text, &[("who", who.as_str())]);
         let id = target.id.clone();
         match (target.kind, verb) {
-            (Kind::Callback, Verb::Cancel) => {
+            (TargetKind::Callback, Verb::Cancel) => {
                 let action = Action::CallbackCancel { callback: id };
                 Plan::Sure(deed(with("cancel callback to {who}"), action, None))
             }
-            (Kind::Unreached, Verb::CallBack) => {
-                if let Some(no) = self.no_callback(&id, &who) {
+            (TargetKind::Unreached, Verb::CallBack) => {
+                if let Some(no) = self.check_callback(&id, &who) {
                     return no;
                 }
                 let back = Action::CallbackCancel {
@@ -437,13 +465,13 @@ impl App {
                 let what = with("queue a callback to {who}");
                 Plan::Now(deed(what, action, Some(back)))
             }
-            (Kind::Customer, Verb::Dial) if self.model.customer(&id).is_none() => {
+            (TargetKind::Customer, Verb::Dial) if self.model.customer(&id).is_none() => {
                 self.plan_to_know(target)
             }
             (kind, Verb::Dial) => {
                 let unreached = self.model.unreached.iter().find(|one| one.id == id);
                 let to = match kind {
-                    Kind::Unreached => unreached.and_then(|one| one.dial.clone()),
+                    TargetKind::Unreached => unreached.and_then(|one| one.dial.clone()),
                     _ => self.number_of_customer(&id),
                 };
                 let queue = unreached.map(|one| one.queue.as_str());
@@ -456,10 +484,10 @@ impl App {
     /// Asks for the agent at whose phone somebody outside is called: one who is free, and serves the queue if there is
     /// one.
     fn plan_to_dial(&self, who: &str, to: Option<String>, queue: Option<&str>) -> Plan {
-        let with = |text: &str| self.words().fill(text, &[("who", who)]);
+        let with = |text: &str| self.translations().format(text, &[("who", who)]);
         let Some(to) = to else {
             // Only callers who gave up have a queue here.
-            return self.no_way_to(who, queue.is_none());
+            return self.plan_no_route(who, queue.is_none());
         };
         let items = self.agents(
             |one| {
@@ -469,8 +497,13 @@ impl App {
             extension_of,
         );
         let text = with("call {who} from which extension? It rings first");
-        let then = Then::Dial(to);
-        Plan::Ask(Question::new(text, then, items, Freedom::FirstOrNumber))
+        let then = PromptPurpose::Dial(to);
+        Plan::Ask(InputPrompt::new(
+            text,
+            then,
+            items,
+            PromptInputMode::FirstOrNumber,
+        ))
     }
 
     fn number_of_customer(&self, id: &str) -> Option<String> {
@@ -481,18 +514,18 @@ impl App {
     fn plan_to_know(&self, target: &Target) -> Plan {
         let open = self.opened.last().map(|page| &page.target);
         if open == Some(target) {
-            return Plan::No(self.words().say("loading…").to_owned());
+            return Plan::No(self.translations().translate("loading…").to_owned());
         }
         Plan::Show(target.clone())
     }
 
     fn plan_for_message(&self, verb: Verb, id: &str) -> Plan {
-        let words = self.words();
-        let who = page_name(&self.model, words, &Target::new(Kind::Message, id));
+        let words = self.translations();
+        let who = breadcrumb(&self.model, words, &Target::new(TargetKind::Message, id));
         match verb {
-            Verb::Hear => self.at_phone(AtPhone::Message(id.to_owned())),
+            Verb::Hear => self.at_phone(PhoneAction::Message(id.to_owned())),
             Verb::Give => {
-                let text = words.fill("assign {message} to whom?", &[("message", who.as_str())]);
+                let text = words.format("assign {message} to whom?", &[("message", who.as_str())]);
                 let items = self.model.mailboxes.iter().map(|mailbox| {
                     let mut agents = self.model.agents.iter();
                     let owner = agents.find(|one| one.extension.as_ref() == Some(&mailbox.name));
@@ -503,12 +536,17 @@ impl App {
                         format!("{} {owner}", mailbox.name).trim_end(),
                     )
                 });
-                let then = Then::Give(id.to_owned());
-                Plan::Ask(Question::new(text, then, items.collect(), Freedom::None))
+                let then = PromptPurpose::Give(id.to_owned());
+                Plan::Ask(InputPrompt::new(
+                    text,
+                    then,
+                    items.collect(),
+                    PromptInputMode::None,
+                ))
             }
-            Verb::Delete => Plan::Sure(Deed {
-                what: words.fill("delete {message}", &[("message", who.as_str())]),
-                order: Order::call(ops::mailbox_delete(id)),
+            Verb::Delete => Plan::Sure(UserAction {
+                what: words.format("delete {message}", &[("message", who.as_str())]),
+                order: WriteRequest::call(ops::mailbox_delete(id)),
                 back: None,
             }),
             _ => self.no_plan(),
@@ -516,21 +554,21 @@ impl App {
     }
 
     fn plan_for_machine(&self, verb: Verb, target: &Target) -> Plan {
-        let words = self.words();
+        let words = self.translations();
         let id = target.id.clone();
-        let who = thing_name(&self.model, target);
-        let with = |text: &str| words.fill(text, &[("who", who.as_str())]);
+        let who = target_name(&self.model, target);
+        let with = |text: &str| words.format(text, &[("who", who.as_str())]);
         match (target.kind, verb) {
-            (Kind::Phone, Verb::Forward) => {
+            (TargetKind::Phone, Verb::Forward) => {
                 let text = with("forward {who} to which number? Leave empty to clear all");
-                Plan::Ask(Question::new(
+                Plan::Ask(InputPrompt::new(
                     text,
-                    Then::Forward(who),
+                    PromptPurpose::Forward(who),
                     Vec::new(),
-                    Freedom::Text,
+                    PromptInputMode::Text,
                 ))
             }
-            (Kind::Phone, Verb::Silence | Verb::Ring) => {
+            (TargetKind::Phone, Verb::Silence | Verb::Ring) => {
                 let silent = |on| Action::ExtensionDnd {
                     extension: who.clone(),
                     on,
@@ -543,17 +581,17 @@ impl App {
                 };
                 Plan::Now(deed(what, silent(on), Some(silent(!on))))
             }
-            (Kind::Node, Verb::TakeOut) => {
+            (TargetKind::Node, Verb::TakeOut) => {
                 let back = Action::NodeUndrain { node: id.clone() };
                 let what = with("drain {who} (no new calls)");
                 Plan::Sure(deed(what, Action::NodeDrain { node: id }, Some(back)))
             }
-            (Kind::Node, Verb::PutBack) => {
+            (TargetKind::Node, Verb::PutBack) => {
                 let back = Action::NodeDrain { node: id.clone() };
                 let what = with("return {who} to service");
                 Plan::Now(deed(what, Action::NodeUndrain { node: id }, Some(back)))
             }
-            (Kind::Trunk, Verb::TakeOut | Verb::PutBack) => {
+            (TargetKind::Trunk, Verb::TakeOut | Verb::PutBack) => {
                 let using = |on| Action::TrunkUse {
                     trunk: id.clone(),
                     on,
@@ -568,17 +606,22 @@ impl App {
                 let what = with("disable outbound calls on {who}");
                 Plan::Sure(deed(what, using(false), Some(using(true))))
             }
-            (Kind::Hours, Verb::Open | Verb::Close) => {
+            (TargetKind::Hours, Verb::Open | Verb::Close) => {
                 let open = verb == Verb::Open;
                 let text = if open {
                     with("open {who} for how long? E.g. 30m or 2h")
                 } else {
                     with("close {who} for how long? E.g. 30m or 2h")
                 };
-                let then = Then::Hours { hours: id, open };
-                Plan::Ask(Question::new(text, then, Vec::new(), Freedom::Text))
+                let then = PromptPurpose::Hours { hours: id, open };
+                Plan::Ask(InputPrompt::new(
+                    text,
+                    then,
+                    Vec::new(),
+                    PromptInputMode::Text,
+                ))
             }
-            (Kind::Hours, Verb::Follow) => {
+            (TargetKind::Hours, Verb::Follow) => {
                 let mut known = self.model.hours.iter();
                 let known = known.find(|one| one.name == id);
                 let by_hand = known.is_some_and(|one| one.overridden_until_at.is_some());
@@ -594,15 +637,15 @@ impl App {
     }
 
     /// Plans what an answer was needed for.
-    fn answered(&self, then: Then, answer: String) -> Plan {
-        let words = self.words();
-        let name = |kind, id: &str| thing_name(&self.model, &Target::new(kind, id));
+    fn answered(&self, then: PromptPurpose, answer: String) -> Plan {
+        let words = self.translations();
+        let name = |kind, id: &str| target_name(&self.model, &Target::new(kind, id));
         match then {
-            Then::Pause(agent) => Plan::Now(self.pause(&agent, &answer)),
-            Then::Prefer(call) => {
-                let who = name(Kind::Call, &call);
-                let agent = name(Kind::Agent, &answer);
-                let what = words.fill(
+            PromptPurpose::Pause(agent) => Plan::Now(self.pause(&agent, &answer)),
+            PromptPurpose::Prefer(call) => {
+                let who = name(TargetKind::Call, &call);
+                let agent = name(TargetKind::Agent, &answer);
+                let what = words.format(
                     "reserve {call} for {agent}",
                     &[("call", who.as_str()), ("agent", agent.as_str())],
                 );
@@ -612,14 +655,14 @@ impl App {
                 };
                 Plan::Now(deed(what, action, None))
             }
-            Then::PassOn { call, consult } => {
-                let who = name(Kind::Call, &call);
+            PromptPurpose::PassOn { call, consult } => {
+                let who = name(TargetKind::Call, &call);
                 let text = if consult {
                     english("consult {to} on {call}")
                 } else {
                     english("transfer {call} to {to}")
                 };
-                let what = words.fill(text, &[("call", who.as_str()), ("to", answer.as_str())]);
+                let what = words.format(text, &[("call", who.as_str()), ("to", answer.as_str())]);
                 let action = Action::CallTransfer {
                     call,
                     to: answer,
@@ -628,10 +671,10 @@ impl App {
                 };
                 Plan::Now(deed(what, action, None))
             }
-            Then::Forward(extension) => {
+            PromptPurpose::Forward(extension) => {
                 let number = Some(answer).filter(|number| !number.is_empty());
                 let to = number.clone().unwrap_or_else(|| "-".to_owned());
-                let what = words.fill(
+                let what = words.format(
                     "forward {who} to {to}",
                     &[("who", extension.as_str()), ("to", to.as_str())],
                 );
@@ -653,31 +696,34 @@ impl App {
                     Plan::Now(deed)
                 }
             }
-            Then::Give(message) => {
-                let who = name(Kind::Message, &message);
-                let what = words.fill(
+            PromptPurpose::Give(message) => {
+                let who = name(TargetKind::Message, &message);
+                let what = words.format(
                     "assign {message} to {to}",
                     &[("message", who.as_str()), ("to", answer.as_str())],
                 );
-                Plan::Now(Deed {
+                Plan::Now(UserAction {
                     what,
-                    order: Order::send(ops::mailbox_forward(&message), json!({ "to": answer })),
+                    order: WriteRequest::send(
+                        ops::mailbox_forward(&message),
+                        json!({ "to": answer }),
+                    ),
                     back: None,
                 })
             }
-            Then::Message(_) if answer.trim().is_empty() => {
-                Plan::No(words.say("no text entered").to_owned())
+            PromptPurpose::Message(_) if answer.trim().is_empty() => {
+                Plan::No(words.translate("no text entered").to_owned())
             }
-            Then::Message(agent) => {
-                let who = name(Kind::Agent, &agent);
-                let what = words.fill("send message to {who}", &[("who", who.as_str())]);
+            PromptPurpose::Message(agent) => {
+                let who = name(TargetKind::Agent, &agent);
+                let what = words.format("send message to {who}", &[("who", who.as_str())]);
                 let text = answer;
                 Plan::Now(deed(what, Action::Message { agent, text }, None))
             }
-            Then::TransferConversation(id) => self.transfer_conversation(&id, &answer),
-            Then::Mark(call) => self.mark(&call, &answer),
-            Then::Dial(to) => {
-                let what = words.fill(
+            PromptPurpose::TransferConversation(id) => self.transfer_conversation(&id, &answer),
+            PromptPurpose::Mark(call) => self.plan_rating(&call, &answer),
+            PromptPurpose::Dial(to) => {
+                let what = words.format(
                     "call {to} from {at}",
                     &[("to", to.as_str()), ("at", answer.as_str())],
                 );
@@ -689,10 +735,10 @@ impl App {
                 };
                 Plan::Now(deed(what, action, None))
             }
-            Then::Hours { hours, open } => match text::duration_s(&answer) {
+            PromptPurpose::Hours { hours, open } => match text::duration_s(&answer) {
                 Err(_) => Plan::No(
                     words
-                        .say("invalid duration: use e.g. 30m, 2h or 1d")
+                        .translate("invalid duration: use e.g. 30m, 2h or 1d")
                         .to_owned(),
                 ),
                 Ok(seconds) => {
@@ -701,7 +747,7 @@ impl App {
                     } else {
                         english("close {hours} for {time}")
                     };
-                    let what = words.fill(
+                    let what = words.format(
                         text,
                         &[("hours", hours.as_str()), ("time", answer.as_str())],
                     );
@@ -717,36 +763,43 @@ impl App {
                     Plan::Now(deed(what, action, back))
                 }
             },
-            Then::Config(choice) => self.plan_choice(choice, answer),
-            Then::Serve(service) => self.serve(service, &answer),
-            Then::Phone(_) | Then::Command(_) => self.no_plan(),
+            PromptPurpose::Config(choice) => self.plan_choice(choice, answer),
+            PromptPurpose::Serve(service) => self.plan_customer_action(service, &answer),
+            PromptPurpose::Phone(_) | PromptPurpose::Command(_) => self.no_plan(),
         }
     }
 
     /// All lists, and the commands for the selected thing, by word.
-    fn commands(&self, now: Instant) -> Question {
-        let words = self.words();
+    fn commands(&self, now: Instant) -> InputPrompt {
+        let words = self.translations();
         let mut acts = Vec::new();
         let mut items = Vec::new();
         for view in View::ALL {
-            let mut keys = BINDINGS.iter().filter(|one| one.act == Act::Show(view));
+            let mut keys = BINDINGS
+                .iter()
+                .filter(|one| one.act == ConsoleKeyAction::Show(view));
             let key = keys.next().map_or("", |one| one.name);
-            let label = format!("{}  {key}", words.say(view.title()));
-            let value = format!("{} {}", with_aliases(view.title()), view.other_words());
+            let label = format!("{}  {key}", words.translate(view.title()));
+            let value = format!("{} {}", with_aliases(view.title()), view.aliases());
             items.push(item(&value, label.trim_end()));
-            acts.push(Act::Show(view));
+            acts.push(ConsoleKeyAction::Show(view));
         }
         for binding in self.bindings(now).filter(|one| !one.word.is_empty()) {
-            let label = format!("{}  {}", words.say(binding.word), binding.name);
+            let label = format!("{}  {}", words.translate(binding.word), binding.name);
             items.push(item(&with_aliases(binding.word), &label));
             acts.push(binding.act);
         }
         for (others, text) in ELSEWHERE {
-            items.push(item(others, words.say(text)));
-            acts.push(Act::Tell(text));
+            items.push(item(others, words.translate(text)));
+            acts.push(ConsoleKeyAction::Tell(text));
         }
-        let text = words.say("view or command").to_owned();
-        Question::new(text, Then::Command(acts), items, Freedom::None)
+        let text = words.translate("view or command").to_owned();
+        InputPrompt::new(
+            text,
+            PromptPurpose::Command(acts),
+            items,
+            PromptInputMode::None,
+        )
     }
 
     /// Agents as answers, those first who have been in their state for the longest time.
@@ -754,7 +807,7 @@ impl App {
         &self,
         is_meant: impl Fn(&Agent) -> bool,
         value: impl Fn(&Agent) -> String,
-    ) -> Vec<Item> {
+    ) -> Vec<PromptChoice> {
         let agents = self.model.agents.iter().filter(|one| is_meant(one));
         let mut agents: Vec<_> = agents.collect();
         agents.sort_by(|one, other| one.since_at.cmp(&other.since_at));
@@ -772,10 +825,10 @@ impl App {
     }
 }
 
-fn item(value: &str, label: &str) -> Item {
-    Item {
+fn item(value: &str, label: &str) -> PromptChoice {
+    PromptChoice {
         value: value.to_owned(),
-        label: text::clean(label).into_owned(),
+        label: text::sanitise(label).into_owned(),
     }
 }
 
@@ -791,10 +844,10 @@ fn follow_site(hours: String) -> Action {
     }
 }
 
-fn play(what: String, request: Request<Value, ops::PlayAt>, at: &str) -> Deed {
-    Deed {
+fn play(what: String, request: Request<Value, ops::PlaybackTarget>, at: &str) -> UserAction {
+    UserAction {
         what,
-        order: Order::send(request, json!({ "at": at })),
+        order: WriteRequest::send(request, json!({ "at": at })),
         back: None,
     }
 }

@@ -8,22 +8,22 @@ use std::time::{Duration, Instant};
 use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers, MouseEvent};
 use strowger_api::Event;
 
-use super::act::Deed;
-use super::ask::Question;
-use super::due::Ask;
+use super::act::UserAction;
+use super::ask::InputPrompt;
+use super::due::FetchRequest;
 use super::form::Form;
 use super::form::job::{Job, Outcome};
-use super::grid::{Grid, Selection, Sort, Step};
-use super::haste::Haste;
-use super::kept::{KeptGrids, Made};
-use super::keys::{Act, BINDINGS, Binding, command};
-use super::model::{Answer, Model, Topic, concerned};
-use super::mouse::Spot;
-use super::target::{Kind, Target};
-use super::trial::Trial;
-use super::view::{Part, View};
-use super::views::{self, Line, Look};
-use super::words::{Languages, Words};
+use super::grid::{CursorMove, Grid, Selection, Sort};
+use super::haste::InputGuard;
+use super::kept::{GridCache, GridCacheKey};
+use super::keys::{BINDINGS, Binding, ConsoleKeyAction, find_binding};
+use super::model::{Model, Topic, TopicResponse, affected_topics};
+use super::mouse::HitArea;
+use super::target::{Target, TargetKind};
+use super::trial::DryRunProgress;
+use super::view::{Pane, View};
+use super::views::{self, Line, ViewContext};
+use super::words::{Languages, Translations};
 use crate::endpoint::Endpoint;
 use crate::error::{self, Failure};
 use crate::limits;
@@ -41,9 +41,9 @@ pub enum Mode {
     /// The help is shown.
     Help,
     /// Something harmful waits for y or n.
-    Confirm(Box<Deed>),
+    Confirm(Box<UserAction>),
     /// A question waits for its answer.
-    Ask(Question),
+    Ask(InputPrompt),
     /// A configuration form is open.
     Form(Box<Form>),
     /// An invitation link or generated passwords are shown.
@@ -64,11 +64,11 @@ pub enum Msg {
     /// The terminal changed its size.
     Resize,
     /// A request was answered by the node with this URL.
-    Answered(Box<Answer>, Endpoint),
+    Answered(Box<TopicResponse>, Endpoint),
     /// A request was not answered.
     Missed(Topic, Failure),
     /// A deed was answered.
-    Outcome(Box<Deed>, Result<(), Failure>),
+    Outcome(Box<UserAction>, Result<(), Failure>),
     /// A link to a recording was made, or refused.
     Linked(Result<String, Failure>),
     /// A form's request has finished.
@@ -87,9 +87,9 @@ pub enum Msg {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
     /// Send a request.
-    Ask(Ask),
+    Ask(FetchRequest),
     /// Carry out a deed.
-    Do(Box<Deed>),
+    Do(Box<UserAction>),
     /// Load or save a form.
     Form(Job),
     /// Make a link to the recording of this call.
@@ -113,7 +113,7 @@ pub struct Notice {
 
 /// The link to the cluster.
 #[derive(Clone, Debug, Default)]
-pub struct Link {
+pub struct ClusterConnection {
     /// The node that answered last.
     pub node: Option<Endpoint>,
     /// True while its event stream is open.
@@ -124,7 +124,7 @@ pub struct Link {
 
 /// Something that was opened, with the selected line.
 #[derive(Clone, Debug)]
-pub struct Page {
+pub struct DetailPage {
     /// The thing.
     pub target: Target,
     /// The selected line.
@@ -133,24 +133,24 @@ pub struct Page {
 
 /// The screen as last drawn.
 #[derive(Clone, Debug)]
-pub struct Drawn {
+pub struct LastFrame {
     /// Places that can be clicked.
-    pub spots: Vec<Spot>,
+    pub spots: Vec<HitArea>,
     /// Number of rows that fit on the screen.
     pub page: usize,
     /// The most lines by which the help can be scrolled.
     pub help_last: usize,
     /// The parts of the first screen that had room.
-    pub parts: Vec<Part>,
+    pub parts: Vec<Pane>,
 }
 
-impl Default for Drawn {
+impl Default for LastFrame {
     fn default() -> Self {
         Self {
             spots: Vec::new(),
             page: 10,
             help_last: 0,
-            parts: Part::FIRST.to_vec(),
+            parts: Pane::FIRST.to_vec(),
         }
     }
 }
@@ -165,15 +165,15 @@ pub struct App {
     /// The present view.
     pub view: View,
     /// The part of the first screen in which keys move.
-    pub part: Part,
+    pub part: Pane,
     /// The present meaning of keys.
     pub mode: Mode,
     /// Things that were opened, each from the one before.
-    pub opened: Vec<Page>,
+    pub opened: Vec<DetailPage>,
     /// The link to the cluster.
-    pub link: Link,
+    pub link: ClusterConnection,
     /// The screen as last drawn.
-    pub drawn: Drawn,
+    pub drawn: LastFrame,
     /// Lines the help is scrolled by.
     pub help_scroll: usize,
     /// The extension at which the user sits.
@@ -183,23 +183,23 @@ pub struct App {
     /// Keys that change something have no effect.
     pub is_read_only: bool,
     /// The last deed that was done.
-    pub last: Option<Deed>,
+    pub last: Option<UserAction>,
     /// When it was done.
     pub(super) done_at: Option<Instant>,
     /// Transfers that have begun and not ended, oldest first.
-    pub(super) passing: Vec<Deed>,
+    pub(super) passing: Vec<UserAction>,
     /// True if something on the screen may have changed since it was drawn.
     pub is_dirty: bool,
     pub(super) notice: Option<Notice>,
     /// Keys that come too fast, and rows that move.
-    pub(super) haste: Haste,
+    pub(super) haste: InputGuard,
     /// Why the exchange refuses to tell something.
     refusals: BTreeMap<Topic, String>,
     filters: BTreeMap<View, String>,
     /// The rows that the user has chosen.
-    pub(super) selections: BTreeMap<Part, Selection>,
-    sorts: BTreeMap<Part, Sort>,
-    grids: KeptGrids,
+    pub(super) selections: BTreeMap<Pane, Selection>,
+    sorts: BTreeMap<Pane, Sort>,
+    grids: GridCache,
 }
 
 impl Default for App {
@@ -208,11 +208,11 @@ impl Default for App {
             model: Model::default(),
             languages: Languages::default(),
             view: View::Now,
-            part: Part::Queues,
+            part: Pane::Queues,
             mode: Mode::Browse,
             opened: Vec::new(),
-            link: Link::default(),
-            drawn: Drawn::default(),
+            link: ClusterConnection::default(),
+            drawn: LastFrame::default(),
             help_scroll: 0,
             phone: None,
             has_browser: false,
@@ -222,12 +222,12 @@ impl Default for App {
             passing: Vec::new(),
             is_dirty: true,
             notice: None,
-            haste: Haste::default(),
+            haste: InputGuard::default(),
             refusals: BTreeMap::new(),
             filters: BTreeMap::new(),
             selections: BTreeMap::new(),
             sorts: BTreeMap::new(),
-            grids: KeptGrids::default(),
+            grids: GridCache::default(),
         }
     }
 }
@@ -243,15 +243,15 @@ impl App {
     }
 
     /// The words of the user's language.
-    pub fn words(&self) -> &Words {
-        self.languages.words()
+    pub fn translations(&self) -> &Translations {
+        self.languages.current()
     }
 
     /// The things that views are made from.
-    pub fn look(&self, now: Instant) -> Look<'_> {
-        Look {
+    pub fn view_context(&self, now: Instant) -> ViewContext<'_> {
+        ViewContext {
             model: &self.model,
-            words: self.words(),
+            words: self.translations(),
             now,
         }
     }
@@ -262,7 +262,7 @@ impl App {
         self.is_dirty |= is_news;
         let mut effects = match msg {
             Msg::Key(key) => self.key(key, now),
-            Msg::Mouse(mouse) => self.mouse(mouse, now),
+            Msg::Mouse(mouse) => self.handle_mouse(mouse, now),
             Msg::Paste(text) => {
                 self.paste(&text);
                 Vec::new()
@@ -277,7 +277,7 @@ impl App {
                 Vec::new()
             }
             Msg::Missed(topic, failure) => {
-                let why = error::sentence(&failure.problem());
+                let why = error::format_problem_short(&failure.problem());
                 if matches!(
                     &failure,
                     Failure::Answered {
@@ -286,32 +286,32 @@ impl App {
                     }
                 ) {
                     // The token may not read this, for example. That is an answer, too.
-                    self.model.books.answered(topic, now);
+                    self.model.books.on_response(topic, now);
                     if topic == Topic::Trial {
                         self.model.trial.stop();
                     }
                     self.refusals.insert(topic, why);
                 } else {
-                    self.model.books.missed(topic);
+                    self.model.books.on_failure(topic);
                     self.link.trouble = Some(why);
                 }
                 Vec::new()
             }
             Msg::Outcome(deed, outcome) => {
-                self.model.books.changed(&[]);
-                self.deed_answered(*deed, outcome, now);
+                self.model.books.invalidate(&[]);
+                self.on_action_response(*deed, outcome, now);
                 Vec::new()
             }
             Msg::Form(outcome) => self.form_outcome(*outcome, now),
-            Msg::Linked(made) => self.linked(made),
+            Msg::Linked(made) => self.on_link_created(made),
             Msg::Attached(node) => {
-                self.doubt_transfers();
-                self.link = Link {
+                self.mark_transfers_unknown();
+                self.link = ClusterConnection {
                     node: Some(node),
                     stream: true,
                     trouble: None,
                 };
-                self.model.books.changed(&[]);
+                self.model.books.invalidate(&[]);
                 Vec::new()
             }
             Msg::Event(event) => {
@@ -320,9 +320,9 @@ impl App {
                 Vec::new()
             }
             Msg::Lost(why) => {
-                self.doubt_transfers();
+                self.mark_transfers_unknown();
                 self.link.stream = false;
-                self.link.trouble = Some(crate::text::clean(&why).into_owned());
+                self.link.trouble = Some(crate::text::sanitise(&why).into_owned());
                 Vec::new()
             }
             Msg::Resize | Msg::Tick => Vec::new(),
@@ -330,17 +330,17 @@ impl App {
         if is_news {
             self.grids.clear();
         }
-        self.note_transfers(&effects);
-        let due = self.model.books.due(self.wishes(), now);
+        self.track_transfers(&effects);
+        let due = self.model.books.take_due(self.subscriptions(), now);
         effects.extend(due.into_iter().map(Effect::Ask));
         effects
     }
 
     /// Notes which data an event has made old.
     fn note(&mut self, event: &Event) {
-        let all = concerned(&event.kind);
+        let all = affected_topics(&event.kind);
         if all.is_empty() {
-            return self.model.books.changed(&[]);
+            return self.model.books.invalidate(&[]);
         }
         let names = |id: &str| {
             let mut fields = event.fields.values();
@@ -351,70 +351,70 @@ impl App {
         let is_old = |topic: &Topic| is_about_open || !Topic::OF_ONE.contains(topic);
         let old: Vec<Topic> = all.iter().copied().filter(is_old).collect();
         if !old.is_empty() {
-            self.model.books.changed(&old);
+            self.model.books.invalidate(&old);
         }
     }
 
     /// Takes an answer in, and remembers which row was selected if it is another one then. True if anything has
     /// changed.
-    fn take(&mut self, answer: Answer, now: Instant) -> bool {
+    fn take(&mut self, answer: TopicResponse, now: Instant) -> bool {
         let may_move = !self.opened.is_empty() || answer.topic() == self.view.topic();
         let before = may_move.then(|| self.selected(now)).flatten();
-        let is_new = self.model.fold(answer, now);
+        let is_new = self.model.update(answer, now);
         if is_new {
             self.grids.clear();
         }
         if is_new && before.is_some() && before != self.selected(now) {
-            self.haste.moves(before, now);
+            self.haste.on_selection_moved(before, now);
         }
         is_new
     }
 
     /// True once the list of the present view has been received.
-    pub fn is_known(&self, now: Instant) -> bool {
+    pub fn is_loaded(&self, now: Instant) -> bool {
         if self.view == View::History {
             return self
                 .model
                 .history
-                .at(&super::paths::history(self.filter()))
+                .for_path(&super::paths::history(self.filter()))
                 .is_some();
         }
         self.model.books.age(self.view.topic(), now).is_some() || self.view == View::Anyone
     }
 
     /// Why the exchange refuses to tell what the present view shows.
-    pub fn refusal(&self) -> Option<&str> {
+    pub fn rejection(&self) -> Option<&str> {
         self.refusals.get(&self.view.topic()).map(String::as_str)
     }
 
     /// True if the exchange refuses to tell this.
-    pub fn is_refused(&self, topic: Topic) -> bool {
+    pub fn is_rejected(&self, topic: Topic) -> bool {
         self.refusals.contains_key(&topic)
     }
 
     /// The part in which keys move.
-    pub fn focus(&self) -> Part {
+    pub fn focus(&self) -> Pane {
         match self.view {
             View::Now if self.drawn.parts.contains(&self.part) => self.part,
-            View::Now => Part::Queues,
-            view => Part::List(view),
+            View::Now => Pane::Queues,
+            view => Pane::List(view),
         }
     }
 
     /// A list, filtered and sorted as the user wants it.
-    pub fn grid(&self, part: Part, now: Instant) -> Arc<Grid> {
+    pub fn grid(&self, part: Pane, now: Instant) -> Arc<Grid> {
         let (filter, sort) = (self.filter(), self.sort(part));
-        let made = Made {
+        let made = GridCacheKey {
             filter: filter.to_owned(),
             sort,
             second: self.model.clock_ms(now).map(|ms| ms / 1_000),
         };
-        let make = || views::grid(part, &self.look(now), filter).sorted(sort);
+        let make = || views::grid(part, &self.view_context(now), filter).sorted(sort);
         self.grids.get(part, made, make)
     }
 
     /// The column by which a list is sorted.
-    pub fn sort(&self, part: Part) -> Option<Sort> {
+    pub fn sort(&self, part: Pane) -> Option<Sort> {
         self.sorts.get(&part).copied()
     }
 
@@ -424,23 +424,23 @@ impl App {
     }
 
     /// Index of the selected row in `grid`.
-    pub fn place(&self, part: Part, grid: &Grid) -> Option<usize> {
+    pub fn selected_index(&self, part: Pane, grid: &Grid) -> Option<usize> {
         let selection = self.selections.get(&part);
         selection.map_or((!grid.rows.is_empty()).then_some(0), |one| {
-            one.place(&grid.rows)
+            one.index(&grid.rows)
         })
     }
 
     /// The lines of the thing that is open, and the index of the selected one.
-    pub fn lines(&self, now: Instant) -> Option<(Vec<Line>, usize)> {
+    pub fn detail_lines(&self, now: Instant) -> Option<(Vec<Line>, usize)> {
         let page = self.opened.last()?;
         let topic = views::main_topic(page.target.kind);
-        let look = self.look(now);
+        let look = self.view_context(now);
         let lines = match topic.and_then(|topic| self.refusals.get(&topic)) {
-            Some(why) => views::refused(&page.target, &look, why),
+            Some(why) => views::rejection_lines(&page.target, &look, why),
             None => views::detail(&page.target, &look),
         };
-        let place = page.selection.place(&lines).unwrap_or(0);
+        let place = page.selection.index(&lines).unwrap_or(0);
         Some((lines, place))
     }
 
@@ -450,26 +450,26 @@ impl App {
     }
 
     /// The last deed, as long as it is news.
-    pub fn done(&self, now: Instant) -> Option<&Deed> {
+    pub fn recent_action(&self, now: Instant) -> Option<&UserAction> {
         let age = now.saturating_duration_since(self.done_at?);
         self.last.as_ref().filter(|_| age < DONE_SHOWN)
     }
 
     /// The thing that the user means by a command: the selected one, or the one that was selected until just now.
-    pub(super) fn meant(&self, now: Instant) -> Option<Target> {
-        let before = self.haste.meant(now).cloned();
+    pub(super) fn intended_target(&self, now: Instant) -> Option<Target> {
+        let before = self.haste.intended_target(now).cloned();
         before.or_else(|| self.selected(now))
     }
 
     /// The thing of the selected line or row.
     pub fn selected(&self, now: Instant) -> Option<Target> {
-        if let Some((lines, place)) = self.lines(now) {
+        if let Some((lines, place)) = self.detail_lines(now) {
             let line = lines.get(place).and_then(|line| line.target.clone());
             return line.or_else(|| self.opened.last().map(|page| page.target.clone()));
         }
         let part = self.focus();
         let grid = self.grid(part, now);
-        let place = self.place(part, &grid)?;
+        let place = self.selected_index(part, &grid)?;
         grid.rows.get(place).map(|row| row.target.clone())
     }
 
@@ -478,7 +478,7 @@ impl App {
         let kind = self.selected(now).map(|target| target.kind);
         let may_change = !self.is_read_only;
         let all = BINDINGS.iter();
-        all.filter(move |one| one.is_for(kind) && (may_change || !one.act.changes()))
+        all.filter(move |one| one.applies_to(kind) && (may_change || !one.act.is_mutating()))
     }
 
     fn key(&mut self, key: KeyEvent, now: Instant) -> Vec<Effect> {
@@ -495,24 +495,24 @@ impl App {
             }
             return Vec::new();
         }
-        if key.modifiers.contains(KeyModifiers::ALT) || self.is_stray(key.code, now) {
+        if key.modifiers.contains(KeyModifiers::ALT) || self.is_stray_key(key.code, now) {
             return Vec::new();
         }
-        let effects = self.press(key.code, now);
-        self.haste.settle();
+        let effects = self.handle_key(key.code, now);
+        self.haste.clear_target();
         effects
     }
 
     /// Handles a key, or a click on its name.
-    pub(super) fn press(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
+    pub(super) fn handle_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
         match &mut self.mode {
             Mode::Filter => {
                 self.filter_key(code, now);
                 Vec::new()
             }
             Mode::Ask(question) => {
-                let reply = question.key(code, self.drawn.page);
-                self.replied(reply, now)
+                let reply = question.handle_key(code, self.drawn.page);
+                self.on_reply(reply, now)
             }
             Mode::Confirm(deed) => match code {
                 KeyCode::Char('y' | 'Y') => {
@@ -530,9 +530,9 @@ impl App {
             Mode::Form(_) | Mode::Credentials(_) => self.form_key(code),
             Mode::Link(_) => self.link_key(code),
             Mode::Browse => {
-                let kind = self.meant(now).map(|target| target.kind);
-                let binding = command(code, kind);
-                binding.map_or_else(Vec::new, |binding| self.act(binding.act, now))
+                let kind = self.intended_target(now).map(|target| target.kind);
+                let binding = find_binding(code, kind);
+                binding.map_or_else(Vec::new, |binding| self.dispatch(binding.act, now))
             }
         }
     }
@@ -541,8 +541,8 @@ impl App {
         for letter in text.chars() {
             match &mut self.mode {
                 Mode::Filter => self.type_letter(letter),
-                Mode::Ask(question) => question.type_letter(letter),
-                Mode::Form(form) => form.key(KeyCode::Char(letter)),
+                Mode::Ask(question) => question.push_char(letter),
+                Mode::Form(form) => form.handle_key(KeyCode::Char(letter)),
                 Mode::Browse
                 | Mode::Help
                 | Mode::Confirm(_)
@@ -563,11 +563,11 @@ impl App {
                 self.filters.remove(&self.view);
                 self.mode = Mode::Browse;
                 if self.view == View::Anyone {
-                    self.show(View::Now);
+                    self.show_view(View::Now);
                 }
             }
-            KeyCode::Up => self.go(Step::Up, now),
-            KeyCode::Down => self.go(Step::Down, now),
+            KeyCode::Up => self.move_selection(CursorMove::Up, now),
+            KeyCode::Down => self.move_selection(CursorMove::Down, now),
             _ => {}
         }
     }
@@ -581,24 +581,26 @@ impl App {
 
     /// Keys in the help move it and leave the list behind it alone.
     fn help_key(&mut self, code: KeyCode) -> Vec<Effect> {
-        match command(code, None).map(|binding| binding.act) {
-            Some(Act::Go(step)) => {
+        match find_binding(code, None).map(|binding| binding.act) {
+            Some(ConsoleKeyAction::Go(step)) => {
                 let places = self.drawn.help_last + 1;
-                self.help_scroll = step.from(self.help_scroll, places, self.drawn.page);
+                self.help_scroll = step.apply(self.help_scroll, places, self.drawn.page);
             }
-            Some(Act::Language) => self.languages.turn(),
-            Some(Act::Quit) => return vec![Effect::Quit],
-            Some(Act::Show(view)) => self.show(view),
-            Some(Act::Back | Act::Help) => self.mode = Mode::Browse,
+            Some(ConsoleKeyAction::Language) => self.languages.cycle(),
+            Some(ConsoleKeyAction::Quit) => return vec![Effect::Quit],
+            Some(ConsoleKeyAction::Show(view)) => self.show_view(view),
+            Some(ConsoleKeyAction::Back | ConsoleKeyAction::Help) => self.mode = Mode::Browse,
             _ => {}
         }
         Vec::new()
     }
 
     /// Carries out a command.
-    pub(super) fn act(&mut self, act: Act, now: Instant) -> Vec<Effect> {
-        if self.is_read_only && act.changes() {
-            let text = self.words().say("read-only mode: press R to allow changes");
+    pub(super) fn dispatch(&mut self, act: ConsoleKeyAction, now: Instant) -> Vec<Effect> {
+        if self.is_read_only && act.is_mutating() {
+            let text = self
+                .translations()
+                .translate("read-only mode: press R to allow changes");
             self.notice = Some(Notice {
                 text: text.to_owned(),
                 is_bad: true,
@@ -606,38 +608,43 @@ impl App {
             return Vec::new();
         }
         match act {
-            Act::Quit => return vec![Effect::Quit],
-            Act::ReadOnly => self.is_read_only = !self.is_read_only,
-            Act::Show(view) => self.show(view),
-            Act::Next => self.turn_to(1),
-            Act::Previous => self.turn_to(-1),
-            Act::Go(step) => self.go(step, now),
-            Act::Open => self.open(now),
-            Act::Back => self.back(),
-            Act::Find => {
+            ConsoleKeyAction::Quit => return vec![Effect::Quit],
+            ConsoleKeyAction::ReadOnly => self.is_read_only = !self.is_read_only,
+            ConsoleKeyAction::Show(view) => self.show_view(view),
+            ConsoleKeyAction::Next => self.turn_to(1),
+            ConsoleKeyAction::Previous => self.turn_to(-1),
+            ConsoleKeyAction::Go(step) => self.move_selection(step, now),
+            ConsoleKeyAction::Open => self.open(now),
+            ConsoleKeyAction::Back => self.back(),
+            ConsoleKeyAction::Find => {
                 if self.view == View::Now {
-                    self.show(View::Anyone);
+                    self.show_view(View::Anyone);
                 }
                 self.opened.clear();
                 self.filters.remove(&self.view);
                 self.mode = Mode::Filter;
             }
-            Act::Sort => {
+            ConsoleKeyAction::Sort => {
                 let part = self.focus();
                 let columns = self.grid(part, now).columns;
                 let next = self.sort(part).map_or(0, |sort| sort.column + 1);
                 self.sort_by(part, Some(next).filter(|next| *next < columns.len()), now);
             }
-            Act::Turn => {
-                self.turn(self.focus());
+            ConsoleKeyAction::Turn => {
+                self.reverse_sort(self.focus());
             }
-            Act::Help => {
+            ConsoleKeyAction::Help => {
                 self.help_scroll = 0;
                 self.mode = Mode::Help;
             }
-            Act::Language => self.languages.turn(),
-            Act::Undo => return self.undo(now),
-            Act::Command | Act::Phone | Act::New | Act::Settings | Act::Do(_) | Act::Tell(_) => {
+            ConsoleKeyAction::Language => self.languages.cycle(),
+            ConsoleKeyAction::Undo => return self.undo(now),
+            ConsoleKeyAction::Command
+            | ConsoleKeyAction::Phone
+            | ConsoleKeyAction::New
+            | ConsoleKeyAction::Settings
+            | ConsoleKeyAction::Do(_)
+            | ConsoleKeyAction::Tell(_) => {
                 return self.plan_for(act, now);
             }
         }
@@ -645,7 +652,7 @@ impl App {
     }
 
     /// Sorts a list by a column, or gives it the order of the exchange.
-    pub(super) fn sort_by(&mut self, part: Part, column: Option<usize>, now: Instant) {
+    pub(super) fn sort_by(&mut self, part: Pane, column: Option<usize>, now: Instant) {
         let columns = self.grid(part, now).columns;
         let sort = column.map(|column| Sort::by(column, columns));
         match sort {
@@ -655,14 +662,14 @@ impl App {
     }
 
     /// Turns the order of a sorted list round.
-    pub(super) fn turn(&mut self, part: Part) {
+    pub(super) fn reverse_sort(&mut self, part: Pane) {
         if let Some(sort) = self.sorts.get_mut(&part) {
             sort.is_down = !sort.is_down;
         }
     }
 
     /// Shows a view from its beginning.
-    pub(super) fn show(&mut self, view: View) {
+    pub(super) fn show_view(&mut self, view: View) {
         self.view = view;
         self.opened.clear();
         self.mode = Mode::Browse;
@@ -673,17 +680,17 @@ impl App {
         if self.view != View::Now || !self.opened.is_empty() {
             let all = View::ALL.len();
             let step = if by > 0 { 1 } else { all - 1 };
-            return self.show(self.view.beside(step));
+            return self.show_view(self.view.cycle(step));
         }
         let parts = &self.drawn.parts;
         let place = parts.iter().position(|part| *part == self.focus());
         let step = if by > 0 { 1 } else { parts.len().max(1) - 1 };
         let next = (place.unwrap_or(0) + step) % parts.len().max(1);
-        self.part = parts.get(next).copied().unwrap_or(Part::Queues);
+        self.part = parts.get(next).copied().unwrap_or(Pane::Queues);
     }
 
     fn open(&mut self, now: Instant) {
-        let Some(target) = self.meant(now) else {
+        let Some(target) = self.intended_target(now) else {
             return;
         };
         self.open_page(target);
@@ -696,23 +703,23 @@ impl App {
             return;
         }
         match target.kind {
-            Kind::List => {
+            TargetKind::List => {
                 let view = View::ALL.into_iter().find(|view| view.title() == target.id);
-                return self.show(view.unwrap_or(View::Now));
+                return self.show_view(view.unwrap_or(View::Now));
             }
-            Kind::Cases => {
-                self.show(View::Cases);
+            TargetKind::Cases => {
+                self.show_view(View::Cases);
                 self.filters.insert(View::Cases, target.id);
                 return;
             }
-            Kind::Trial => {
-                self.model.trial = Trial::of(&target.id);
-                self.model.books.forget(Topic::Trial);
+            TargetKind::Trial => {
+                self.model.trial = DryRunProgress::for_campaign(&target.id);
+                self.model.books.force_refresh(Topic::Trial);
                 self.refusals.remove(&Topic::Trial);
             }
             _ => {}
         }
-        self.opened.push(Page {
+        self.opened.push(DetailPage {
             target,
             selection: Selection::default(),
         });
@@ -722,7 +729,7 @@ impl App {
     /// Asks for the data of the thing that is open now: events about it were not noted while it was not.
     fn ask_anew(&mut self) {
         for topic in Topic::OF_ONE {
-            self.model.books.forget(topic);
+            self.model.books.force_refresh(topic);
             self.refusals.remove(&topic);
         }
     }
@@ -733,18 +740,18 @@ impl App {
         }
         if self.view == View::Now {
             // The callers of the worst queue are shown again.
-            self.selections.remove(&Part::Queues);
+            self.selections.remove(&Pane::Queues);
         }
         let filter = self.filters.remove(&self.view).unwrap_or_default();
         if filter.is_empty() || self.view == View::Anyone {
-            self.show(View::Now);
+            self.show_view(View::Now);
         }
     }
 
     /// Moves the selection of the part in which keys move.
-    pub(super) fn go(&mut self, step: Step, now: Instant) {
+    pub(super) fn move_selection(&mut self, step: CursorMove, now: Instant) {
         let page = self.drawn.page;
-        if let Some((lines, _)) = self.lines(now) {
+        if let Some((lines, _)) = self.detail_lines(now) {
             if let Some(open) = self.opened.last_mut() {
                 open.selection.step(step, &lines, page);
             }
@@ -757,9 +764,9 @@ impl App {
     }
 
     /// Selects a row of a list, or a line of the thing that is open. True if it was selected before.
-    pub(super) fn select(&mut self, part: Part, place: usize, now: Instant) -> bool {
-        self.haste.settle();
-        if let Some((lines, before)) = self.lines(now) {
+    pub(super) fn select(&mut self, part: Pane, place: usize, now: Instant) -> bool {
+        self.haste.clear_target();
+        if let Some((lines, before)) = self.detail_lines(now) {
             if let Some(open) = self.opened.last_mut() {
                 open.selection.select(place, &lines);
             }
@@ -770,7 +777,7 @@ impl App {
             self.part = part;
         }
         let grid = self.grid(part, now);
-        let before = self.place(part, &grid);
+        let before = self.selected_index(part, &grid);
         let selection = self.selections.entry(part).or_default();
         selection.select(place, &grid.rows);
         was_there && before == Some(place)

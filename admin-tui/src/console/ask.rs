@@ -3,14 +3,14 @@
 
 use crossterm::event::KeyCode;
 
-use super::grid::Step;
-use super::keys::Act;
+use super::grid::CursorMove;
+use super::keys::ConsoleKeyAction;
 use super::target::Target;
 use crate::limits;
 
 /// The use of the answer.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Then {
+pub enum PromptPurpose {
     /// This agent is paused for the reason.
     Pause(String),
     /// This waiting caller is kept for the agent.
@@ -42,18 +42,18 @@ pub enum Then {
         open: bool,
     },
     /// Something is done for a customer.
-    Serve(Service),
+    Serve(CustomerAction),
     /// A configuration step continues.
     Config(super::act::config::Choice),
     /// The user sits at the phone, and perhaps wants something there.
-    Phone(Option<AtPhone>),
+    Phone(Option<PhoneAction>),
     /// The command is carried out.
-    Command(Vec<Act>),
+    Command(Vec<ConsoleKeyAction>),
 }
 
 /// Something that is done for a customer.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Service {
+pub enum CustomerAction {
     /// The case gets this owner.
     Assign(String),
     /// The note is added to the case.
@@ -76,7 +76,7 @@ pub enum Service {
 
 /// Something that the user hears at a phone.
 #[derive(Clone, Debug, PartialEq)]
-pub enum AtPhone {
+pub enum PhoneAction {
     /// A live call.
     Listen {
         /// The call.
@@ -92,7 +92,7 @@ pub enum AtPhone {
 
 /// An answer that can be chosen.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Item {
+pub struct PromptChoice {
     /// The value that the answer stands for.
     pub value: String,
     /// How it is shown.
@@ -101,7 +101,7 @@ pub struct Item {
 
 /// How far answers may differ from those of the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Freedom {
+pub enum PromptInputMode {
     /// Only those of the list.
     None,
     /// Any number as well. Nothing is chosen before something is typed or an arrow is pressed.
@@ -114,15 +114,15 @@ pub enum Freedom {
 
 /// A question that waits for its answer.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Question {
+pub struct InputPrompt {
     /// The question, in the language of the user.
     pub text: String,
     /// The use of the answer.
-    pub then: Then,
+    pub then: PromptPurpose,
     /// The text typed so far.
     pub typed: String,
-    items: Vec<Item>,
-    freedom: Freedom,
+    items: Vec<PromptChoice>,
+    freedom: PromptInputMode,
     place: usize,
     /// True once the user has chosen with an arrow.
     has_moved: bool,
@@ -130,7 +130,7 @@ pub struct Question {
 
 /// Effect of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Reply {
+pub enum PromptReply {
     /// The user still thinks.
     NotYet,
     /// The user gave it up.
@@ -139,9 +139,14 @@ pub enum Reply {
     Given(String, Option<usize>),
 }
 
-impl Question {
+impl InputPrompt {
     /// A question with answers to choose from.
-    pub fn new(text: String, then: Then, items: Vec<Item>, freedom: Freedom) -> Self {
+    pub fn new(
+        text: String,
+        then: PromptPurpose,
+        items: Vec<PromptChoice>,
+        freedom: PromptInputMode,
+    ) -> Self {
         Self {
             text,
             then,
@@ -154,7 +159,7 @@ impl Question {
     }
 
     /// The answers that contain the typed text, in upper or lower case, each with its place.
-    pub fn fitting(&self) -> Vec<(usize, &Item)> {
+    pub fn matching(&self) -> Vec<(usize, &PromptChoice)> {
         let wanted = self.typed.trim().to_lowercase();
         let items = self.items.iter().enumerate();
         items
@@ -166,25 +171,27 @@ impl Question {
     }
 
     /// Index of the chosen answer among those that fit; `None` while the typed text itself is the answer.
-    pub fn place(&self) -> Option<usize> {
+    pub fn selected_index(&self) -> Option<usize> {
         let typed = self.typed.trim();
         let is_number = typed.chars().all(|letter| "0123456789+*#".contains(letter));
         let is_chosen = self.has_moved
             || match self.freedom {
-                Freedom::None => true,
-                Freedom::Number => !typed.is_empty() && !is_number,
-                Freedom::FirstOrNumber => typed.is_empty() || !is_number,
-                Freedom::Text => false,
+                PromptInputMode::None => true,
+                PromptInputMode::Number => !typed.is_empty() && !is_number,
+                PromptInputMode::FirstOrNumber => typed.is_empty() || !is_number,
+                PromptInputMode::Text => false,
             };
-        let last = self.fitting().len().checked_sub(1)?;
+        let last = self.matching().len().checked_sub(1)?;
         is_chosen.then_some(self.place.min(last))
     }
 
     /// Adds a letter.
-    pub fn type_letter(&mut self, letter: char) {
+    pub fn push_char(&mut self, letter: char) {
         let most = match self.then {
-            Then::Message(_) | Then::Mark(_) => limits::MESSAGE_CHARS_MAX,
-            Then::Serve(Service::Note(_) | Service::Settle(_)) => limits::NOTE_CHARS_MAX,
+            PromptPurpose::Message(_) | PromptPurpose::Mark(_) => limits::MESSAGE_CHARS_MAX,
+            PromptPurpose::Serve(CustomerAction::Note(_) | CustomerAction::Settle(_)) => {
+                limits::NOTE_CHARS_MAX
+            }
             _ => limits::FILTER_CHARS_MAX,
         };
         if !letter.is_control() && self.typed.chars().count() < most {
@@ -198,52 +205,54 @@ impl Question {
     }
 
     /// Chooses the answer with this index among those that fit.
-    pub fn choose(&mut self, place: usize) -> Reply {
+    pub fn choose(&mut self, place: usize) -> PromptReply {
         (self.place, self.has_moved) = (place, true);
         self.reply()
     }
 
     /// Handles a key. `page` is the number of answers that the screen shows.
-    pub fn key(&mut self, code: KeyCode, page: usize) -> Reply {
+    pub fn handle_key(&mut self, code: KeyCode, page: usize) -> PromptReply {
         let step = match code {
-            KeyCode::Esc => return Reply::Nothing,
+            KeyCode::Esc => return PromptReply::Nothing,
             KeyCode::Enter => return self.reply(),
             KeyCode::Char(letter) => {
-                self.type_letter(letter);
-                return Reply::NotYet;
+                self.push_char(letter);
+                return PromptReply::NotYet;
             }
             KeyCode::Backspace => {
                 self.typed.pop();
                 self.begin_anew();
-                return Reply::NotYet;
+                return PromptReply::NotYet;
             }
-            KeyCode::Up | KeyCode::BackTab => Step::Up,
-            KeyCode::Down | KeyCode::Tab => Step::Down,
-            KeyCode::PageUp => Step::PageUp,
-            KeyCode::PageDown => Step::PageDown,
-            KeyCode::Home => Step::First,
-            KeyCode::End => Step::Last,
-            _ => return Reply::NotYet,
+            KeyCode::Up | KeyCode::BackTab => CursorMove::Up,
+            KeyCode::Down | KeyCode::Tab => CursorMove::Down,
+            KeyCode::PageUp => CursorMove::PageUp,
+            KeyCode::PageDown => CursorMove::PageDown,
+            KeyCode::Home => CursorMove::First,
+            KeyCode::End => CursorMove::Last,
+            _ => return PromptReply::NotYet,
         };
         // The first arrow chooses the first answer, if none is chosen yet.
-        let place = self.place();
-        self.place = place.map_or(0, |place| step.from(place, self.fitting().len(), page));
+        let place = self.selected_index();
+        self.place = place.map_or(0, |place| step.apply(place, self.matching().len(), page));
         self.has_moved = true;
-        Reply::NotYet
+        PromptReply::NotYet
     }
 
-    fn reply(&self) -> Reply {
-        let fitting = self.fitting();
-        let chosen = self.place().and_then(|place| fitting.get(place));
+    fn reply(&self) -> PromptReply {
+        let fitting = self.matching();
+        let chosen = self.selected_index().and_then(|place| fitting.get(place));
         if let Some((place, item)) = chosen {
-            return Reply::Given(item.value.clone(), Some(*place));
+            return PromptReply::Given(item.value.clone(), Some(*place));
         }
         let typed = self.typed.trim();
         match self.freedom {
-            Freedom::None => Reply::NotYet,
-            Freedom::Number | Freedom::FirstOrNumber if typed.is_empty() => Reply::NotYet,
-            Freedom::Number | Freedom::FirstOrNumber | Freedom::Text => {
-                Reply::Given(typed.to_owned(), None)
+            PromptInputMode::None => PromptReply::NotYet,
+            PromptInputMode::Number | PromptInputMode::FirstOrNumber if typed.is_empty() => {
+                PromptReply::NotYet
+            }
+            PromptInputMode::Number | PromptInputMode::FirstOrNumber | PromptInputMode::Text => {
+                PromptReply::Given(typed.to_owned(), None)
             }
         }
     }
@@ -253,24 +262,29 @@ impl Question {
 mod tests {
     use super::*;
 
-    fn question(freedom: Freedom) -> Question {
+    fn question(freedom: PromptInputMode) -> InputPrompt {
         let items = [("1001", "1001 王小明"), ("1002", "1002 李娜")];
-        let items = items.map(|(value, label)| Item {
+        let items = items.map(|(value, label)| PromptChoice {
             value: value.to_owned(),
             label: label.to_owned(),
         });
-        Question::new(String::new(), Then::Phone(None), items.to_vec(), freedom)
+        InputPrompt::new(
+            String::new(),
+            PromptPurpose::Phone(None),
+            items.to_vec(),
+            freedom,
+        )
     }
 
     #[test]
     fn enter_takes_what_is_typed_or_chosen_and_nothing_else() {
-        use Freedom::{FirstOrNumber, Number, Text};
-        let given = |value: &str, place| Reply::Given(value.to_owned(), place);
+        use PromptInputMode::{FirstOrNumber, Number, Text};
+        let given = |value: &str, place| PromptReply::Given(value.to_owned(), place);
         for (freedom, keys, reply) in [
-            (Freedom::None, "", given("1001", Some(0))),
-            (Freedom::None, "李", given("1002", Some(1))),
-            (Freedom::None, "zz", Reply::NotYet),
-            (Number, "", Reply::NotYet),
+            (PromptInputMode::None, "", given("1001", Some(0))),
+            (PromptInputMode::None, "李", given("1002", Some(1))),
+            (PromptInputMode::None, "zz", PromptReply::NotYet),
+            (Number, "", PromptReply::NotYet),
             (Number, "100", given("100", None)),
             (Number, "娜", given("1002", Some(1))),
             (Number, "↓↓", given("1002", Some(1))),
@@ -286,11 +300,14 @@ mod tests {
                     '↓' => KeyCode::Down,
                     letter => KeyCode::Char(letter),
                 };
-                assert_eq!(question.key(code, 10), Reply::NotYet);
+                assert_eq!(question.handle_key(code, 10), PromptReply::NotYet);
             }
-            let got = question.key(KeyCode::Enter, 10);
+            let got = question.handle_key(KeyCode::Enter, 10);
             assert_eq!(got, reply, "{freedom:?} {keys}");
         }
-        assert_eq!(question(Text).key(KeyCode::Esc, 10), Reply::Nothing);
+        assert_eq!(
+            question(Text).handle_key(KeyCode::Esc, 10),
+            PromptReply::Nothing
+        );
     }
 }

@@ -9,7 +9,7 @@ use crate::limits;
 
 /// A request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ask {
+pub struct FetchRequest {
     /// The kind of data.
     pub topic: Topic,
     /// The path to request.
@@ -52,9 +52,9 @@ impl Freshness {
 
 /// Data that the screen shows.
 #[derive(Clone, Debug)]
-pub struct Wish {
+pub struct TopicSubscription {
     /// The request for it.
-    pub ask: Ask,
+    pub ask: FetchRequest,
     /// How closely the screen follows it.
     pub freshness: Freshness,
 }
@@ -76,11 +76,11 @@ struct Book {
 
 /// The state of all requests.
 #[derive(Debug, Default)]
-pub struct Books(BTreeMap<Topic, Book>);
+pub struct FetchScheduler(BTreeMap<Topic, Book>);
 
-impl Books {
+impl FetchScheduler {
     /// Notes an answer.
-    pub fn answered(&mut self, topic: Topic, now: Instant) {
+    pub fn on_response(&mut self, topic: Topic, now: Instant) {
         let book = self.0.entry(topic).or_default();
         book.under_way = false;
         book.answered = Some(now);
@@ -89,28 +89,28 @@ impl Books {
     }
 
     /// A request got no answer. It is due again soon, perhaps at another node.
-    pub fn missed(&mut self, topic: Topic) {
+    pub fn on_failure(&mut self, topic: Topic) {
         let book = self.0.entry(topic).or_default();
         book.under_way = false;
         (book.changed, book.has_missed) = (true, true);
     }
 
     /// The next request for a topic is due at once, whenever the last one was.
-    pub fn forget(&mut self, topic: Topic) {
+    pub fn force_refresh(&mut self, topic: Topic) {
         if let Some(book) = self.0.get_mut(&topic) {
             book.asked = None;
         }
     }
 
     /// Something of these topics has changed in the exchange; of all topics if none is named.
-    pub fn changed(&mut self, topics: &[Topic]) {
+    pub fn invalidate(&mut self, topics: &[Topic]) {
         for (topic, book) in &mut self.0 {
             book.changed |= topics.is_empty() || topics.contains(topic);
         }
     }
 
     /// True once there was an answer to `topic`.
-    pub fn has(&self, topic: Topic) -> bool {
+    pub fn is_loaded(&self, topic: Topic) -> bool {
         let book = self.0.get(&topic);
         book.is_some_and(|book| book.answered.is_some())
     }
@@ -128,9 +128,9 @@ impl Books {
 
     /// The requests to send now, so that the screen shows what it is to show. Topics with an unanswered
     /// request are left out.
-    pub fn due(&mut self, wishes: Vec<Wish>, now: Instant) -> Vec<Ask> {
+    pub fn take_due(&mut self, wishes: Vec<TopicSubscription>, now: Instant) -> Vec<FetchRequest> {
         let mut due = Vec::new();
-        for Wish { ask, freshness } in wishes {
+        for TopicSubscription { ask, freshness } in wishes {
             let book = self.0.entry(ask.topic).or_default();
             let age = book.asked.map(|asked| now.saturating_duration_since(asked));
             let rest = (book.took * limits::REST_FACTOR).min(limits::REST_MAX);
@@ -160,40 +160,40 @@ impl Books {
 mod tests {
     use super::*;
 
-    fn wish(path: &str) -> Vec<Wish> {
+    fn wish(path: &str) -> Vec<TopicSubscription> {
         let (topic, path) = (Topic::Agents, path.to_owned());
-        let ask = Ask { topic, path };
+        let ask = FetchRequest { topic, path };
         let freshness = Freshness::Live;
-        vec![Wish { ask, freshness }]
+        vec![TopicSubscription { ask, freshness }]
     }
 
-    fn is_due(books: &mut Books, now: Instant) -> bool {
-        !books.due(wish("/v1/agents"), now).is_empty()
+    fn is_due(books: &mut FetchScheduler, now: Instant) -> bool {
+        !books.take_due(wish("/v1/agents"), now).is_empty()
     }
 
     #[test]
     fn one_request_per_topic_is_under_way() {
-        let (start, mut books) = (Instant::now(), Books::default());
+        let (start, mut books) = (Instant::now(), FetchScheduler::default());
         assert!(is_due(&mut books, start));
         let later = start + Duration::from_secs(60);
         assert!(!is_due(&mut books, later), "no answer came yet");
-        books.missed(Topic::Agents);
+        books.on_failure(Topic::Agents);
         assert!(is_due(&mut books, later));
     }
 
     #[test]
     fn a_burst_of_events_causes_one_request() {
-        let (start, mut books) = (Instant::now(), Books::default());
+        let (start, mut books) = (Instant::now(), FetchScheduler::default());
         assert!(is_due(&mut books, start));
-        books.answered(Topic::Agents, start);
+        books.on_response(Topic::Agents, start);
         for _ in 0..100 {
-            books.changed(&[Topic::Agents, Topic::Calls]);
+            books.invalidate(&[Topic::Agents, Topic::Calls]);
         }
         assert!(!is_due(&mut books, start), "too close to the last");
         let soon = start + limits::COALESCE_INTERVAL;
         assert!(is_due(&mut books, soon));
-        books.answered(Topic::Agents, soon);
-        books.changed(&[Topic::Calls]);
+        books.on_response(Topic::Agents, soon);
+        books.invalidate(&[Topic::Calls]);
         let quiet = soon + limits::POLL_INTERVAL;
         assert!(!is_due(&mut books, quiet - Duration::from_millis(1)));
         assert!(is_due(&mut books, quiet));
@@ -201,33 +201,35 @@ mod tests {
 
     #[test]
     fn lists_that_follow_news_are_not_asked_for_without() {
-        let (start, mut books) = (Instant::now(), Books::default());
-        let is_due = |books: &mut Books, now: Instant| {
+        let (start, mut books) = (Instant::now(), FetchScheduler::default());
+        let is_due = |books: &mut FetchScheduler, now: Instant| {
             let (topic, path) = (Topic::Cases, "/v1/cases".to_owned());
-            let ask = Ask { topic, path };
+            let ask = FetchRequest { topic, path };
             let freshness = Freshness::News;
-            !books.due(vec![Wish { ask, freshness }], now).is_empty()
+            !books
+                .take_due(vec![TopicSubscription { ask, freshness }], now)
+                .is_empty()
         };
         assert!(is_due(&mut books, start));
-        books.answered(Topic::Cases, start);
+        books.on_response(Topic::Cases, start);
         let later = start + 10 * limits::POLL_INTERVAL;
         assert!(!is_due(&mut books, later), "nothing has happened");
-        books.changed(&[Topic::Cases]);
+        books.invalidate(&[Topic::Cases]);
         assert!(is_due(&mut books, later));
-        books.answered(Topic::Cases, later);
-        books.changed(&[Topic::Cases]);
+        books.on_response(Topic::Cases, later);
+        books.invalidate(&[Topic::Cases]);
         assert!(!is_due(&mut books, later), "too close to the last");
-        books.forget(Topic::Cases);
+        books.force_refresh(Topic::Cases);
         assert!(is_due(&mut books, later), "somebody wants it anew");
     }
 
     #[test]
     fn answers_that_take_long_are_asked_for_less_often() {
-        let (start, mut books) = (Instant::now(), Books::default());
+        let (start, mut books) = (Instant::now(), FetchScheduler::default());
         assert!(is_due(&mut books, start));
         let took = Duration::from_millis(200);
-        books.answered(Topic::Agents, start + took);
-        books.changed(&[]);
+        books.on_response(Topic::Agents, start + took);
+        books.invalidate(&[]);
         let rested = start + took * limits::REST_FACTOR;
         assert!(!is_due(&mut books, rested - Duration::from_millis(1)));
         assert!(is_due(&mut books, rested));
@@ -235,10 +237,10 @@ mod tests {
 
     #[test]
     fn another_question_is_asked_at_once() {
-        let (start, mut books) = (Instant::now(), Books::default());
+        let (start, mut books) = (Instant::now(), FetchScheduler::default());
         assert!(is_due(&mut books, start));
-        assert!(books.due(wish("/v1/agents?x"), start).is_empty());
-        books.answered(Topic::Agents, start);
-        assert_eq!(books.due(wish("/v1/agents?x"), start).len(), 1);
+        assert!(books.take_due(wish("/v1/agents?x"), start).is_empty());
+        books.on_response(Topic::Agents, start);
+        assert_eq!(books.take_due(wish("/v1/agents?x"), start).len(), 1);
     }
 }

@@ -6,21 +6,23 @@ use strowger_api as api;
 use strowger_api::{Command, ops};
 use tokio::sync::mpsc::Sender;
 
-use super::act::{Deed, Order};
+use super::act::{UserAction, WriteRequest};
 use super::app::Msg;
-use super::due::Ask;
-use super::model::{Answer, Belongings, Causes, Steps, Told, Topic, Transcript};
-use super::trial::TrialPart;
+use super::due::FetchRequest;
+use super::model::{
+    CaseCauses, CustomerRecords, FunnelData, PathResponse, Topic, TopicResponse, Transcript,
+};
+use super::trial::DryRunPage;
 use crate::client::Client;
 use crate::error::Failure;
-use crate::stream::{Delivery, EventStream};
+use crate::stream::{EventStream, StreamItem};
 use crate::{limits, nodes};
 
 /// Sends a request; the answer becomes a message.
-pub fn ask(client: &Client, ask: Ask, to: &Sender<Msg>) {
+pub fn spawn_fetch(client: &Client, ask: FetchRequest, to: &Sender<Msg>) {
     let (mut client, to) = (client.clone(), to.clone());
-    if ask.topic.takes_long() {
-        client = client.patient(limits::LONG_TIMEOUT);
+    if ask.topic.is_slow() {
+        client = client.with_read_timeout(limits::LONG_TIMEOUT);
     }
     tokio::task::spawn_blocking(move || {
         let msg = match fetch(&client, &ask) {
@@ -58,66 +60,70 @@ fn reviews(client: &Client) -> Result<Vec<api::ReviewSummary>, Failure> {
     Ok(list)
 }
 
-fn fetch(client: &Client, ask: &Ask) -> Result<Answer, Failure> {
+fn fetch(client: &Client, ask: &FetchRequest) -> Result<TopicResponse, Failure> {
     let path = ask.path.as_str();
     Ok(match ask.topic {
-        Topic::Board => Answer::Board(client.get(path)?),
-        Topic::Agents => Answer::Agents(client.get(path)?),
-        Topic::Calls => Answer::Calls(client.get(path)?),
-        Topic::Unreached => Answer::Unreached(client.get(path)?),
-        Topic::Callbacks => Answer::Callbacks(client.get(path)?),
-        Topic::Mailboxes => Answer::Mailboxes(client.get(path)?),
-        Topic::Messages => Answer::Messages(client.get(path)?),
-        Topic::Phones => Answer::Phones(client.get(path)?),
-        Topic::Nodes => Answer::Nodes(client.get(path)?),
-        Topic::Cluster => Answer::Cluster(client.get(path)?),
-        Topic::Trunks => Answer::Trunks(client.get(path)?),
-        Topic::Conversations => Answer::Conversations(client.get(path)?),
-        Topic::MessageProblems => Answer::MessageProblems(client.get(path)?),
-        Topic::Reviews => Answer::Reviews(reviews(client)?),
-        Topic::Review => Answer::Review(client.get(path)?),
-        Topic::Transcript => Answer::Transcript(Box::new(transcript(client, path)?)),
-        Topic::Actors => Answer::Actors(client.get(path)?),
-        Topic::Adherence => Answer::Adherence(client.get(path)?),
-        Topic::Hours => Answer::Hours(client.get(path)?),
-        Topic::Customers => Answer::Customers(client.get(path)?),
-        Topic::Card => Answer::Card(client.get(path)?),
-        Topic::Belongings => Answer::Belongings(Told::new(path, belongings(client, path)?)),
-        Topic::OwnCases => Answer::OwnCases(Told::new(path, client.get(path)?)),
-        Topic::Versions => Answer::Versions(Told::new(path, client.get(path)?)),
-        Topic::Talk => Answer::Talk(client.get(path)?),
-        Topic::Outcomes => Answer::Outcomes(Told::new(path, client.get(path)?)),
-        Topic::Talks => Answer::Talks(Told::new(path, client.get(path)?)),
-        Topic::Cases => Answer::Cases(client.get(path)?),
-        Topic::Case => Answer::Case(client.get(path)?),
-        Topic::CaseKinds => Answer::CaseKinds(client.get(path)?),
+        Topic::Board => TopicResponse::Board(client.get(path)?),
+        Topic::Agents => TopicResponse::Agents(client.get(path)?),
+        Topic::Calls => TopicResponse::Calls(client.get(path)?),
+        Topic::Unreached => TopicResponse::Unreached(client.get(path)?),
+        Topic::Callbacks => TopicResponse::Callbacks(client.get(path)?),
+        Topic::Mailboxes => TopicResponse::Mailboxes(client.get(path)?),
+        Topic::Messages => TopicResponse::Messages(client.get(path)?),
+        Topic::Phones => TopicResponse::Phones(client.get(path)?),
+        Topic::Nodes => TopicResponse::Nodes(client.get(path)?),
+        Topic::Cluster => TopicResponse::Cluster(client.get(path)?),
+        Topic::Trunks => TopicResponse::Trunks(client.get(path)?),
+        Topic::Conversations => TopicResponse::Conversations(client.get(path)?),
+        Topic::MessageProblems => TopicResponse::MessageProblems(client.get(path)?),
+        Topic::Reviews => TopicResponse::Reviews(reviews(client)?),
+        Topic::Review => TopicResponse::Review(client.get(path)?),
+        Topic::Transcript => TopicResponse::Transcript(Box::new(transcript(client, path)?)),
+        Topic::Actors => TopicResponse::Actors(client.get(path)?),
+        Topic::Adherence => TopicResponse::Adherence(client.get(path)?),
+        Topic::Hours => TopicResponse::Hours(client.get(path)?),
+        Topic::Customers => TopicResponse::Customers(client.get(path)?),
+        Topic::Card => TopicResponse::Card(client.get(path)?),
+        Topic::Belongings => {
+            TopicResponse::Belongings(PathResponse::new(path, belongings(client, path)?))
+        }
+        Topic::OwnCases => TopicResponse::OwnCases(PathResponse::new(path, client.get(path)?)),
+        Topic::Versions => TopicResponse::Versions(PathResponse::new(path, client.get(path)?)),
+        Topic::Talk => TopicResponse::Talk(client.get(path)?),
+        Topic::Outcomes => TopicResponse::Outcomes(PathResponse::new(path, client.get(path)?)),
+        Topic::Talks => TopicResponse::Talks(PathResponse::new(path, client.get(path)?)),
+        Topic::Cases => TopicResponse::Cases(client.get(path)?),
+        Topic::Case => TopicResponse::Case(client.get(path)?),
+        Topic::CaseKinds => TopicResponse::CaseKinds(client.get(path)?),
         Topic::Causes => {
             let counted = |by: &str| client.call(ops::case_count().param("by", by));
             let (kinds, products) = (counted("kind")?.rows, counted("product")?.rows);
-            Answer::Causes(Causes { kinds, products })
+            TopicResponse::Causes(CaseCauses { kinds, products })
         }
-        Topic::Campaigns => Answer::Campaigns(client.get(path)?),
-        Topic::Tasks => Answer::Tasks(Told::new(path, client.get(path)?)),
-        Topic::Task => Answer::Task(client.get(path)?),
+        Topic::Campaigns => TopicResponse::Campaigns(client.get(path)?),
+        Topic::Tasks => TopicResponse::Tasks(PathResponse::new(path, client.get(path)?)),
+        Topic::Task => TopicResponse::Task(client.get(path)?),
         Topic::Trial => {
             let (path, part) = (path.to_owned(), client.get(path)?);
-            Answer::Trial(TrialPart { path, part })
+            TopicResponse::Trial(DryRunPage { path, part })
         }
         Topic::Steps => {
             let (steps, segments) = (client.get(path)?, client.call(ops::segment_list())?);
-            Answer::Steps(Box::new(Steps { steps, segments }))
+            TopicResponse::Steps(Box::new(FunnelData { steps, segments }))
         }
-        Topic::Members => Answer::Members(Told::new(path, client.get(path)?)),
-        Topic::Reports => Answer::Reports(client.get(path)?),
-        Topic::Unwritten => Answer::Unwritten(client.get(path)?),
-        Topic::Targets => Answer::Targets((client.get(path)?, client.call(ops::canary_list())?)),
-        Topic::History => Answer::History(Told::new(path, client.get(path)?)),
-        Topic::Recordings => Answer::Recordings(client.get(path)?),
+        Topic::Members => TopicResponse::Members(PathResponse::new(path, client.get(path)?)),
+        Topic::Reports => TopicResponse::Reports(client.get(path)?),
+        Topic::Unwritten => TopicResponse::Unwritten(client.get(path)?),
+        Topic::Targets => {
+            TopicResponse::Targets((client.get(path)?, client.call(ops::canary_list())?))
+        }
+        Topic::History => TopicResponse::History(PathResponse::new(path, client.get(path)?)),
+        Topic::Recordings => TopicResponse::Recordings(client.get(path)?),
     })
 }
 
 /// The records of a customer, one kind after the other.
-fn belongings(client: &Client, customer: &str) -> Result<Vec<Belongings>, Failure> {
+fn belongings(client: &Client, customer: &str) -> Result<Vec<CustomerRecords>, Failure> {
     let kinds = client.call(ops::record_kinds())?;
     let mut found = Vec::new();
     // The first kind has the fields of customers.
@@ -126,54 +132,54 @@ fn belongings(client: &Client, customer: &str) -> Result<Vec<Belongings>, Failur
             .param("customer", customer)
             .param("limit", limits::BELONGINGS_SHOWN);
         let records = client.call(request)?;
-        found.push(Belongings { kind, records });
+        found.push(CustomerRecords { kind, records });
     }
     Ok(found)
 }
 
 /// Carries out a deed; its result becomes a message.
-pub fn act(client: &Client, deed: Box<Deed>, to: &Sender<Msg>) {
+pub fn spawn_action(client: &Client, deed: Box<UserAction>, to: &Sender<Msg>) {
     let (client, to) = (client.clone(), to.clone());
     tokio::task::spawn_blocking(move || {
         // A configuration change revalidates the whole site, which outlasts the console's timeout.
-        let is_slow = matches!(&deed.order, Order::Request(_, path, _) if path.starts_with(ops::site_show::OPERATION.path));
+        let is_slow = matches!(&deed.order, WriteRequest::Request(_, path, _) if path.starts_with(ops::site_show::OPERATION.path));
         let client = if is_slow {
-            client.beside(limits::APPLY_TIMEOUT).unwrap_or(client)
+            client.fork(limits::APPLY_TIMEOUT).unwrap_or(client)
         } else {
             client
         };
         let outcome = match &deed.order {
-            Order::Command(action) => {
+            WriteRequest::Command(action) => {
                 let command = Command {
                     id: crate::cli::command_id(),
                     action: action.clone(),
                 };
                 client.send(ops::command().json(), &command)
             }
-            Order::Request(method, path, body) => client.request(method, path, Some(body)),
+            WriteRequest::Request(method, path, body) => client.request(method, path, Some(body)),
         };
         let _ = to.blocking_send(Msg::Outcome(deed, outcome.map(drop)));
     });
 }
 
 /// Makes a link to the recording of a call; it becomes a message.
-pub fn link(client: &Client, call: String, to: &Sender<Msg>) {
+pub fn create_link(client: &Client, call: String, to: &Sender<Msg>) {
     let (client, to) = (client.clone(), to.clone());
     tokio::task::spawn_blocking(move || {
         let made = if call.starts_with("rev_") {
             Ok(crate::cli::quality::page_url(&client, &call))
         } else {
-            crate::cli::link_to_recording(&client, &call).map(|(link, _)| link)
+            crate::cli::create_recording_link(&client, &call).map(|(link, _)| link)
         };
         let _ = to.blocking_send(Msg::Linked(made));
     });
 }
 
 /// Learns again and again which nodes there are, without end.
-pub async fn learn(client: Client) {
+pub async fn run_discovery(client: Client) {
     loop {
         let asked = client.clone();
-        let learned = tokio::task::spawn_blocking(move || nodes::learn(&asked)).await;
+        let learned = tokio::task::spawn_blocking(move || nodes::discover(&asked)).await;
         let pause = match learned {
             Ok(Ok(())) => limits::NODES_INTERVAL,
             Ok(Err(_)) | Err(_) => limits::NODES_RETRY,
@@ -183,7 +189,7 @@ pub async fn learn(client: Client) {
 }
 
 /// Keeps an event stream to the attached node open, without end.
-pub async fn stream(client: Client, to: Sender<Msg>) {
+pub async fn stream_events(client: Client, to: Sender<Msg>) {
     // The nodes whose streams have ended or were refused since the last pause.
     let mut failed = Vec::new();
     loop {
@@ -203,7 +209,7 @@ pub async fn stream(client: Client, to: Sender<Msg>) {
             return;
         }
         failed.push(index);
-        let next = client.untried(&failed);
+        let next = client.next_untried(&failed);
         if next.is_none() {
             failed.clear();
             tokio::time::sleep(limits::STREAM_RETRY).await;
@@ -221,13 +227,13 @@ async fn follow(client: &Client, index: usize, mut open: EventStream, to: &Sende
     loop {
         tokio::select! {
             delivery = open.next() => match delivery {
-                Delivery::Event(event, _) => {
+                StreamItem::Event(event, _) => {
                     if to.send(Msg::Event(event)).await.is_err() {
                         return String::new();
                     }
                 }
-                Delivery::Ended(why) => return why,
-                Delivery::Refused(failure) => return failure.to_string(),
+                StreamItem::Ended(why) => return why,
+                StreamItem::Refused(failure) => return failure.to_string(),
             },
             _ = look.tick() => {
                 if client.attached() != index {

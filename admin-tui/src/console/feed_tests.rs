@@ -11,7 +11,7 @@ use tokio_tungstenite::tungstenite::Message;
 
 use super::app::{App, Effect, Msg};
 use super::feed;
-use super::model::{Topic, concerned};
+use super::model::{Topic, affected_topics};
 use crate::client::Client;
 use crate::endpoint::Access;
 use crate::limits;
@@ -145,7 +145,7 @@ impl Board {
         let access = Access::read(urls, None, None).expect("fine URLs");
         let client = Client::new(access, limits::CONSOLE_TIMEOUT).expect("a client");
         let (to, messages) = mpsc::channel(limits::MESSAGES_MAX);
-        tokio::spawn(feed::stream(client.clone(), to.clone()));
+        tokio::spawn(feed::stream_events(client.clone(), to.clone()));
         Self {
             app: App::default(),
             client,
@@ -170,7 +170,7 @@ impl Board {
             };
             for effect in self.app.handle(msg, Instant::now()) {
                 match effect {
-                    Effect::Ask(ask) => feed::ask(&self.client, ask, &self.to),
+                    Effect::Ask(ask) => feed::spawn_fetch(&self.client, ask, &self.to),
                     other => panic!("nobody asked for {other:?}"),
                 }
             }
@@ -210,7 +210,7 @@ async fn console_turns_to_a_node_that_nobody_has_named() {
     let second = TinyNode::start_at(&first.url.replace("http://127.0.0.1", "127.0.0.2"), 22);
     let mut board = Board::open(std::slice::from_ref(&first.url));
     let client = board.client.clone();
-    tokio::spawn(feed::learn(client.clone()));
+    tokio::spawn(feed::run_discovery(client.clone()));
     let url = first.url.clone();
     board
         .run_until(|app| attached_to(app, &url) && client.nodes().len() == 2)
@@ -256,5 +256,5 @@ async fn an_event_reaches_the_console_at_once() {
             break event.kind;
         }
     };
-    assert!(concerned(&kind).contains(&Topic::Board), "{kind}");
+    assert!(affected_topics(&kind).contains(&Topic::Board), "{kind}");
 }

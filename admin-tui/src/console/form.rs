@@ -163,7 +163,7 @@ impl Form {
     }
 
     /// Handles a navigation or editing key.
-    pub fn key(&mut self, code: KeyCode) {
+    pub fn handle_key(&mut self, code: KeyCode) {
         let count = self.fields.len();
         let Some(field) = self.fields.get_mut(self.focus).filter(|_| !self.is_saving) else {
             return;
@@ -277,7 +277,7 @@ mod tests {
             KeyCode::Char(','),
             KeyCode::Right,
         ] {
-            form.key(code);
+            form.handle_key(code);
         }
         assert_eq!(
             json!(form.edit().values),

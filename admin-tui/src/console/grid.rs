@@ -4,8 +4,8 @@
 
 use std::cmp::Ordering;
 
-use super::target::{Aimed, Kind, Target};
-use super::words::Words;
+use super::target::{HasTarget, Target, TargetKind};
+use super::words::Translations;
 use crate::render::Align;
 use crate::text;
 
@@ -36,32 +36,35 @@ pub struct Cell {
 }
 
 /// A cell with text from the exchange or a peer.
-pub fn words(text: &str) -> Cell {
+pub fn text_cell(text: &str) -> Cell {
     Cell {
-        text: text::clean(text).into_owned(),
+        text: text::sanitise(text).into_owned(),
         tone: Tone::Plain,
         rank: None,
     }
 }
 
 /// A cell of optional text.
-pub fn maybe(text: Option<&str>) -> Cell {
-    text.map_or_else(|| words("-").tone(Tone::Dim), words)
+pub fn optional_text_cell(text: Option<&str>) -> Cell {
+    text.map_or_else(|| text_cell("-").tone(Tone::Dim), text_cell)
 }
 
 /// A cell of a number.
-pub fn number(value: u64) -> Cell {
-    words(&value.to_string()).rank(value)
+pub fn number_cell(value: u64) -> Cell {
+    text_cell(&value.to_string()).with_sort_key(value)
 }
 
 /// A cell of an optional number.
-pub fn maybe_number(value: Option<u64>) -> Cell {
-    value.map_or_else(|| maybe(None), number)
+pub fn optional_number_cell(value: Option<u64>) -> Cell {
+    value.map_or_else(|| optional_text_cell(None), number_cell)
 }
 
 /// A cell of a duration.
-pub fn lasting(ms: Option<u64>) -> Cell {
-    ms.map_or_else(|| maybe(None), |ms| words(&text::duration(ms)).rank(ms))
+pub fn duration_cell(ms: Option<u64>) -> Cell {
+    ms.map_or_else(
+        || optional_text_cell(None),
+        |ms| text_cell(&text::duration(ms)).with_sort_key(ms),
+    )
 }
 
 impl Cell {
@@ -71,7 +74,7 @@ impl Cell {
     }
 
     /// The cell with a place of its own when the list is sorted.
-    pub fn rank(self, rank: u64) -> Self {
+    pub fn with_sort_key(self, rank: u64) -> Self {
         Self {
             rank: Some(rank),
             ..self
@@ -112,7 +115,7 @@ pub const fn left(head: &'static str, min: usize) -> Column {
 }
 
 /// The same for what matters most in the list, such as the reason why somebody should look.
-pub const fn vital(head: &'static str, min: usize) -> Column {
+pub const fn priority_column(head: &'static str, min: usize) -> Column {
     Column {
         is_vital: true,
         ..left(head, min)
@@ -143,7 +146,7 @@ pub struct Row {
 }
 
 /// A row of a thing.
-pub fn row(kind: Kind, id: &str, cells: Vec<Cell>) -> Row {
+pub fn row(kind: TargetKind, id: &str, cells: Vec<Cell>) -> Row {
     Row {
         target: Target::new(kind, id),
         is_urgent: false,
@@ -159,13 +162,13 @@ impl Row {
     }
 
     /// The row, which the filter finds by this name as well.
-    pub fn also(self, name: Option<&str>) -> Self {
+    pub fn with_alias(self, name: Option<&str>) -> Self {
         let also = name.map(str::to_owned);
         Self { also, ..self }
     }
 }
 
-impl Aimed for Row {
+impl HasTarget for Row {
     fn target(&self) -> Option<&Target> {
         Some(&self.target)
     }
@@ -212,10 +215,10 @@ pub struct Grid {
 
 impl Grid {
     /// A list with all its rows, in their order.
-    pub fn new(columns: &'static [Column], rows: Vec<Row>, words: &Words) -> Self {
+    pub fn new(columns: &'static [Column], rows: Vec<Row>, words: &Translations) -> Self {
         let heads = columns
             .iter()
-            .map(|column| words.say(column.head).to_owned());
+            .map(|column| words.translate(column.head).to_owned());
         Self {
             columns,
             heads: heads.collect(),
@@ -228,7 +231,7 @@ impl Grid {
     }
 
     /// The list, which is only the beginning of one with so many rows.
-    pub fn of_all(self, count: u64) -> Self {
+    pub fn with_total(self, count: u64) -> Self {
         let count = usize::try_from(count).unwrap_or(usize::MAX);
         Self {
             unsent: count.saturating_sub(self.rows.len()),
@@ -237,7 +240,7 @@ impl Grid {
     }
 
     /// The list, which is only the beginning of a longer one if `has_more` is true.
-    pub fn beginning(self, has_more: bool) -> Self {
+    pub fn truncated(self, has_more: bool) -> Self {
         Self { has_more, ..self }
     }
 
@@ -323,7 +326,7 @@ pub struct Selection {
 
 /// A move in a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum CursorMove {
     /// One row up.
     Up,
     /// One row down.
@@ -338,10 +341,10 @@ pub enum Step {
     Last,
 }
 
-impl Step {
+impl CursorMove {
     /// The new index after this step from index `place`, in a list of `count` rows with `page`
     /// rows on the screen.
-    pub fn from(self, place: usize, count: usize, page: usize) -> usize {
+    pub fn apply(self, place: usize, count: usize, page: usize) -> usize {
         let last = count.saturating_sub(1);
         match self {
             Self::Up => place.saturating_sub(1),
@@ -361,9 +364,9 @@ impl Selection {
     }
 
     /// Index of the selected row in `rows`; `None` when there are no rows.
-    pub fn place<T: Aimed>(&self, rows: &[T]) -> Option<usize> {
+    pub fn index<T: HasTarget>(&self, rows: &[T]) -> Option<usize> {
         let last = rows.len().checked_sub(1)?;
-        let is_near = rows.get(self.place).map(Aimed::target) == Some(self.target.as_ref());
+        let is_near = rows.get(self.place).map(HasTarget::target) == Some(self.target.as_ref());
         let found = self.target.as_ref().filter(|_| !is_near);
         let found =
             found.and_then(|target| rows.iter().position(|row| row.target() == Some(target)));
@@ -371,15 +374,15 @@ impl Selection {
     }
 
     /// Selects the row with this index.
-    pub fn select<T: Aimed>(&mut self, place: usize, rows: &[T]) {
+    pub fn select<T: HasTarget>(&mut self, place: usize, rows: &[T]) {
         self.place = place;
         self.target = rows.get(place).and_then(|row| row.target().cloned());
     }
 
     /// Moves the selection in `rows`.
-    pub fn step<T: Aimed>(&mut self, step: Step, rows: &[T], page: usize) {
-        if let Some(place) = self.place(rows) {
-            self.select(step.from(place, rows.len(), page), rows);
+    pub fn step<T: HasTarget>(&mut self, step: CursorMove, rows: &[T], page: usize) {
+        if let Some(place) = self.index(rows) {
+            self.select(step.apply(place, rows.len(), page), rows);
         }
     }
 }
@@ -391,12 +394,12 @@ mod tests {
     static COLUMNS: [Column; 3] = [left("NAME", 6), right("CALLS", 5), left("CONTACT", 8)];
 
     fn line(id: &str, calls: u64, contact: &str) -> Row {
-        let cells = vec![words(id), number(calls), words(contact)];
-        row(Kind::Agent, id, cells)
+        let cells = vec![text_cell(id), number_cell(calls), text_cell(contact)];
+        row(TargetKind::Agent, id, cells)
     }
 
     fn grid(rows: Vec<Row>) -> Grid {
-        Grid::new(&COLUMNS, rows, &Words::default())
+        Grid::new(&COLUMNS, rows, &Translations::default())
     }
 
     fn ids(grid: &Grid) -> Vec<&str> {
@@ -404,7 +407,7 @@ mod tests {
     }
 
     fn selected<'a>(selection: &Selection, rows: &'a [Row]) -> Option<&'a str> {
-        let place = selection.place(rows)?;
+        let place = selection.index(rows)?;
         rows.get(place).map(|row| row.target.id.as_str())
     }
 
@@ -412,7 +415,7 @@ mod tests {
     fn the_selection_stays_on_its_row_when_rows_move() {
         let rows = ["a", "b", "c"].map(|id| line(id, 0, ""));
         let mut selection = Selection::default();
-        selection.step(Step::Down, &rows, 10);
+        selection.step(CursorMove::Down, &rows, 10);
         assert_eq!(selected(&selection, &rows), Some("b"));
         let moved = ["b", "c"].map(|id| line(id, 0, ""));
         assert_eq!(selected(&selection, &moved), Some("b"));
@@ -432,12 +435,12 @@ mod tests {
 
     #[test]
     fn reason_is_cut_after_everything_else() {
-        static REASONS: [Column; 2] = [left("AGENT", 5), vital("WHY", 3)];
-        let cells = vec![words("Lisa Berg-Meier"), words("no answer 3 times")];
+        static REASONS: [Column; 2] = [left("AGENT", 5), priority_column("WHY", 3)];
+        let cells = vec![text_cell("Lisa Berg-Meier"), text_cell("no answer 3 times")];
         let grid = Grid::new(
             &REASONS,
-            vec![row(Kind::Agent, "a", cells)],
-            &Words::default(),
+            vec![row(TargetKind::Agent, "a", cells)],
+            &Translations::default(),
         );
         assert_eq!(grid.widths(26), [7, 17]);
         assert_eq!(grid.widths(20), [5, 13]);
@@ -445,7 +448,7 @@ mod tests {
 
     #[test]
     fn the_filter_finds_any_cell_in_any_case() {
-        let bert = || line("Bert", 3, "SIP:Y").also(Some("Bert Brown"));
+        let bert = || line("Bert", 3, "SIP:Y").with_alias(Some("Bert Brown"));
         let all = || grid(vec![line("Anna", 3, "sip:x"), bert()]);
         for (filter, found) in [
             ("sip:y", &["Bert"][..]),

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crossterm::event::KeyCode;
 
 use super::app::{App, Mode, Notice};
-use super::keys::command;
+use super::keys::find_binding;
 use super::target::Target;
 
 /// People need so long to see that another row is selected than before.
@@ -17,40 +17,42 @@ const TYPING: Duration = Duration::from_secs(1);
 
 /// The row that was selected before the list changed, and when a letter of a text was typed last.
 #[derive(Clone, Debug, Default)]
-pub struct Haste {
+pub struct InputGuard {
     before: Option<(Target, Instant)>,
     typed_at: Option<Instant>,
 }
 
-impl Haste {
+impl InputGuard {
     /// Notes the thing that was selected until now. Of several changes in a row the first counts.
-    pub fn moves(&mut self, before: Option<Target>, now: Instant) {
-        if self.meant(now).is_none() {
+    pub fn on_selection_moved(&mut self, before: Option<Target>, now: Instant) {
+        if self.intended_target(now).is_none() {
             self.before = before.map(|target| (target, now));
         }
     }
 
     /// The thing that the user still believes to be selected.
-    pub fn meant(&self, now: Instant) -> Option<&Target> {
+    pub fn intended_target(&self, now: Instant) -> Option<&Target> {
         let (target, at) = self.before.as_ref()?;
         (now.saturating_duration_since(*at) < REACTION).then_some(target)
     }
 
     /// The user has pressed a key, and sees what is selected now.
-    pub fn settle(&mut self) {
+    pub fn clear_target(&mut self) {
         self.before = None;
     }
 }
 
 impl App {
     /// True for a letter that is no key, or that follows such a letter within a second. It must do nothing.
-    pub(super) fn is_stray(&mut self, code: KeyCode, now: Instant) -> bool {
+    pub(super) fn is_stray_key(&mut self, code: KeyCode, now: Instant) -> bool {
         let KeyCode::Char(letter) = code else {
             self.haste.typed_at = None;
             return false;
         };
         let is_key = match self.mode {
-            Mode::Browse => command(code, self.meant(now).map(|target| target.kind)).is_some(),
+            Mode::Browse => {
+                find_binding(code, self.intended_target(now).map(|target| target.kind)).is_some()
+            }
             // A no does no harm.
             Mode::Confirm(_) if "nN".contains(letter) => return false,
             Mode::Confirm(_) => "yY".contains(letter),
@@ -69,8 +71,8 @@ impl App {
         self.haste.typed_at = Some(now);
         if is_text {
             let text = self
-                .words()
-                .say("typing detected: wait a second, then press the key again");
+                .translations()
+                .translate("typing detected: wait a second, then press the key again");
             self.notice = Some(Notice {
                 text: text.to_owned(),
                 is_bad: true,

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::grid::{Grid, Sort};
-use super::view::Part;
+use super::view::Pane;
 
 /// All that a list depends on, beside the data and the language.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Made {
+pub struct GridCacheKey {
     /// The filter.
     pub filter: String,
     /// The order.
@@ -21,11 +21,11 @@ pub struct Made {
 
 /// The latest list of each part of the screen.
 #[derive(Debug, Default)]
-pub struct KeptGrids(RefCell<BTreeMap<Part, (Made, Arc<Grid>)>>);
+pub struct GridCache(RefCell<BTreeMap<Pane, (GridCacheKey, Arc<Grid>)>>);
 
-impl KeptGrids {
+impl GridCache {
     /// The list of a part. It is made anew unless the last one was made in the same way.
-    pub fn get(&self, part: Part, made: Made, make: impl FnOnce() -> Grid) -> Arc<Grid> {
+    pub fn get(&self, part: Pane, made: GridCacheKey, make: impl FnOnce() -> Grid) -> Arc<Grid> {
         if let Some((_, grid)) = self.0.borrow().get(&part).filter(|(own, _)| *own == made) {
             return Arc::clone(grid);
         }
@@ -43,21 +43,21 @@ impl KeptGrids {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::console::words::Words;
+    use crate::console::words::Translations;
 
-    fn get(kept: &KeptGrids, filter: &str, second: i64) -> Arc<Grid> {
-        let made = Made {
+    fn get(kept: &GridCache, filter: &str, second: i64) -> Arc<Grid> {
+        let made = GridCacheKey {
             filter: filter.to_owned(),
             sort: None,
             second: Some(second),
         };
-        let make = || Grid::new(&[], Vec::new(), &Words::default());
-        kept.get(Part::Agents, made, make)
+        let make = || Grid::new(&[], Vec::new(), &Translations::default());
+        kept.get(Pane::Agents, made, make)
     }
 
     #[test]
     fn list_is_made_once_until_something_changes() {
-        let mut kept = KeptGrids::default();
+        let mut kept = GridCache::default();
         let first = get(&kept, "", 1);
         assert!(Arc::ptr_eq(&first, &get(&kept, "", 1)));
         let later = get(&kept, "", 2);

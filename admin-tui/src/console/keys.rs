@@ -3,8 +3,8 @@
 
 use crossterm::event::KeyCode;
 
-use super::grid::Step;
-use super::target::Kind;
+use super::grid::CursorMove;
+use super::target::TargetKind;
 use super::view::View;
 
 /// A deed that concerns the selected thing.
@@ -122,7 +122,7 @@ pub enum Verb {
 
 /// Effect of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Act {
+pub enum ConsoleKeyAction {
     /// Shows a view.
     Show(View),
     /// Goes on to the next part of the screen, or to the next view.
@@ -130,7 +130,7 @@ pub enum Act {
     /// Goes back to the part or view before.
     Previous,
     /// Moves in the list or the details.
-    Go(Step),
+    Go(CursorMove),
     /// Opens the selected row.
     Open,
     /// Leaves details, help, a filter or a view.
@@ -165,9 +165,9 @@ pub enum Act {
     Tell(&'static str),
 }
 
-impl Act {
+impl ConsoleKeyAction {
     /// True if it changes something at the exchange.
-    pub fn changes(self) -> bool {
+    pub fn is_mutating(self) -> bool {
         matches!(self, Self::Undo | Self::New | Self::Settings)
             || matches!(self, Self::Do(verb) if verb != Verb::DryRun)
     }
@@ -185,9 +185,9 @@ pub struct Binding {
     /// Its line in the help.
     pub help: &'static str,
     /// The things that it is for; none for a command that needs no thing.
-    pub on: &'static [Kind],
+    pub on: &'static [TargetKind],
     /// Its effect.
-    pub act: Act,
+    pub act: ConsoleKeyAction,
 }
 
 macro_rules! bindings {
@@ -203,9 +203,9 @@ macro_rules! bindings {
     };
 }
 
-use Act::Do;
+use ConsoleKeyAction::Do;
 use KeyCode::{BackTab, Char, Down, End, Enter, Esc, Home, Left, PageDown, PageUp, Right, Tab, Up};
-use Kind::{
+use TargetKind::{
     Agent, Call, Callback, Campaign, Case, Customer, Hours, Message, Node, Phone, Talk, Task,
     Trunk, Unreached,
 };
@@ -213,22 +213,22 @@ use Kind::{
 /// Every command, in the order of the key bar. Sections of the help begin where the things change.
 #[rustfmt::skip]
 pub static BINDINGS: &[Binding] = bindings![
-    "Enter" [Enter, Right] "open" "open the selected row" [] Act::Open;
-    "Esc" [Esc, Left] "back" "close details, filter or view" [] Act::Back;
-    "Tab" [Tab] "panel" "next panel or view" [] Act::Next;
-    "/" [Char('/')] "find" "search, or filter the current list" [] Act::Find;
-    "N" [Char('N')] "new" "add an agent, queue, holiday or IVR menu" [] Act::New;
-    "O" [Char('O')] "settings" "settings: greetings, hours, IVR and more" [] Act::Settings;
-    "s" [Char('s')] "sort" "sort by the next column" [] Act::Sort;
+    "Enter" [Enter, Right] "open" "open the selected row" [] ConsoleKeyAction::Open;
+    "Esc" [Esc, Left] "back" "close details, filter or view" [] ConsoleKeyAction::Back;
+    "Tab" [Tab] "panel" "next panel or view" [] ConsoleKeyAction::Next;
+    "/" [Char('/')] "find" "search, or filter the current list" [] ConsoleKeyAction::Find;
+    "N" [Char('N')] "new" "add an agent, queue, holiday or IVR menu" [] ConsoleKeyAction::New;
+    "O" [Char('O')] "settings" "settings: greetings, hours, IVR and more" [] ConsoleKeyAction::Settings;
+    "s" [Char('s')] "sort" "sort by the next column" [] ConsoleKeyAction::Sort;
     "p" [Char('p')] "not ready" "agent: set Not ready, with a reason code" [Agent] Do(Verb::Pause);
     "r" [Char('r')] "ready" "agent: set Ready or end wrap-up" [Agent] Do(Verb::Ready);
     "i" [Char('i')] "sign in" "agent: sign in" [Agent] Do(Verb::SignIn);
     "o" [Char('o')] "sign out" "agent: sign out" [Agent] Do(Verb::SignOut);
-    "K" [Char('K')] "acknowledge alarm" "alarm: acknowledge" [Kind::Alarm, Kind::Talks, Kind::Cases, Kind::List, Agent, Call, Campaign] Do(Verb::Acknowledge);
+    "K" [Char('K')] "acknowledge alarm" "alarm: acknowledge" [TargetKind::Alarm, TargetKind::Talks, TargetKind::Cases, TargetKind::List, Agent, Call, Campaign] Do(Verb::Acknowledge);
     "I" [Char('I')] "invite" "agent: create an invitation link" [Agent] Do(Verb::Invite);
     "+" [Char('+')] "prioritise" "waiting caller: move to front of queue" [Call] Do(Verb::First);
     "e" [Char('e')] "reserve" "waiting caller: reserve for an agent" [Call] Do(Verb::Prefer);
-    "A" [Char('A')] "lend agent" "waiting caller, queue: lend an agent for 1 h" [Call, Kind::Queue] Do(Verb::Lend);
+    "A" [Char('A')] "lend agent" "waiting caller, queue: lend an agent for 1 h" [Call, TargetKind::Queue] Do(Verb::Lend);
     "x" [Char('x')] "hang up" "call or agent: hang up" [Call, Agent] Do(Verb::HangUp);
     "t" [Char('t')] "transfer" "call or agent: blind transfer" [Call, Agent] Do(Verb::PassOn);
     "l" [Char('l')] "listen" "call or agent: listen (silent monitoring)" [Call, Agent] Do(Verb::Listen);
@@ -263,14 +263,14 @@ pub static BINDINGS: &[Binding] = bindings![
     "h" [Char('h')] "play" "completed call: play the recording" [Talk] Do(Verb::Hear);
     "m" [Char('m')] "score" "completed call: score the recording" [Talk] Do(Verb::Mark);
     "v" [Char('v')] "review" "completed call: add to the review list" [Talk] Do(Verb::Review);
-    "o" [Char('o')] "link" "review: link to the review page" [Kind::Review] Do(Verb::Link);
+    "o" [Char('o')] "link" "review: link to the review page" [TargetKind::Review] Do(Verb::Link);
     "h" [Char('h')] "play" "voicemail: play on your phone" [Message] Do(Verb::Hear);
     "t" [Char('t')] "assign" "voicemail: assign to an agent or queue" [Message] Do(Verb::Give);
     "x" [Char('x')] "delete" "voicemail: delete" [Message] Do(Verb::Delete);
-    "t" [Char('t')] "transfer" "conversation: transfer to a queue or agent" [Kind::Conversation] Do(Verb::PassOn);
-    "x" [Char('x')] "close" "conversation: close" [Kind::Conversation] Do(Verb::Settle);
-    "r" [Char('r')] "retry" "message: resend, or queue for an agent" [Kind::MessageProblem] Do(Verb::Retry);
-    "d" [Char('d')] "dismiss" "message: dismiss the problem" [Kind::MessageProblem] Do(Verb::Dismiss);
+    "t" [Char('t')] "transfer" "conversation: transfer to a queue or agent" [TargetKind::Conversation] Do(Verb::PassOn);
+    "x" [Char('x')] "close" "conversation: close" [TargetKind::Conversation] Do(Verb::Settle);
+    "r" [Char('r')] "retry" "message: resend, or queue for an agent" [TargetKind::MessageProblem] Do(Verb::Retry);
+    "d" [Char('d')] "dismiss" "message: dismiss the problem" [TargetKind::MessageProblem] Do(Verb::Dismiss);
     "f" [Char('f')] "forward" "phone: forward all calls" [Phone] Do(Verb::Forward);
     "d" [Char('d')] "DND on" "phone: enable do not disturb (DND)" [Phone] Do(Verb::Silence);
     "r" [Char('r')] "DND off" "phone: disable DND" [Phone] Do(Verb::Ring);
@@ -279,53 +279,53 @@ pub static BINDINGS: &[Binding] = bindings![
     "o" [Char('o')] "force open" "business hours: open temporarily" [Hours] Do(Verb::Open);
     "c" [Char('c')] "force closed" "business hours: close temporarily" [Hours] Do(Verb::Close);
     "r" [Char('r')] "clear override" "business hours: clear the override" [Hours] Do(Verb::Follow);
-    "E" [Char('E')] "edit" "edit the settings of the selected row" [Agent, Kind::Queue, Hours, Phone, Kind::Mailbox] Do(Verb::Edit);
-    "u" [Char('u')] "undo" "undo the last action" [] Act::Undo;
-    ":" [Char(':')] "go to" "find a view or command by name" [] Act::Command;
-    "?" [Char('?')] "keys" "this help" [] Act::Help;
-    "q" [Char('q')] "quit" "quit (also Ctrl-C)" [] Act::Quit;
-    "L" [Char('L')] "language" "switch language" [] Act::Language;
-    "P" [Char('P')] "my phone" "set your extension" [] Act::Phone;
-    "1" [Char('1')] "" "overview" [] Act::Show(View::Now);
-    "2" [Char('2')] "" "queues" [] Act::Show(View::Queues);
-    "3" [Char('3')] "" "agents" [] Act::Show(View::Agents);
-    "4" [Char('4')] "" "calls" [] Act::Show(View::Calls);
-    "5" [Char('5')] "" "registered phones" [] Act::Show(View::Phones);
-    "6" [Char('6')] "" "nodes" [] Act::Show(View::Nodes);
-    "7" [Char('7')] "" "alarms" [] Act::Show(View::Alarms);
-    "8" [Char('8')] "" "trunks" [] Act::Show(View::Trunks);
-    "9" [Char('9')] "" "abandoned callers not yet reached" [] Act::Show(View::Unreached);
-    "0" [Char('0')] "" "voicemail boxes" [] Act::Show(View::Mailboxes);
-    "C" [Char('C')] "" "cases, overdue first" [] Act::Show(View::Cases);
-    "W" [Char('W')] "" "call reasons: cases by type and product" [] Act::Show(View::Causes);
-    "M" [Char('M')] "" "campaigns" [] Act::Show(View::Campaigns);
-    "V" [Char('V')] "" "customers: data coverage and segments" [] Act::Show(View::Steps);
-    "H" [Char('H')] "" "recordings: play and score" [] Act::Show(View::Recordings);
-    "Q" [Char('Q')] "" "quality reviews" [] Act::Show(View::Reviews);
-    "D" [Char('D')] "" "call history: search and play" [] Act::Show(View::History);
-    "X" [Char('X')] "" "conversations: chat, e-mail, SMS" [] Act::Show(View::Conversations);
-    "Shift-Tab" [BackTab] "" "previous panel or view" [] Act::Previous;
-    "S" [Char('S')] "" "reverse the sort order" [] Act::Turn;
-    "j ↓" [Char('j'), Down] "" "move down" [] Act::Go(Step::Down);
-    "k ↑" [Char('k'), Up] "" "move up" [] Act::Go(Step::Up);
-    "PgDn" [PageDown] "" "page down" [] Act::Go(Step::PageDown);
-    "PgUp" [PageUp] "" "page up" [] Act::Go(Step::PageUp);
-    "g Home" [Char('g'), Home] "" "first row" [] Act::Go(Step::First);
-    "G End" [Char('G'), End] "" "last row" [] Act::Go(Step::Last);
-    "R" [Char('R')] "" "toggle read-only mode" [] Act::ReadOnly;
+    "E" [Char('E')] "edit" "edit the settings of the selected row" [Agent, TargetKind::Queue, Hours, Phone, TargetKind::Mailbox] Do(Verb::Edit);
+    "u" [Char('u')] "undo" "undo the last action" [] ConsoleKeyAction::Undo;
+    ":" [Char(':')] "go to" "find a view or command by name" [] ConsoleKeyAction::Command;
+    "?" [Char('?')] "keys" "this help" [] ConsoleKeyAction::Help;
+    "q" [Char('q')] "quit" "quit (also Ctrl-C)" [] ConsoleKeyAction::Quit;
+    "L" [Char('L')] "language" "switch language" [] ConsoleKeyAction::Language;
+    "P" [Char('P')] "my phone" "set your extension" [] ConsoleKeyAction::Phone;
+    "1" [Char('1')] "" "overview" [] ConsoleKeyAction::Show(View::Now);
+    "2" [Char('2')] "" "queues" [] ConsoleKeyAction::Show(View::Queues);
+    "3" [Char('3')] "" "agents" [] ConsoleKeyAction::Show(View::Agents);
+    "4" [Char('4')] "" "calls" [] ConsoleKeyAction::Show(View::Calls);
+    "5" [Char('5')] "" "registered phones" [] ConsoleKeyAction::Show(View::Phones);
+    "6" [Char('6')] "" "nodes" [] ConsoleKeyAction::Show(View::Nodes);
+    "7" [Char('7')] "" "alarms" [] ConsoleKeyAction::Show(View::Alarms);
+    "8" [Char('8')] "" "trunks" [] ConsoleKeyAction::Show(View::Trunks);
+    "9" [Char('9')] "" "abandoned callers not yet reached" [] ConsoleKeyAction::Show(View::Unreached);
+    "0" [Char('0')] "" "voicemail boxes" [] ConsoleKeyAction::Show(View::Mailboxes);
+    "C" [Char('C')] "" "cases, overdue first" [] ConsoleKeyAction::Show(View::Cases);
+    "W" [Char('W')] "" "call reasons: cases by type and product" [] ConsoleKeyAction::Show(View::Causes);
+    "M" [Char('M')] "" "campaigns" [] ConsoleKeyAction::Show(View::Campaigns);
+    "V" [Char('V')] "" "customers: data coverage and segments" [] ConsoleKeyAction::Show(View::Steps);
+    "H" [Char('H')] "" "recordings: play and score" [] ConsoleKeyAction::Show(View::Recordings);
+    "Q" [Char('Q')] "" "quality reviews" [] ConsoleKeyAction::Show(View::Reviews);
+    "D" [Char('D')] "" "call history: search and play" [] ConsoleKeyAction::Show(View::History);
+    "X" [Char('X')] "" "conversations: chat, e-mail, SMS" [] ConsoleKeyAction::Show(View::Conversations);
+    "Shift-Tab" [BackTab] "" "previous panel or view" [] ConsoleKeyAction::Previous;
+    "S" [Char('S')] "" "reverse the sort order" [] ConsoleKeyAction::Turn;
+    "j ↓" [Char('j'), Down] "" "move down" [] ConsoleKeyAction::Go(CursorMove::Down);
+    "k ↑" [Char('k'), Up] "" "move up" [] ConsoleKeyAction::Go(CursorMove::Up);
+    "PgDn" [PageDown] "" "page down" [] ConsoleKeyAction::Go(CursorMove::PageDown);
+    "PgUp" [PageUp] "" "page up" [] ConsoleKeyAction::Go(CursorMove::PageUp);
+    "g Home" [Char('g'), Home] "" "first row" [] ConsoleKeyAction::Go(CursorMove::First);
+    "G End" [Char('G'), End] "" "last row" [] ConsoleKeyAction::Go(CursorMove::Last);
+    "R" [Char('R')] "" "toggle read-only mode" [] ConsoleKeyAction::ReadOnly;
 ];
 
 impl Binding {
     /// True if the command is for a thing of this kind, or needs none.
-    pub fn is_for(&self, kind: Option<Kind>) -> bool {
+    pub fn applies_to(&self, kind: Option<TargetKind>) -> bool {
         self.on.is_empty() || kind.is_some_and(|kind| self.on.contains(&kind))
     }
 }
 
 /// The command that a key gives while a thing of this kind is selected.
-pub fn command(code: KeyCode, kind: Option<Kind>) -> Option<&'static Binding> {
+pub fn find_binding(code: KeyCode, kind: Option<TargetKind>) -> Option<&'static Binding> {
     let mut all = BINDINGS.iter();
-    all.find(|binding| binding.is_for(kind) && binding.keys.contains(&code))
+    all.find(|binding| binding.applies_to(kind) && binding.keys.contains(&code))
 }
 
 #[cfg(test)]
@@ -335,9 +335,9 @@ mod tests {
     #[test]
     fn no_key_has_two_meanings_for_one_thing() {
         let overlap = |a: &Binding, b: &Binding| {
-            let is_for = |one: &Binding, kind| one.is_for(Some(kind));
+            let is_for = |one: &Binding, kind| one.applies_to(Some(kind));
             let mut kinds = [a.on, b.on].concat();
-            kinds.push(Kind::Queue);
+            kinds.push(TargetKind::Queue);
             kinds
                 .iter()
                 .any(|kind| is_for(a, *kind) && is_for(b, *kind))
@@ -355,12 +355,12 @@ mod tests {
         for (key, kind, act) in [
             ('r', Some(Agent), Some(Do(Verb::Ready))),
             ('r', Some(Node), Some(Do(Verb::PutBack))),
-            ('r', Some(Kind::Queue), None),
+            ('r', Some(TargetKind::Queue), None),
             ('x', Some(Agent), Some(Do(Verb::HangUp))),
             ('x', None, None),
-            ('2', None, Some(Act::Show(View::Queues))),
+            ('2', None, Some(ConsoleKeyAction::Show(View::Queues))),
         ] {
-            let found = command(Char(key), kind).map(|binding| binding.act);
+            let found = find_binding(Char(key), kind).map(|binding| binding.act);
             assert_eq!(found, act, "{key} {kind:?}");
         }
     }

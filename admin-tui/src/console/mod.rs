@@ -4,15 +4,15 @@
 //! | Module | Content |
 //! |---|---|
 //! | [`app`] | state; messages in, effects out |
-//! | [`act`], [`ask`] | acts on the selected thing, and the questions that they need |
+//! | [`spawn_action`], [`spawn_fetch`] | acts on the selected thing, and the questions that they need |
 //! | [`form`] | configuration forms and their requests |
 //! | [`passing`] | transfers that have begun, and how they end |
 //! | [`view`], [`target`] | screens and their lists; things that rows stand for |
 //! | [`keys`], [`mouse`] | the table of all commands; clicks |
-//! | [`need`], [`haste`] | which commands make sense now; rows that move under the hand |
+//! | [`need`], [`priority`] | which commands make sense now; rows that move under the hand |
 //! | [`words`] | the language of the screen |
 //! | [`model`], [`trial`] | the latest answers |
-//! | [`wants`], [`paths`], [`due`] | the data that the screen shows, and which requests for it are due |
+//! | [`subscribes_to`], [`paths`], [`due`] | the data that the screen shows, and which requests for it are due |
 //! | [`grid`], [`kept`] | lists: columns, filter, order, selection; lists that were made already |
 //! | [`views`] | content of each list, and of each thing that is opened |
 //! | [`draw`] | the screen |
@@ -95,7 +95,7 @@ pub fn run(client: Client, wanted: &ConsoleArgs) -> Result<(), Failure> {
     if wanted.texts {
         return crate::render::print(words::EXAMPLE).map_err(broken);
     }
-    let languages = Languages::begin(wanted.language.as_deref())?;
+    let languages = Languages::load(wanted.language.as_deref())?;
     let mut app = App::new(languages, wanted.phone.clone());
     app.is_read_only = wanted.readonly;
     app.has_browser = has_desktop();
@@ -131,7 +131,7 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
     let mut terminate = signal(SignalKind::terminate())?;
     let mut hang_up = signal(SignalKind::hangup())?;
     let theme = Theme::from_env();
-    let mut screen = Screen::take(with_mouse)?;
+    let mut screen = Screen::enter(with_mouse)?;
     let (typed, mut keys) = mpsc::channel(limits::MESSAGES_MAX);
     tokio::spawn(read_keys(typed));
     let mut tick = tokio::time::interval(limits::TICK_INTERVAL);
@@ -139,8 +139,8 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
     let mut drawn: Option<Instant> = None;
     let mut second = None;
     let mut undrawn_since: Option<Instant> = None;
-    tokio::spawn(feed::stream(client.clone(), to.clone()));
-    tokio::spawn(feed::learn(client.clone()));
+    tokio::spawn(feed::stream_events(client.clone(), to.clone()));
+    tokio::spawn(feed::run_discovery(client.clone()));
     loop {
         let msg = tokio::select! {
             key = keys.recv() => match key {
@@ -161,11 +161,11 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
         for effect in app.handle(msg, now) {
             match effect {
                 Effect::Quit => return Ok(()),
-                Effect::Ask(ask) => feed::ask(&client, ask, &to),
-                Effect::Do(deed) => feed::act(&client, deed, &to),
+                Effect::Ask(ask) => feed::spawn_fetch(&client, ask, &to),
+                Effect::Do(deed) => feed::spawn_action(&client, deed, &to),
                 Effect::Form(job) => form::job::spawn(&client, job, &to),
-                Effect::Link(call) => feed::link(&client, call, &to),
-                Effect::Copy(text) => screen.copy(&text)?,
+                Effect::Link(call) => feed::create_link(&client, call, &to),
+                Effect::Copy(text) => screen.copy_to_clipboard(&text)?,
                 // The link stays on the screen, for the case that no browser opens.
                 Effect::Browse(link) => drop(spawn_blocking(move || open::that_detached(link))),
             }

@@ -5,14 +5,14 @@ use std::time::Instant;
 
 use jiff::tz::TimeZone;
 use strowger_api::{
-    self as api, Agent, Board, Call, Callback, Campaign, Case, CaseKind, CasePage, Cdr, Cluster,
-    Customer, CustomerCard, Figures, Hours, Mailbox, Message, Node, PastVersion, Recording,
-    Registration, Report, Task, TaskPage, Trunk, Unreached, UnwrittenCall,
+    self as api, AbandonedCaller, Agent, Board, Call, CallStats, Callback, Campaign, Case,
+    CaseKind, CasePage, Cdr, Cluster, Customer, CustomerCard, Hours, Mailbox, Node, PastVersion,
+    PendingWriteBack, Recording, Registration, Report, Task, TaskPage, Trunk, VoicemailMessage,
 };
 use strowger_api::{Canary, KpiTarget};
 
-use super::due::{Books, Freshness};
-use super::trial::{Trial, TrialPart};
+use super::due::{FetchScheduler, Freshness};
+use super::trial::{DryRunPage, DryRunProgress};
 use crate::text;
 
 /// A kind of data that the console requests.
@@ -164,7 +164,7 @@ impl Topic {
     }
 
     /// True if a node may have much to read for an answer.
-    pub fn takes_long(self) -> bool {
+    pub fn is_slow(self) -> bool {
         matches!(
             self,
             Self::Talks
@@ -182,12 +182,12 @@ impl Topic {
 /// Something that the exchange has told about one thing. The answer itself does not name the thing, but the path at
 /// which it was asked for does.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Told<T> {
+pub struct PathResponse<T> {
     path: String,
     value: T,
 }
 
-impl<T> Told<T> {
+impl<T> PathResponse<T> {
     /// A value that was told at this path.
     pub fn new(path: &str, value: T) -> Self {
         let path = path.to_owned();
@@ -195,14 +195,14 @@ impl<T> Told<T> {
     }
 
     /// The value, if it was told at this path.
-    pub fn at(&self, path: &str) -> Option<&T> {
+    pub fn for_path(&self, path: &str) -> Option<&T> {
         (self.path == path).then_some(&self.value)
     }
 }
 
 /// The records of one kind that belong to a customer, the newest first.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Belongings {
+pub struct CustomerRecords {
     /// The kind with its fields.
     pub kind: api::Kind,
     /// The records.
@@ -211,7 +211,7 @@ pub struct Belongings {
 
 /// Cases of the last 30 days: what makes people call.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Causes {
+pub struct CaseCauses {
     /// By kind.
     pub kinds: Vec<api::CaseCount>,
     /// By product.
@@ -220,9 +220,9 @@ pub struct Causes {
 
 /// Customers by the four steps, and by segment.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Steps {
+pub struct FunnelData {
     /// The steps.
-    pub steps: api::CustomerSteps,
+    pub steps: api::SalesFunnel,
     /// The segments, with the last look at all customers.
     pub segments: api::CustomerSegments,
 }
@@ -240,7 +240,7 @@ pub struct Transcript {
 
 /// An answer to a request.
 #[derive(Clone, Debug)]
-pub enum Answer {
+pub enum TopicResponse {
     /// To [`Topic::Board`].
     Board(Box<Board>),
     /// To [`Topic::Agents`].
@@ -248,13 +248,13 @@ pub enum Answer {
     /// To [`Topic::Calls`].
     Calls(Vec<Call>),
     /// To [`Topic::Unreached`].
-    Unreached(Vec<Unreached>),
+    Unreached(Vec<AbandonedCaller>),
     /// To [`Topic::Callbacks`].
     Callbacks(Vec<Callback>),
     /// To [`Topic::Mailboxes`].
     Mailboxes(Vec<Mailbox>),
     /// To [`Topic::Messages`].
-    Messages(Vec<Message>),
+    Messages(Vec<VoicemailMessage>),
     /// To [`Topic::Phones`].
     Phones(Vec<Registration>),
     /// To [`Topic::Nodes`].
@@ -284,17 +284,17 @@ pub enum Answer {
     /// To [`Topic::Card`].
     Card(Box<CustomerCard>),
     /// To [`Topic::Belongings`].
-    Belongings(Told<Vec<Belongings>>),
+    Belongings(PathResponse<Vec<CustomerRecords>>),
     /// To [`Topic::OwnCases`].
-    OwnCases(Told<CasePage>),
+    OwnCases(PathResponse<CasePage>),
     /// To [`Topic::Versions`].
-    Versions(Told<Vec<PastVersion>>),
+    Versions(PathResponse<Vec<PastVersion>>),
     /// To [`Topic::Talk`].
     Talk(Box<Cdr>),
     /// To [`Topic::Outcomes`].
-    Outcomes(Told<Vec<Figures>>),
+    Outcomes(PathResponse<Vec<CallStats>>),
     /// To [`Topic::Talks`].
-    Talks(Told<Vec<Cdr>>),
+    Talks(PathResponse<Vec<Cdr>>),
     /// To [`Topic::Cases`].
     Cases(CasePage),
     /// To [`Topic::Case`].
@@ -302,32 +302,32 @@ pub enum Answer {
     /// To [`Topic::CaseKinds`].
     CaseKinds(Vec<CaseKind>),
     /// To [`Topic::Causes`].
-    Causes(Causes),
+    Causes(CaseCauses),
     /// To [`Topic::Campaigns`].
     Campaigns(Vec<Campaign>),
     /// To [`Topic::Tasks`].
-    Tasks(Told<TaskPage>),
+    Tasks(PathResponse<TaskPage>),
     /// To [`Topic::Task`].
     Task(Box<Task>),
     /// To [`Topic::Trial`].
-    Trial(TrialPart),
+    Trial(DryRunPage),
     /// To [`Topic::Steps`].
-    Steps(Box<Steps>),
+    Steps(Box<FunnelData>),
     /// To [`Topic::Members`].
-    Members(Told<Vec<Customer>>),
+    Members(PathResponse<Vec<Customer>>),
     /// To [`Topic::Reports`].
     Reports(Vec<Report>),
     /// To [`Topic::Unwritten`].
-    Unwritten(Vec<UnwrittenCall>),
+    Unwritten(Vec<PendingWriteBack>),
     /// To [`Topic::Targets`].
     Targets((Vec<KpiTarget>, Vec<Canary>)),
     /// To [`Topic::Recordings`].
     Recordings(Vec<Recording>),
     /// To [`Topic::History`].
-    History(Told<Option<api::CdrPage>>),
+    History(PathResponse<Option<api::CdrPage>>),
 }
 
-impl Answer {
+impl TopicResponse {
     /// The topic it answers.
     pub fn topic(&self) -> Topic {
         match self {
@@ -379,7 +379,7 @@ impl Answer {
 
 /// The topics that an event of this type may concern; none if it may concern all. Those of [`Topic::OF_ONE`] are
 /// concerned only if the event names the thing.
-pub fn concerned(event: &str) -> &'static [Topic] {
+pub fn affected_topics(event: &str) -> &'static [Topic] {
     match event.split('.').next().unwrap_or_default() {
         "agent" => &[Topic::Board, Topic::Agents],
         "call" => &[
@@ -430,13 +430,13 @@ pub struct Model {
     /// Live calls.
     pub calls: Vec<Call>,
     /// Callers who gave up and were not reached since.
-    pub unreached: Vec<Unreached>,
+    pub unreached: Vec<AbandonedCaller>,
     /// Callbacks.
     pub callbacks: Vec<Callback>,
     /// Mailboxes.
     pub mailboxes: Vec<Mailbox>,
     /// The messages of the mailbox that is open.
-    pub messages: Vec<Message>,
+    pub messages: Vec<VoicemailMessage>,
     /// Registered phones.
     pub phones: Vec<Registration>,
     /// Nodes.
@@ -466,17 +466,17 @@ pub struct Model {
     /// The customer who is open.
     pub card: Option<Box<CustomerCard>>,
     /// The records of that customer.
-    pub belongings: Told<Vec<Belongings>>,
+    pub belongings: PathResponse<Vec<CustomerRecords>>,
     /// The cases of that customer.
-    pub own_cases: Told<CasePage>,
+    pub own_cases: PathResponse<CasePage>,
     /// The changes of the customer or case that is open.
-    pub versions: Told<Vec<PastVersion>>,
+    pub versions: PathResponse<Vec<PastVersion>>,
     /// The call that is open and over.
     pub talk: Option<Box<Cdr>>,
     /// Today's figures of the queue or agent that is open.
-    pub outcomes: Told<Vec<Figures>>,
+    pub outcomes: PathResponse<Vec<CallStats>>,
     /// The calls with one of its outcomes.
-    pub talks: Told<Vec<Cdr>>,
+    pub talks: PathResponse<Vec<Cdr>>,
     /// Cases.
     pub cases: CasePage,
     /// The case that is open.
@@ -484,31 +484,31 @@ pub struct Model {
     /// The kinds of case.
     pub case_kinds: Vec<CaseKind>,
     /// Cases by kind and product.
-    pub causes: Causes,
+    pub causes: CaseCauses,
     /// Campaigns.
     pub campaigns: Vec<Campaign>,
     /// Tasks of the campaign that is open.
-    pub tasks: Told<TaskPage>,
+    pub tasks: PathResponse<TaskPage>,
     /// The task that is open.
     pub task: Option<Box<Task>>,
     /// The dry run that is open.
-    pub trial: Trial,
+    pub trial: DryRunProgress,
     /// Customers by step and segment.
-    pub steps: Box<Steps>,
+    pub steps: Box<FunnelData>,
     /// Customers of the segment that is open.
-    pub members: Told<Vec<Customer>>,
+    pub members: PathResponse<Vec<Customer>>,
     /// Reports.
     pub reports: Vec<Report>,
     /// Calls that are still to be written to a company's own system.
-    pub unwritten: Vec<UnwrittenCall>,
+    pub unwritten: Vec<PendingWriteBack>,
     /// Targets and canaries.
     pub targets: (Vec<KpiTarget>, Vec<Canary>),
     /// Recordings, newest first.
     pub recordings: Vec<Recording>,
     /// The latest search of finished calls.
-    pub history: Told<Option<api::CdrPage>>,
+    pub history: PathResponse<Option<api::CdrPage>>,
     /// Which requests are due.
-    pub books: Books,
+    pub books: FetchScheduler,
     clock: Option<(i64, Instant)>,
     zone: Option<TimeZone>,
 }
@@ -522,58 +522,58 @@ fn put<T: PartialEq>(place: &mut T, value: T) -> bool {
 
 impl Model {
     /// Stores an answer. False if it says what is known already, so that nothing has to be drawn.
-    pub fn fold(&mut self, answer: Answer, now: Instant) -> bool {
-        self.books.answered(answer.topic(), now);
+    pub fn update(&mut self, answer: TopicResponse, now: Instant) -> bool {
+        self.books.on_response(answer.topic(), now);
         match answer {
-            Answer::Board(mut board) => {
+            TopicResponse::Board(mut board) => {
                 let at = std::mem::take(&mut board.at);
                 self.clock = text::instant_ms(&at).map(|at| (at, now));
                 put(&mut self.board, *board)
             }
-            Answer::Agents(agents) => put(&mut self.agents, agents),
-            Answer::Calls(calls) => put(&mut self.calls, calls),
-            Answer::Unreached(callers) => put(&mut self.unreached, callers),
-            Answer::Callbacks(callbacks) => put(&mut self.callbacks, callbacks),
-            Answer::Mailboxes(mailboxes) => put(&mut self.mailboxes, mailboxes),
-            Answer::Messages(messages) => put(&mut self.messages, messages),
-            Answer::Phones(phones) => put(&mut self.phones, phones),
-            Answer::Nodes(nodes) => put(&mut self.nodes, nodes),
-            Answer::Cluster(cluster) => {
+            TopicResponse::Agents(agents) => put(&mut self.agents, agents),
+            TopicResponse::Calls(calls) => put(&mut self.calls, calls),
+            TopicResponse::Unreached(callers) => put(&mut self.unreached, callers),
+            TopicResponse::Callbacks(callbacks) => put(&mut self.callbacks, callbacks),
+            TopicResponse::Mailboxes(mailboxes) => put(&mut self.mailboxes, mailboxes),
+            TopicResponse::Messages(messages) => put(&mut self.messages, messages),
+            TopicResponse::Phones(phones) => put(&mut self.phones, phones),
+            TopicResponse::Nodes(nodes) => put(&mut self.nodes, nodes),
+            TopicResponse::Cluster(cluster) => {
                 self.zone = TimeZone::get(&cluster.timezone).ok();
                 put(&mut self.cluster, Some(cluster))
             }
-            Answer::Trunks(trunks) => put(&mut self.trunks, trunks),
-            Answer::Conversations(new) => put(&mut self.conversations, new),
-            Answer::MessageProblems(new) => put(&mut self.message_problems, new),
-            Answer::Reviews(new) => put(&mut self.reviews, new),
-            Answer::Review(new) => put(&mut self.review, Some(new)),
-            Answer::Transcript(new) => put(&mut self.transcript, new),
-            Answer::Actors(actors) => put(&mut self.actors, actors),
-            Answer::Adherence(agents) => put(&mut self.adherence, agents),
-            Answer::Hours(hours) => put(&mut self.hours, hours),
-            Answer::Customers(customers) => put(&mut self.customers, customers),
-            Answer::Card(card) => put(&mut self.card, Some(card)),
-            Answer::Belongings(told) => put(&mut self.belongings, told),
-            Answer::OwnCases(told) => put(&mut self.own_cases, told),
-            Answer::Versions(told) => put(&mut self.versions, told),
-            Answer::Talk(talk) => put(&mut self.talk, Some(talk)),
-            Answer::Outcomes(told) => put(&mut self.outcomes, told),
-            Answer::Talks(told) => put(&mut self.talks, told),
-            Answer::Cases(cases) => put(&mut self.cases, cases),
-            Answer::Case(case) => put(&mut self.case, Some(case)),
-            Answer::CaseKinds(kinds) => put(&mut self.case_kinds, kinds),
-            Answer::Causes(causes) => put(&mut self.causes, causes),
-            Answer::Campaigns(campaigns) => put(&mut self.campaigns, campaigns),
-            Answer::Tasks(told) => put(&mut self.tasks, told),
-            Answer::Task(task) => put(&mut self.task, Some(task)),
-            Answer::Trial(part) => self.trial.add(part),
-            Answer::Steps(steps) => put(&mut self.steps, steps),
-            Answer::Members(told) => put(&mut self.members, told),
-            Answer::Reports(reports) => put(&mut self.reports, reports),
-            Answer::Unwritten(calls) => put(&mut self.unwritten, calls),
-            Answer::Targets(targets) => put(&mut self.targets, targets),
-            Answer::History(told) => put(&mut self.history, told),
-            Answer::Recordings(recordings) => put(&mut self.recordings, recordings),
+            TopicResponse::Trunks(trunks) => put(&mut self.trunks, trunks),
+            TopicResponse::Conversations(new) => put(&mut self.conversations, new),
+            TopicResponse::MessageProblems(new) => put(&mut self.message_problems, new),
+            TopicResponse::Reviews(new) => put(&mut self.reviews, new),
+            TopicResponse::Review(new) => put(&mut self.review, Some(new)),
+            TopicResponse::Transcript(new) => put(&mut self.transcript, new),
+            TopicResponse::Actors(actors) => put(&mut self.actors, actors),
+            TopicResponse::Adherence(agents) => put(&mut self.adherence, agents),
+            TopicResponse::Hours(hours) => put(&mut self.hours, hours),
+            TopicResponse::Customers(customers) => put(&mut self.customers, customers),
+            TopicResponse::Card(card) => put(&mut self.card, Some(card)),
+            TopicResponse::Belongings(told) => put(&mut self.belongings, told),
+            TopicResponse::OwnCases(told) => put(&mut self.own_cases, told),
+            TopicResponse::Versions(told) => put(&mut self.versions, told),
+            TopicResponse::Talk(talk) => put(&mut self.talk, Some(talk)),
+            TopicResponse::Outcomes(told) => put(&mut self.outcomes, told),
+            TopicResponse::Talks(told) => put(&mut self.talks, told),
+            TopicResponse::Cases(cases) => put(&mut self.cases, cases),
+            TopicResponse::Case(case) => put(&mut self.case, Some(case)),
+            TopicResponse::CaseKinds(kinds) => put(&mut self.case_kinds, kinds),
+            TopicResponse::Causes(causes) => put(&mut self.causes, causes),
+            TopicResponse::Campaigns(campaigns) => put(&mut self.campaigns, campaigns),
+            TopicResponse::Tasks(told) => put(&mut self.tasks, told),
+            TopicResponse::Task(task) => put(&mut self.task, Some(task)),
+            TopicResponse::Trial(part) => self.trial.add(part),
+            TopicResponse::Steps(steps) => put(&mut self.steps, steps),
+            TopicResponse::Members(told) => put(&mut self.members, told),
+            TopicResponse::Reports(reports) => put(&mut self.reports, reports),
+            TopicResponse::Unwritten(calls) => put(&mut self.unwritten, calls),
+            TopicResponse::Targets(targets) => put(&mut self.targets, targets),
+            TopicResponse::History(told) => put(&mut self.history, told),
+            TopicResponse::Recordings(recordings) => put(&mut self.recordings, recordings),
         }
     }
 
@@ -583,7 +583,7 @@ impl Model {
     }
 
     /// A time by the clock of the site.
-    pub fn moment(&self, time: &str) -> String {
+    pub fn local_time(&self, time: &str) -> String {
         text::local(time, &self.zone())
     }
 
@@ -656,7 +656,7 @@ impl Model {
     }
 
     /// True if a time was still to come when the exchange answered last.
-    pub fn is_ahead(&self, time: &str) -> bool {
+    pub fn is_future(&self, time: &str) -> bool {
         let now = self.clock.map(|(at, _)| at);
         text::instant_ms(time).is_some_and(|time| now.is_some_and(|now| time > now))
     }
@@ -679,8 +679,8 @@ mod tests {
 
     use super::*;
 
-    fn board(at: &str, calls: u64) -> Answer {
-        Answer::Board(Box::new(Board {
+    fn board(at: &str, calls: u64) -> TopicResponse {
+        TopicResponse::Board(Box::new(Board {
             at: at.to_owned(),
             calls,
             ..Board::default()
@@ -690,7 +690,7 @@ mod tests {
     #[test]
     fn ages_run_on_the_clock_of_the_exchange() {
         let (start, mut model) = (Instant::now(), Model::default());
-        model.fold(board("2026-11-22T01:00:10.000Z", 0), start);
+        model.update(board("2026-11-22T01:00:10.000Z", 0), start);
         let later = start + Duration::from_millis(1_500);
         for (time, passed) in [
             ("2026-11-22T01:00:00.000Z", 11_500),
@@ -703,8 +703,8 @@ mod tests {
     #[test]
     fn an_answer_that_says_nothing_new_changes_nothing() {
         let (now, mut model) = (Instant::now(), Model::default());
-        assert!(model.fold(board("2026-11-22T01:00:10.000Z", 7), now));
-        assert!(!model.fold(board("2026-11-22T01:00:11.000Z", 7), now));
-        assert!(model.fold(board("2026-11-22T01:00:12.000Z", 8), now));
+        assert!(model.update(board("2026-11-22T01:00:10.000Z", 7), now));
+        assert!(!model.update(board("2026-11-22T01:00:11.000Z", 7), now));
+        assert!(model.update(board("2026-11-22T01:00:12.000Z", 8), now));
     }
 }

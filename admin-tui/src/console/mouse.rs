@@ -6,22 +6,22 @@ use crossterm::event::{KeyCode, MouseButton, MouseEvent, MouseEventKind};
 use ratatui::layout::{Position, Rect};
 
 use super::app::{App, Effect, Mode};
-use super::grid::Step;
-use super::keys::Act;
-use super::view::{Part, View};
+use super::grid::CursorMove;
+use super::keys::ConsoleKeyAction;
+use super::view::{Pane, View};
 
 /// Rows by which a turn of the wheel moves.
 const WHEEL_ROWS: usize = 3;
 
 /// Effect of a click.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Hit {
+pub enum ClickAction {
     /// That of this key.
     Key(KeyCode),
     /// Selects a row, and opens it if it was selected.
-    Row(Part, usize),
+    Row(Pane, usize),
     /// Sorts the list by a column, or turns its order round.
-    Head(Part, usize),
+    Head(Pane, usize),
     /// Shows a view.
     Show(View),
     /// Chooses an answer of the question that is open.
@@ -30,16 +30,16 @@ pub enum Hit {
 
 /// A place on the screen that can be clicked.
 #[derive(Clone, Copy, Debug)]
-pub struct Spot {
+pub struct HitArea {
     /// Where it is.
     pub area: Rect,
     /// Effect of a click.
-    pub hit: Hit,
+    pub hit: ClickAction,
 }
 
 impl App {
     /// Handles a click or a turn of the wheel.
-    pub(super) fn mouse(&mut self, mouse: MouseEvent, now: Instant) -> Vec<Effect> {
+    pub(super) fn handle_mouse(&mut self, mouse: MouseEvent, now: Instant) -> Vec<Effect> {
         let place = Position::new(mouse.column, mouse.row);
         // The spot that was drawn last lies on top.
         let mut spots = self.drawn.spots.iter().rev();
@@ -50,20 +50,20 @@ impl App {
                 self.notice = None;
                 hit.map_or_else(Vec::new, |hit| self.click(hit, now))
             }
-            MouseEventKind::ScrollDown => self.wheel(hit, Step::Down, now),
-            MouseEventKind::ScrollUp => self.wheel(hit, Step::Up, now),
+            MouseEventKind::ScrollDown => self.wheel(hit, CursorMove::Down, now),
+            MouseEventKind::ScrollUp => self.wheel(hit, CursorMove::Up, now),
             _ => Vec::new(),
         }
     }
 
-    fn click(&mut self, hit: Hit, now: Instant) -> Vec<Effect> {
+    fn click(&mut self, hit: ClickAction, now: Instant) -> Vec<Effect> {
         match (hit, &mut self.mode) {
-            (Hit::Key(code), _) => return self.press(code, now),
-            (Hit::Answer(place), Mode::Ask(question)) => {
+            (ClickAction::Key(code), _) => return self.handle_key(code, now),
+            (ClickAction::Answer(place), Mode::Ask(question)) => {
                 let reply = question.choose(place);
-                return self.replied(reply, now);
+                return self.on_reply(reply, now);
             }
-            (Hit::Answer(index), Mode::Form(form)) => form.focus = index,
+            (ClickAction::Answer(index), Mode::Form(form)) => form.focus = index,
             // Nothing behind a question or the help can be clicked.
             (
                 _,
@@ -74,17 +74,17 @@ impl App {
                 | Mode::Form(_)
                 | Mode::Credentials(_),
             )
-            | (Hit::Answer(_), _) => {}
-            (Hit::Show(view), _) => self.show(view),
-            (Hit::Row(part, place), _) => {
+            | (ClickAction::Answer(_), _) => {}
+            (ClickAction::Show(view), _) => self.show_view(view),
+            (ClickAction::Row(part, place), _) => {
                 self.mode = Mode::Browse;
                 if self.select(part, place, now) {
-                    return self.act(Act::Open, now);
+                    return self.dispatch(ConsoleKeyAction::Open, now);
                 }
             }
-            (Hit::Head(part, column), _) => match self.sort(part) {
+            (ClickAction::Head(part, column), _) => match self.sort(part) {
                 Some(sort) if sort.column == column => {
-                    self.turn(part);
+                    self.reverse_sort(part);
                 }
                 _ => self.sort_by(part, Some(column), now),
             },
@@ -92,19 +92,20 @@ impl App {
         Vec::new()
     }
 
-    fn wheel(&mut self, hit: Option<Hit>, step: Step, now: Instant) -> Vec<Effect> {
-        let code = if step == Step::Down {
+    fn wheel(&mut self, hit: Option<ClickAction>, step: CursorMove, now: Instant) -> Vec<Effect> {
+        let code = if step == CursorMove::Down {
             KeyCode::Down
         } else {
             KeyCode::Up
         };
-        if let (Some(Hit::Row(part, _) | Hit::Head(part, _)), Mode::Browse) = (hit, &self.mode)
+        if let (Some(ClickAction::Row(part, _) | ClickAction::Head(part, _)), Mode::Browse) =
+            (hit, &self.mode)
             && self.view == View::Now
         {
             self.part = part;
         }
         for _ in 0..WHEEL_ROWS {
-            self.press(code, now);
+            self.handle_key(code, now);
         }
         Vec::new()
     }

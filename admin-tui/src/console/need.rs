@@ -3,26 +3,31 @@
 
 use super::keys::Verb;
 use super::model::Model;
-use super::target::{Kind, Target};
+use super::target::{Target, TargetKind};
 
 /// The place of a command on the key line, the lowest first; `None` if it makes no sense for the thing now.
-pub fn place(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
+pub fn key_priority(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
     match target.kind {
-        _ if verb == Verb::Acknowledge => super::views::unacknowledged(model, target)
-            .map(|_| if target.kind == Kind::Alarm { 0 } else { 8 }),
-        Kind::Agent => of_agent(model, verb, &target.id),
-        Kind::Call => of_call(model, verb, &target.id),
-        Kind::Node => {
+        _ if verb == Verb::Acknowledge => super::views::unacknowledged(model, target).map(|_| {
+            if target.kind == TargetKind::Alarm {
+                0
+            } else {
+                8
+            }
+        }),
+        TargetKind::Agent => of_agent(model, verb, &target.id),
+        TargetKind::Call => of_call(model, verb, &target.id),
+        TargetKind::Node => {
             let node = model.nodes.iter().find(|node| node.id == target.id);
             let is_out = node.is_some_and(|node| node.state == "draining");
             in_or_out(verb, is_out)
         }
-        Kind::Trunk => {
+        TargetKind::Trunk => {
             let trunk = model.trunks.iter().find(|trunk| trunk.name == target.id);
             in_or_out(verb, trunk.is_some_and(|trunk| trunk.off))
         }
-        Kind::Case => of_case(model, verb, &target.id),
-        Kind::Campaign => {
+        TargetKind::Case => of_case(model, verb, &target.id),
+        TargetKind::Campaign => {
             let state = model.campaign(&target.id).map(|one| one.state.as_str());
             match verb {
                 Verb::Halt => (state != Some("paused")).then_some(1),
@@ -30,7 +35,7 @@ pub fn place(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
                 _ => Some(2),
             }
         }
-        Kind::Unreached => {
+        TargetKind::Unreached => {
             let mut callers = model.unreached.iter();
             let caller = callers.find(|caller| caller.id == target.id);
             let is_possible = caller.is_none_or(|caller| match verb {
@@ -40,29 +45,29 @@ pub fn place(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
             });
             is_possible.then_some(0)
         }
-        Kind::Alarm
-        | Kind::Queue
-        | Kind::Callback
-        | Kind::Mailbox
-        | Kind::Message
-        | Kind::Phone
-        | Kind::Conversation
-        | Kind::MessageProblem
-        | Kind::Channel
-        | Kind::Review
-        | Kind::Actor
-        | Kind::Hours
-        | Kind::Customer
-        | Kind::Talk
-        | Kind::Talks
-        | Kind::Cases
-        | Kind::Tasks
-        | Kind::Task
-        | Kind::Trial
-        | Kind::Step
-        | Kind::Segment
-        | Kind::Report
-        | Kind::List => Some(0),
+        TargetKind::Alarm
+        | TargetKind::Queue
+        | TargetKind::Callback
+        | TargetKind::Mailbox
+        | TargetKind::Message
+        | TargetKind::Phone
+        | TargetKind::Conversation
+        | TargetKind::MessageProblem
+        | TargetKind::Channel
+        | TargetKind::Review
+        | TargetKind::Actor
+        | TargetKind::Hours
+        | TargetKind::Customer
+        | TargetKind::Talk
+        | TargetKind::Talks
+        | TargetKind::Cases
+        | TargetKind::Tasks
+        | TargetKind::Task
+        | TargetKind::Trial
+        | TargetKind::Step
+        | TargetKind::Segment
+        | TargetKind::Report
+        | TargetKind::List => Some(0),
     }
 }
 
@@ -155,7 +160,7 @@ mod tests {
     use strowger_api::Board;
 
     use super::*;
-    use crate::console::model::Answer;
+    use crate::console::model::TopicResponse;
 
     #[test]
     fn keys_of_a_call_are_those_that_help_now() {
@@ -165,13 +170,13 @@ mod tests {
         });
         let board: Board = serde_json::from_value(board).expect("a board");
         let mut model = Model::default();
-        model.fold(Answer::Board(Box::new(board)), Instant::now());
+        model.update(TopicResponse::Board(Box::new(board)), Instant::now());
         let first = |call: &str| {
-            let target = Target::new(Kind::Call, call);
+            let target = Target::new(TargetKind::Call, call);
             let verbs = [Verb::First, Verb::Whisper, Verb::HangUp, Verb::Listen];
             let mut verbs: Vec<(u8, Verb)> = verbs
                 .into_iter()
-                .filter_map(|verb| Some((place(&model, verb, &target)?, verb)))
+                .filter_map(|verb| Some((key_priority(&model, verb, &target)?, verb)))
                 .collect();
             verbs.sort_by_key(|(place, _)| *place);
             verbs.into_iter().map(|(_, verb)| verb).collect::<Vec<_>>()

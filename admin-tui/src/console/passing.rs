@@ -4,40 +4,45 @@ use std::time::Instant;
 
 use strowger_api::Event;
 
-use super::act::{Deed, Order};
+use super::act::{UserAction, WriteRequest};
 use super::app::{App, Effect, Notice};
 use crate::error::Failure;
-use crate::transfer::{Ending, Transfer};
+use crate::transfer::{Transfer, TransferResult};
 
 /// The transfer that a deed begins or completes.
-fn transfer_of(deed: &Deed) -> Option<Transfer> {
+fn transfer_of(deed: &UserAction) -> Option<Transfer> {
     match &deed.order {
-        Order::Command(action) => Transfer::of(action),
-        Order::Request(..) => None,
+        WriteRequest::Command(action) => Transfer::from_action(action),
+        WriteRequest::Request(..) => None,
     }
 }
 
 impl App {
     /// Notes transfers before they are sent, because the event of their end may come before the answer.
-    pub(super) fn note_transfers(&mut self, effects: &[Effect]) {
+    pub(super) fn track_transfers(&mut self, effects: &[Effect]) {
         for effect in effects {
             let Effect::Do(deed) = effect else {
                 continue;
             };
-            if let Order::Command(action) = &deed.order {
-                let is_taken_back = |one: Transfer| one.is_taken_back_by(action);
+            if let WriteRequest::Command(action) = &deed.order {
+                let is_taken_back = |one: Transfer| one.is_cancelled_by(action);
                 self.passing
                     .retain(|begun| !transfer_of(begun).is_some_and(is_taken_back));
             }
             if transfer_of(deed).is_some() {
-                self.passing.push(Deed::clone(deed));
+                self.passing.push(UserAction::clone(deed));
                 self.done_at = None;
             }
         }
     }
 
     /// Takes in the answer to a deed. A transfer that was accepted has only begun.
-    pub(super) fn deed_answered(&mut self, deed: Deed, outcome: Result<(), Failure>, now: Instant) {
+    pub(super) fn on_action_response(
+        &mut self,
+        deed: UserAction,
+        outcome: Result<(), Failure>,
+        now: Instant,
+    ) {
         if transfer_of(&deed).is_some() {
             if outcome.is_ok() {
                 return;
@@ -46,23 +51,23 @@ impl App {
                 self.passing.remove(place);
             }
         }
-        self.notify(deed, outcome, now);
+        self.show_result(deed, outcome, now);
     }
 
     /// Tells the user of the transfers that have ended with this event.
     pub(super) fn end_transfers(&mut self, event: &Event, now: Instant) {
         for deed in std::mem::take(&mut self.passing) {
-            let Some(ending) = transfer_of(&deed).and_then(|one| one.ending(event)) else {
+            let Some(ending) = transfer_of(&deed).and_then(|one| one.result(event)) else {
                 self.passing.push(deed);
                 continue;
             };
             self.is_dirty = true;
             match ending {
-                Ending::Taken => self.notify(deed, Ok(()), now),
-                Ending::Failed(why) => {
-                    let words = self.words();
-                    let values = [("deed", deed.what.as_str()), ("why", words.say(why))];
-                    let text = words.fill("failed: {deed}: {why}", &values);
+                TransferResult::Taken => self.show_result(deed, Ok(()), now),
+                TransferResult::Failed(why) => {
+                    let words = self.translations();
+                    let values = [("deed", deed.what.as_str()), ("why", words.translate(why))];
+                    let text = words.format("failed: {deed}: {why}", &values);
                     self.notice = Some(Notice { text, is_bad: true });
                 }
             }
@@ -70,12 +75,12 @@ impl App {
     }
 
     /// Events may have been missed, so the end of a transfer may never be told.
-    pub(super) fn doubt_transfers(&mut self) {
+    pub(super) fn mark_transfers_unknown(&mut self) {
         if let Some(deed) = std::mem::take(&mut self.passing).pop() {
             let values = [("deed", deed.what.as_str())];
             let text = self
-                .words()
-                .fill("result unknown, check the Calls view: {deed}", &values);
+                .translations()
+                .format("result unknown, check the Calls view: {deed}", &values);
             self.notice = Some(Notice { text, is_bad: true });
         }
     }

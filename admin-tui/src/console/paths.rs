@@ -3,19 +3,19 @@
 
 use strowger_api::ops;
 
-use super::target::{Kind, Target};
+use super::target::{Target, TargetKind};
 use crate::limits;
 
 /// The changes of a customer or case.
 pub fn versions(target: &Target) -> String {
     match target.kind {
-        Kind::Case => ops::case_history(&target.id).to_string(),
+        TargetKind::Case => ops::case_history(&target.id).to_string(),
         _ => ops::customer_history(&target.id).to_string(),
     }
 }
 
 /// The cases of a customer, those that are closed as well.
-pub fn own_cases(customer: &str) -> String {
+pub fn customer_cases(customer: &str) -> String {
     let limit = limits::BELONGINGS_SHOWN;
     ops::case_list()
         .param("customer", customer)
@@ -28,7 +28,7 @@ pub fn own_cases(customer: &str) -> String {
 pub fn tasks(target: &Target) -> String {
     let limit = limits::TASKS_SHOWN;
     let (state, campaign) = match target.id.split_once(' ') {
-        Some((state, campaign)) if target.kind == Kind::Tasks => (state, campaign),
+        Some((state, campaign)) if target.kind == TargetKind::Tasks => (state, campaign),
         _ => ("", target.id.as_str()),
     };
     ops::task_list()
@@ -41,8 +41,8 @@ pub fn tasks(target: &Target) -> String {
 /// Today's figures of a queue or an agent, with the outcomes of the talks; `None` for other things.
 pub fn outcomes(target: &Target) -> Option<String> {
     let of = match target.kind {
-        Kind::Queue => "queue",
-        Kind::Agent => "agent",
+        TargetKind::Queue => "queue",
+        TargetKind::Agent => "agent",
         _ => return None,
     };
     let name = &target.id;
@@ -57,7 +57,7 @@ pub fn outcomes(target: &Target) -> Option<String> {
 }
 
 /// The calls that figures count for an outcome.
-pub fn talks(target: &Target) -> String {
+pub fn outcome_calls(target: &Target) -> String {
     let mut parts = target.id.split('\t');
     let mut next = || parts.next().unwrap_or_default();
     let (of, name, from, outcome) = (next(), next(), next(), next());
@@ -100,8 +100,8 @@ mod tests {
     fn tasks_are_those_of_a_campaign_or_of_one_state() {
         let of = |kind, id: &str| tasks(&Target::new(kind, id));
         let all = "/v1/tasks?campaign=check%20up&state=&limit=200";
-        assert_eq!(of(Kind::Campaign, "check up"), all);
+        assert_eq!(of(TargetKind::Campaign, "check up"), all);
         let again = "/v1/tasks?campaign=check%20up&state=again&limit=200";
-        assert_eq!(of(Kind::Tasks, "again check up"), again);
+        assert_eq!(of(TargetKind::Tasks, "again check up"), again);
     }
 }

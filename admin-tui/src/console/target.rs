@@ -2,7 +2,7 @@
 
 /// A kind of thing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Kind {
+pub enum TargetKind {
     /// A problem that needs somebody.
     Alarm,
     /// A queue.
@@ -70,14 +70,14 @@ pub enum Kind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
     /// Its kind.
-    pub kind: Kind,
+    pub kind: TargetKind,
     /// Its id or name. It stays the same when the row moves.
     pub id: String,
 }
 
 impl Target {
     /// The thing of this kind with this id.
-    pub fn new(kind: Kind, id: &str) -> Self {
+    pub fn new(kind: TargetKind, id: &str) -> Self {
         Self {
             kind,
             id: id.to_owned(),
@@ -86,7 +86,7 @@ impl Target {
 }
 
 /// A row or line that may stand for a thing.
-pub trait Aimed {
+pub trait HasTarget {
     /// The thing.
     fn target(&self) -> Option<&Target>;
 }

@@ -30,7 +30,7 @@ impl Screen {
     ///
     /// # Errors
     /// When the terminal refuses raw mode.
-    pub fn take(with_mouse: bool) -> io::Result<Self> {
+    pub fn enter(with_mouse: bool) -> io::Result<Self> {
         HOOK.call_once(|| {
             let before = std::panic::take_hook();
             std::panic::set_hook(Box::new(move |panic| {
@@ -57,7 +57,7 @@ impl Screen {
     ///
     /// # Errors
     /// When the terminal is gone.
-    pub fn copy(&mut self, text: &str) -> io::Result<()> {
+    pub fn copy_to_clipboard(&mut self, text: &str) -> io::Result<()> {
         execute!(io::stdout(), CopyToClipboard::to_clipboard_from(text))
     }
 }
@@ -68,7 +68,7 @@ impl Drop for Screen {
     }
 }
 
-/// Undoes the changes of [`Screen::take`], once. Errors are ignored: the terminal may be gone.
+/// Undoes the changes of [`Screen::enter`], once. Errors are ignored: the terminal may be gone.
 fn give_back() {
     if TAKEN.swap(false, Ordering::SeqCst) {
         let mut out = io::stdout();

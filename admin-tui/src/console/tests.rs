@@ -18,7 +18,7 @@ use strowger_api::{Agent, Board, Call, Event, Trunk};
 
 use super::app::{App, Effect, Msg};
 use super::draw::{self, Theme};
-use super::model::{Answer, Topic};
+use super::model::{Topic, TopicResponse};
 use super::view::View;
 use crate::endpoint::Endpoint;
 use crate::error::{Exit, Failure};
@@ -147,7 +147,7 @@ fn endpoint(address: &str) -> Endpoint {
 }
 
 /// The answers of the exchange to all that the console can ask.
-fn answers() -> Vec<Answer> {
+fn answers() -> Vec<TopicResponse> {
     let (customer, queue) = ("王伟", "客户服务");
     let known = json!({ "id": "c1", "name": customer, "tier": "VIP", "tags": [], "version": 1,
         "fields": { "city": "北京" }, "numbers": ["+861062345761"], "owner": "agent001",
@@ -159,66 +159,66 @@ fn answers() -> Vec<Answer> {
     let mut leaves = agent("agent004", "Tom Fox", "talking", None);
     leaves.next_sign_out = true;
     vec![
-        Answer::Board(Box::new(board(18))),
-        Answer::Agents(vec![
+        TopicResponse::Board(Box::new(board(18))),
+        TopicResponse::Agents(vec![
             agent("agent001", "王小明", "talking", Some("call_1")),
             agent("agent002", "Lisa Berg", "ready", None),
             agent("agent011", "赵强", "paused", None),
             leaves,
             agent("evil\u{1b}[2J", "", "signed_out", None),
         ]),
-        Answer::Calls(vec![
+        TopicResponse::Calls(vec![
             call(1, "01062345700", "bridged"),
             call(2, "01062345761", "queued"),
         ]),
-        Answer::Unreached(made(
+        TopicResponse::Unreached(made(
             json!([{ "id": "call_9", "queue": queue, "from": "01062345799",
             "name": "北京食品", "times": 2, "waited_ms": 145_000, "since_at": ago(3_600),
             "last_at": ago(600), "dial": "01062345799" }]),
         )),
-        Answer::Callbacks(made(
+        TopicResponse::Callbacks(made(
             json!([{ "id": "call_8", "queue": queue, "number": "01062345765",
             "to": "4008", "state": "waiting", "taken_at": ago(300), "since": ago(300),
             "attempts": 1 }]),
         )),
-        Answer::Mailboxes(made(json!([
+        TopicResponse::Mailboxes(made(json!([
             { "name": "1002", "of": "extension", "new": 0, "heard": 4, "greeting": "rec_9" },
             { "name": queue, "of": "queue", "new": 2, "heard": 1 },
         ]))),
-        Answer::Messages(made(
+        TopicResponse::Messages(made(
             json!([{ "id": "rec_1", "mailbox": queue, "from": "01062345762",
             "to": "4008", "call": "call_7", "left_at": ago(700), "length_ms": 31_000 }]),
         )),
-        Answer::Phones(made(
+        TopicResponse::Phones(made(
             json!([{ "extension": "1001", "contact": "sip:佐藤@127.0.0.9:5064",
             "transport": "udp", "node": "node_1", "expires_at": ago(-1_800) }]),
         )),
-        Answer::Nodes(made(json!([
+        TopicResponse::Nodes(made(json!([
             node("node_1", "leader", "up"),
             node("node_2", "voter", "up"),
             node("node_3", "voter", "down"),
         ]))),
-        Answer::Cluster(made(
+        TopicResponse::Cluster(made(
             json!({ "name": "demo", "id": "c1", "leader": "node_1", "term": 7,
             "applied": 9, "nodes": 3, "nodes_up": 2, "feature_level": 1,
             "timezone": "Asia/Shanghai", "service_addresses": [] }),
         )),
-        Answer::Trunks(vec![Trunk {
+        TopicResponse::Trunks(vec![Trunk {
             name: "peer".to_owned(),
             state: "up".to_owned(),
             channels: 1_000,
             in_use: 60,
             ..Trunk::default()
         }]),
-        Answer::Actors(made(
+        TopicResponse::Actors(made(
             json!([{ "kind": "trunk", "id": "telco", "node": "node_2", "state": "running", "restarts": 17 }]),
         )),
-        Answer::Hours(made(
+        TopicResponse::Hours(made(
             json!([{ "name": "office", "state": "open", "numbers": ["4008"],
             "timezone": "Asia/Shanghai" }]),
         )),
-        Answer::Customers(vec![made(known)]),
-        Answer::Card(made(card)),
+        TopicResponse::Customers(vec![made(known)]),
+        TopicResponse::Card(made(card)),
     ]
 }
 
@@ -245,7 +245,7 @@ impl Desk {
         self.app.handle(msg, self.now)
     }
 
-    fn answer(&mut self, answer: Answer) {
+    fn answer(&mut self, answer: TopicResponse) {
         self.send(Msg::Answered(Box::new(answer), endpoint("127.0.0.1")));
     }
 
@@ -474,7 +474,7 @@ fn agents_are_shown_with_those_to_whom_they_talk() {
         (with(None, true), "+49221471"),
         (with(Some("Anna Meyer"), false), "out: Anna Meyer"),
     ] {
-        desk.answer(Answer::Agents(vec![party]));
+        desk.answer(TopicResponse::Agents(vec![party]));
         for keys in ["1", "3"] {
             desk.keys(keys);
             let screen = desk.screen(SIZES[1]);
@@ -486,7 +486,7 @@ fn agents_are_shown_with_those_to_whom_they_talk() {
 #[test]
 fn problems_name_people_and_leave_no_line_empty() {
     let mut desk = Desk::new();
-    desk.answer(Answer::Mailboxes(Vec::new()));
+    desk.answer(TopicResponse::Mailboxes(Vec::new()));
     let mut paused = alarm("SW0613", "agent011", "赵强 has paused too long for 午餐");
     paused["next"] = json!("ask the agent; `strowger agent ready` ends the pause");
     paused["names"] = json!(["赵强"]);
@@ -495,7 +495,7 @@ fn problems_name_people_and_leave_no_line_empty() {
         unreached: 0,
         ..board(0)
     };
-    desk.answer(Answer::Board(Box::new(board)));
+    desk.answer(TopicResponse::Board(Box::new(board)));
     let screen = desk.screen(SIZES[1]);
     let lines: Vec<&str> = screen.lines().collect();
     assert!(lines[3].ends_with("r sets Ready"), "{screen}");
@@ -516,7 +516,7 @@ fn within_goal(mut board: Board) -> Board {
 #[test]
 fn every_problem_can_be_read_to_its_end() {
     let mut desk = Desk::new();
-    desk.answer(Answer::Mailboxes(Vec::new()));
+    desk.answer(TopicResponse::Mailboxes(Vec::new()));
     let last = "queue main: 18 waiting for up to 1:44, nobody free; 42 busy; 2 on pause";
     let mut alarms: Vec<Value> = (1..9)
         .map(|n| alarm("SW0617", &n.to_string(), &format!("trunk {n} is down")))
@@ -527,7 +527,7 @@ fn every_problem_can_be_read_to_its_end() {
         unreached: 0,
         ..within_goal(board(18))
     };
-    desk.answer(Answer::Board(Box::new(board)));
+    desk.answer(TopicResponse::Board(Box::new(board)));
     let screen = desk.screen((80, 24));
     assert!(screen.contains("5 more: press 7 for all"), "{screen}");
     desk.keys("7G\n");
@@ -540,7 +540,7 @@ fn every_problem_can_be_read_to_its_end() {
 #[test]
 fn nothing_is_well_while_callers_wait_and_nobody_is_free() {
     let mut desk = Desk::new();
-    desk.answer(Answer::Mailboxes(Vec::new()));
+    desk.answer(TopicResponse::Mailboxes(Vec::new()));
     for (waiting, text) in [
         (3, "3 waiting, no agent available yet"),
         (0, "no active alarms"),
@@ -550,7 +550,7 @@ fn nothing_is_well_while_callers_wait_and_nobody_is_free() {
             unreached: 0,
             ..within_goal(board(waiting))
         };
-        desk.answer(Answer::Board(Box::new(board)));
+        desk.answer(TopicResponse::Board(Box::new(board)));
         let screen = desk.screen(SIZES[0]);
         assert!(screen.contains(text), "{screen}");
     }
@@ -560,7 +560,7 @@ fn nothing_is_well_while_callers_wait_and_nobody_is_free() {
 fn large_screen_is_filled_with_agents_and_callers() {
     let mut desk = Desk::new();
     let agents = (0..20).map(|n| agent(&format!("s{n:03}"), "", "talking", None));
-    desk.answer(Answer::Agents(agents.collect()));
+    desk.answer(TopicResponse::Agents(agents.collect()));
     let screen = desk.screen((200, 50));
     for text in ["s000", "s019", "赵强", "★王伟", "on hold for 6:20"] {
         assert!(screen.contains(text), "{text} in {screen}");
@@ -574,7 +574,7 @@ fn top_line_says_what_too_few_nodes_mean() {
         alarms: made(json!([alarm("SW0605", "", "node_1 reaches no majority")])),
         ..board(0)
     };
-    desk.answer(Answer::Board(Box::new(board)));
+    desk.answer(TopicResponse::Board(Box::new(board)));
     for (size, text) in [
         (SIZES[0], "NO NEW CALLS: quorum lost"),
         (SIZES[2], "NO NEW CALLS"),
@@ -589,7 +589,7 @@ fn top_line_says_what_too_few_nodes_mean() {
 fn agents_of_one_name_are_told_apart_by_extension() {
     let mut desk = Desk::new();
     let agents = ["agent011", "agent012"].map(|id| agent(id, "赵强", "paused", None));
-    desk.answer(Answer::Agents(agents.to_vec()));
+    desk.answer(TopicResponse::Agents(agents.to_vec()));
     let screen = desk.screen(SIZES[1]);
     assert!(screen.contains("赵强 1011"), "{screen}");
 }
@@ -602,7 +602,7 @@ fn customer_has_outcomes_and_notes_of_earlier_calls() {
     };
     card.interactions[0].outcome = Some("complaint/late delivery".to_owned());
     card.interactions[0].note = Some("wants tea\nand milk".to_owned());
-    desk.answer(Answer::Card(card));
+    desk.answer(TopicResponse::Card(card));
     desk.keys("/王伟\n↓↓\n");
     let screen = desk.screen(SIZES[0]);
     let said = "complaint / late delivery; wants tea; and milk";
@@ -679,7 +679,7 @@ fn old_data_is_marked_and_the_trouble_is_told() {
     for part in ["STALE 3 s", "stream closed"] {
         assert!(screen.contains(part), "{screen}");
     }
-    desk.answer(Answer::Board(Box::new(board(4))));
+    desk.answer(TopicResponse::Board(Box::new(board(4))));
     desk.send(Msg::Attached(endpoint("127.0.0.2")));
     let screen = desk.screen((80, 24));
     for part in ["node_2 http://127.0.0.2:8080", "WAITING 4", "CST live"] {
@@ -714,7 +714,7 @@ fn a_failure_is_shown_whole_until_the_next_key() {
 #[test]
 fn a_list_that_is_refused_says_why() {
     let mut desk = Desk::new();
-    desk.answer(Answer::Trunks(Vec::new()));
+    desk.answer(TopicResponse::Trunks(Vec::new()));
     let problem = json!({ "code": "SW0650", "what": "this token may not read trunks" });
     let failure = Failure::Answered {
         exit: Exit::Refused,
@@ -731,7 +731,7 @@ fn a_list_that_is_refused_says_why() {
 fn only_news_is_drawn_and_events_bring_it() {
     let mut desk = Desk::new();
     desk.app.is_dirty = false;
-    desk.answer(Answer::Board(Box::new(board(18))));
+    desk.answer(TopicResponse::Board(Box::new(board(18))));
     desk.send(Msg::Tick);
     assert!(!desk.app.is_dirty, "nothing has changed");
     desk.now += crate::limits::COALESCE_INTERVAL;
@@ -741,7 +741,7 @@ fn only_news_is_drawn_and_events_bring_it() {
     assert!(asked.iter().any(is_board), "{asked:?}");
     let again = desk.send(event("call.arrived", "call_1"));
     assert!(again.is_empty(), "the requests are under way: {again:?}");
-    desk.answer(Answer::Board(Box::new(board(7))));
+    desk.answer(TopicResponse::Board(Box::new(board(7))));
     assert!(desk.app.is_dirty && desk.screen((80, 24)).contains("WAITING 7"));
     assert_eq!(desk.app.view, View::Now);
 }

@@ -1,33 +1,33 @@
 //! The dry run of a campaign. The exchange looks at some thousand customers for each request; the parts are added up
 //! here, until all customers were looked at.
 
-use strowger_api::{CampaignTrial, ops};
+use strowger_api::{CampaignDryRun, ops};
 
 use crate::limits;
 
 /// A part of a dry run.
 #[derive(Clone, Debug, PartialEq)]
-pub struct TrialPart {
+pub struct DryRunPage {
     /// The path at which it was asked for.
     pub path: String,
     /// The answer.
-    pub part: CampaignTrial,
+    pub part: CampaignDryRun,
 }
 
 /// A dry run.
 #[derive(Clone, Debug, Default)]
-pub struct Trial {
+pub struct DryRunProgress {
     /// The campaign.
     pub campaign: String,
     /// All parts so far.
-    pub sum: CampaignTrial,
+    pub sum: CampaignDryRun,
     /// The path of the next part; none if there is no further one.
     next: Option<String>,
 }
 
-impl Trial {
+impl DryRunProgress {
     /// A dry run that begins now.
-    pub fn of(campaign: &str) -> Self {
+    pub fn for_campaign(campaign: &str) -> Self {
         let mut trial = Self {
             campaign: campaign.to_owned(),
             ..Self::default()
@@ -37,7 +37,7 @@ impl Trial {
     }
 
     /// The path of the next part, until all customers were looked at.
-    pub fn next(&self) -> Option<&str> {
+    pub fn next_path(&self) -> Option<&str> {
         self.next.as_deref()
     }
 
@@ -47,7 +47,7 @@ impl Trial {
     }
 
     /// Adds a part. One of an earlier dry run is left out. True if anything has changed.
-    pub fn add(&mut self, TrialPart { path, part }: TrialPart) -> bool {
+    pub fn add(&mut self, DryRunPage { path, part }: DryRunPage) -> bool {
         if self.next.as_deref() != Some(path.as_str()) {
             return false;
         }
@@ -76,27 +76,27 @@ mod tests {
 
     #[test]
     fn parts_are_added_up_until_there_is_none() {
-        let mut trial = Trial::of("check");
-        let answer = |trial: &mut Trial, next: Option<&str>| {
-            let path = trial.next().expect("it goes on").to_owned();
-            let part = CampaignTrial {
+        let mut trial = DryRunProgress::for_campaign("check");
+        let answer = |trial: &mut DryRunProgress, next: Option<&str>| {
+            let path = trial.next_path().expect("it goes on").to_owned();
+            let part = CampaignDryRun {
                 customers: 20_000,
                 found: 3,
                 callable: 2,
                 next: next.map(str::to_owned),
-                ..CampaignTrial::default()
+                ..CampaignDryRun::default()
             };
-            assert!(trial.add(TrialPart {
+            assert!(trial.add(DryRunPage {
                 path: path.clone(),
                 part: part.clone(),
             }));
-            assert!(!trial.add(TrialPart { path, part }), "it came twice");
+            assert!(!trial.add(DryRunPage { path, part }), "it came twice");
         };
         answer(&mut trial, Some("4b31"));
         let next = "/v1/campaigns/check/try?limit=100&after=4b31";
-        assert_eq!(trial.next(), Some(next));
+        assert_eq!(trial.next_path(), Some(next));
         answer(&mut trial, None);
-        assert_eq!(trial.next(), None);
+        assert_eq!(trial.next_path(), None);
         assert_eq!((trial.sum.customers, trial.sum.callable), (40_000, 4));
     }
 }

@@ -127,7 +127,7 @@ impl View {
     }
 
     /// Other words by which people look for it.
-    pub fn other_words(self) -> &'static str {
+    pub fn aliases(self) -> &'static str {
         let synonyms = [
             (Self::Now, "dashboard"),
             (Self::Phones, "registrations extensions"),
@@ -147,7 +147,7 @@ impl View {
     }
 
     /// The view so many places further on; behind the last comes the first.
-    pub fn beside(self, step: usize) -> Self {
+    pub fn cycle(self, step: usize) -> Self {
         let place = Self::ALL.iter().position(|view| *view == self).unwrap_or(0);
         Self::ALL[(place + step) % Self::ALL.len()]
     }
@@ -185,7 +185,7 @@ impl View {
 
 /// A list on the screen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Part {
+pub enum Pane {
     /// First screen: problems.
     Alarms,
     /// First screen: queues.
@@ -200,7 +200,7 @@ pub enum Part {
     List(View),
 }
 
-impl Part {
+impl Pane {
     /// The parts of the first screen, in the order in which they are drawn.
     pub const FIRST: [Self; 5] = [
         Self::Alarms,

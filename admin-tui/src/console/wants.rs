@@ -3,10 +3,10 @@
 use strowger_api::ops;
 
 use super::app::App;
-use super::due::{Ask, Freshness, Wish};
+use super::due::{FetchRequest, Freshness, TopicSubscription};
 use super::model::Topic;
-use super::target::Kind;
-use super::view::{Part, View};
+use super::target::TargetKind;
+use super::view::{Pane, View};
 use super::{paths, views};
 use crate::limits;
 
@@ -24,7 +24,7 @@ const BESIDE: [Topic; 5] = [
 
 impl App {
     /// The data that the screen shows. Of a topic that is wished for twice, the first wish counts.
-    pub(super) fn wishes(&self) -> Vec<Wish> {
+    pub(super) fn subscriptions(&self) -> Vec<TopicSubscription> {
         // Beside other lists the calls only give names to questions, and they are much to read.
         let shows_calls = !self.opened.is_empty() || self.view == View::Anyone;
         let further = self.opened_topics().iter().map(|&topic| match topic {
@@ -34,13 +34,13 @@ impl App {
         let own = self.view.topic();
         let shown = std::iter::once((own, own.freshness())).chain(further);
         let beside = BESIDE.map(|topic| (topic, Freshness::Rare));
-        let mut wishes: Vec<Wish> = Vec::new();
+        let mut wishes: Vec<TopicSubscription> = Vec::new();
         let board = std::iter::once((Topic::Board, Freshness::Live));
         for (topic, freshness) in board.chain(shown).chain(beside) {
             let is_new = wishes.iter().all(|wish| wish.ask.topic != topic);
             if let Some(path) = self.path(topic).filter(|_| is_new) {
-                let ask = Ask { topic, path };
-                wishes.push(Wish { ask, freshness });
+                let ask = FetchRequest { topic, path };
+                wishes.push(TopicSubscription { ask, freshness });
             }
         }
         wishes
@@ -50,13 +50,17 @@ impl App {
     fn opened_topics(&self) -> &'static [Topic] {
         let open = self.opened.last().map(|page| page.target.kind);
         match (open, self.view) {
-            (Some(Kind::Queue | Kind::Agent), _) => &[Topic::Calls, Topic::Agents, Topic::Outcomes],
-            (Some(Kind::Call), _) => &[Topic::Calls, Topic::Agents, Topic::Card],
-            (Some(Kind::Conversation | Kind::MessageProblem), _) => &[Topic::Transcript],
-            (Some(Kind::Channel), _) => &[Topic::Conversations],
+            (Some(TargetKind::Queue | TargetKind::Agent), _) => {
+                &[Topic::Calls, Topic::Agents, Topic::Outcomes]
+            }
+            (Some(TargetKind::Call), _) => &[Topic::Calls, Topic::Agents, Topic::Card],
+            (Some(TargetKind::Conversation | TargetKind::MessageProblem), _) => {
+                &[Topic::Transcript]
+            }
+            (Some(TargetKind::Channel), _) => &[Topic::Conversations],
             (None, View::Conversations) => &[Topic::MessageProblems],
-            (Some(Kind::Mailbox), _) => &[Topic::Messages],
-            (Some(Kind::Customer), _) => &[
+            (Some(TargetKind::Mailbox), _) => &[Topic::Messages],
+            (Some(TargetKind::Customer), _) => &[
                 Topic::Card,
                 Topic::OwnCases,
                 Topic::Belongings,
@@ -64,22 +68,22 @@ impl App {
                 Topic::Campaigns,
                 Topic::CaseKinds,
             ],
-            (Some(Kind::Talk), _) => &[Topic::Talk, Topic::Calls],
-            (Some(Kind::Review), _) => &[Topic::Review],
-            (Some(Kind::Talks), _) => &[Topic::Talks, Topic::Agents],
-            (Some(Kind::Case), _) => &[
+            (Some(TargetKind::Talk), _) => &[Topic::Talk, Topic::Calls],
+            (Some(TargetKind::Review), _) => &[Topic::Review],
+            (Some(TargetKind::Talks), _) => &[Topic::Talks, Topic::Agents],
+            (Some(TargetKind::Case), _) => &[
                 Topic::Case,
                 Topic::Versions,
                 Topic::CaseKinds,
                 Topic::Campaigns,
             ],
-            (Some(Kind::Campaign), _) => &[Topic::Campaigns, Topic::Tasks],
-            (Some(Kind::Tasks), _) => &[Topic::Tasks],
-            (Some(Kind::Task), _) => &[Topic::Task],
-            (Some(Kind::Trial), _) => &[Topic::Trial],
-            (Some(Kind::Step), _) => &[Topic::Steps],
-            (Some(Kind::Segment), _) => &[Topic::Steps, Topic::Members],
-            (Some(Kind::Report), _) => &[Topic::Reports],
+            (Some(TargetKind::Campaign), _) => &[Topic::Campaigns, Topic::Tasks],
+            (Some(TargetKind::Tasks), _) => &[Topic::Tasks],
+            (Some(TargetKind::Task), _) => &[Topic::Task],
+            (Some(TargetKind::Trial), _) => &[Topic::Trial],
+            (Some(TargetKind::Step), _) => &[Topic::Steps],
+            (Some(TargetKind::Segment), _) => &[Topic::Steps, Topic::Members],
+            (Some(TargetKind::Report), _) => &[Topic::Reports],
             (Some(_), _) => &[],
             (None, View::Agents | View::Adherence) => &[Topic::Agents, Topic::Calls],
             // Questions about a customer name campaigns, and those about a case its steps as well.
@@ -90,7 +94,7 @@ impl App {
                 Topic::History,
             ],
             (None, View::Cases) => &[Topic::CaseKinds, Topic::Campaigns],
-            (None, View::Now | View::Alarms) if views::has_calls_among_problems(&self.model) => {
+            (None, View::Now | View::Alarms) if views::has_call_alarms(&self.model) => {
                 &[Topic::Calls]
             }
             (None, _) => &[],
@@ -132,13 +136,13 @@ impl App {
                 .to_string(),
             // It takes a request per record kind, so the customer is the key.
             Topic::Belongings => id.to_owned(),
-            Topic::OwnCases => paths::own_cases(id),
+            Topic::OwnCases => paths::customer_cases(id),
             Topic::Versions => paths::versions(open?),
             Topic::Talk => ops::cdr_show(id).to_string(),
             Topic::Reviews => ops::review_list().to_string(),
             Topic::Review => ops::review_show(id).to_string(),
             Topic::Outcomes => return paths::outcomes(open?),
-            Topic::Talks => paths::talks(open?),
+            Topic::Talks => paths::outcome_calls(open?),
             Topic::Cases => self.cases_path(),
             Topic::Case => ops::case_show(id).to_string(),
             Topic::CaseKinds => ops::case_kinds().to_string(),
@@ -146,7 +150,7 @@ impl App {
             Topic::Campaigns => ops::campaign_list().to_string(),
             Topic::Tasks => paths::tasks(open?),
             Topic::Task => ops::task_show(id).to_string(),
-            Topic::Trial => return self.model.trial.next().map(str::to_owned),
+            Topic::Trial => return self.model.trial.next_path().map(str::to_owned),
             Topic::Steps => ops::customer_steps().to_string(),
             Topic::Members => paths::members(id),
             Topic::Reports => ops::report_list().to_string(),
@@ -166,7 +170,7 @@ impl App {
     fn customer_open(&self) -> Option<&str> {
         let open = &self.opened.last()?.target;
         match open.kind {
-            Kind::Call => self.model.call(&open.id)?.customer.as_deref(),
+            TargetKind::Call => self.model.call(&open.id)?.customer.as_deref(),
             _ => Some(&open.id),
         }
     }
@@ -200,12 +204,12 @@ impl App {
     /// The queue whose callers the screen shows.
     fn queue_shown(&self) -> Option<String> {
         let open = self.opened.iter().rev().map(|page| &page.target);
-        let mut open = open.filter(|target| target.kind == Kind::Queue);
+        let mut open = open.filter(|target| target.kind == TargetKind::Queue);
         if let Some(queue) = open.next() {
             return Some(queue.id.clone());
         }
         let queues = &self.model.board.queues;
-        let chosen = self.selections.get(&Part::Queues)?.target()?;
+        let chosen = self.selections.get(&Pane::Queues)?.target()?;
         let is_there = queues.iter().any(|queue| queue.name == chosen.id);
         (self.view == View::Now && is_there).then(|| chosen.id.clone())
     }

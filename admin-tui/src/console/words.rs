@@ -48,17 +48,17 @@ pub const fn english(text: &'static str) -> &'static str {
 
 /// A language.
 #[derive(Clone, Debug, Default)]
-pub struct Words {
+pub struct Translations {
     /// Translations by the English text; empty for English itself.
     texts: BTreeMap<String, String>,
 }
 
-impl Words {
+impl Translations {
     /// Reads a translation: TOML with the English text as key. An old key applies unless its current key is present.
     ///
     /// # Errors
     /// The mistake in the file.
-    pub fn read(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, String> {
         let mut texts: BTreeMap<String, String> =
             toml::from_str(text).map_err(|error| error.to_string())?;
         for (old, new) in RENAMED.iter() {
@@ -70,7 +70,7 @@ impl Words {
     }
 
     /// A text in this language; in English if it has no translation.
-    pub fn say<'a>(&'a self, english: &'a str) -> &'a str {
+    pub fn translate<'a>(&'a self, english: &'a str) -> &'a str {
         self.find(english).unwrap_or(english)
     }
 
@@ -80,9 +80,9 @@ impl Words {
     }
 
     /// A text in this language, with values in the places of their names in braces.
-    pub fn fill(&self, english: &str, values: &[(&str, &str)]) -> String {
+    pub fn format(&self, english: &str, values: &[(&str, &str)]) -> String {
         let mut filled = String::new();
-        let mut rest = self.say(english);
+        let mut rest = self.translate(english);
         while let Some((before, after)) = rest.split_once('{') {
             filled.push_str(before);
             let (name, behind) = after.split_once('}').unwrap_or((after, ""));
@@ -98,15 +98,17 @@ impl Words {
 /// The languages among which the user can change.
 #[derive(Clone, Debug)]
 pub struct Languages {
-    all: Vec<Words>,
+    all: Vec<Translations>,
     present: usize,
 }
 
 impl Default for Languages {
     fn default() -> Self {
-        let known = KNOWN.iter().filter_map(|(_, text)| Words::read(text).ok());
+        let known = KNOWN
+            .iter()
+            .filter_map(|(_, text)| Translations::parse(text).ok());
         Self {
-            all: [Words::default()].into_iter().chain(known).collect(),
+            all: [Translations::default()].into_iter().chain(known).collect(),
             present: 0,
         }
     }
@@ -118,7 +120,7 @@ impl Languages {
     ///
     /// # Errors
     /// [`Failure::Usage`] if there is no such language, or its file cannot be read.
-    pub fn begin(wanted: Option<&str>) -> Result<Self, Failure> {
+    pub fn load(wanted: Option<&str>) -> Result<Self, Failure> {
         let mut languages = Self::default();
         match wanted {
             Some("en") => {}
@@ -140,12 +142,12 @@ impl Languages {
     }
 
     /// The present language.
-    pub fn words(&self) -> &Words {
+    pub fn current(&self) -> &Translations {
         self.all.get(self.present).unwrap_or(&self.all[0])
     }
 
     /// Changes to the next language.
-    pub fn turn(&mut self) {
+    pub fn cycle(&mut self) {
         self.present = (self.present + 1) % self.all.len();
     }
 }
@@ -156,9 +158,9 @@ fn place_of(name: &str) -> Option<usize> {
     place.map(|place| place + 1)
 }
 
-fn read_file(path: &Path) -> Result<Words, Failure> {
+fn read_file(path: &Path) -> Result<Translations, Failure> {
     let text = std::fs::read_to_string(path).map_err(|error| error.to_string());
-    text.and_then(|text| Words::read(&text))
+    text.and_then(|text| Translations::parse(&text))
         .map_err(|why| Failure::Usage {
             what: format!("cannot load language {}: {why}", path.display()),
             next: "use en, zh or a translation file; see docs/supervisors/console.md".to_owned(),
@@ -221,7 +223,7 @@ mod tests {
         texts.extend(bindings.filter(|text| !text.is_empty()).map(str::to_owned));
         let views = super::super::view::View::ALL.iter();
         texts.extend(views.map(|view| view.title().to_owned()));
-        texts.extend(super::super::views::heads().map(str::to_owned));
+        texts.extend(super::super::views::all_headings().map(str::to_owned));
         let reasons = (300..700).map(crate::transfer::reason);
         texts.extend(
             reasons
@@ -229,7 +231,7 @@ mod tests {
                 .map(str::to_owned),
         );
         for (name, text) in KNOWN {
-            let words = Words::read(text).expect("a translation");
+            let words = Translations::parse(text).expect("a translation");
             let missing = texts.iter().filter(|text| words.find(text).is_none());
             let missing: Vec<&String> = missing.collect();
             assert!(missing.is_empty(), "{name} lacks {missing:#?}");
@@ -248,8 +250,8 @@ mod tests {
     #[test]
     fn old_translation_keys_still_apply() {
         let file = "'pass on' = 'a'\n'GAVE UP' = 'b'\nProblems = 'old'\nAlarms = 'new'";
-        let words = Words::read(file).expect("a translation");
-        let shown = ["transfer", "ABANDONED", "ABAND", "Alarms"].map(|key| words.say(key));
+        let words = Translations::parse(file).expect("a translation");
+        let shown = ["transfer", "ABANDONED", "ABAND", "Alarms"].map(|key| words.translate(key));
         assert_eq!(shown, ["a", "b", "b", "new"]);
     }
 
@@ -265,19 +267,20 @@ mod tests {
 
     #[test]
     fn values_are_filled_in_once() {
-        let words = Words::read("\"{a} calls {b}\" = \"{b} 接到 {a}\"").expect("a translation");
-        let filled = words.fill("{a} calls {b}", &[("a", "{b}"), ("b", "王伟")]);
+        let words =
+            Translations::parse("\"{a} calls {b}\" = \"{b} 接到 {a}\"").expect("a translation");
+        let filled = words.format("{a} calls {b}", &[("a", "{b}"), ("b", "王伟")]);
         assert_eq!(filled, "王伟 接到 {b}");
-        assert_eq!(words.say("unknown"), "unknown");
+        assert_eq!(words.translate("unknown"), "unknown");
     }
 
     #[test]
     fn languages_follow_each_other_and_come_round() {
-        let mut languages = Languages::begin(Some("zh")).expect("it comes with the program");
-        assert_eq!(languages.words().say("Queues"), "技能组");
-        languages.turn();
-        assert_eq!(languages.words().say("Queues"), "Queues");
-        let missing = Languages::begin(Some("no such file"));
+        let mut languages = Languages::load(Some("zh")).expect("it comes with the program");
+        assert_eq!(languages.current().translate("Queues"), "技能组");
+        languages.cycle();
+        assert_eq!(languages.current().translate("Queues"), "Queues");
+        let missing = Languages::load(Some("no such file"));
         assert!(matches!(missing, Err(Failure::Usage { .. })));
     }
 }

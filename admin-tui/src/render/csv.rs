@@ -39,7 +39,7 @@ fn cell(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
         Value::Bool(_) | Value::Number(_) => value.to_string(),
-        Value::String(words) => text::clean(words).into_owned(),
+        Value::String(words) => text::sanitise(words).into_owned(),
         Value::Array(items) if items.iter().all(Value::is_string) => {
             items.iter().map(cell).collect::<Vec<_>>().join(" ")
         }
@@ -47,7 +47,7 @@ fn cell(value: &Value) -> String {
         Value::Object(fields) => {
             let fields = fields.iter();
             let fields =
-                fields.map(|(name, value)| format!("{}={}", text::clean(name), cell(value)));
+                fields.map(|(name, value)| format!("{}={}", text::sanitise(name), cell(value)));
             fields.collect::<Vec<_>>().join("; ")
         }
     }

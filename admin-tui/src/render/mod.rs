@@ -48,14 +48,14 @@ pub fn one(output: Output, shape: &Shape, item: &Value) -> String {
 
 /// Indented JSON, safe to print.
 pub fn json(value: &Value) -> String {
-    let mut text = text::clean_json(&format!("{value:#}"));
+    let mut text = text::sanitise_json(&format!("{value:#}"));
     text.push('\n');
     text
 }
 
 /// JSON on one line, safe to print.
 pub fn json_line(value: &Value) -> String {
-    let mut text = text::clean_json(&value.to_string());
+    let mut text = text::sanitise_json(&value.to_string());
     text.push('\n');
     text
 }
@@ -65,7 +65,7 @@ pub fn failure(output: Output, failure: &Failure) -> String {
     let problem = failure.problem();
     match output {
         Output::Json => json_line(&serde_json::json!({ "error": problem })),
-        Output::Table | Output::Csv => format!("{}\n", error::line(&problem)),
+        Output::Table | Output::Csv => format!("{}\n", error::format_problem(&problem)),
     }
 }
 
@@ -74,7 +74,7 @@ pub fn failure(output: Output, failure: &Failure) -> String {
 /// # Errors
 /// When stdout cannot be written, for example because the disk is full.
 pub fn print(text: &str) -> io::Result<()> {
-    match put(text) {
+    match write_stdout(text) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         other => other,
     }
@@ -84,7 +84,7 @@ pub fn print(text: &str) -> io::Result<()> {
 ///
 /// # Errors
 /// Also when the reader has ended.
-pub fn put(text: &str) -> io::Result<()> {
+pub fn write_stdout(text: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     out.write_all(text.as_bytes()).and_then(|()| out.flush())
 }

@@ -159,16 +159,16 @@ pub fn cell(field: &str, value: &Value) -> String {
         Value::Number(number) => match number.as_u64() {
             Some(ms) if is_short(field) => format!("{ms} ms"),
             Some(ms) if field.ends_with("_ms") => text::duration(ms),
-            Some(share) if field.ends_with("_permille") => text::share(share),
+            Some(share) if field.ends_with("_permille") => text::format_percent(share),
             _ => number.to_string(),
         },
-        Value::String(time) if is_time(field) => text::moment(time),
+        Value::String(time) if is_time(field) => text::format_timestamp(time),
         Value::String(words) if words.contains('\n') => {
             // A note may have several lines, and a row of a table has one.
             let lines = words.lines().filter(|line| !line.trim().is_empty());
-            text::clean(&lines.collect::<Vec<_>>().join("; ")).into_owned()
+            text::sanitise(&lines.collect::<Vec<_>>().join("; ")).into_owned()
         }
-        Value::String(words) => text::clean(words).into_owned(),
+        Value::String(words) => text::sanitise(words).into_owned(),
         Value::Array(items) if items.is_empty() => "-".to_owned(),
         Value::Array(items) => items
             .iter()
@@ -178,7 +178,7 @@ pub fn cell(field: &str, value: &Value) -> String {
         // Users name these variables, so they may resemble any of the objects below.
         Value::Object(variables) if field == "call_data" && !variables.is_empty() => variables
             .iter()
-            .map(|(name, item)| format!("{}={}", text::clean(name), cell("", item)))
+            .map(|(name, item)| format!("{}={}", text::sanitise(name), cell("", item)))
             .collect::<Vec<_>>()
             .join(", "),
         // A transfer: who passed the call on, and to which number.
@@ -189,7 +189,7 @@ pub fn cell(field: &str, value: &Value) -> String {
         Value::Object(party) if party.contains_key("talks") => {
             let name = value["name"].as_str().unwrap_or_default();
             let number = cell("", &value["number"]);
-            text::clean(format!("{name} {number}").trim()).into_owned()
+            text::sanitise(format!("{name} {number}").trim()).into_owned()
         }
         // The mark and the sentence that a supervisor has left on a recording.
         Value::Object(review) if review.contains_key("mark") => {
@@ -206,10 +206,10 @@ pub fn cell(field: &str, value: &Value) -> String {
         // For example times by state, levels by skill, or the numbers of forwards.
         Value::Object(items) if items.values().all(is_plain) => items
             .iter()
-            .map(|(name, item)| format!("{} {}", text::clean(name), cell(field, item)))
+            .map(|(name, item)| format!("{} {}", text::sanitise(name), cell(field, item)))
             .collect::<Vec<_>>()
             .join(", "),
-        Value::Object(_) => text::clean(&value.to_string()).into_owned(),
+        Value::Object(_) => text::sanitise(&value.to_string()).into_owned(),
     }
 }
 

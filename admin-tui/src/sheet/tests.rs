@@ -42,7 +42,7 @@ fn text_is_no_formula_and_numbers_keep_their_digits() {
 fn the_proof_of_a_statement_shows_that_a_minute_has_begun() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let (path, zone) = (folder.path().join("proof.csv"), zone("Europe/Berlin"));
-    let mut sheet = Sheet::of(&path, None, &zone, Layout::proof()).expect("begun");
+    let mut sheet = Sheet::with_layout(&path, None, &zone, Layout::for_statement()).expect("begun");
     let call = json!({"wait_ms": 20_004, "talk_ms": 60_400});
     sheet.add(&call).expect("added");
     sheet.finish().expect("written");
@@ -117,7 +117,7 @@ fn decimal_numbers_are_written_as_excel_reads_them() {
             name: "a".to_owned(),
             columns: vec![column],
         };
-        let mut sheet = Sheet::of(&path, None, &zone(name), layout).expect("begun");
+        let mut sheet = Sheet::with_layout(&path, None, &zone(name), layout).expect("begun");
         for price in ["12.5", "cheap"] {
             sheet.add(&json!({ "price": price })).expect("added");
         }

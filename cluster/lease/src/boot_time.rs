@@ -15,7 +15,7 @@ impl BootTime {
     }
 
     /// The moment this long after the machine's start.
-    pub fn after(span: Duration) -> Self {
+    pub fn from_uptime(span: Duration) -> Self {
         Self(span)
     }
 

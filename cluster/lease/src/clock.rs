@@ -70,7 +70,7 @@ impl ClusterClock {
     }
 
     /// The state machine has been loaded, or has applied entries.
-    pub fn applied(&self, log: LogTime, now: BootTime) {
+    pub fn on_applied(&self, log: LogTime, now: BootTime) {
         let mut state = self.0.lock();
         let stamp = log.stamp_ms.cast_signed();
         // This node may have measured the downtime that another leader has just added to the offset.
@@ -99,12 +99,12 @@ impl ClusterClock {
     }
 
     /// Stores a reading of a node's system clock.
-    pub fn read(&self, node: NodeNumber, system_ms: u64, now: BootTime) {
+    pub fn record_reading(&self, node: NodeNumber, system_ms: u64, now: BootTime) {
         self.0.lock().readings.insert(node, (system_ms, now));
     }
 
     /// Compares the date with the voters' clocks. Call it regularly on a leader that has applied its predecessors' entries.
-    /// Append a returned step with the stamp of `now`, and report its commit to [`Self::stepped`].
+    /// Append a returned step with the stamp of `now`, and report its commit to [`Self::on_step_applied`].
     pub fn steer(
         &self,
         (own, system_ms): (NodeNumber, u64),
@@ -166,7 +166,7 @@ impl ClusterClock {
     }
 
     /// This leader's step is committed and applied.
-    pub fn stepped(&self) {
+    pub fn on_step_applied(&self) {
         self.0.lock().is_synced = true;
     }
 

@@ -14,7 +14,7 @@
 //! voters have usually waited that long before they voted.
 //!
 //! Usually nobody has to wait for the end of such a lease: a node also needs a much shorter one
-//! from the voters ([`Pulses`]).
+//! from the voters ([`HeartbeatTracker`]).
 
 mod boot_time;
 mod clock;
@@ -30,7 +30,7 @@ use strowger_port::{IncarnationNumber, NodeNumber};
 
 pub use crate::boot_time::BootTime;
 pub use crate::clock::ClusterClock;
-pub use crate::pulse::{Pulse, Pulses, VotersHash};
+pub use crate::pulse::{Heartbeat, HeartbeatTracker, VotersHash};
 
 /// Asks for a lease.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -46,7 +46,8 @@ pub struct LeaseRequest {
 
 /// Grants or denies a lease.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct LeaseAnswer {
+#[serde(rename = "LeaseAnswer")]
+pub struct LeaseResponse {
     /// Length of this leader's leases, in ms.
     pub lease_ms: u64,
     /// Remaining time in ms, counted from when the request was sent; 0 denies the lease.
@@ -108,13 +109,13 @@ impl Leases {
     }
 
     /// Another leader's leases last for `length`.
-    pub fn heard(&self, length: Duration) {
+    pub fn observe_length(&self, length: Duration) {
         let mut state = self.state.lock();
         state.others = state.others.max(Some(length));
     }
 
     /// This node became the leader, or stopped being it.
-    pub fn lead(&self, leads: bool, now: BootTime) {
+    pub fn set_leading(&self, leads: bool, now: BootTime) {
         let mut state = self.state.lock();
         if leads == state.leader_since.is_some() {
             return;
@@ -135,13 +136,13 @@ impl Leases {
     }
 
     /// Until `at`, this node may have confirmed leaders that it knows nothing of.
-    pub fn unsure(&self, at: BootTime) {
+    pub fn set_uncertain_until(&self, at: BootTime) {
         let mut state = self.state.lock();
         state.unsure_until = state.unsure_until.max(Some(at));
     }
 
     /// This node heard of the leader `leader` at `at` or a little later.
-    pub fn met(&self, leader: NodeNumber, at: BootTime) {
+    pub fn observe_leader(&self, leader: NodeNumber, at: BootTime) {
         let mut state = self.state.lock();
         let met = state.met.entry(leader).or_insert(at);
         *met = (*met).max(at);
@@ -159,7 +160,7 @@ impl Leases {
     }
 
     /// On a leader: true while the answers of voters could still shorten its wait.
-    pub fn asks_voters(&self, now: BootTime) -> bool {
+    pub fn should_poll_voters(&self, now: BootTime) -> bool {
         let state = self.state.lock();
         let waits = |since: BootTime| now < since.plus(state.inherited());
         state.last_confirmation.is_none() && state.leader_since.is_some_and(waits)
@@ -167,7 +168,7 @@ impl Leases {
 
     /// On the leader `own`: a majority, counting this leader itself, has confirmed no other
     /// leader after `at`.
-    pub fn nobody_confirmed_after(&self, own: NodeNumber, at: BootTime) {
+    pub fn bound_previous_leases(&self, own: NodeNumber, at: BootTime) {
         let mut state = self.state.lock();
         if state.leader_since.is_some()
             && let Some(unsure) = state.unsure_until
@@ -188,7 +189,7 @@ impl Leases {
     }
 
     /// On a leader: when it sent the last requests that a quorum has answered.
-    pub fn confirmed(&self) -> Option<BootTime> {
+    pub fn confirmed_at(&self) -> Option<BootTime> {
         self.state.lock().confirmed
     }
 
@@ -211,7 +212,7 @@ impl Leases {
     }
 
     /// This node got a lease that lasts for `remaining` from the time `sent`.
-    pub fn granted(&self, sent: BootTime, remaining: Duration, offset_ms: i64) {
+    pub fn on_granted(&self, sent: BootTime, remaining: Duration, offset_ms: i64) {
         let mut state = self.state.lock();
         let is_void = state.surrendered.is_some_and(|(_, at)| sent < at);
         if !remaining.is_zero() && !is_void {
@@ -230,8 +231,8 @@ impl Leases {
     }
 
     /// A grant has arrived at `now`. True if the lease before it had ended.
-    pub fn note_lapse(&self, now: BootTime) -> bool {
-        let has_lapsed = !self.valid(now);
+    pub fn record_lapse(&self, now: BootTime) -> bool {
+        let has_lapsed = !self.is_valid(now);
         self.state.lock().lapses += u64::from(has_lapsed);
         has_lapsed
     }
@@ -242,19 +243,19 @@ impl Leases {
     }
 
     /// True while this node may act.
-    pub fn valid(&self, now: BootTime) -> bool {
-        !self.left(now).is_zero()
+    pub fn is_valid(&self, now: BootTime) -> bool {
+        !self.time_left(now).is_zero()
     }
 
     /// For how long this node may act if it hears nothing more; zero when it may not act.
-    pub fn left(&self, now: BootTime) -> Duration {
+    pub fn time_left(&self, now: BootTime) -> Duration {
         let state = self.state.lock();
         let own = state.own_until.map(|until| until.since(now));
         state.remaining(now).max(own.unwrap_or_default())
     }
 
     /// On a confirmed leader: true when the lease of `node` has certainly run out.
-    pub fn surely_over(&self, node: NodeNumber, now: BootTime) -> bool {
+    pub fn has_expired(&self, node: NodeNumber, now: BootTime) -> bool {
         let state = self.state.lock();
         let Some(since) = state.leader_since else {
             return false;
@@ -346,7 +347,7 @@ mod tests {
             leader.grant(2, 0, ms(0)).is_zero(),
             "no leader grants nothing"
         );
-        leader.lead(true, ms(0));
+        leader.set_leading(true, ms(0));
         assert!(
             leader.grant(2, 0, ms(0)).is_zero(),
             "an unconfirmed leader grants nothing"
@@ -355,12 +356,12 @@ mod tests {
         let remaining = leader.grant(2, 0, ms(300));
         assert_eq!(remaining, Duration::from_millis(300));
         let node = Leases::new(Duration::from_millis(500));
-        node.granted(ms(290), remaining, 0);
-        assert!(node.valid(ms(589)));
-        assert_eq!(node.left(ms(580)), Duration::from_millis(10));
-        assert!(!node.valid(ms(590)));
+        node.on_granted(ms(290), remaining, 0);
+        assert!(node.is_valid(ms(589)));
+        assert_eq!(node.time_left(ms(580)), Duration::from_millis(10));
+        assert!(!node.is_valid(ms(590)));
         assert!(
-            !leader.valid(ms(600)),
+            !leader.is_valid(ms(600)),
             "the leader's own right ends with its quorum"
         );
     }
@@ -368,13 +369,13 @@ mod tests {
     #[test]
     fn surrendered_lease_returns_only_with_a_later_request() {
         let (node, length) = (Leases::new(limits::LEASE_MAX), limits::LEASE_MAX);
-        node.granted(at(0), length, 0);
+        node.on_granted(at(0), length, 0);
         node.surrender(7, at(200));
-        node.granted(at(100), length, 0);
-        assert!(!node.valid(at(300)));
-        node.granted(at(300), length, 0);
+        node.on_granted(at(100), length, 0);
+        assert!(!node.is_valid(at(300)));
+        node.on_granted(at(300), length, 0);
         node.surrender(7, at(400));
-        assert!(node.valid(at(500)));
+        assert!(node.is_valid(at(500)));
     }
 
     #[test]
@@ -382,10 +383,10 @@ mod tests {
         let start = at(0);
         let ms = |ms| start.plus(Duration::from_millis(ms));
         let node = Leases::new(Duration::from_millis(500));
-        node.granted(ms(0), Duration::from_millis(500), 0);
-        assert!(!node.note_lapse(ms(499)));
+        node.on_granted(ms(0), Duration::from_millis(500), 0);
+        assert!(!node.record_lapse(ms(499)));
         assert_eq!(node.lapses(), 0);
-        assert!(node.note_lapse(ms(500)));
+        assert!(node.record_lapse(ms(500)));
         assert_eq!(node.lapses(), 1);
     }
 
@@ -394,16 +395,16 @@ mod tests {
         let start = at(0);
         let ms = |ms| start.plus(Duration::from_millis(ms));
         let leader = Leases::new(Duration::from_millis(500));
-        leader.lead(true, ms(0));
+        leader.set_leading(true, ms(0));
         leader.confirm(ms(100));
-        leader.lead(false, ms(200));
-        assert!(leader.valid(ms(599)), "nothing was taken from it");
-        assert!(!leader.valid(ms(600)));
+        leader.set_leading(false, ms(200));
+        assert!(leader.is_valid(ms(599)), "nothing was taken from it");
+        assert!(!leader.is_valid(ms(600)));
         assert!(leader.grant(2, 0, ms(300)).is_zero(), "it grants no more");
         let unconfirmed = Leases::new(Duration::from_millis(500));
-        unconfirmed.lead(true, ms(0));
-        unconfirmed.lead(false, ms(10));
-        assert!(!unconfirmed.valid(ms(11)));
+        unconfirmed.set_leading(true, ms(0));
+        unconfirmed.set_leading(false, ms(10));
+        assert!(!unconfirmed.is_valid(ms(11)));
     }
 
     #[test]
@@ -411,21 +412,21 @@ mod tests {
         let start = at(0);
         let ms = |ms| start.plus(Duration::from_millis(ms));
         let leader = Leases::new(Duration::from_millis(500));
-        leader.heard(Duration::from_millis(500));
-        leader.lead(true, ms(0));
+        leader.observe_length(Duration::from_millis(500));
+        leader.set_leading(true, ms(0));
         leader.confirm(ms(540));
         assert!(
-            !leader.surely_over(2, ms(545)),
+            !leader.has_expired(2, ms(545)),
             "an earlier leader's lease may run"
         );
-        assert!(leader.surely_over(2, ms(551)));
+        assert!(leader.has_expired(2, ms(551)));
         leader.grant(2, 0, ms(560));
         leader.confirm(ms(1_000));
         leader.confirm(ms(1_080));
-        assert!(!leader.surely_over(2, ms(1_090)));
-        assert!(leader.surely_over(2, ms(1_091)));
+        assert!(!leader.has_expired(2, ms(1_090)));
+        assert!(leader.has_expired(2, ms(1_091)));
         assert!(
-            !leader.surely_over(2, ms(1_600)),
+            !leader.has_expired(2, ms(1_600)),
             "a leader without quorum declares nobody"
         );
     }
@@ -437,11 +438,11 @@ mod tests {
         let over = |heard: Option<u64>, now: u64| {
             let leader = Leases::new(Duration::from_millis(500));
             if let Some(heard) = heard {
-                leader.heard(Duration::from_millis(heard));
+                leader.observe_length(Duration::from_millis(heard));
             }
-            leader.lead(true, ms(0));
+            leader.set_leading(true, ms(0));
             leader.confirm(ms(now));
-            leader.surely_over(2, ms(now))
+            leader.has_expired(2, ms(now))
         };
         assert!(!over(Some(1_000), 1_049));
         assert!(over(Some(1_000), 1_051));
@@ -456,57 +457,57 @@ mod tests {
         let ms = |ms| start.plus(Duration::from_millis(ms));
         let leads = |known: bool| {
             let leader = Leases::new(Duration::from_millis(500));
-            leader.heard(Duration::from_millis(1_000));
+            leader.observe_length(Duration::from_millis(1_000));
             if known {
-                leader.unsure(ms(0));
+                leader.set_uncertain_until(ms(0));
             }
-            leader.met(3, ms(1_000));
-            leader.met(1, ms(1_900));
-            leader.lead(true, ms(2_000));
+            leader.observe_leader(3, ms(1_000));
+            leader.observe_leader(1, ms(1_900));
+            leader.set_leading(true, ms(2_000));
             leader.confirm(ms(2_400));
             leader
         };
         let leader = leads(true);
-        assert!(leader.asks_voters(ms(2_001)));
+        assert!(leader.should_poll_voters(ms(2_001)));
         assert!(
-            !leader.surely_over(3, ms(2_060)),
+            !leader.has_expired(3, ms(2_060)),
             "the voters were not asked"
         );
-        leader.nobody_confirmed_after(1, ms(900));
-        assert!(!leader.asks_voters(ms(2_002)));
+        leader.bound_previous_leases(1, ms(900));
+        assert!(!leader.should_poll_voters(ms(2_002)));
         assert!(
-            !leader.surely_over(3, ms(2_350)),
+            !leader.has_expired(3, ms(2_350)),
             "who lives has not come forward yet"
         );
         assert!(
-            leader.surely_over(3, ms(2_351)),
+            leader.has_expired(3, ms(2_351)),
             "it heard of the leader 3 itself, last"
         );
         leader.grant(3, 0, ms(2_400));
-        assert!(!leader.surely_over(3, ms(2_451)), "it granted itself");
+        assert!(!leader.has_expired(3, ms(2_451)), "it granted itself");
         let leader = leads(true);
-        leader.nobody_confirmed_after(1, ms(1_500));
-        assert!(!leader.surely_over(3, ms(2_550)));
-        assert!(leader.surely_over(3, ms(2_551)));
+        leader.bound_previous_leases(1, ms(1_500));
+        assert!(!leader.has_expired(3, ms(2_550)));
+        assert!(leader.has_expired(3, ms(2_551)));
         let leader = leads(true);
-        leader.nobody_confirmed_after(1, ms(2_300));
+        leader.bound_previous_leases(1, ms(2_300));
         assert!(
-            !leader.surely_over(3, ms(2_800)),
+            !leader.has_expired(3, ms(2_800)),
             "no longer than from its election"
         );
         leader.confirm(ms(2_800));
-        assert!(leader.surely_over(3, ms(3_051)));
+        assert!(leader.has_expired(3, ms(3_051)));
         leader.confirm(ms(3_400));
         assert!(
-            !leader.surely_over(3, ms(3_850)),
+            !leader.has_expired(3, ms(3_850)),
             "its quorum was lost, and the others may not have found it again"
         );
         leader.confirm(ms(3_800));
-        assert!(leader.surely_over(3, ms(3_951)));
+        assert!(leader.has_expired(3, ms(3_951)));
         let leader = leads(false);
-        leader.nobody_confirmed_after(1, ms(900));
+        leader.bound_previous_leases(1, ms(900));
         assert!(
-            !leader.surely_over(3, ms(2_800)),
+            !leader.has_expired(3, ms(2_800)),
             "it does not know its own past"
         );
     }
@@ -516,21 +517,21 @@ mod tests {
         let start = at(0);
         let ms = |ms| start.plus(Duration::from_millis(ms));
         let voter = Leases::new(Duration::from_millis(500));
-        voter.met(1, ms(100));
+        voter.observe_leader(1, ms(100));
         assert_eq!(
             voter.since_other_leader(2, ms(900)),
             None,
             "its past is unknown"
         );
-        voter.unsure(ms(50));
+        voter.set_uncertain_until(ms(50));
         let since = |asker, now| voter.since_other_leader(asker, ms(now));
         assert_eq!(since(2, 900), Some(Duration::from_millis(800)));
-        voter.met(2, ms(890));
+        voter.observe_leader(2, ms(890));
         assert_eq!(since(2, 900), Some(Duration::from_millis(800)));
         assert_eq!(since(3, 900), Some(Duration::from_millis(10)));
-        voter.lead(true, ms(1_000));
+        voter.set_leading(true, ms(1_000));
         assert_eq!(since(3, 1_100), None, "it leads");
-        voter.lead(false, ms(1_200));
+        voter.set_leading(false, ms(1_200));
         assert_eq!(since(2, 1_300), Some(Duration::from_millis(100)));
     }
 
@@ -538,7 +539,7 @@ mod tests {
     fn the_odd_clock_is_found_even_when_it_is_the_leaders() {
         let leases = Leases::new(Duration::from_millis(500));
         let now = at(0);
-        leases.lead(true, now);
+        leases.set_leading(true, now);
         leases.confirm(now);
         leases.grant(2, 900, now);
         assert!(leases.offsets_from_median(1).is_empty());

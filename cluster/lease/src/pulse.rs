@@ -17,7 +17,7 @@
 //!   only after a *check*: it has applied the log of a leader that a quorum has confirmed since.
 //!
 //! Invariant: if a leader has asked, a majority has reported a node, and the leader has granted
-//! it no lease since it asked, then [`Pulses::left`] of that node is zero, and stays so until the
+//! it no lease since it asked, then [`HeartbeatTracker::lease_remaining`] of that node is zero, and stays so until the
 //! node has applied what the leader has proposed before its next grant.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,7 +35,7 @@ pub struct VotersHash(pub u64);
 
 impl VotersHash {
     /// The hash of these voters; never the default, which stands for none.
-    pub fn of(voters: &BTreeSet<NodeNumber>) -> Self {
+    pub fn from_voters(voters: &BTreeSet<NodeNumber>) -> Self {
         let add = |hash: u64, voter: &u64| (hash ^ voter).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         Self(voters.iter().fold(u64::MAX, add).rotate_left(32) | 1)
     }
@@ -43,7 +43,7 @@ impl VotersHash {
 
 /// One pulse from one node to another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Pulse {
+pub struct Heartbeat {
     /// When it was sent, on the sender's clock.
     pub sent: BootTime,
     /// `sent` of the receiver's last pulse.
@@ -59,7 +59,7 @@ pub struct Pulse {
 }
 
 /// Everything this node knows from pulses.
-pub struct Pulses {
+pub struct HeartbeatTracker {
     own: NodeNumber,
     state: Mutex<State>,
 }
@@ -80,7 +80,7 @@ struct State {
 struct Peer {
     incarnation: Option<IncarnationNumber>,
     /// Its last pulse, and when that arrived.
-    last: Pulse,
+    last: Heartbeat,
     heard: BootTime,
     /// `sent` of its last pulse with a prompt echo, and when that was read.
     permit: Option<BootTime>,
@@ -98,7 +98,7 @@ struct Peer {
     turns: u32,
 }
 
-impl Pulses {
+impl HeartbeatTracker {
     /// For the node `own`, which started at `now`.
     pub fn new(own: NodeNumber, now: BootTime) -> Self {
         let state = State {
@@ -115,19 +115,24 @@ impl Pulses {
     }
 
     /// The next pulse for this incarnation of `node`.
-    pub fn pulse(&self, node: NodeNumber, incarnation: IncarnationNumber, now: BootTime) -> Pulse {
+    pub fn next_heartbeat(
+        &self,
+        node: NodeNumber,
+        incarnation: IncarnationNumber,
+        now: BootTime,
+    ) -> Heartbeat {
         let state = self.state.lock();
         let peer = state.peers.get(&node);
         // Times of another process may be those of another clock.
         let same = peer.filter(|peer| peer.incarnation == Some(incarnation));
-        Pulse {
+        Heartbeat {
             sent: now,
             echo: same.map(|peer| peer.last.sent),
             permit: same.and_then(|peer| peer.permit),
             voters: state
                 .voters
                 .as_ref()
-                .map(VotersHash::of)
+                .map(VotersHash::from_voters)
                 .unwrap_or_default(),
             reports: peer.map_or(0, |peer| peer.reports),
             is_urgent: !same.is_some_and(|peer| is_prompt(&peer.last, now)),
@@ -136,7 +141,7 @@ impl Pulses {
 
     /// True if `node` needs a pulse every [`limits::PULSE`]: it has been heard lately, and it or this
     /// node is a voter.
-    pub fn is_close(&self, node: NodeNumber, now: BootTime) -> bool {
+    pub fn needs_fast_heartbeat(&self, node: NodeNumber, now: BootTime) -> bool {
         let state = self.state.lock();
         let votes = |voters: &BTreeSet<_>| voters.contains(&node) || voters.contains(&self.own);
         let is_recent = |peer: &Peer| now.since(peer.heard) < limits::PERMIT;
@@ -144,11 +149,11 @@ impl Pulses {
     }
 
     /// A pulse of this incarnation of `node` was read at `now`, and had `waited` for that.
-    pub fn hear(
+    pub fn on_heartbeat(
         &self,
         node: NodeNumber,
         incarnation: IncarnationNumber,
-        pulse: Pulse,
+        pulse: Heartbeat,
         waited: Duration,
         now: BootTime,
     ) {
@@ -181,14 +186,14 @@ impl Pulses {
     }
 
     /// For how long no majority can report this node; zero when one may have.
-    pub fn left(&self, now: BootTime) -> Duration {
+    pub fn lease_remaining(&self, now: BootTime) -> Duration {
         let state = self.state.lock();
         let voters = state.voters.as_ref();
         voters.map_or(Duration::ZERO, |voters| state.left(self.own, voters, now))
     }
 
     /// True if a check would let this node rely on more of the present `voters`.
-    pub fn needs_check(&self, voters: &BTreeSet<NodeNumber>, now: BootTime) -> bool {
+    pub fn needs_revalidation(&self, voters: &BTreeSet<NodeNumber>, now: BootTime) -> bool {
         let state = self.state.lock();
         let is_open = |voter: &NodeNumber| {
             let end = state.permit_end(*voter);
@@ -201,7 +206,12 @@ impl Pulses {
 
     /// This node has applied the log of a leader that a quorum confirmed at `confirmed`, and that log
     /// names these `voters`.
-    pub fn checked(&self, confirmed: BootTime, voters: &BTreeSet<NodeNumber>, now: BootTime) {
+    pub fn on_revalidated(
+        &self,
+        confirmed: BootTime,
+        voters: &BTreeSet<NodeNumber>,
+        now: BootTime,
+    ) {
         let mut state = self.state.lock();
         state.checked = state.checked.max(confirmed);
         state.checks += 1;
@@ -213,26 +223,26 @@ impl Pulses {
 
     /// The number of checks so far. If it is the same after a time without a lease, the node was not
     /// declared down meanwhile.
-    pub fn checks(&self) -> u64 {
+    pub fn revalidations(&self) -> u64 {
         self.state.lock().checks
     }
 
     /// Call this every [`limits::PULSE`]. Time in which this node did not run is no silence of `node`.
-    pub fn turn(&self, node: NodeNumber) {
+    pub fn tick(&self, node: NodeNumber) {
         if let Some(peer) = self.state.lock().peers.get_mut(&node) {
             peer.turns = peer.turns.saturating_add(1);
         }
     }
 
     /// True if the pulses of `node` are missing, and this node may report it.
-    pub fn is_missed(&self, node: NodeNumber, now: BootTime) -> bool {
+    pub fn is_overdue(&self, node: NodeNumber, now: BootTime) -> bool {
         let state = self.state.lock();
         let peer = state.peers.get(&node);
         peer.is_some_and(|peer| peer.may_report(now) && now.since(peer.heard) >= limits::MISSED)
     }
 
     /// True if the machine of `node` is to be probed now; the probe then counts as sent.
-    pub fn probes(&self, node: NodeNumber, now: BootTime) -> bool {
+    pub fn take_probe(&self, node: NodeNumber, now: BootTime) -> bool {
         let mut state = self.state.lock();
         let peer = state.peers.get_mut(&node);
         let Some(peer) = peer.filter(|peer| now.since(peer.machine_heard) >= limits::MISSED) else {
@@ -243,7 +253,7 @@ impl Pulses {
     }
 
     /// The machine of `node` has answered a probe.
-    pub fn machine_answered(&self, node: NodeNumber, now: BootTime) {
+    pub fn on_probe_response(&self, node: NodeNumber, now: BootTime) {
         if let Some(peer) = self.state.lock().peers.get_mut(&node) {
             (peer.machine_heard, peer.probes) = (now, 0);
         }
@@ -259,7 +269,7 @@ impl Pulses {
     }
 
     /// True if this node will report `node` within [`limits::FORESIGHT`], unless it hears of it meanwhile.
-    pub fn is_fading(&self, node: NodeNumber, now: BootTime) -> bool {
+    pub fn is_nearly_silent(&self, node: NodeNumber, now: BootTime) -> bool {
         let then = now.plus(limits::FORESIGHT);
         let fades = |peer: &Peer| {
             // The first probe may not have been answered yet.
@@ -270,7 +280,7 @@ impl Pulses {
     }
 
     /// Reports `node` if it is silent, and counts its majority among these `voters`.
-    pub fn report(&self, node: NodeNumber, voters: VotersHash, now: BootTime) -> bool {
+    pub fn report_if_silent(&self, node: NodeNumber, voters: VotersHash, now: BootTime) -> bool {
         let mut state = self.state.lock();
         let is_reported = |peer: &&mut Peer| peer.is_silent(now) && peer.last.voters == voters;
         let Some(peer) = state.peers.get_mut(&node).filter(is_reported) else {
@@ -326,7 +336,7 @@ impl Peer {
 }
 
 /// True if the echo of `pulse` is worth at least half a lease at `now`.
-fn is_prompt(pulse: &Pulse, now: BootTime) -> bool {
+fn is_prompt(pulse: &Heartbeat, now: BootTime) -> bool {
     let is_recent = |echo| now.since(echo) < limits::ECHO_LEASE / 2;
     pulse.echo.is_some_and(is_recent)
 }

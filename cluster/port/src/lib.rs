@@ -305,7 +305,7 @@ pub trait Rows: RowsRead {
 
 /// Position and time of the log entry being applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Meta {
+pub struct EntryMeta {
     /// Raft log index of the entry.
     pub index: u64,
     /// The leader's log clock when it appended the entry, in ms; see [`time::LogTime`].
@@ -342,7 +342,7 @@ pub trait Machine: Send + 'static {
     /// Returns the feature level that the rows, or the proposals of the next entry, need, if this
     /// program does not read it. Then nothing may be applied. Called before each entry, and with no
     /// proposals after each [`Machine::restore`].
-    fn beyond(&self, batch: &[Proposal]) -> Option<u32> {
+    fn unsupported_level(&self, batch: &[Proposal]) -> Option<u32> {
         let _ = batch;
         None
     }
@@ -350,7 +350,7 @@ pub trait Machine: Send + 'static {
     /// Applies the proposals of one entry and returns one encoded reply for each,
     /// in order. Must be a pure function of the machine's state, `rows` and the
     /// arguments.
-    fn apply(&mut self, rows: &mut dyn Rows, meta: Meta, batch: &[Proposal]) -> Vec<Vec<u8>>;
+    fn apply(&mut self, rows: &mut dyn Rows, meta: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>>;
 
     /// True if readers beside the machine do not need the latest rows of this table. Entries that change
     /// only such tables may be written later, together with others; after a crash they are applied again.
@@ -366,7 +366,7 @@ pub trait Machine: Send + 'static {
     /// Called after the rows of the entries up to `index` have been written:
     /// readers of rows now see them, except in private tables, so wake-ups may go out.
     /// Never called inside a batch.
-    fn published(&mut self, index: u64);
+    fn on_published(&mut self, index: u64);
 
     /// The time of the last applied entry.
     fn time(&self) -> time::LogTime {
@@ -405,7 +405,7 @@ pub trait Proposer: Send + Sync + 'static {
 
     /// Like [`Proposer::propose`], for a command whose commit may come some milliseconds later
     /// without harm. While there is much to do it waits for another command, and shares its entry.
-    fn propose_patiently(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
+    fn propose_deferred(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
         self.propose(command, deadline)
     }
 
@@ -413,7 +413,7 @@ pub trait Proposer: Send + Sync + 'static {
     /// While there is much to do, it does not wait for others with which it could share an entry. If
     /// this node does not lead any more, the outcome is [`Outcome::NoQuorum`], even if another one
     /// does.
-    fn propose_at_once(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
+    fn propose_urgent(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
         self.propose(command, deadline)
     }
 
@@ -421,7 +421,7 @@ pub trait Proposer: Send + Sync + 'static {
     /// commands under one id only the first to be committed counts, and all are answered with its
     /// reply. The outcome is never [`Outcome::NoQuorum`], since the earlier one may have been
     /// appended.
-    fn propose_again(
+    fn retry_proposal(
         &self,
         request: RequestId,
         command: Vec<u8>,

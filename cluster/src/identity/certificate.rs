@@ -50,7 +50,7 @@ fn parse_name(name: &str) -> Option<(NodeNumber, ClusterId)> {
 }
 
 /// The hash with which a join token pins the authority.
-pub fn hash_of(bytes: &[u8]) -> [u8; 32] {
+pub fn fingerprint(bytes: &[u8]) -> [u8; 32] {
     *blake3::hash(bytes).as_bytes()
 }
 
@@ -68,7 +68,7 @@ fn set_validity(params: &mut CertificateParams, valid: &Range<u64>) {
 }
 
 /// Makes a cluster's authority: certificate and key, both DER.
-pub fn authority(cluster: ClusterId, name: &str) -> Result<(Vec<u8>, Vec<u8>), IdentityError> {
+pub fn generate_ca(cluster: ClusterId, name: &str) -> Result<(Vec<u8>, Vec<u8>), IdentityError> {
     let key = KeyPair::generate().map_err(failed)?;
     let mut params = CertificateParams::default();
     set_validity(&mut params, &ENDLESS);
@@ -85,16 +85,16 @@ pub fn authority(cluster: ClusterId, name: &str) -> Result<(Vec<u8>, Vec<u8>), I
 }
 
 /// A key that a node makes for itself; it never leaves the node.
-pub struct NewKey(KeyPair);
+pub struct NodeKey(KeyPair);
 
-impl NewKey {
+impl NodeKey {
     /// Makes a key.
     pub fn generate() -> Result<Self, IdentityError> {
         KeyPair::generate().map(Self).map_err(failed)
     }
 
     /// A signing request (DER). The signer ignores the name in it and chooses another.
-    pub fn request(&self, cluster: ClusterId) -> Result<Vec<u8>, IdentityError> {
+    pub fn csr(&self, cluster: ClusterId) -> Result<Vec<u8>, IdentityError> {
         let params = CertificateParams::new(vec![name_of(0, cluster)]).map_err(failed)?;
         Ok(params
             .serialize_request(&self.0)
@@ -111,7 +111,7 @@ impl NewKey {
 
 /// The form in which a certificate names IPv4 addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Addresses {
+pub enum SanFormat {
     /// As addresses (RFC 5280 §4.2.1.6).
     Usual,
     /// The same, and once more as if they were host names. Some phones compare the address of their server
@@ -139,7 +139,7 @@ pub fn sign(
     node: NodeNumber,
     request: &[u8],
     names: &[String],
-    addresses: Addresses,
+    addresses: SanFormat,
     valid: &Range<u64>,
 ) -> Result<Vec<u8>, IdentityError> {
     let request = CertificateSigningRequestDer::from(request.to_vec());
@@ -149,7 +149,7 @@ pub fn sign(
         .chain(names.iter().cloned())
         .collect();
     let mut params = CertificateParams::new(own).map_err(failed)?;
-    if addresses == Addresses::AlsoAsNames {
+    if addresses == SanFormat::AlsoAsNames {
         let written = as_names(names).map_err(failed)?;
         params.subject_alt_names.extend(written);
     }
@@ -181,11 +181,11 @@ mod tests {
     #[test]
     fn members_certificates_are_valid_by_any_clock() {
         let cluster = ClusterId([7; 16]);
-        let (authority, key) = authority(cluster, "lab").expect("made");
-        let request = NewKey::generate().and_then(|key| key.request(cluster));
+        let (authority, key) = generate_ca(cluster, "lab").expect("made");
+        let request = NodeKey::generate().and_then(|key| key.csr(cluster));
         let request = request.expect("made");
         let signed = |valid: &Range<u64>| {
-            let (authority, usual) = ((&*authority, &*key), Addresses::Usual);
+            let (authority, usual) = ((&*authority, &*key), SanFormat::Usual);
             sign(authority, cluster, 1, &request, &[], usual, valid).expect("signed")
         };
         let holds = |certificate: &[u8], at: i64| {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use strowger_port::NodeNumber;
 
 use super::certificate::name_of;
-use super::{Identity, NewKey, Token, hash_of, subject_of};
+use super::{Identity, JoinToken, NodeKey, fingerprint, subject_of};
 use crate::error::{IdentityError, JoinError};
 use crate::limits;
 use crate::raft::wall_clock_ms;
@@ -33,7 +33,7 @@ pub struct BootstrapRequest {
 #[derive(Serialize, Deserialize)]
 pub enum BootstrapReply {
     /// The newcomer is admitted.
-    Admitted(Box<Welcome>),
+    Admitted(Box<JoinGrant>),
     /// The token is not known.
     Wrong,
     /// The token was used.
@@ -52,7 +52,8 @@ pub enum BootstrapReply {
 
 /// Everything a newcomer needs to be a member.
 #[derive(Serialize, Deserialize)]
-pub struct Welcome {
+#[serde(rename = "Welcome")]
+pub struct JoinGrant {
     /// Its number.
     pub node: NodeNumber,
     /// The cluster's name.
@@ -72,7 +73,7 @@ pub struct Welcome {
 
 /// A node that has joined.
 #[derive(Debug)]
-pub struct Joined {
+pub struct JoinedNode {
     /// Its identity, as written.
     pub identity: Identity,
     /// How far this machine's clock is ahead of the cluster's, in ms; negative if it is behind.
@@ -97,8 +98,8 @@ pub fn join_as(
     token: &str,
     node: Option<NodeNumber>,
     address: SocketAddr,
-) -> Result<Joined, JoinError> {
-    let token: Token = token.parse()?;
+) -> Result<JoinedNode, JoinError> {
+    let token: JoinToken = token.parse()?;
     if super::file(data_dir).exists() {
         return Err(IdentityError::Exists(data_dir.to_owned()).into());
     }
@@ -122,7 +123,7 @@ pub fn join_as(
         authority_key: welcome.authority_key,
     };
     identity.store(data_dir)?;
-    Ok(Joined {
+    Ok(JoinedNode {
         identity,
         clock_offset_ms,
     })
@@ -131,14 +132,14 @@ pub fn join_as(
 /// Asks one member after another until one answers. All requests use the same key, so that a lost
 /// answer does not use up the token.
 fn ask_members(
-    token: &Token,
+    token: &JoinToken,
     node: Option<NodeNumber>,
     address: SocketAddr,
-) -> Result<(NewKey, Welcome), JoinError> {
-    let key = NewKey::generate()?;
+) -> Result<(NodeKey, JoinGrant), JoinError> {
+    let key = NodeKey::generate()?;
     let request = BootstrapRequest {
         secret: token.secret,
-        request: key.request(token.cluster)?,
+        request: key.csr(token.cluster)?,
         address: address.to_string(),
         node,
     };
@@ -163,11 +164,11 @@ fn ask_members(
     })
 }
 
-fn outcome(reply: BootstrapReply, token: &Token) -> Result<Welcome, JoinError> {
+fn outcome(reply: BootstrapReply, token: &JoinToken) -> Result<JoinGrant, JoinError> {
     match reply {
         BootstrapReply::Admitted(welcome) => {
             let named = subject_of(&welcome.certificate);
-            if hash_of(&welcome.authority) != token.authority_hash
+            if fingerprint(&welcome.authority) != token.authority_hash
                 || named != Some((welcome.node, token.cluster))
             {
                 return Err(JoinError::Refused("inconsistent response".to_owned()));
@@ -187,7 +188,7 @@ fn outcome(reply: BootstrapReply, token: &Token) -> Result<Welcome, JoinError> {
 }
 
 async fn ask_member(
-    token: &Token,
+    token: &JoinToken,
     node: NodeNumber,
     address: &str,
     body: &[u8],
@@ -200,7 +201,7 @@ async fn ask_member(
     };
     let endpoint = Endpoint::client(SocketAddr::new(local, 0))
         .map_err(|error| unreachable(error.to_string()))?;
-    let config = tls::newcomer(token.authority_hash)
+    let config = tls::join_client(token.authority_hash)
         .map_err(|error| JoinError::Refused(error.to_string()))?;
     let name = name_of(node, token.cluster);
     let exchange = async {
@@ -246,30 +247,30 @@ fn refusal(address: &str, error: &ConnectionError) -> JoinError {
 impl Identity {
     /// A token for one newcomer, and the hash of its secret. The cluster accepts the token once
     /// that hash is committed.
-    pub(crate) fn token(
+    pub(crate) fn issue_token(
         &self,
         members: Vec<(NodeNumber, String)>,
         expires_ms: u64,
-    ) -> (Token, [u8; 32]) {
-        let token = Token {
+    ) -> (JoinToken, [u8; 32]) {
+        let token = JoinToken {
             cluster: self.cluster,
-            authority_hash: hash_of(&self.authority),
+            authority_hash: fingerprint(&self.authority),
             members,
             secret: rand::random(),
             expires_ms,
         };
-        let hash = hash_of(&token.secret);
+        let hash = fingerprint(&token.secret);
         (token, hash)
     }
 
     /// The reply to a newcomer that was admitted with the number `node`.
-    pub(crate) fn welcome(
+    pub(crate) fn grant_join(
         &self,
         node: NodeNumber,
         request: &[u8],
         members: Vec<(NodeNumber, String)>,
-    ) -> Result<Welcome, IdentityError> {
-        Ok(Welcome {
+    ) -> Result<JoinGrant, IdentityError> {
+        Ok(JoinGrant {
             node,
             name: self.name.clone(),
             certificate: self.sign(node, request)?,

@@ -8,7 +8,7 @@
 //! Between members, certificates have no end: no date and no wrong clock can cut off a node. An end
 //! would protect nothing, because the authority's key lies beside that of the node. Membership ends
 //! when the node is removed. Clients of the HTTP interface expect an end, so that has certificates
-//! of its own ([`Identity::certificate_at`]).
+//! of its own ([`Identity::issue_server_certificate`]).
 
 mod certificate;
 mod join;
@@ -25,11 +25,11 @@ use serde::{Deserialize, Serialize};
 use strowger_port::NodeNumber;
 
 use crate::error::IdentityError;
-pub use certificate::Addresses;
-pub(crate) use certificate::{ENDLESS, NewKey, hash_of, name_of, subject_of};
+pub use certificate::SanFormat;
+pub(crate) use certificate::{ENDLESS, NodeKey, fingerprint, name_of, subject_of};
 pub(crate) use join::{BootstrapReply, BootstrapRequest};
-pub use join::{Joined, join, join_as};
-pub use token::Token;
+pub use join::{JoinedNode, join, join_as};
+pub use token::JoinToken;
 
 /// Names a cluster for all time; [`init`] makes it at random.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -166,7 +166,7 @@ pub(crate) fn incarnations(data_dir: &Path) -> Result<u64, IdentityError> {
 ///
 /// # Errors
 /// [`IdentityError::File`] when it cannot be written.
-pub(crate) fn note_incarnation(data_dir: &Path, incarnation: u64) -> Result<(), IdentityError> {
+pub(crate) fn record_incarnation(data_dir: &Path, incarnation: u64) -> Result<(), IdentityError> {
     let dir = data_dir.join(FILE);
     let path = dir.join(INCARNATIONS);
     let draft = dir.join("incarnations.new");
@@ -247,15 +247,15 @@ pub fn new(
         return Err(IdentityError::Invalid("node IDs start at 1".into()));
     }
     let cluster = ClusterId(rand::random());
-    let (authority, authority_key) = certificate::authority(cluster, name)?;
-    let key = NewKey::generate()?;
+    let (authority, authority_key) = certificate::generate_ca(cluster, name)?;
+    let key = NodeKey::generate()?;
     let certificate = certificate::sign(
         (&authority, &authority_key),
         cluster,
         node,
-        &key.request(cluster)?,
+        &key.csr(cluster)?,
         &[],
-        Addresses::Usual,
+        SanFormat::Usual,
         &certificate::ENDLESS,
     )?;
     let identity = Identity {
@@ -280,7 +280,7 @@ impl Identity {
     }
 
     /// Certificate of the cluster's authority, DER; clients of this node trust it.
-    pub fn authority_certificate(&self) -> &[u8] {
+    pub fn ca_certificate(&self) -> &[u8] {
         &self.authority
     }
 
@@ -293,7 +293,7 @@ impl Identity {
     pub(crate) fn sign(&self, node: NodeNumber, request: &[u8]) -> Result<Vec<u8>, IdentityError> {
         let authority = (&*self.authority, &*self.authority_key);
         let valid = &certificate::ENDLESS;
-        let usual = Addresses::Usual;
+        let usual = SanFormat::Usual;
         certificate::sign(authority, self.cluster, node, request, &[], usual, valid)
     }
 
@@ -302,14 +302,14 @@ impl Identity {
     ///
     /// # Errors
     /// [`IdentityError::Certificate`] when it cannot be made.
-    pub fn certificate_at(
+    pub fn issue_server_certificate(
         &self,
         names: &[String],
-        addresses: Addresses,
+        addresses: SanFormat,
         valid: &Range<u64>,
     ) -> Result<(Vec<u8>, Vec<u8>), IdentityError> {
-        let key = NewKey::generate()?;
-        let request = key.request(self.cluster)?;
+        let key = NodeKey::generate()?;
+        let request = key.csr(self.cluster)?;
         let authority = (&*self.authority, &*self.authority_key);
         let (cluster, node) = (self.cluster, self.node);
         let signed = certificate::sign(authority, cluster, node, &request, names, addresses, valid);

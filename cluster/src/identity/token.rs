@@ -16,7 +16,8 @@ const PREFIX: &str = "swj1.";
 /// Lets one node join one cluster once. Prints as `swj1.…`; its fields have short names there,
 /// because people copy it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Token {
+#[serde(rename = "Token")]
+pub struct JoinToken {
     /// The cluster.
     #[serde(rename = "c")]
     pub cluster: ClusterId,
@@ -35,7 +36,7 @@ pub struct Token {
     pub expires_ms: u64,
 }
 
-impl fmt::Debug for Token {
+impl fmt::Debug for JoinToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
@@ -45,7 +46,7 @@ impl fmt::Debug for Token {
     }
 }
 
-impl fmt::Display for Token {
+impl fmt::Display for JoinToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let bytes = crate::store::encode(self);
         let mut sealed = blake3::hash(&bytes).as_bytes()[..4].to_vec();
@@ -54,7 +55,7 @@ impl fmt::Display for Token {
     }
 }
 
-impl FromStr for Token {
+impl FromStr for JoinToken {
     type Err = JoinError;
 
     fn from_str(text: &str) -> Result<Self, JoinError> {
@@ -82,7 +83,7 @@ mod tests {
 
     #[test]
     fn a_token_survives_copying_and_notices_mistakes() {
-        let token = Token {
+        let token = JoinToken {
             cluster: ClusterId([1; 16]),
             authority_hash: [2; 32],
             members: vec![(1, "127.0.0.1:7000".into())],
@@ -90,7 +91,10 @@ mod tests {
             expires_ms: 4,
         };
         let text = token.to_string();
-        assert_eq!(format!(" {text}\n").parse::<Token>().expect("parse"), token);
+        assert_eq!(
+            format!(" {text}\n").parse::<JoinToken>().expect("parse"),
+            token
+        );
         for bad in [
             "",
             "swj1.",
@@ -99,7 +103,7 @@ mod tests {
             &text.replacen('A', "B", 1),
         ] {
             assert!(
-                matches!(bad.parse::<Token>(), Err(JoinError::Malformed(_))),
+                matches!(bad.parse::<JoinToken>(), Err(JoinError::Malformed(_))),
                 "{bad}"
             );
         }

@@ -28,12 +28,12 @@ impl Moment {
 
 /// Two moments on both clocks; once the program has run long enough, they are at least a lease
 /// apart.
-pub struct Clocks {
+pub struct ClockConverter {
     older: Moment,
     newer: Moment,
 }
 
-impl Clocks {
+impl ClockConverter {
     /// Starts with the present moment.
     pub fn new() -> Self {
         let now = Moment::now();
@@ -45,7 +45,7 @@ impl Clocks {
 
     /// Call this often. After a suspension it takes two calls, a lease apart, until times before
     /// the suspension are no longer used.
-    pub fn look(&mut self) {
+    pub fn sample(&mut self) {
         self.look_at(Moment::now());
     }
 
@@ -57,7 +57,7 @@ impl Clocks {
 
     /// Converts `at`; the result may be too early. `None` when `at` is too long ago for any
     /// lease.
-    pub fn moment_of(&self, at: TokioInstant) -> Option<BootTime> {
+    pub fn to_boot_time(&self, at: TokioInstant) -> Option<BootTime> {
         let older = self.older;
         (at >= older.stops).then(|| older.runs.plus(at - older.stops))
     }
@@ -76,12 +76,12 @@ mod tests {
             runs: start.runs.plus(ms(stops + suspended)),
             stops: start.stops + ms(stops),
         };
-        let mut clocks = Clocks {
+        let mut clocks = ClockConverter {
             older: start,
             newer: start,
         };
-        let after = |clocks: &Clocks, stops: u64| {
-            let found = clocks.moment_of(start.stops + ms(stops))?;
+        let after = |clocks: &ClockConverter, stops: u64| {
+            let found = clocks.to_boot_time(start.stops + ms(stops))?;
             Some(found.since(start.runs))
         };
         clocks.look_at(at(500, 0));

@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use socket2::{SockRef, TcpKeepalive};
-use strowger_lease::Pulses;
+use strowger_lease::HeartbeatTracker;
 use strowger_port::{IncarnationNumber, NodeNumber};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -31,13 +31,13 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::Peers;
-use super::pulse::{self, Ends};
+use super::pulse::{self, HeartbeatEndpoints};
 use crate::error::OpenError;
 use crate::identity::ClusterId;
 use crate::limits;
-use crate::lobby::Lobby;
+use crate::lobby::PreAuthLimiter;
 use crate::store::Threads;
-use crate::transport::{Transport, refused_pause, resolve};
+use crate::transport::{Transport, rejection_backoff, resolve};
 
 const MAGIC: [u8; 8] = *b"SWdeath2";
 const GREETING: usize = 40;
@@ -95,13 +95,13 @@ enum Side {
 
 /// Identity and key with which this node greets as a member of the cluster.
 #[derive(Clone)]
-pub struct Member {
+pub struct WatchIdentity {
     /// This node's greeting.
     pub ours: Greeting,
     /// A key that only members know.
     pub key: [u8; 32],
     /// Takes and gives the pulses of its connections.
-    pub pulses: Arc<Pulses>,
+    pub pulses: Arc<HeartbeatTracker>,
     /// Changes when a connection without pulses ends. Those with pulses then look out for their own end.
     pub ended: watch::Sender<()>,
 }
@@ -109,16 +109,16 @@ pub struct Member {
 /// A connection on which both sides have greeted.
 struct Greeted {
     stream: TcpStream,
-    ends: Ends,
+    ends: HeartbeatEndpoints,
     has_pulses: bool,
 }
 
 impl Greeted {
     /// Holds the connection until it ends.
-    async fn hold(mut self, member: &Member) {
+    async fn hold(mut self, member: &WatchIdentity) {
         if self.has_pulses {
             // Why it ended does not matter: the watcher dials again and finds out.
-            let _ = pulse::exchange(self.stream, &self.ends, member).await;
+            let _ = pulse::exchange_heartbeats(self.stream, &self.ends, member).await;
         } else {
             while matches!(self.stream.read(&mut [0]).await, Ok(1..)) {}
             member.ended.send_replace(());
@@ -126,7 +126,7 @@ impl Greeted {
     }
 }
 
-impl Member {
+impl WatchIdentity {
     /// The connection `stream`, of which this node is the side `ours`.
     fn greeted(&self, stream: TcpStream, ours: Side, word: &Word, peer: Greeting) -> Greeted {
         let key = |side: Side| {
@@ -138,7 +138,7 @@ impl Member {
             Side::Watcher => (Side::Watched, self.ours.node < peer.node),
             Side::Watched => (Side::Watcher, peer.node < self.ours.node),
         };
-        let ends = Ends {
+        let ends = HeartbeatEndpoints {
             peer,
             our_key: key(ours),
             their_key: key(theirs),
@@ -194,7 +194,7 @@ pub fn bind(address: SocketAddr) -> Result<std::net::TcpListener, OpenError> {
 ///
 /// # Errors
 /// [`OpenError`] when the system gives no thread.
-pub fn thread(threads: &Threads, stop: CancellationToken) -> Result<Handle, OpenError> {
+pub fn spawn_thread(threads: &Threads, stop: CancellationToken) -> Result<Handle, OpenError> {
     let runtime = Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| OpenError::Agreement(error.to_string()))?;
     let handle = runtime.handle().clone();
@@ -206,7 +206,11 @@ pub fn thread(threads: &Threads, stop: CancellationToken) -> Result<Handle, Open
 }
 
 /// Answers watchers until the process ends.
-pub async fn answer(listener: std::net::TcpListener, member: Member, stop: CancellationToken) {
+pub async fn serve_watchers(
+    listener: std::net::TcpListener,
+    member: WatchIdentity,
+    stop: CancellationToken,
+) {
     let listener = match TcpListener::from_std(listener) {
         Ok(listener) => listener,
         Err(error) => return tracing::error!(%error, "crash detector cannot listen"),
@@ -217,8 +221,8 @@ pub async fn answer(listener: std::net::TcpListener, member: Member, stop: Cance
     .await;
 }
 
-async fn accept(listener: &TcpListener, member: &Member, stop: &CancellationToken) {
-    let lobby = Lobby::new(limits::UNPROVED_MAX);
+async fn accept(listener: &TcpListener, member: &WatchIdentity, stop: &CancellationToken) {
+    let lobby = PreAuthLimiter::new(limits::UNPROVED_MAX);
     let watchers = Arc::new(Watchers::default());
     loop {
         let accepted = tokio::select! {
@@ -230,11 +234,11 @@ async fn accept(listener: &TcpListener, member: &Member, stop: &CancellationToke
             tokio::time::sleep(Duration::from_millis(10)).await;
             continue;
         };
-        let place = lobby.enter(remote.ip());
+        let place = lobby.acquire(remote.ip());
         let (member, watchers, stop) = (member.clone(), watchers.clone(), stop.clone());
         tokio::spawn(async move {
             let greeted = tokio::time::timeout(limits::PROOF_WAIT, meet(stream, &member));
-            let Some(Ok(Ok(greeted))) = place.keep(greeted).await else {
+            let Some(Ok(Ok(greeted))) = place.run_until_evicted(greeted).await else {
                 return;
             };
             drop(place);
@@ -264,7 +268,7 @@ impl Watchers {
 }
 
 /// Exchanges greetings with a watcher.
-async fn meet(mut stream: TcpStream, member: &Member) -> io::Result<Greeted> {
+async fn meet(mut stream: TcpStream, member: &WatchIdentity) -> io::Result<Greeted> {
     prepare(&stream)?;
     let word: Word = rand::random();
     stream.write_all(&word).await?;
@@ -285,7 +289,7 @@ fn prepare(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)
 }
 
-async fn greet(address: SocketAddr, member: &Member) -> io::Result<Greeted> {
+async fn greet(address: SocketAddr, member: &WatchIdentity) -> io::Result<Greeted> {
     let mut stream = TcpStream::connect(address).await?;
     prepare(&stream)?;
     let mut word = Word::default();
@@ -304,7 +308,7 @@ async fn greet(address: SocketAddr, member: &Member) -> io::Result<Greeted> {
 #[derive(Clone)]
 pub struct Watcher {
     /// Our own greeting and key.
-    pub member: Member,
+    pub member: WatchIdentity,
     /// Knows the addresses of peers.
     pub transport: Arc<Transport>,
     /// Receives the findings.
@@ -340,7 +344,7 @@ impl Watcher {
         tokio::select! {
             () = stop.cancelled() => {}
             () = self.run(node) => {}
-            () = pulse::listen(node, &self) => {}
+            () = pulse::watch_silence(node, &self) => {}
         }
     }
 
@@ -351,16 +355,16 @@ impl Watcher {
                 Found::Node(address, greeted) => (address, greeted),
                 Found::Nobody => {
                     strangers = 0;
-                    self.peers.suspect(node);
+                    self.peers.mark_suspect(node);
                     tokio::time::sleep(limits::DEATH_REDIAL).await;
                     continue;
                 }
                 Found::Stranger => {
                     strangers = strangers.saturating_add(1);
-                    self.peers.suspect(node);
+                    self.peers.mark_suspect(node);
                     // The node may have dropped us only because strangers took all its slots.
                     let pause = match strangers.checked_sub(REFUSALS_AT_ONCE) {
-                        Some(refusals) => refused_pause(refusals),
+                        Some(refusals) => rejection_backoff(refusals),
                         None => limits::DEATH_REDIAL,
                     };
                     tokio::time::sleep(pause).await;
@@ -370,17 +374,17 @@ impl Watcher {
             strangers = 0;
             if self
                 .peers
-                .verdict_stands(node, greeted.ends.peer.incarnation)
+                .is_in_hold_down(node, greeted.ends.peer.incarnation)
             {
                 // Only a later greeting can withdraw the verdict.
                 tokio::time::sleep(limits::DEATH_REDIAL).await;
                 continue;
             }
-            self.transport.found(node);
-            self.peers.alive(node, greeted.ends.peer.incarnation);
-            self.peers.watching(node, true);
+            self.transport.allow_redial(node);
+            self.peers.mark_alive(node, greeted.ends.peer.incarnation);
+            self.peers.set_watched(node, true);
             self.follow(node, address, greeted).await;
-            self.peers.watching(node, false);
+            self.peers.set_watched(node, false);
         }
     }
 
@@ -421,14 +425,14 @@ impl Watcher {
                         tracing::warn!(node, incarnation, "peer crash confirmed");
                     }
                     self.transport.drop_connection(node);
-                    self.peers.certainly_dead(node, incarnation);
+                    self.peers.mark_dead(node, incarnation);
                     // If the queue is full, unhandled deaths are waiting already; one more adds
                     // nothing.
                     let _ = self.deaths.try_send(node);
                     return;
                 }
                 Probe::Unclear => {
-                    self.peers.suspect(node);
+                    self.peers.mark_suspect(node);
                     return;
                 }
             }
@@ -465,15 +469,15 @@ impl Watcher {
 mod tests {
     use super::*;
 
-    fn member(node: NodeNumber, key: u8) -> Member {
+    fn member(node: NodeNumber, key: u8) -> WatchIdentity {
         let ours = Greeting {
             cluster: ClusterId([9; 16]),
             node,
             incarnation: 7,
         };
         let key = [key; 32];
-        let pulses = Arc::new(Pulses::new(node, strowger_lease::BootTime::now()));
-        Member {
+        let pulses = Arc::new(HeartbeatTracker::new(node, strowger_lease::BootTime::now()));
+        WatchIdentity {
             ours,
             key,
             pulses,
@@ -486,7 +490,7 @@ mod tests {
         let listener = bind(SocketAddr::from(([127, 0, 0, 1], 0))).expect("binds");
         let address = listener.local_addr().expect("bound");
         let stop = CancellationToken::new();
-        tokio::spawn(answer(listener, member(1, 1), stop.clone()));
+        tokio::spawn(serve_watchers(listener, member(1, 1), stop.clone()));
         (address, stop)
     }
 
@@ -541,7 +545,7 @@ mod tests {
         let address = listener.local_addr().expect("bound");
         let own = member(1, 1);
         let mut ended = own.ended.subscribe();
-        tokio::spawn(answer(listener, own, CancellationToken::new()));
+        tokio::spawn(serve_watchers(listener, own, CancellationToken::new()));
         drop(greet(address, &member(2, 1)).await.expect("a member"));
         let told = tokio::time::timeout(Duration::from_secs(20), ended.changed()).await;
         told.expect("in time").expect("the watch runs");

@@ -21,14 +21,14 @@ use crate::core::Core;
 use crate::event::Liveness;
 use crate::limits;
 use crate::raft::LogId;
-use crate::transport::wire::Kind;
+use crate::transport::wire::StreamKind;
 
 /// The last entry of a node's log.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Position(pub Option<LogId>);
 
 /// Stands for election if `dead` was the leader and this node is a voter.
-pub async fn after_death(core: Arc<Core>, dead: NodeNumber) {
+pub async fn on_node_failure(core: Arc<Core>, dead: NodeNumber) {
     let (vote, voters) = {
         let metrics = core.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -47,8 +47,12 @@ pub async fn after_death(core: Arc<Core>, dead: NodeNumber) {
     let ahead = join_all(others.map(|voter| {
         let transport = core.transport.clone();
         async move {
-            let asked =
-                transport.ask::<_, Position>(voter, Kind::Position, &(), limits::POSITION_TIMEOUT);
+            let asked = transport.rpc::<_, Position>(
+                voter,
+                StreamKind::Position,
+                &(),
+                limits::POSITION_TIMEOUT,
+            );
             (voter, asked.await)
         }
     }))

@@ -76,7 +76,7 @@ impl Peers {
     }
 
     /// Notes whether the death watch holds a connection to `node`.
-    pub fn watching(&self, node: NodeNumber, holds: bool) {
+    pub fn set_watched(&self, node: NodeNumber, holds: bool) {
         let mut watched = self.watched.lock();
         if holds {
             watched.insert(node);
@@ -91,7 +91,7 @@ impl Peers {
     }
 
     /// `node` answered with this incarnation.
-    pub fn alive(&self, node: NodeNumber, incarnation: IncarnationNumber) {
+    pub fn mark_alive(&self, node: NodeNumber, incarnation: IncarnationNumber) {
         {
             let mut known = self.incarnations.lock();
             let last = known.entry(node).or_insert(incarnation);
@@ -106,7 +106,7 @@ impl Peers {
     }
 
     /// True while signs of life are ignored, because a dead process's last messages may still arrive.
-    pub fn verdict_stands(&self, node: NodeNumber, incarnation: IncarnationNumber) -> bool {
+    pub fn is_in_hold_down(&self, node: NodeNumber, incarnation: IncarnationNumber) -> bool {
         self.stands(self.liveness(node), node, incarnation)
     }
 
@@ -126,7 +126,7 @@ impl Peers {
     }
 
     /// `node` stopped answering.
-    pub fn suspect(&self, node: NodeNumber) {
+    pub fn mark_suspect(&self, node: NodeNumber) {
         let liveness = Liveness::Suspect {
             since: Instant::now(),
         };
@@ -136,13 +136,13 @@ impl Peers {
     }
 
     /// The pulses of `node` have been missing for almost too long.
-    pub fn fading(&self, node: NodeNumber) {
+    pub fn mark_nearly_silent(&self, node: NodeNumber) {
         // It does not matter if nobody listens: nothing depends on it but speed.
         let _ = self.events.send(ClusterEvent::Fading { node });
     }
 
     /// The process of this incarnation of `node` has ended.
-    pub fn certainly_dead(&self, node: NodeNumber, incarnation: IncarnationNumber) {
+    pub fn mark_dead(&self, node: NodeNumber, incarnation: IncarnationNumber) {
         if self.incarnation(node) > incarnation {
             return;
         }
@@ -158,7 +158,7 @@ impl Peers {
     }
 
     /// The lease of `node` has run out, so the node may not act any more.
-    pub fn lease_over(&self, node: NodeNumber) {
+    pub fn mark_lease_expired(&self, node: NodeNumber) {
         let liveness = Liveness::Dead {
             incarnation: self.incarnation(node),
             // The end of the lease is certain, but not that of the process.
@@ -174,18 +174,18 @@ impl Peers {
 
     /// A majority has reported `node` as silent, in answer to a question of this leader at `asked`. That
     /// ends its lease, unless it has asked for one since; false then.
-    pub fn reported(&self, node: NodeNumber, asked: BootTime) -> bool {
+    pub fn mark_reported(&self, node: NodeNumber, asked: BootTime) -> bool {
         let _no_grants = self.declaring.lock();
         let is_over = self.granted.lock().get(&node).is_none_or(|at| *at < asked);
         if is_over {
-            self.lease_over(node);
+            self.mark_lease_expired(node);
         }
         is_over
     }
 
     /// While `begins` is the last value given for `node`, it is granted no lease, because a
     /// command that declares it down is being proposed.
-    pub fn declares(&self, node: NodeNumber, begins: bool) {
+    pub fn set_declaring_down(&self, node: NodeNumber, begins: bool) {
         let mut declaring = self.declaring.lock();
         if begins {
             declaring.insert(node);
@@ -195,7 +195,7 @@ impl Peers {
     }
 
     /// Runs `grant` for a lease request of `node`, unless the node is being declared down.
-    pub fn unless_declared<T>(
+    pub fn unless_declaring_down<T>(
         &self,
         node: NodeNumber,
         incarnation: IncarnationNumber,
@@ -204,13 +204,13 @@ impl Peers {
         let declaring = self.declaring.lock();
         if declaring.contains(&node)
             || self.is_being_declared(node)
-            || self.verdict_stands(node, incarnation)
+            || self.is_in_hold_down(node, incarnation)
         {
             return None;
         }
         let granted = grant();
         self.granted.lock().insert(node, BootTime::now());
-        self.alive(node, incarnation);
+        self.mark_alive(node, incarnation);
         Some(granted)
     }
 
@@ -226,7 +226,7 @@ impl Peers {
 
     /// Forgets conclusions that were drawn from leases. Only a leader sees lease renewals, so a
     /// node that is not the leader any more would keep these conclusions for ever.
-    pub fn withdraw(&self) {
+    pub fn clear_lease_verdicts(&self) {
         let concluded: Vec<(NodeNumber, Liveness)> = {
             let known = self.known.lock();
             let dead =
@@ -284,14 +284,14 @@ mod tests {
     #[test]
     fn only_a_leader_keeps_what_it_concluded_from_leases() {
         let peers = peers();
-        peers.alive(2, 5);
-        peers.watching(2, true);
-        peers.alive(3, 1);
-        peers.alive(4, 1);
-        peers.lease_over(2);
-        peers.lease_over(3);
-        peers.certainly_dead(4, 1);
-        peers.withdraw();
+        peers.mark_alive(2, 5);
+        peers.set_watched(2, true);
+        peers.mark_alive(3, 1);
+        peers.mark_alive(4, 1);
+        peers.mark_lease_expired(2);
+        peers.mark_lease_expired(3);
+        peers.mark_dead(4, 1);
+        peers.clear_lease_verdicts();
         assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 5 }));
         assert!(matches!(peers.liveness(3), Some(Liveness::Suspect { .. })));
         let dead = Liveness::Dead {
@@ -304,28 +304,28 @@ mod tests {
     #[test]
     fn wrong_verdict_denies_leases_and_is_then_withdrawn() {
         let peers = peers();
-        peers.alive(2, 5);
-        peers.certainly_dead(2, 5);
-        assert!(peers.unless_declared(2, 5, || ()).is_none());
+        peers.mark_alive(2, 5);
+        peers.mark_dead(2, 5);
+        assert!(peers.unless_declaring_down(2, 5, || ()).is_none());
         peers
             .dead_since
             .lock()
             .insert(2, Instant::now() - limits::VERDICT_HOLD);
-        assert!(peers.unless_declared(2, 5, || ()).is_some());
+        assert!(peers.unless_declaring_down(2, 5, || ()).is_some());
         assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 5 }));
     }
 
     #[test]
     fn node_being_declared_down_gets_no_lease() {
         let peers = peers();
-        let grant = || peers.unless_declared(2, 5, || ()).is_some();
+        let grant = || peers.unless_declaring_down(2, 5, || ()).is_some();
         assert!(grant());
-        peers.lease_over(2);
+        peers.mark_lease_expired(2);
         peers.over_since.lock().clear();
-        peers.declares(2, true);
+        peers.set_declaring_down(2, true);
         assert!(!grant(), "its end is proposed");
         assert!(matches!(peers.liveness(2), Some(Liveness::Dead { .. })));
-        peers.declares(2, false);
+        peers.set_declaring_down(2, false);
         assert!(grant());
         assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 5 }));
     }
@@ -334,23 +334,23 @@ mod tests {
     fn report_does_not_count_if_a_lease_was_granted_since() {
         let peers = peers();
         let asked = BootTime::now();
-        assert!(peers.unless_declared(2, 5, || ()).is_some());
-        assert!(!peers.reported(2, asked));
+        assert!(peers.unless_declaring_down(2, 5, || ()).is_some());
+        assert!(!peers.mark_reported(2, asked));
         assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 5 }));
-        assert!(peers.reported(2, BootTime::now().plus(limits::PULSE)));
+        assert!(peers.mark_reported(2, BootTime::now().plus(limits::PULSE)));
         assert!(matches!(peers.liveness(2), Some(Liveness::Dead { .. })));
     }
 
     #[test]
     fn node_declared_down_stays_so_until_it_answers_again() {
         let peers = peers();
-        peers.alive(2, 5);
+        peers.mark_alive(2, 5);
         assert!(!peers.is_being_declared(2));
-        peers.lease_over(2);
+        peers.mark_lease_expired(2);
         assert!(peers.is_being_declared(2));
-        peers.alive(2, 5);
+        peers.mark_alive(2, 5);
         assert!(!peers.is_being_declared(2));
-        peers.certainly_dead(2, 5);
+        peers.mark_dead(2, 5);
         assert!(
             !peers.is_being_declared(2),
             "a new incarnation is not kept waiting"
@@ -360,29 +360,29 @@ mod tests {
     #[test]
     fn death_of_old_incarnation_spares_the_new_one() {
         let peers = peers();
-        peers.alive(2, 5);
-        peers.certainly_dead(2, 4);
+        peers.mark_alive(2, 5);
+        peers.mark_dead(2, 4);
         assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 5 }));
-        peers.certainly_dead(2, 5);
+        peers.mark_dead(2, 5);
         let dead = Liveness::Dead {
             incarnation: 5,
             certain: true,
         };
         assert_eq!(peers.liveness(2), Some(dead));
-        peers.suspect(2);
-        peers.lease_over(2);
+        peers.mark_suspect(2);
+        peers.mark_lease_expired(2);
         assert_eq!(
             peers.liveness(2),
             Some(dead),
             "suspicion never weakens certainty"
         );
-        peers.alive(2, 4);
+        peers.mark_alive(2, 4);
         assert_eq!(
             peers.liveness(2),
             Some(dead),
             "a late message of an old incarnation is no sign of life"
         );
-        peers.alive(2, 6);
+        peers.mark_alive(2, 6);
         assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 6 }));
     }
 }

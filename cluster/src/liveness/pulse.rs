@@ -1,4 +1,4 @@
-//! Carries the pulses of [`strowger_lease::Pulses`], and probes the machine of a peer whose pulses
+//! Carries the pulses of [`strowger_lease::HeartbeatTracker`], and probes the machine of a peer whose pulses
 //! are missing.
 //!
 //! Pulses travel both ways on one connection of the death watch: the one that the node with the
@@ -16,13 +16,13 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use socket2::SockRef;
-use strowger_lease::{BootTime, Pulse, Pulses, VotersHash};
+use strowger_lease::{BootTime, Heartbeat, HeartbeatTracker, VotersHash};
 use strowger_port::NodeNumber;
 use tokio::net::TcpStream;
 use tokio::time::MissedTickBehavior;
 
-use super::death::{Greeting, Member, Watcher};
-use super::pulse_socket::PulseSocket;
+use super::death::{Greeting, WatchIdentity, Watcher};
+use super::pulse_socket::HeartbeatSocket;
 use crate::transport::resolve;
 use crate::{beat, limits};
 
@@ -34,7 +34,7 @@ const FRAME: usize = BODY + blake3::OUT_LEN;
 const URGENT: u64 = 1 << 32;
 
 /// The two ends of one connection.
-pub struct Ends {
+pub struct HeartbeatEndpoints {
     /// The greeting of the other end.
     pub peer: Greeting,
     /// Proves the pulses that this end sends; good for this connection only.
@@ -44,23 +44,27 @@ pub struct Ends {
 }
 
 /// Sends and reads pulses until the connection ends, or brings something that is no pulse.
-pub async fn exchange(stream: TcpStream, ends: &Ends, member: &Member) -> io::Result<Infallible> {
+pub async fn exchange_heartbeats(
+    stream: TcpStream,
+    ends: &HeartbeatEndpoints,
+    member: &WatchIdentity,
+) -> io::Result<Infallible> {
     // Otherwise the kernel would repeat a lost pulse for minutes, less and less often.
     SockRef::from(&stream).set_tcp_user_timeout(Some(limits::PULSE_UNTAKEN_MAX))?;
-    let mut socket = PulseSocket::new(stream)?;
+    let mut socket = HeartbeatSocket::new(stream)?;
     let (node, incarnation) = (ends.peer.node, ends.peer.incarnation);
     let (pulses, mut another_ended) = (&member.pulses, member.ended.subscribe());
-    let mut turns = beat::every(limits::PULSE);
+    let mut turns = beat::aligned_interval(limits::PULSE);
     let mut unread = Vec::new();
     let mut sent: Option<BootTime> = None;
     let mut end_awaited_until = BootTime::default();
     loop {
         let is_turn = tokio::select! {
             biased;
-            woken = socket.woken() => woken.map(|()| false)?,
+            woken = socket.readable() => woken.map(|()| false)?,
             Ok(()) = another_ended.changed() => {
                 end_awaited_until = BootTime::now().plus(limits::END_AWAITED);
-                socket.set_alarm();
+                socket.enable_wakeup();
                 false
             }
             _ = turns.tick() => true,
@@ -75,12 +79,12 @@ pub async fn exchange(stream: TcpStream, ends: &Ends, member: &Member) -> io::Re
         }
         let now = BootTime::now();
         let is_due = sent.is_none_or(|sent| now.since(sent) >= limits::PULSE_RARE);
-        if is_answer || (is_turn && (is_due || pulses.is_close(node, now))) {
-            let mut pulse = pulses.pulse(node, incarnation, now);
+        if is_answer || (is_turn && (is_due || pulses.needs_fast_heartbeat(node, now))) {
+            let mut pulse = pulses.next_heartbeat(node, incarnation, now);
             if pulse.is_urgent || now < end_awaited_until {
-                socket.set_alarm();
+                socket.enable_wakeup();
             } else {
-                socket.clear_alarm();
+                socket.disable_wakeup();
             }
             // An answer that asked for an answer could start an endless exchange.
             pulse.is_urgent &= !is_answer;
@@ -92,7 +96,12 @@ pub async fn exchange(stream: TcpStream, ends: &Ends, member: &Member) -> io::Re
 
 /// Takes the whole pulses out of `unread`, whose last byte has `waited` in the socket. True if one of
 /// them asks for an echo at once.
-fn hear(unread: &mut Vec<u8>, waited: Duration, ends: &Ends, pulses: &Pulses) -> io::Result<bool> {
+fn hear(
+    unread: &mut Vec<u8>,
+    waited: Duration,
+    ends: &HeartbeatEndpoints,
+    pulses: &HeartbeatTracker,
+) -> io::Result<bool> {
     let (node, incarnation) = (ends.peer.node, ends.peer.incarnation);
     let (frames, rest) = unread.as_chunks::<FRAME>();
     let whole = unread.len() - rest.len();
@@ -101,14 +110,14 @@ fn hear(unread: &mut Vec<u8>, waited: Duration, ends: &Ends, pulses: &Pulses) ->
         let pulse = decode(frame, &ends.their_key);
         let pulse =
             pulse.ok_or_else(|| io::Error::other("heartbeat is not from a cluster member"))?;
-        pulses.hear(node, incarnation, pulse, waited, BootTime::now());
+        pulses.on_heartbeat(node, incarnation, pulse, waited, BootTime::now());
         is_urgent |= pulse.is_urgent;
     }
     unread.drain(..whole);
     Ok(is_urgent)
 }
 
-fn encode(pulse: &Pulse, key: &[u8; 32]) -> Vec<u8> {
+fn encode(pulse: &Heartbeat, key: &[u8; 32]) -> Vec<u8> {
     let micros = |time: Option<BootTime>| {
         let since_start = time.unwrap_or_default().since(BootTime::default());
         u64::try_from(since_start.as_micros()).unwrap_or(0)
@@ -125,7 +134,7 @@ fn encode(pulse: &Pulse, key: &[u8; 32]) -> Vec<u8> {
     [body.as_flattened(), proof.as_bytes()].concat()
 }
 
-fn decode(frame: &[u8; FRAME], key: &[u8; 32]) -> Option<Pulse> {
+fn decode(frame: &[u8; FRAME], key: &[u8; 32]) -> Option<Heartbeat> {
     let (body, proof) = frame.split_first_chunk::<BODY>()?;
     // Comparing these hashes takes constant time.
     if blake3::keyed_hash(key, body) != *proof {
@@ -133,8 +142,9 @@ fn decode(frame: &[u8; FRAME], key: &[u8; 32]) -> Option<Pulse> {
     }
     let numbers: [[u8; 8]; 5] = body.as_chunks::<8>().0.try_into().ok()?;
     let [sent, echo, permit, voters, last] = numbers.map(u64::from_be_bytes);
-    let time = |micros: u64| (micros > 0).then(|| BootTime::after(Duration::from_micros(micros)));
-    Some(Pulse {
+    let time =
+        |micros: u64| (micros > 0).then(|| BootTime::from_uptime(Duration::from_micros(micros)));
+    Some(Heartbeat {
         sent: time(sent)?,
         echo: time(echo),
         permit: time(permit),
@@ -145,13 +155,13 @@ fn decode(frame: &[u8; FRAME], key: &[u8; 32]) -> Option<Pulse> {
 }
 
 /// Tells the watcher's listeners each time `node` is about to fall silent, and when it has. Never ends.
-pub async fn listen(node: NodeNumber, watcher: &Watcher) {
+pub async fn watch_silence(node: NodeNumber, watcher: &Watcher) {
     let (pulses, transport) = (&watcher.member.pulses, &watcher.transport);
-    let mut turns = beat::every(limits::PULSE);
+    let mut turns = beat::aligned_interval(limits::PULSE);
     loop {
         turns.tick().await;
-        pulses.turn(node);
-        if !pulses.is_missed(node, BootTime::now()) {
+        pulses.tick(node);
+        if !pulses.is_overdue(node, BootTime::now()) {
             continue;
         }
         let address = match transport.address(node) {
@@ -162,17 +172,17 @@ pub async fn listen(node: NodeNumber, watcher: &Watcher) {
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut probes = FuturesUnordered::new();
         let (mut was_fading, mut was_silent) = (false, false);
-        while pulses.is_missed(node, BootTime::now()) {
+        while pulses.is_overdue(node, BootTime::now()) {
             tokio::select! {
                 biased;
                 Some(has_answered) = probes.next() => if has_answered {
-                    pulses.machine_answered(node, BootTime::now());
+                    pulses.on_probe_response(node, BootTime::now());
                 },
-                _ = turns.tick() => pulses.turn(node),
+                _ = turns.tick() => pulses.tick(node),
                 _ = looks.tick() => {
-                    let is_fading = pulses.is_fading(node, BootTime::now());
+                    let is_fading = pulses.is_nearly_silent(node, BootTime::now());
                     if is_fading && !was_fading {
-                        watcher.peers.fading(node);
+                        watcher.peers.mark_nearly_silent(node);
                     }
                     was_fading = is_fading;
                     let is_silent = pulses.is_silent(node, BootTime::now());
@@ -186,7 +196,7 @@ pub async fn listen(node: NodeNumber, watcher: &Watcher) {
                         looks.reset_after(limits::PULSE);
                     }
                     if let Some(address) = address
-                        && pulses.probes(node, BootTime::now())
+                        && pulses.take_probe(node, BootTime::now())
                     {
                         probes.push(probe(address));
                     }
@@ -216,12 +226,12 @@ mod tests {
 
     #[test]
     fn pulse_keeps_its_bytes_and_needs_its_key() {
-        let at = |micros| BootTime::after(Duration::from_micros(micros));
-        let pulse = Pulse {
+        let at = |micros| BootTime::from_uptime(Duration::from_micros(micros));
+        let pulse = Heartbeat {
             sent: at(1),
             echo: Some(at(2)),
             permit: None,
-            voters: VotersHash::of(&[1, 2, 3].into()),
+            voters: VotersHash::from_voters(&[1, 2, 3].into()),
             reports: 5,
             is_urgent: true,
         };

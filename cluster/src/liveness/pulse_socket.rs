@@ -17,14 +17,14 @@ use tokio::net::TcpStream;
 const READ_MAX: usize = 2_048;
 
 /// A connection that never blocks.
-pub struct PulseSocket {
+pub struct HeartbeatSocket {
     stream: std::net::TcpStream,
     /// The same socket, known to the runtime, while its bytes and its end are to wake the reader.
     alarm: Option<TcpStream>,
     control: Vec<u8>,
 }
 
-impl PulseSocket {
+impl HeartbeatSocket {
     /// Takes the connection over. It wakes nobody yet.
     pub fn new(stream: TcpStream) -> io::Result<Self> {
         let stream = stream.into_std()?;
@@ -37,21 +37,21 @@ impl PulseSocket {
         })
     }
 
-    /// Lets [`PulseSocket::woken`] end from now on. Without a free descriptor this does nothing.
-    pub fn set_alarm(&mut self) {
+    /// Lets [`HeartbeatSocket::readable`] end from now on. Without a free descriptor this does nothing.
+    pub fn enable_wakeup(&mut self) {
         if self.alarm.is_none() {
             self.alarm = self.stream.try_clone().and_then(TcpStream::from_std).ok();
         }
     }
 
-    /// Takes [`PulseSocket::set_alarm`] back.
-    pub fn clear_alarm(&mut self) {
+    /// Takes [`HeartbeatSocket::enable_wakeup`] back.
+    pub fn disable_wakeup(&mut self) {
         self.alarm = None;
     }
 
     /// Waits until the alarm is set and there may be something to read. The caller then has to read
     /// until nothing is left.
-    pub async fn woken(&self) -> io::Result<()> {
+    pub async fn readable(&self) -> io::Result<()> {
         let Some(alarm) = &self.alarm else {
             return std::future::pending().await;
         };
@@ -103,12 +103,12 @@ mod tests {
     const MOMENT: Duration = Duration::from_millis(20);
     const PATIENCE: Duration = Duration::from_secs(20);
 
-    async fn pair() -> [PulseSocket; 2] {
+    async fn pair() -> [HeartbeatSocket; 2] {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("binds");
         let address = listener.local_addr().expect("bound");
         let ours = TcpStream::connect(address).await.expect("connects");
         let (theirs, _) = listener.accept().await.expect("accepts");
-        [ours, theirs].map(|stream| PulseSocket::new(stream).expect("a socket"))
+        [ours, theirs].map(|stream| HeartbeatSocket::new(stream).expect("a socket"))
     }
 
     #[tokio::test]
@@ -117,7 +117,7 @@ mod tests {
         // The kernel begins to note times a little after it was asked to.
         for _ in 0..500 {
             theirs.write(b"pulse").expect("there is room");
-            assert!(timeout(MOMENT, ours.woken()).await.is_err());
+            assert!(timeout(MOMENT, ours.readable()).await.is_err());
             let waited = ours.read(&mut Vec::new()).expect("it is open");
             if waited.is_some_and(|waited| waited >= MOMENT / 2) {
                 return;
@@ -131,14 +131,14 @@ mod tests {
         let [mut ours, mut theirs] = pair().await;
         let mut unread = Vec::new();
         theirs.write(b"pulse").expect("there is room");
-        ours.set_alarm();
-        let woken = timeout(PATIENCE, ours.woken()).await;
+        ours.enable_wakeup();
+        let woken = timeout(PATIENCE, ours.readable()).await;
         woken.expect("in time").expect("it is open");
         while ours.read(&mut unread).expect("it is open").is_some() {}
         assert_eq!(unread, b"pulse");
-        assert!(timeout(MOMENT, ours.woken()).await.is_err());
+        assert!(timeout(MOMENT, ours.readable()).await.is_err());
         drop(theirs);
-        let woken = timeout(PATIENCE, ours.woken()).await;
+        let woken = timeout(PATIENCE, ours.readable()).await;
         woken.expect("in time").expect("the runtime runs");
         assert!(ours.read(&mut unread).is_err());
     }

@@ -1,5 +1,5 @@
 //! Acts when the pulses of a node have ended, and lets a node that may have been given up act
-//! again. [`strowger_lease::Pulses`] says why this is safe.
+//! again. [`strowger_lease::HeartbeatTracker`] says why this is safe.
 //!
 //! A node that finds a peer silent asks the voters. If a majority reports the peer, a leader treats
 //! its lease as over. If the peer was the leader, a survivor first takes its place.
@@ -19,11 +19,12 @@ use super::election::{self, Position};
 use crate::core::Core;
 use crate::event::Liveness;
 use crate::limits;
-use crate::transport::wire::Kind;
+use crate::transport::wire::StreamKind;
 
 /// Asks a voter to report a node as silent. The answer is true if it does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SilenceQuestion {
+#[serde(rename = "SilenceQuestion")]
+pub struct SilenceQuery {
     /// The node.
     pub node: NodeNumber,
     /// The voters that are asked.
@@ -31,10 +32,10 @@ pub struct SilenceQuestion {
 }
 
 impl Core {
-    /// Answers a [`SilenceQuestion`].
-    pub fn reports(&self, question: &SilenceQuestion) -> bool {
-        let SilenceQuestion { node, voters } = *question;
-        self.pulses.report(node, voters, BootTime::now())
+    /// Answers a [`SilenceQuery`].
+    pub fn handle_silence_query(&self, question: &SilenceQuery) -> bool {
+        let SilenceQuery { node, voters } = *question;
+        self.pulses.report_if_silent(node, voters, BootTime::now())
     }
 
     /// The voters, as far as this node knows.
@@ -52,28 +53,29 @@ impl Core {
     }
 
     /// True if this node has to catch up with a leader before it relies on the echoes of all voters.
-    pub fn needs_check(&self) -> bool {
-        self.pulses.needs_check(&self.voter_set(), BootTime::now())
+    pub fn needs_revalidation(&self) -> bool {
+        self.pulses
+            .needs_revalidation(&self.voter_set(), BootTime::now())
     }
 
     /// On a leader: its own log is the one that counts, so it checks itself.
-    pub fn check_as_leader(&self) {
-        if self.needs_check()
-            && self.leads_up_to_date()
-            && let Some(confirmed) = self.leases.confirmed()
+    pub fn revalidate_as_leader(&self) {
+        if self.needs_revalidation()
+            && self.is_caught_up_leader()
+            && let Some(confirmed) = self.leases.confirmed_at()
         {
             self.pulses
-                .checked(confirmed, &self.voter_set(), BootTime::now());
+                .on_revalidated(confirmed, &self.voter_set(), BootTime::now());
         }
     }
 }
 
 /// Waits until this node has applied the log of `leader`, which has just granted it a lease and was
 /// confirmed by a quorum at `confirmed` or later. If that fails, the next grant starts it again.
-pub async fn check(core: Arc<Core>, leader: NodeNumber, confirmed: BootTime) {
-    let asked = core
-        .transport
-        .ask::<_, Position>(leader, Kind::Position, &(), limits::CHECK_WAIT);
+pub async fn revalidate(core: Arc<Core>, leader: NodeNumber, confirmed: BootTime) {
+    let asked =
+        core.transport
+            .rpc::<_, Position>(leader, StreamKind::Position, &(), limits::CHECK_WAIT);
     let Ok(Position(end)) = asked.await else {
         return;
     };
@@ -81,23 +83,23 @@ pub async fn check(core: Arc<Core>, leader: NodeNumber, confirmed: BootTime) {
     let mut applied = core.outputs.applied.subscribe();
     let caught_up = tokio::select! {
         reached = applied.wait_for(|applied| *applied >= end) => reached.is_ok(),
-        () = core.led_by_another(leader) => false,
+        () = core.wait_leader_change(leader) => false,
     };
     if caught_up {
         core.pulses
-            .checked(confirmed, &core.voter_set(), BootTime::now());
+            .on_revalidated(confirmed, &core.voter_set(), BootTime::now());
     }
 }
 
 /// Acts on the silence of `node` for as long as it lasts.
-pub async fn follow(core: Arc<Core>, node: NodeNumber) {
+pub async fn handle_silence(core: Arc<Core>, node: NodeNumber) {
     let is_open = || !matches!(core.liveness(node), Liveness::Dead { .. });
     while is_open() && core.pulses.is_silent(node, BootTime::now()) {
         let (term, asked) = (core.term_led(), BootTime::now());
         if term.is_some() {
             if is_reported(&core, node).await
                 && core.term_led() == term
-                && core.peers.reported(node, asked)
+                && core.peers.mark_reported(node, asked)
             {
                 return tracing::warn!(
                     node,
@@ -105,7 +107,7 @@ pub async fn follow(core: Arc<Core>, node: NodeNumber) {
                 );
             }
         } else if core.leader() == Some(node) && is_reported(&core, node).await {
-            election::after_death(core.clone(), node).await;
+            election::on_node_failure(core.clone(), node).await;
         }
         tokio::time::sleep(limits::SILENCE_LOOK).await;
     }
@@ -114,16 +116,16 @@ pub async fn follow(core: Arc<Core>, node: NodeNumber) {
 /// True if a majority of the voters reports `node`.
 async fn is_reported(core: &Core, node: NodeNumber) -> bool {
     let voters = core.voter_set();
-    let question = SilenceQuestion {
+    let question = SilenceQuery {
         node,
-        voters: VotersHash::of(&voters),
+        voters: VotersHash::from_voters(&voters),
     };
     let ask = |voter: NodeNumber| async move {
         if voter == core.node {
-            return core.reports(&question);
+            return core.handle_silence_query(&question);
         }
-        let (kind, wait) = (Kind::Silence, limits::SILENCE_WAIT);
-        let answer = core.transport.ask(voter, kind, &question, wait).await;
+        let (kind, wait) = (StreamKind::Silence, limits::SILENCE_WAIT);
+        let answer = core.transport.rpc(voter, kind, &question, wait).await;
         answer.unwrap_or(false)
     };
     let others = voters.iter().copied().filter(|voter| *voter != node);

@@ -17,7 +17,7 @@ use super::BootTime;
 use crate::core::Core;
 use crate::limits;
 use crate::raft::Vote;
-use crate::transport::wire::Kind;
+use crate::transport::wire::StreamKind;
 
 /// Minimum time in ms since a voter confirmed a leader other than the one that asks; `None` when
 /// it does not know.
@@ -39,8 +39,8 @@ impl Core {
 }
 
 /// On a new leader: asks the voters until a majority has answered.
-pub async fn ask_voters(core: &Core) {
-    if !core.leases.asks_voters(BootTime::now()) {
+pub async fn poll_voters(core: &Core) {
+    if !core.leases.should_poll_voters(BootTime::now()) {
         return;
     }
     let (vote, voters) = {
@@ -57,10 +57,10 @@ pub async fn ask_voters(core: &Core) {
     let others = voters.iter().filter(|voter| **voter != core.node);
     let asked = others.map(|voter| {
         let timeout = limits::POSITION_TIMEOUT;
-        let kind = Kind::OtherLeader;
+        let kind = StreamKind::OtherLeader;
         let asked = core
             .transport
-            .ask::<_, SinceOtherLeader>(*voter, kind, &vote, timeout);
+            .rpc::<_, SinceOtherLeader>(*voter, kind, &vote, timeout);
         async move {
             let SinceOtherLeader(since) = asked.await.ok()?;
             // Counting from the arrival of the answer gives a later time than the true one, never
@@ -71,7 +71,7 @@ pub async fn ask_voters(core: &Core) {
     let answers: Vec<BootTime> = join_all(asked).await.into_iter().flatten().collect();
     let majority = voters.contains(&core.node) && 2 * (answers.len() + 1) > voters.len();
     if majority && let Some(last) = answers.into_iter().max() {
-        core.leases.nobody_confirmed_after(core.node, last);
+        core.leases.bound_previous_leases(core.node, last);
         tracing::info!(
             ago = ?BootTime::now().since(last),
             "time since the voters last acknowledged another leader"

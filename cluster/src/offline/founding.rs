@@ -14,17 +14,18 @@ use rocksdb::{Direction, IteratorMode, WriteBatch};
 use strowger_port::{NodeNumber, Proposal, RequestId, Row, RowsRead, Table};
 
 use crate::cluster::{STORE_DIR, lock};
-use crate::copy::Taken;
+use crate::copy::CopyPosition;
 use crate::error::{OpenError, StoreError};
 use crate::identity::Identity;
 use crate::raft::log::{COMMITTED, PURGED, VOTE, last_entry};
-use crate::raft::machine::{APPLIED, Applied};
-use crate::raft::snapshot::Staged;
+use crate::raft::machine::{APPLIED, AppliedPosition};
+use crate::raft::snapshot::SnapshotReader;
 use crate::raft::{
-    Data, Entry, LeaderId, LogId, OwnCommand, Payload, Peer, StoredMembership, Vote, wall_clock_ms,
+    Entry, EntryData, InternalCommand, LeaderId, LogId, Payload, Peer, StoredMembership, Vote,
+    wall_clock_ms,
 };
 use crate::store::keys::{self, GroupId};
-use crate::store::{Family, Store, StoredRows, decode, encode, unseal};
+use crate::store::{Family, Store, StoredRows, decode, encode, verify_checksum};
 
 /// After this many bytes of rows a new store is flushed, so that memory use stays small.
 const FLUSH_BYTES: usize = 256 << 20;
@@ -33,13 +34,13 @@ const FLUSH_BYTES: usize = 256 << 20;
 const COMMANDS_PER_ENTRY: usize = 16;
 
 /// Everything needed to found a cluster from a copy.
-pub struct Founding<'a> {
+pub struct BootstrapSource<'a> {
     /// The new identity. It is written last, because a folder without one cannot be started.
     pub identity: &'a Identity,
     /// A file of [`crate::copy::RowsFile`].
     pub rows: &'a Path,
     /// The position in the other cluster's log at which the copy was taken.
-    pub taken: Taken,
+    pub taken: CopyPosition,
     /// Further rows, which replace those of the file.
     pub added: &'a [(Table, Row)],
     /// The first commands of the new cluster.
@@ -52,9 +53,9 @@ pub struct Founding<'a> {
 ///
 /// # Errors
 /// [`OpenError`]: the folder has no identity then and should be deleted.
-pub fn found_from(
+pub fn bootstrap_from(
     data_dir: &Path,
-    founding: &Founding<'_>,
+    founding: &BootstrapSource<'_>,
     mut edit: impl FnMut(Table, &[u8], Vec<u8>) -> Option<Vec<u8>>,
     check: impl FnOnce(&dyn RowsRead) -> Result<(), String>,
 ) -> Result<u64, OpenError> {
@@ -65,14 +66,14 @@ pub fn found_from(
         path: founding.rows.to_owned(),
         source,
     };
-    let mut staged = Staged::open(founding.rows).map_err(at)?;
+    let mut staged = SnapshotReader::open(founding.rows).map_err(at)?;
     let (mut kept, mut bytes) = (0, 0);
     while let Some(chunk) = staged.next().map_err(at)? {
         let mut batch = WriteBatch::default();
         for (key, value) in chunk.rows {
             // Join tokens, node numbers and removed nodes belong to the other cluster. Skip them,
             // and rows of groups that this version does not know.
-            let Some((table, row)) = keys::of_row(group, &key) else {
+            let Some((table, row)) = keys::parse_row(group, &key) else {
                 continue;
             };
             if let Some(value) = edit(table, row, value) {
@@ -96,7 +97,7 @@ pub fn found_from(
     let seeds = founding.identity.seeds.iter();
     let peers = seeds.map(|(node, address)| (*node, address.clone()));
     let membership = membership_of(peers.collect())?;
-    let applied = Applied {
+    let applied = AppliedPosition {
         log_id: Some(last),
         membership: StoredMembership::new(Some(last), membership),
     };
@@ -109,8 +110,8 @@ pub fn found_from(
             value,
         );
     }
-    let single = |which| keys::log_single(group, which);
-    let key = keys::own(group, APPLIED);
+    let single = |which| keys::log_meta(group, which);
+    let key = keys::internal_row(group, APPLIED);
     store.put(&mut batch, Family::State, &key, &encode(&applied));
     store.put(&mut batch, Family::Raft, &single(PURGED), &encode(&last));
     let committed = encode(&Some(last));
@@ -123,7 +124,7 @@ pub fn found_from(
     store.write_unlogged(batch)?;
     store.flush()?;
     check(&StoredRows::new(store.clone(), group)).map_err(OpenError::Agreement)?;
-    if let Some(why) = store.fault().words() {
+    if let Some(why) = store.error_latch().message() {
         return Err(OpenError::Agreement(why));
     }
     drop(store);
@@ -151,10 +152,10 @@ pub struct Recovery {
 /// # Errors
 /// [`OpenError`] as for a start; [`OpenError::Agreement`] when this node is the only voter
 /// already, or none.
-pub fn recovery(data_dir: &Path) -> Result<Recovery, OpenError> {
+pub fn preview_recovery(data_dir: &Path) -> Result<Recovery, OpenError> {
     let identity = Identity::load(data_dir)?;
     let _lock = lock(data_dir)?;
-    let store = Store::open_to_read(&data_dir.join(STORE_DIR))?;
+    let store = Store::open_read_only(&data_dir.join(STORE_DIR))?;
     Ok(StoppedNode::read(&store, &identity)?.recovery)
 }
 
@@ -163,7 +164,7 @@ pub fn recovery(data_dir: &Path) -> Result<Recovery, OpenError> {
 /// same step.
 ///
 /// # Errors
-/// As for [`recovery`]; then nothing is changed.
+/// As for [`preview_recovery`]; then nothing is changed.
 pub fn recover(
     data_dir: &Path,
     commands: impl FnOnce(&Recovery) -> Vec<Vec<u8>>,
@@ -182,7 +183,7 @@ pub fn recover(
         let family = store.family(Family::Raft);
         let end = keys::log(group, stopped.last.index + 1);
         batch.delete_range_cf(family, keys::log(group, 0), end);
-        let purged = keys::log_single(group, PURGED);
+        let purged = keys::log_meta(group, PURGED);
         store.put(&mut batch, Family::Raft, &purged, &encode(&stopped.last));
     }
     let mut tail = Tail::after(&store, group, stopped.last, identity.node, stopped.term);
@@ -190,9 +191,12 @@ pub fn recover(
     // they could join again.
     for node in &recovery.lost {
         let stamp_ms = wall_clock_ms();
-        let command = OwnCommand::Remove { node: *node };
+        let command = InternalCommand::Remove { node: *node };
         let payload = Payload::Own { stamp_ms, command };
-        tail.entry(&mut batch, EntryPayload::Normal(Data(Arc::new(payload))));
+        tail.entry(
+            &mut batch,
+            EntryPayload::Normal(EntryData(Arc::new(payload))),
+        );
     }
     let own = BTreeMap::from([(identity.node, stopped.address)]);
     tail.entry(&mut batch, EntryPayload::Membership(membership_of(own)?));
@@ -223,7 +227,7 @@ impl StoppedNode {
                 "snapshot installation was interrupted: the state is incomplete",
             ));
         }
-        let single = |which| store.read(Family::Raft, &keys::log_single(group, which));
+        let single = |which| store.read(Family::Raft, &keys::log_meta(group, which));
         let vote: Option<Vote> = match single(VOTE)? {
             Some(value) => Some(decode("vote", &value)?),
             None => None,
@@ -232,10 +236,11 @@ impl StoppedNode {
             Some(value) => decode("committed position", &value)?,
             None => None,
         };
-        let applied: Applied = match store.read(Family::State, &keys::own(group, APPLIED))? {
-            Some(value) => decode("applied position", &value)?,
-            None => Applied::default(),
-        };
+        let applied: AppliedPosition =
+            match store.read(Family::State, &keys::internal_row(group, APPLIED))? {
+                Some(value) => decode("applied position", &value)?,
+                None => AppliedPosition::default(),
+            };
         let mut last = match single(PURGED)? {
             Some(value) => Some(decode("purged position", &value)?),
             None => None,
@@ -249,7 +254,7 @@ impl StoppedNode {
             if !key.starts_with(&keys::log(group, 0)[..5]) {
                 break;
             }
-            let bytes = unseal(Family::Raft, &key, sealed.into_vec())?;
+            let bytes = verify_checksum(Family::Raft, &key, sealed.into_vec())?;
             let entry: Entry = decode("log entry", &bytes)?;
             let id = entry.log_id();
             let expected = last.map_or(0, |last: LogId| last.index + 1);
@@ -319,7 +324,11 @@ impl<'a> Tail<'a> {
         }
     }
 
-    fn entry(&mut self, batch: &mut WriteBatch, payload: EntryPayload<Data, NodeNumber, Peer>) {
+    fn entry(
+        &mut self,
+        batch: &mut WriteBatch,
+        payload: EntryPayload<EntryData, NodeNumber, Peer>,
+    ) {
         let entry = Entry::new(LogId::new(self.leader, self.next), payload);
         let key = keys::log(self.group, self.next);
         self.store.put(batch, Family::Raft, &key, &encode(&entry));
@@ -344,13 +353,13 @@ impl<'a> Tail<'a> {
             stamp_ms: 0,
             proposals: proposals.collect(),
         };
-        self.entry(batch, EntryPayload::Normal(Data(Arc::new(payload))));
+        self.entry(batch, EntryPayload::Normal(EntryData(Arc::new(payload))));
     }
 
     /// Writes the vote that belongs to the new entries. The next election raises the term.
     fn vote(&self, batch: &mut WriteBatch) {
         let vote = Vote::new(self.leader.term, self.leader.node_id);
-        let key = keys::log_single(self.group, VOTE);
+        let key = keys::log_meta(self.group, VOTE);
         self.store.put(batch, Family::Raft, &key, &encode(&vote));
     }
 }

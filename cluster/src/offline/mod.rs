@@ -9,7 +9,7 @@ mod raw;
 mod replay;
 mod survey;
 
-pub use founding::{Founding, Recovery, found_from, recover, recovery};
+pub use founding::{BootstrapSource, Recovery, bootstrap_from, preview_recovery, recover};
 pub use raw::{RawStore, split_key};
 pub use replay::{AsOf, Replay};
-pub use survey::{Finding, Survey, TableSize, survey};
+pub use survey::{Finding, StoreInspection, TableSize, inspect_store};

@@ -12,7 +12,7 @@ use crate::cluster::{LOCK_FILE, STORE_DIR};
 use crate::error::{OpenError, StoreError};
 use crate::raft::machine::APPLIED;
 use crate::store::keys::{self, GroupId};
-use crate::store::{Family, Store, unseal};
+use crate::store::{Family, Store, verify_checksum};
 
 /// A store in any storage format. No daemon can start on it while this is open.
 pub struct RawStore {
@@ -30,7 +30,7 @@ impl RawStore {
         if let Some(Err(TryLockError::WouldBlock)) = lock.as_ref().map(File::try_lock_shared) {
             return Err(OpenError::Locked(data_dir.to_owned()));
         }
-        let store = Store::open_to_read(&data_dir.join(STORE_DIR))?;
+        let store = Store::open_read_only(&data_dir.join(STORE_DIR))?;
         for (marker, why) in [
             (
                 keys::INSTALLING,
@@ -56,7 +56,7 @@ impl RawStore {
     pub fn applied(&self) -> Result<Vec<u8>, StoreError> {
         let applied = self
             .store
-            .read(Family::State, &keys::own(GroupId::FIRST, APPLIED))?;
+            .read(Family::State, &keys::internal_row(GroupId::FIRST, APPLIED))?;
         applied.ok_or_else(|| StoreError::Format {
             what: "the applied position",
             why: "no log entry has been applied yet".to_owned(),
@@ -87,7 +87,7 @@ impl RawStore {
         let items = self.store.db().iterator_cf(self.store.family(family), mode);
         items.map(move |item| {
             let (key, sealed) = item?;
-            let value = unseal(family, &key, sealed.into_vec())?;
+            let value = verify_checksum(family, &key, sealed.into_vec())?;
             Ok((key.into_vec(), value))
         })
     }
@@ -95,5 +95,5 @@ impl RawStore {
 
 /// Splits a stored key into its table and the key within it. `None` for the cluster's own rows.
 pub fn split_key(stored: &[u8]) -> Option<(Table, &[u8])> {
-    keys::of_row(GroupId::FIRST, stored)
+    keys::parse_row(GroupId::FIRST, stored)
 }

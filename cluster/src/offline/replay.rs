@@ -7,13 +7,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 use rocksdb::WriteBatch;
-use strowger_port::{Machine, Meta, RowsRead, Table};
+use strowger_port::{EntryMeta, Machine, RowsRead, Table};
 
 use super::RawStore;
 use crate::error::StoreError;
 use crate::log_copy::LogEntry;
 use crate::raft::Entry;
-use crate::raft::machine::Applied;
+use crate::raft::machine::AppliedPosition;
 use crate::raft::snapshot::Chunk;
 use crate::store::keys::GroupId;
 use crate::store::{Overlay, Store, StoredRows, decode};
@@ -84,7 +84,7 @@ impl Replay {
         self.machine.restore(&self.stored);
         self.check_reads()?;
         self.machine
-            .beyond(&[])
+            .unsupported_level(&[])
             .map_or(Ok(()), |level| Err(StoreError::Beyond(level).to_string()))
     }
 
@@ -93,10 +93,10 @@ impl Replay {
     /// # Errors
     /// It panics, reads a corrupt row, or needs a newer feature level.
     pub fn apply(&mut self, entry: &LogEntry) -> Result<(), String> {
-        if let Some(level) = self.machine.beyond(&entry.proposals) {
+        if let Some(level) = self.machine.unsupported_level(&entry.proposals) {
             return Err(StoreError::Beyond(level).to_string());
         }
-        let meta = Meta {
+        let meta = EntryMeta {
             index: entry.index,
             stamp_ms: entry.stamp_ms,
         };
@@ -105,7 +105,7 @@ impl Replay {
                 .apply(&mut self.overlay, meta, &entry.proposals)
         });
         catch_unwind(applying).map_err(|_| format!("log entry {} panics", entry.index))?;
-        self.machine.published(entry.index);
+        self.machine.on_published(entry.index);
         self.check_reads()
     }
 
@@ -155,7 +155,11 @@ impl Replay {
     }
 
     fn check_reads(&self) -> Result<(), String> {
-        self.stored.store().fault().words().map_or(Ok(()), Err)
+        self.stored
+            .store()
+            .error_latch()
+            .message()
+            .map_or(Ok(()), Err)
     }
 }
 
@@ -170,7 +174,7 @@ impl RawStore {
             what: "the log",
             why,
         };
-        let applied: Applied = decode("applied position", &self.applied()?)?;
+        let applied: AppliedPosition = decode("applied position", &self.applied()?)?;
         let last = applied
             .log_id
             .ok_or_else(|| invalid("no entry has been applied yet".to_owned()))?;
@@ -180,7 +184,7 @@ impl RawStore {
             if entry.log_id.index != index {
                 return Err(invalid(format!("entry {index} is missing")));
             }
-            entries.extend(LogEntry::of(&entry));
+            entries.extend(LogEntry::from_entry(&entry));
         }
         Ok(entries)
     }

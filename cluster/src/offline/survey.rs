@@ -15,11 +15,11 @@ use crate::cluster::{STORE_DIR, lock};
 use crate::error::OpenError;
 use crate::identity::{ClusterId, Identity};
 use crate::raft::log::{COMMITTED, PURGED, VOTE};
-use crate::raft::machine::{APPLIED, Applied, Installing};
-use crate::raft::snapshot::Staged;
+use crate::raft::machine::{APPLIED, AppliedPosition, InstallMarker};
+use crate::raft::snapshot::SnapshotReader;
 use crate::raft::{Entry, LogId, Vote};
 use crate::store::keys::{self, GroupId};
-use crate::store::{Family, Store, StoredRows, decode, unseal};
+use crate::store::{Family, Store, StoredRows, decode, verify_checksum};
 
 /// Findings that are listed; further ones are only counted.
 const FINDINGS_MAX: usize = 100;
@@ -58,7 +58,7 @@ impl TableSize {
 
 /// Content of a data directory.
 #[derive(Clone, Debug)]
-pub struct Survey {
+pub struct StoreInspection {
     /// The cluster.
     pub cluster: ClusterId,
     /// The node.
@@ -91,9 +91,9 @@ pub struct Survey {
     pub restored: bool,
 }
 
-impl Survey {
+impl StoreInspection {
     /// Notes a fault.
-    pub fn note(&mut self, place: impl Into<String>, what: impl Into<String>) {
+    pub fn add_finding(&mut self, place: impl Into<String>, what: impl Into<String>) {
         self.wrong += 1;
         if self.findings.len() < FINDINGS_MAX {
             self.findings.push(Finding {
@@ -110,20 +110,20 @@ impl Survey {
 /// # Errors
 /// [`OpenError`] when there is no identity, a daemon uses the data, or the store cannot be
 /// opened. All other faults become a [`Finding`].
-pub fn survey(
+pub fn inspect_store(
     data_dir: &Path,
     machine: &mut dyn Machine,
     is_readable: impl Fn(Table, &[u8], &[u8]) -> bool,
-) -> Result<Survey, OpenError> {
+) -> Result<StoreInspection, OpenError> {
     let identity = Identity::load(data_dir)?;
     let _lock = lock(data_dir)?;
-    let store = Store::open_to_read(&data_dir.join(STORE_DIR))?;
+    let store = Store::open_read_only(&data_dir.join(STORE_DIR))?;
     let mut surveyor = Surveyor {
         data_dir,
         store: store.clone(),
         group: GroupId::FIRST,
         hasher: blake3::Hasher::new(),
-        survey: Survey {
+        survey: StoreInspection {
             cluster: identity.cluster,
             node: identity.node,
             incarnation: 0,
@@ -152,8 +152,8 @@ pub fn survey(
     survey.rows_hash = *surveyor.hasher.finalize().as_bytes();
     if rows_are_sound {
         machine.restore(&StoredRows::new(store.clone(), GroupId::FIRST));
-        match store.fault().words() {
-            Some(why) => survey.note("rows", why),
+        match store.error_latch().message() {
+            Some(why) => survey.add_finding("rows", why),
             None => survey.restored = true,
         }
     }
@@ -165,7 +165,7 @@ struct Surveyor<'a> {
     store: Arc<Store>,
     group: GroupId,
     hasher: blake3::Hasher,
-    survey: Survey,
+    survey: StoreInspection,
 }
 
 type RawRow = (Box<[u8]>, Box<[u8]>);
@@ -183,7 +183,7 @@ impl Surveyor<'_> {
                 Ok(row) => each(self, row),
                 Err(error) => {
                     let what = format!("cannot read the remainder: {error}");
-                    return self.survey.note(family.name(), what);
+                    return self.survey.add_finding(family.name(), what);
                 }
             }
         }
@@ -202,7 +202,7 @@ impl Surveyor<'_> {
             None => Ok(None),
         });
         value.unwrap_or_else(|error| {
-            self.survey.note(what, error.to_string());
+            self.survey.add_finding(what, error.to_string());
             None
         })
     }
@@ -212,25 +212,25 @@ impl Surveyor<'_> {
     fn local(&mut self) {
         let incarnations = self.single(Family::Local, keys::INCARNATION, "incarnation");
         self.survey.incarnation = incarnations.unwrap_or(0);
-        let installing = self.single::<Installing>(
+        let installing = self.single::<InstallMarker>(
             Family::Local,
             keys::INSTALLING,
             "snapshot installation marker",
         );
         if let Some(marker) = installing {
             let path = self.data_dir.join(&marker.file);
-            if let Err(error) = Staged::verify(&path) {
+            if let Err(error) = SnapshotReader::verify(&path) {
                 let what = format!(
                     "cannot resume an interrupted snapshot installation: {error}; the state is incomplete"
                 );
-                self.survey.note(path.display().to_string(), what);
+                self.survey.add_finding(path.display().to_string(), what);
             }
         }
     }
 
     /// Checks the log: every checksum, no gap, terms that never fall.
     fn log(&mut self) {
-        let single = |which| keys::log_single(self.group, which);
+        let single = |which| keys::log_meta(self.group, which);
         let (vote, purged, committed) = (single(VOTE), single(PURGED), single(COMMITTED));
         let vote: Option<Vote> = self.single(Family::Raft, &vote, "vote");
         let purged: Option<LogId> = self.single(Family::Raft, &purged, "purged position");
@@ -260,7 +260,7 @@ impl Surveyor<'_> {
                     "entries {expected} to {} are missing",
                     index.wrapping_sub(1)
                 );
-                own.survey.note(place.clone(), what);
+                own.survey.add_finding(place.clone(), what);
             }
             own.survey.log = Some((first, index));
             let size = sealed.len().saturating_sub(8);
@@ -269,21 +269,21 @@ impl Surveyor<'_> {
                 .entry("log")
                 .or_default()
                 .count(key.len() - prefix.len(), size);
-            let entry = unseal(Family::Raft, &key, sealed.into_vec())
+            let entry = verify_checksum(Family::Raft, &key, sealed.into_vec())
                 .and_then(|bytes| decode::<Entry>("log entry", &bytes));
             match entry {
-                Err(error) => own.survey.note(place, error.to_string()),
+                Err(error) => own.survey.add_finding(place, error.to_string()),
                 Ok(entry) => {
                     let id = entry.log_id();
                     if id.index != index {
-                        own.survey.note(
+                        own.survey.add_finding(
                             place.clone(),
                             format!("index mismatch: contains entry {}", id.index),
                         );
                     }
                     if last.is_some_and(|last| last.leader_id > id.leader_id) {
                         own.survey
-                            .note(place, "term is lower than that of the previous entry");
+                            .add_finding(place, "term is lower than that of the previous entry");
                     }
                     last = Some(id);
                     if let Some(membership) = entry.get_membership() {
@@ -299,7 +299,7 @@ impl Surveyor<'_> {
                 "the vote has term {}, but the last entry has term {}",
                 vote.leader_id.term, last.leader_id.term
             );
-            self.survey.note("vote", what);
+            self.survey.add_finding("vote", what);
         }
     }
 
@@ -310,11 +310,13 @@ impl Surveyor<'_> {
             let place = || format!("{} key {}", family.name(), hex::encode(&key));
             let parts = key.strip_prefix(&group).and_then(<[u8]>::split_first);
             let Some((&number, row)) = parts else {
-                return own.survey.note(place(), "key belongs to no Raft group");
+                return own
+                    .survey
+                    .add_finding(place(), "key belongs to no Raft group");
             };
-            let value = match unseal(family, &key, sealed.into_vec()) {
+            let value = match verify_checksum(family, &key, sealed.into_vec()) {
                 Ok(value) => value,
-                Err(error) => return own.survey.note(place(), error.to_string()),
+                Err(error) => return own.survey.add_finding(place(), error.to_string()),
             };
             // Programs of two versions may write the same reply in two forms.
             let is_reply = Table::from_number(number) == Some(Table::Reply);
@@ -327,19 +329,19 @@ impl Surveyor<'_> {
                 Some(table) if keys::family_of(table) != family => {
                     return own
                         .survey
-                        .note(place(), "key is in the wrong column family");
+                        .add_finding(place(), "key is in the wrong column family");
                 }
                 Some(table) => {
                     if !is_readable(table, row, &value) {
                         let what = format!("cannot decode a row of {}", table.name());
-                        own.survey.note(place(), what);
+                        own.survey.add_finding(place(), what);
                     }
                     table.name()
                 }
                 None if number == keys::OWN_TABLE => "cluster",
                 None => {
                     let what = format!("table {number} is unknown to this version");
-                    return own.survey.note(place(), what);
+                    return own.survey.add_finding(place(), what);
                 }
             };
             let size = own.survey.tables.entry(name).or_default();
@@ -349,8 +351,8 @@ impl Surveyor<'_> {
 
     /// Compares the positions of log and rows.
     fn positions(&mut self) {
-        let key = keys::own(self.group, APPLIED);
-        let applied: Option<Applied> = self.single(Family::State, &key, "applied position");
+        let key = keys::internal_row(self.group, APPLIED);
+        let applied: Option<AppliedPosition> = self.single(Family::State, &key, "applied position");
         let Some(applied) = applied else { return };
         self.survey.applied = applied.log_id.map(|id| id.index);
         self.survey.voters = applied.membership.voter_ids().collect();
@@ -362,18 +364,18 @@ impl Surveyor<'_> {
         let last = last.unwrap_or(purged);
         if at > last {
             let what = format!("entries up to {at} are applied, but the log ends at {last}");
-            self.survey.note("applied position", what);
+            self.survey.add_finding("applied position", what);
         }
         if at < purged {
             let what = format!("entries up to {purged} were purged, but only {at} are applied");
-            self.survey.note("applied position", what);
+            self.survey.add_finding("applied position", what);
         }
         if let Some(committed) = self.survey.committed
             && committed > last
         {
             let what =
                 format!("entries up to {committed} are committed, but the log ends at {last}");
-            self.survey.note("committed position", what);
+            self.survey.add_finding("committed position", what);
         }
     }
 }

@@ -26,7 +26,7 @@ pub type Request = AppendEntriesRequest<Types>;
 /// The library commits an entry a little after the answer that makes a majority. An answer that comes in between
 /// was not needed either, and only this can tell. Nothing is committed because of it.
 #[derive(Clone, Default)]
-pub struct Answers(Arc<Mutex<Known>>);
+pub struct MatchIndexes(Arc<Mutex<Known>>);
 
 #[derive(Default)]
 struct Known {
@@ -35,7 +35,7 @@ struct Known {
     reached: BTreeMap<NodeNumber, u64>,
 }
 
-impl Answers {
+impl MatchIndexes {
     /// These are the voters from now on.
     pub fn set_voters(&self, voters: Vec<BTreeSet<NodeNumber>>) {
         let reached = BTreeMap::new();
@@ -43,7 +43,7 @@ impl Answers {
     }
 
     /// `node` has the entries up to `last`.
-    pub fn note(&self, node: NodeNumber, last: u64) {
+    pub fn record(&self, node: NodeNumber, last: u64) {
         self.0.lock().reached.insert(node, last);
     }
 
@@ -58,17 +58,17 @@ impl Answers {
 
 /// Whether a follower is spare: a majority had an entry before its answer came. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct Spare(Arc<AtomicBool>);
+pub struct SpareFlag(Arc<AtomicBool>);
 
-impl Spare {
+impl SpareFlag {
     /// True while the follower is spare.
-    pub fn is(&self) -> bool {
+    pub fn is_set(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 
     /// The follower has answered for the entries up to `last`, which were sent when the log was committed up to
     /// `committed`. An answer for entries that were committed already says nothing about who is quicker.
-    pub fn answered(&self, last: u64, committed: u64, after_a_majority: bool) {
+    pub fn on_ack(&self, last: u64, committed: u64, after_a_majority: bool) {
         if committed < last {
             self.0.store(after_a_majority, Ordering::Relaxed);
         }
@@ -115,7 +115,7 @@ impl Backlog {
     }
 
     /// When it has to be sent at the latest.
-    pub fn due(&self) -> Instant {
+    pub fn deadline(&self) -> Instant {
         if self.bytes >= limits::BACKLOG_BYTES_MAX {
             return self.since;
         }
@@ -146,11 +146,11 @@ mod tests {
             (vec![&three, &other], vec![1, 2], false),
             (vec![&three, &other], vec![1, 2, 4], true),
         ] {
-            let answers = Answers::default();
+            let answers = MatchIndexes::default();
             let sets = voters.iter().map(|set| set.iter().copied().collect());
             answers.set_voters(sets.collect());
-            (1..=5).for_each(|node| answers.note(node, 6));
-            having.iter().for_each(|node| answers.note(*node, 7));
+            (1..=5).for_each(|node| answers.record(node, 6));
+            having.iter().for_each(|node| answers.record(*node, 7));
             let found = answers.has_majority(7);
             assert_eq!(found, is_majority, "{having:?} of {voters:?}");
         }

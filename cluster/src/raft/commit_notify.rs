@@ -16,17 +16,17 @@ use futures_util::{Stream, StreamExt};
 use openraft::entry::RaftEntry;
 use tokio::time::{Instant, timeout_at};
 
-use super::backlog::{Backlog, Request, Spare};
+use super::backlog::{Backlog, Request, SpareFlag};
 use super::{Entry, LogId};
 use crate::limits;
 
 /// The commits that one follower knows of, and those it has to learn of.
-pub struct News<Concerns, Tell> {
+pub struct CommitNotifier<Concerns, Tell> {
     /// True for an entry that the follower has to act on at once.
     concerns: Concerns,
     /// Sends a request that needs no answer.
     tell: Tell,
-    spare: Spare,
+    spare: SpareFlag,
     /// When the first request was made.
     began: Option<Instant>,
     /// Index of the last entry that the follower has to act on at once.
@@ -43,13 +43,13 @@ pub struct News<Concerns, Tell> {
     in_a_row: u32,
 }
 
-impl<Concerns, Tell> News<Concerns, Tell>
+impl<Concerns, Tell> CommitNotifier<Concerns, Tell>
 where
     Concerns: Fn(&Entry) -> bool + Send + 'static,
     Tell: Fn(&Request) + Send + 'static,
 {
     /// Begins with a follower of which nothing is known.
-    pub fn new(concerns: Concerns, tell: Tell, spare: Spare) -> Self {
+    pub fn new(concerns: Concerns, tell: Tell, spare: SpareFlag) -> Self {
         Self {
             concerns,
             tell,
@@ -109,7 +109,7 @@ where
             limits::NEWS_LATE
         };
         let held = self.held.as_ref().map(|(since, _)| *since + patience);
-        held.or_else(|| self.backlog.as_ref().map(Backlog::due))
+        held.or_else(|| self.backlog.as_ref().map(Backlog::deadline))
     }
 
     fn is_busy(&self) -> bool {
@@ -167,7 +167,7 @@ where
             if !needs_answer {
                 (self.tell)(&request);
             }
-        } else if needs_answer && self.is_busy() && self.spare.is() {
+        } else if needs_answer && self.is_busy() && self.spare.is_set() {
             let since = self.held.take().map_or(now, |(since, _)| since);
             self.backlog = Some(Backlog::new(request, since, now));
             return None;
@@ -227,25 +227,28 @@ mod tests {
     }
 
     /// For a follower that has to act at once on the entries that `concerns` names.
-    fn news(concerns: fn(u64) -> bool) -> (Told, News<Concerns, Tell>) {
+    fn news(concerns: fn(u64) -> bool) -> (Told, CommitNotifier<Concerns, Tell>) {
         let told = Told::default();
         let telling = told.clone();
         let tell = move |request: &Request| telling.lock().expect("alone").push(index(request));
         let concerns = move |entry: &Entry| concerns(entry.index());
-        let spare = Spare::default();
-        (told, News::new(Box::new(concerns), Box::new(tell), spare))
+        let spare = SpareFlag::default();
+        (
+            told,
+            CommitNotifier::new(Box::new(concerns), Box::new(tell), spare),
+        )
     }
 
     /// For a spare follower that has all entries up to 19 of a busy log, and knows of their commit. It has
     /// to act on entry 30.
-    fn spare_follower(now: Instant) -> News<Concerns, Tell> {
+    fn spare_follower(now: Instant) -> CommitNotifier<Concerns, Tell> {
         let (_, mut news) = news(|index| index == 30);
         news.pass(request(1..2, 1), now - limits::NEWS_EAGER);
         for index in 2..20 {
             news.pass(request(index..index + 1, index), now);
         }
         news.tell_held();
-        news.spare.answered(19, 18, true);
+        news.spare.on_ack(19, 18, true);
         news
     }
 
@@ -294,9 +297,9 @@ mod tests {
     fn no_entry_waits_for_a_needed_follower_or_after_a_lull() {
         let now = Instant::now() + limits::NEWS_EAGER;
         let mut needed = spare_follower(now);
-        needed.spare.answered(19, 19, false);
-        assert!(needed.spare.is(), "committed entries show nothing");
-        needed.spare.answered(19, 18, false);
+        needed.spare.on_ack(19, 19, false);
+        assert!(needed.spare.is_set(), "committed entries show nothing");
+        needed.spare.on_ack(19, 18, false);
         assert!(needed.pass(request(20..21, 19), now).is_some());
         let later = now + limits::NEWS_LATE_BUSY;
         assert!(

@@ -18,12 +18,12 @@ use parking_lot::Mutex;
 use rocksdb::{Direction, IteratorMode, ReadOptions, WriteBatch};
 use tokio::sync::{mpsc, oneshot};
 
-use super::size::Size;
+use super::size::LogSize;
 use super::{Entry, LogId, Types, Vote};
 use crate::error::StoreError;
 use crate::limits;
 use crate::store::keys::{self, GroupId};
-use crate::store::{Family, Store, decode, encode, unseal};
+use crate::store::{Family, Store, decode, encode, verify_checksum};
 
 /// Key part of the vote.
 pub const VOTE: u8 = b'v';
@@ -55,7 +55,7 @@ struct State {
     cache: Cache,
     /// Entries up to here are on disk, so they may leave the cache.
     flushed: u64,
-    size: Size,
+    size: LogSize,
 }
 
 /// The newest entries, each with its encoded length.
@@ -157,7 +157,7 @@ impl LogStore {
             last,
             cache: Cache::default(),
             flushed: last.map_or(0, |id| id.index),
-            size: Size::new(
+            size: LogSize::new(
                 purged.map_or(0, |id: LogId| id.index),
                 last.map_or(0, |id| id.index),
                 bytes,
@@ -199,7 +199,7 @@ impl LogStore {
     /// Entries from `start` to before `end`: at least one, and at most `bytes_max`. Purged ones are skipped.
     pub fn read(&self, start: u64, end: u64, bytes_max: usize) -> Result<Vec<Entry>, StoreError> {
         let entries = self.shared.some_entries(start, end, bytes_max);
-        entries.inspect_err(|error| self.shared.store.fault().raise(error))
+        entries.inspect_err(|error| self.shared.store.error_latch().raise(error))
     }
 
     /// A counter of the appended bytes.
@@ -208,8 +208,8 @@ impl LogStore {
     }
 
     /// The entry up to which the log is to be deleted because it has grown too large.
-    pub fn excess(&self) -> Option<u64> {
-        self.shared.state.lock().size.excess()
+    pub fn purge_target(&self) -> Option<u64> {
+        self.shared.state.lock().size.purge_target()
     }
 
     /// The vote, the last entry that is known to be committed and is on disk, and the last entry
@@ -258,7 +258,7 @@ impl Shared {
             self.syncs.fetch_add(1, Ordering::Relaxed);
         }
         if let Err(error) = &result {
-            self.store.fault().raise(error);
+            self.store.error_latch().raise(error);
         } else if flushed > 0 {
             self.trim_cache(flushed);
         }
@@ -281,7 +281,7 @@ impl Shared {
 
     /// Adds `operation` to `batch`; true when the batch must be synced.
     fn stage(&self, operation: &Operation, batch: &mut WriteBatch, flushed: &mut u64) -> bool {
-        let single = |which| keys::log_single(self.group, which);
+        let single = |which| keys::log_meta(self.group, which);
         let store = &self.store;
         match operation {
             Operation::Append {
@@ -363,7 +363,7 @@ impl Shared {
             );
             for item in walk {
                 let (key, sealed) = item?;
-                let bytes = unseal(Family::Raft, &key, sealed.into_vec())?;
+                let bytes = verify_checksum(Family::Raft, &key, sealed.into_vec())?;
                 if !fits(bytes.len(), entries.is_empty()) {
                     return Ok(entries);
                 }
@@ -389,7 +389,7 @@ fn single<T: serde::de::DeserializeOwned>(
     which: u8,
     what: &'static str,
 ) -> Result<Option<T>, StoreError> {
-    match store.read(Family::Raft, &keys::log_single(group, which))? {
+    match store.read(Family::Raft, &keys::log_meta(group, which))? {
         Some(bytes) => decode(what, &bytes).map(Some),
         None => Ok(None),
     }
@@ -408,7 +408,7 @@ pub(crate) fn last_entry(store: &Store, group: GroupId) -> Result<Option<Entry>,
         return Ok(None);
     };
     let (key, sealed) = item?;
-    let bytes = unseal(Family::Raft, &key, sealed.into_vec())?;
+    let bytes = verify_checksum(Family::Raft, &key, sealed.into_vec())?;
     decode("log entry", &bytes).map(Some)
 }
 
@@ -433,7 +433,7 @@ impl RaftLogReader<Types> for LogStore {
     {
         let (start, end) = bounds(&range);
         self.shared.entries(start, end).map_err(|error| {
-            self.shared.store.fault().raise(&error);
+            self.shared.store.error_latch().raise(&error);
             io::Error::other(error)
         })
     }

@@ -19,10 +19,10 @@ use parking_lot::Mutex;
 use rocksdb::WriteBatch;
 use serde::{Deserialize, Serialize};
 use strowger_lease::{BootTime, ClusterClock};
-use strowger_port::{Machine, Meta, Proposal, Table};
+use strowger_port::{EntryMeta, Machine, Proposal, Table};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::snapshot::{Chunk, Pin, SnapshotRows, Staged};
+use super::snapshot::{Chunk, PinnedView, SnapshotReader, SnapshotRows};
 use super::{
     Entry, LeaderId, LogId, Payload, Replies, Snapshot, SnapshotMeta, StoredMembership, Types,
 };
@@ -37,14 +37,15 @@ pub const APPLIED: &[u8] = b"applied";
 
 /// The position up to which the rows are up to date.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Applied {
+#[serde(rename = "Applied")]
+pub struct AppliedPosition {
     /// Last applied entry.
     pub log_id: Option<LogId>,
     /// Last applied membership.
     pub membership: StoredMembership,
 }
 
-impl Applied {
+impl AppliedPosition {
     /// Converts this into the description of a snapshot.
     pub fn meta(self) -> SnapshotMeta {
         SnapshotMeta {
@@ -56,7 +57,8 @@ impl Applied {
 
 /// A mark that is written and synced before the installation of a snapshot changes any row.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Installing {
+#[serde(rename = "Installing")]
+pub struct InstallMarker {
     /// The last entry covered by the snapshot.
     pub log_id: Option<LogId>,
     /// Membership at that entry.
@@ -67,7 +69,7 @@ pub struct Installing {
 
 /// Counters the apply thread keeps for the daemon.
 #[derive(Debug, Default)]
-pub struct ApplyFigures {
+pub struct ApplyStats {
     /// Entries applied.
     pub entries: AtomicU64,
     /// Proposals applied.
@@ -88,7 +90,7 @@ pub struct ApplyOutputs {
     /// Cluster time, which never falls behind the applied entries.
     pub clock: Arc<ClusterClock>,
     /// Counters.
-    pub figures: Arc<ApplyFigures>,
+    pub figures: Arc<ApplyStats>,
     /// The unsupported feature level at which applying ended.
     pub beyond: Arc<OnceLock<u32>>,
 }
@@ -109,7 +111,7 @@ impl Default for ApplyOutputs {
 type Answers = Vec<(ApplyResponder<Types>, Replies)>;
 
 enum Ask {
-    Position(oneshot::Sender<Applied>),
+    Position(oneshot::Sender<AppliedPosition>),
     Apply {
         entries: Vec<(Entry, Option<ApplyResponder<Types>>)>,
         done: oneshot::Sender<(Answers, io::Result<()>)>,
@@ -153,7 +155,7 @@ impl Applier {
             machine,
             overlay: Overlay::new(rows.clone()),
             rows,
-            applied: Applied::default(),
+            applied: AppliedPosition::default(),
             held: 0,
             data_dir: data_dir.to_owned(),
             outputs,
@@ -184,15 +186,15 @@ impl Applier {
     ///
     /// # Errors
     /// [`StoreError`] when the rows cannot be written, or the position cannot be read.
-    pub async fn view(&self) -> Result<(SnapshotMeta, Pin), StoreError> {
+    pub async fn view(&self) -> Result<(SnapshotMeta, PinnedView), StoreError> {
         let written = self.ask(Ask::Write).await;
         written.map_err(|_| StoreError::Closed)??;
-        Pin::take(self.store.clone(), self.group).await
+        PinnedView::take(self.store.clone(), self.group).await
     }
 
     async fn pin(&self) -> io::Result<Snapshot> {
         let (meta, pin) = self.view().await.map_err(|error| {
-            self.store.fault().raise(&error);
+            self.store.error_latch().raise(&error);
             io::Error::other(error)
         })?;
         Ok(Snapshot {
@@ -208,7 +210,7 @@ struct Worker {
     machine: Box<dyn Machine>,
     overlay: Overlay,
     rows: StoredRows,
-    applied: Applied,
+    applied: AppliedPosition,
     /// Entries that are applied, and whose rows are only in `overlay`.
     held: u64,
     data_dir: PathBuf,
@@ -247,10 +249,10 @@ impl Worker {
     }
 
     fn load(&mut self) -> Result<(), StoreError> {
-        let key = keys::own(self.group, APPLIED);
+        let key = keys::internal_row(self.group, APPLIED);
         self.applied = match self.store.read(Family::State, &key)? {
             Some(value) => decode("applied position", &value)?,
-            None => Applied::default(),
+            None => AppliedPosition::default(),
         };
         self.overlay = Overlay::new(self.rows.clone());
         self.held = 0;
@@ -264,7 +266,7 @@ impl Worker {
     fn tell_applied(&self) {
         self.outputs
             .clock
-            .applied(self.machine.time(), BootTime::now());
+            .on_applied(self.machine.time(), BootTime::now());
         let last = self.applied.log_id;
         *self.outputs.last_applied_leader.lock() = last.map(|id| id.leader_id);
         let index = last.map_or(0, |id| id.index);
@@ -273,7 +275,7 @@ impl Worker {
 
     /// Ends applying before proposals that this program does not support.
     fn check_level(&self, proposals: &[Proposal]) -> Result<(), StoreError> {
-        match self.machine.beyond(proposals) {
+        match self.machine.unsupported_level(proposals) {
             Some(level) => Err(StoreError::Beyond(
                 *self.outputs.beyond.get_or_init(|| level),
             )),
@@ -286,12 +288,12 @@ impl Worker {
         if let Some(error) = error
             && !matches!(error, StoreError::Beyond(_))
         {
-            self.store.fault().raise(error);
+            self.store.error_latch().raise(error);
         }
     }
 
     fn check_fault(&self) -> Result<(), StoreError> {
-        match self.store.fault().raised() {
+        match self.store.error_latch().fence_reason() {
             Some(why) => Err(StoreError::Format {
                 what: "a row",
                 why: why.to_string(),
@@ -341,7 +343,7 @@ impl Worker {
             .entries
             .fetch_add(count, Ordering::Relaxed);
         self.tell_applied();
-        self.machine.published(index);
+        self.machine.on_published(index);
         *written = answers;
         ended
     }
@@ -351,7 +353,7 @@ impl Worker {
         let mut tables = self.overlay.tables().iter();
         self.held < limits::HELD_ENTRIES_MAX
             && self.overlay.rows() < limits::HELD_ROWS_MAX
-            && !self.overlay.has_remains()
+            && !self.overlay.has_pending_wipe()
             && tables.all(|table| self.machine.is_private(*table))
     }
 
@@ -375,13 +377,13 @@ impl Worker {
         }
         let has_secrets = self.overlay.tables().contains(&Table::Secret);
         self.overlay.drain_into(&mut batch);
-        let key = keys::own(self.group, APPLIED);
+        let key = keys::internal_row(self.group, APPLIED);
         self.store
             .put(&mut batch, Family::State, &key, &encode(&self.applied));
         self.held = 0;
         self.store.write(batch, false)?;
         if has_secrets {
-            self.store.note_new_secrets();
+            self.store.bump_secrets_version();
         }
         Ok(())
     }
@@ -402,7 +404,7 @@ impl Worker {
                 stamp_ms,
                 proposals,
             } => {
-                let meta = Meta {
+                let meta = EntryMeta {
                     index: entry.index(),
                     stamp_ms: *stamp_ms,
                 };
@@ -445,14 +447,15 @@ impl Worker {
         let file = match rows {
             SnapshotRows::Staged(file) => file,
             SnapshotRows::Pinned(mut pin) => {
-                let mut staging = super::snapshot::Staging::start(&self.data_dir).map_err(at)?;
+                let mut staging =
+                    super::snapshot::SnapshotWriter::start(&self.data_dir).map_err(at)?;
                 while let Some(chunk) = pin.next_blocking()? {
                     staging.add(&encode(&chunk)).map_err(at)?;
                 }
                 staging.finish().map_err(at)?
             }
         };
-        let marker = Installing {
+        let marker = InstallMarker {
             log_id: meta.last_log_id,
             membership: meta.last_membership,
             file: file.file_name().map(PathBuf::from).unwrap_or_default(),
@@ -473,7 +476,7 @@ impl Worker {
             .installed
             .fetch_add(1, Ordering::Relaxed);
         self.machine
-            .published(self.applied.log_id.map_or(0, |id| id.index));
+            .on_published(self.applied.log_id.map_or(0, |id| id.index));
         Ok(())
     }
 
@@ -482,17 +485,17 @@ impl Worker {
         let Some(value) = self.store.read(Family::Local, keys::INSTALLING)? else {
             return Ok(());
         };
-        let marker: Installing = decode("snapshot installation marker", &value)?;
+        let marker: InstallMarker = decode("snapshot installation marker", &value)?;
         let path = self.data_dir.join(&marker.file);
         tracing::warn!(path = %path.display(), "resuming an interrupted snapshot installation");
-        Staged::verify(&path).map_err(|source| StoreError::File { path, source })?;
+        SnapshotReader::verify(&path).map_err(|source| StoreError::File { path, source })?;
         self.install(marker)
     }
 
     /// Replaces all replicated rows by those in the file. It can be interrupted and restarted at
     /// any step, because the mark is deleted last, in one synced batch with the new applied
     /// position.
-    fn install(&mut self, marker: Installing) -> Result<(), StoreError> {
+    fn install(&mut self, marker: InstallMarker) -> Result<(), StoreError> {
         let path = self.data_dir.join(&marker.file);
         let at = |source| StoreError::File {
             path: path.clone(),
@@ -505,7 +508,7 @@ impl Worker {
             batch.delete_range_cf(self.store.family(family), start, end);
         }
         self.store.write(batch, false)?;
-        let mut staged = Staged::open(&path).map_err(at)?;
+        let mut staged = SnapshotReader::open(&path).map_err(at)?;
         let mut first = true;
         while let Some(Chunk { family, rows }) = staged.next().map_err(at)? {
             let mut batch = WriteBatch::default();
@@ -517,22 +520,22 @@ impl Worker {
                 crash_point("install");
             }
         }
-        let applied = Applied {
+        let applied = AppliedPosition {
             log_id: marker.log_id,
             membership: marker.membership,
         };
         let mut batch = WriteBatch::default();
-        let key = keys::own(self.group, APPLIED);
+        let key = keys::internal_row(self.group, APPLIED);
         self.store
             .put(&mut batch, Family::State, &key, &encode(&applied));
         for family in [Family::Crm, Family::CrmIdx] {
             // The rows from before cannot be read any more, but they are still on the disk.
-            let noted = keys::remains(family, &[]);
+            let noted = keys::wipe_marker(family, &[]);
             self.store.put(&mut batch, Family::Local, &noted, &[]);
         }
         batch.delete_cf(self.store.family(Family::Local), keys::INSTALLING);
         self.store.write(batch, true)?;
-        self.store.note_new_secrets();
+        self.store.bump_secrets_version();
         // The rows are complete now; if the file cannot be deleted, that does no harm.
         let _ = std::fs::remove_file(&path);
         Ok(())

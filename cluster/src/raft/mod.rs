@@ -24,7 +24,7 @@ use crate::limits;
 openraft::declare_raft_types!(
     /// The types of our Raft groups.
     pub Types:
-        D = Data,
+        D = EntryData,
         R = Replies,
         NodeId = NodeNumber,
         Node = Peer,
@@ -56,9 +56,10 @@ pub struct Peer {
 
 /// The data in a log entry. It is shared, because log cache, replication and apply all hold it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Data(pub Arc<Payload>);
+#[serde(rename = "Data")]
+pub struct EntryData(pub Arc<Payload>);
 
-impl fmt::Display for Data {
+impl fmt::Display for EntryData {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &*self.0 {
             Payload::Batch { proposals, .. } => write!(f, "{} proposals", proposals.len()),
@@ -82,13 +83,14 @@ pub enum Payload {
         /// Cluster time, in ms since 1970 UTC.
         stamp_ms: u64,
         /// The command.
-        command: OwnCommand,
+        command: InternalCommand,
     },
 }
 
 /// Commands of the cluster itself, applied before the machine sees anything.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum OwnCommand {
+#[serde(rename = "OwnCommand")]
+pub enum InternalCommand {
     /// Registers a join token.
     Invite {
         /// Hash of the token's secret.
@@ -114,7 +116,7 @@ pub enum OwnCommand {
     },
 }
 
-impl fmt::Debug for OwnCommand {
+impl fmt::Debug for InternalCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Invite {
@@ -128,9 +130,10 @@ impl fmt::Debug for OwnCommand {
     }
 }
 
-/// Answer to an [`OwnCommand`].
+/// Answer to an [`InternalCommand`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum OwnReply {
+#[serde(rename = "OwnReply")]
+pub enum InternalReply {
     /// Done.
     Done,
     /// The newcomer is admitted under this number.
@@ -155,13 +158,13 @@ pub struct Replies {
     /// Replies of the machine, in order.
     pub replies: Vec<Vec<u8>>,
     /// Answer to a command of the cluster itself.
-    pub own: Option<OwnReply>,
+    pub own: Option<InternalReply>,
 }
 
 /// Bytes of the commands in an entry.
 fn weight(entry: &Entry) -> usize {
     match &entry.payload {
-        EntryPayload::Normal(Data(payload)) => match &**payload {
+        EntryPayload::Normal(EntryData(payload)) => match &**payload {
             Payload::Batch { proposals, .. } => {
                 let bytes = proposals.iter().map(|proposal| proposal.command.len());
                 bytes.sum()

@@ -21,15 +21,15 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use strowger_port::NodeNumber;
 
-use super::backlog::{Answers, Spare};
-use super::commit_notify::News;
+use super::backlog::{MatchIndexes, SpareFlag};
+use super::commit_notify::CommitNotifier;
 use super::log::LogStore;
 use super::snapshot::{SnapshotRows, encode_chunk};
-use super::{Data, Entry, Payload, Peer, Snapshot, SnapshotMeta, Types, Vote, weight};
+use super::{Entry, EntryData, Payload, Peer, Snapshot, SnapshotMeta, Types, Vote, weight};
 use crate::error::CallError;
 use crate::limits;
 use crate::transport::Transport;
-use crate::transport::wire::{self, Kind};
+use crate::transport::wire::{self, StreamKind};
 
 /// Makes clients for the library.
 #[derive(Clone)]
@@ -41,7 +41,7 @@ pub struct Network {
     /// Tells how far the log is committed.
     pub log: LogStore,
     /// Shared by the clients of all peers.
-    pub answers: Answers,
+    pub answers: MatchIndexes,
     /// As in [`crate::ClusterConfig`].
     pub is_own_affair: fn(&[u8]) -> bool,
 }
@@ -52,8 +52,8 @@ pub struct PeerClient {
     target: NodeNumber,
     transport: Arc<Transport>,
     log: LogStore,
-    answers: Answers,
-    spare: Spare,
+    answers: MatchIndexes,
+    spare: SpareFlag,
     is_own_affair: fn(&[u8]) -> bool,
 }
 
@@ -75,14 +75,14 @@ impl RaftNetworkFactory<Types> for Network {
     async fn new_client(&mut self, target: NodeNumber, peer: &Peer) -> PeerClient {
         self.transport.set_address(target, &peer.address);
         // Another leader may have replaced entries that it had.
-        self.answers.note(target, 0);
+        self.answers.record(target, 0);
         PeerClient {
             node: self.node,
             target,
             transport: self.transport.clone(),
             log: self.log.clone(),
             answers: self.answers.clone(),
-            spare: Spare::default(),
+            spare: SpareFlag::default(),
             is_own_affair: self.is_own_affair,
         }
     }
@@ -91,14 +91,14 @@ impl RaftNetworkFactory<Types> for Network {
 impl PeerClient {
     async fn ask<Q: Serialize, A: DeserializeOwned>(
         &self,
-        kind: Kind,
+        kind: StreamKind,
         question: &Q,
         deadline: Duration,
         action: RPCTypes,
     ) -> Result<A, RPCError<Types>> {
         let answer = self
             .transport
-            .ask(self.target, kind, question, deadline)
+            .rpc(self.target, kind, question, deadline)
             .await;
         answer.map_err(|error| match error {
             CallError::Timeout(target) => Timeout {
@@ -126,7 +126,10 @@ impl PeerClient {
         let SnapshotRows::Pinned(mut pin) = snapshot.snapshot else {
             return Err(broken(&"only a pinned snapshot can be sent"));
         };
-        let (mut send, mut receive) = self.transport.stream(self.target, Kind::Snapshot).await?;
+        let (mut send, mut receive) = self
+            .transport
+            .stream(self.target, StreamKind::Snapshot)
+            .await?;
         let header = crate::store::encode(&SnapshotHeader {
             vote,
             meta: snapshot.meta,
@@ -152,7 +155,7 @@ impl PeerClient {
         send.finish().map_err(|error| broken(&error))?;
         // Installing takes longer the more rows there are. If the peer dies, the idle timeout of
         // the connection ends this wait.
-        let answer = wire::read_answer(&mut receive)
+        let answer = wire::read_response(&mut receive)
             .await
             .map_err(|error| broken(&error))?;
         strowger_port::encoding::decode(&answer).map_err(|error| broken(&error))
@@ -161,7 +164,7 @@ impl PeerClient {
 
 /// True if `node` has to act on the entry as soon as it is committed.
 fn concerns(entry: &Entry, node: NodeNumber, is_own_affair: fn(&[u8]) -> bool) -> bool {
-    let EntryPayload::Normal(Data(payload)) = &entry.payload else {
+    let EntryPayload::Normal(EntryData(payload)) = &entry.payload else {
         return true;
     };
     match &**payload {
@@ -185,11 +188,11 @@ impl RaftNetworkV2<Types> for PeerClient {
     {
         let (transport, target) = (self.transport.clone(), self.target);
         let tell = move |request: &AppendEntriesRequest<Types>| {
-            transport.notify(target, Kind::Append, &crate::store::encode(request));
+            transport.notify(target, StreamKind::Append, &crate::store::encode(request));
         };
         let is_own_affair = self.is_own_affair;
         let concerns = move |entry: &Entry| concerns(entry, target, is_own_affair);
-        let requests = News::new(concerns, tell, self.spare.clone()).filter(requests);
+        let requests = CommitNotifier::new(concerns, tell, self.spare.clone()).filter(requests);
         stream_append_sequential(self, requests, option)
     }
 
@@ -207,14 +210,14 @@ impl RaftNetworkV2<Types> for PeerClient {
             option.hard_ttl().max(Duration::from_millis(500)) + Duration::from_millis(ms)
         };
         let before = self.log.committed();
-        let asked = self.ask(Kind::Append, &rpc, deadline, RPCTypes::AppendEntries);
+        let asked = self.ask(StreamKind::Append, &rpc, deadline, RPCTypes::AppendEntries);
         let answer = asked.await?;
         if let Some(last) = rpc.entries.last().map(RaftEntry::index) {
-            self.answers.note(self.node, self.log.flushed());
+            self.answers.record(self.node, self.log.flushed());
             let is_late = self.log.committed() >= last || self.answers.has_majority(last);
-            self.spare.answered(last, before, is_late);
+            self.spare.on_ack(last, before, is_late);
             if matches!(answer, AppendEntriesResponse::Success) {
-                self.answers.note(self.target, last);
+                self.answers.record(self.target, last);
             }
         }
         Ok(answer)
@@ -225,7 +228,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         rpc: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        self.ask(Kind::Vote, &rpc, option.hard_ttl(), RPCTypes::Vote)
+        self.ask(StreamKind::Vote, &rpc, option.hard_ttl(), RPCTypes::Vote)
             .await
     }
 
@@ -234,7 +237,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         rpc: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        self.ask(Kind::PreVote, &rpc, option.hard_ttl(), RPCTypes::Vote)
+        self.ask(StreamKind::PreVote, &rpc, option.hard_ttl(), RPCTypes::Vote)
             .await
     }
 
@@ -260,7 +263,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         option: RPCOption,
     ) -> Result<Result<(), TransferLeaderError<Types>>, RPCError<Types>> {
         self.ask(
-            Kind::Transfer,
+            StreamKind::Transfer,
             &request,
             option.hard_ttl(),
             RPCTypes::TransferLeader,

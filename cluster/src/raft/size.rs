@@ -10,7 +10,7 @@ use crate::limits;
 
 /// The bytes of the log, noted every few megabytes.
 #[derive(Debug, Default)]
-pub struct Size {
+pub struct LogSize {
     /// Bytes written since the log was opened, and those that were there before.
     pub(super) written: u64,
     /// How many of them are deleted.
@@ -19,7 +19,7 @@ pub struct Size {
     marks: VecDeque<(u64, u64)>,
 }
 
-impl Size {
+impl LogSize {
     /// A log with the entries after `purged` up to `last`. Each counts as much as the others.
     pub fn new(purged: u64, last: u64, bytes: u64) -> Self {
         let kept = bytes.min(limits::LOG_BYTES_KEPT);
@@ -53,7 +53,7 @@ impl Size {
     }
 
     /// The entry up to which the log is to be deleted; `None` while it is small enough.
-    pub fn excess(&self) -> Option<u64> {
+    pub fn purge_target(&self) -> Option<u64> {
         if self.written - self.deleted <= limits::LOG_BYTES_MAX {
             return None;
         }
@@ -64,10 +64,10 @@ impl Size {
 }
 
 /// Deletes the oldest part of a log that is too large, after a snapshot that covers it.
-pub async fn bound(core: Arc<Core>) {
-    let mut pause = beat::every(limits::LOG_LOOK);
-    while core.next_turn(&mut pause).await {
-        let Some(upto) = core.log.excess() else {
+pub async fn enforce_limit(core: Arc<Core>) {
+    let mut pause = beat::aligned_interval(limits::LOG_LOOK);
+    while core.next_tick(&mut pause).await {
+        let Some(upto) = core.log.purge_target() else {
             continue;
         };
         let trigger = core.raft.trigger();
@@ -88,28 +88,28 @@ mod tests {
 
     #[test]
     fn a_log_of_large_entries_is_cut() {
-        let mut size = Size::new(0, 10, 0);
+        let mut size = LogSize::new(0, 10, 0);
         let bytes = 64 << 10;
         let most = limits::LOG_BYTES_MAX / (64 << 10);
         for index in 11..=10 + most {
             size.add(index, bytes);
-            assert_eq!(size.excess(), None, "{index}");
+            assert_eq!(size.purge_target(), None, "{index}");
         }
         let last = 11 + most;
         size.add(last, bytes);
-        let upto = size.excess().expect("it is too large");
+        let upto = size.purge_target().expect("it is too large");
         let left = (last - upto) * (64 << 10);
         let marked = limits::LOG_BYTES_KEPT + limits::LOG_MARK_BYTES;
         assert!((limits::LOG_BYTES_KEPT..=marked).contains(&left), "{left}");
         size.delete(upto);
-        assert_eq!(size.excess(), None);
+        assert_eq!(size.purge_target(), None);
     }
 
     #[test]
     fn a_log_that_was_too_large_before_a_restart_is_cut() {
-        let mut size = Size::new(100, 500, 2 * limits::LOG_BYTES_MAX);
-        assert_eq!(size.excess(), Some(400), "a quarter is left");
+        let mut size = LogSize::new(100, 500, 2 * limits::LOG_BYTES_MAX);
+        assert_eq!(size.purge_target(), Some(400), "a quarter is left");
         size.delete(400);
-        assert_eq!(size.excess(), None);
+        assert_eq!(size.purge_target(), None);
     }
 }

@@ -17,11 +17,11 @@ use strowger_port::Row;
 use tokio::sync::{mpsc, oneshot};
 
 use super::SnapshotMeta;
-use super::machine::Applied;
+use super::machine::AppliedPosition;
 use crate::error::StoreError;
 use crate::limits;
 use crate::store::keys::{self, GroupId};
-use crate::store::{Family, Store, decode, encode, unseal};
+use crate::store::{Family, Store, decode, encode, verify_checksum};
 
 /// Some rows of one family: raw keys, and values without checksums.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,14 +36,14 @@ pub struct Chunk {
 #[derive(Debug)]
 pub enum SnapshotRows {
     /// A fixed view of our own rows.
-    Pinned(Pin),
+    Pinned(PinnedView),
     /// A file received from the leader, complete and synced.
     Staged(PathBuf),
 }
 
 /// A fixed view of the rows. A thread holds it until this is dropped.
 #[derive(Debug)]
-pub struct Pin {
+pub struct PinnedView {
     asks: mpsc::Sender<Ask>,
 }
 
@@ -51,7 +51,7 @@ enum Ask {
     Next(oneshot::Sender<Result<Option<Chunk>, StoreError>>),
 }
 
-impl Pin {
+impl PinnedView {
     /// Fixes a view of the present rows and reads their position.
     ///
     /// # Errors
@@ -81,7 +81,7 @@ impl Pin {
         answer.await.map_err(|_| StoreError::Closed)?
     }
 
-    /// Like [`Pin::next`], for a thread that may block.
+    /// Like [`PinnedView::next`], for a thread that may block.
     ///
     /// # Errors
     /// [`StoreError`] when they cannot be read.
@@ -104,7 +104,7 @@ fn hold(
     mut inbox: mpsc::Receiver<Ask>,
 ) {
     let view = store.db().snapshot();
-    let key = keys::own(group, super::machine::APPLIED);
+    let key = keys::internal_row(group, super::machine::APPLIED);
     let covered = || -> Covered {
         // The mark is deleted together with the last change. As long as it exists, the rows are a
         // mixture of two positions.
@@ -120,7 +120,10 @@ fn hold(
         let Some(sealed) = view.get_cf(store.family(Family::State), &key)? else {
             return Ok(SnapshotMeta::default());
         };
-        let applied: Applied = decode("applied position", &unseal(Family::State, &key, sealed)?)?;
+        let applied: AppliedPosition = decode(
+            "applied position",
+            &verify_checksum(Family::State, &key, sealed)?,
+        )?;
         Ok(applied.meta())
     };
     if tell.send(covered()).is_err() {
@@ -160,7 +163,7 @@ fn hold(
                     break Ok(Some(Chunk { family, rows }));
                 }
                 Err(error) => {
-                    store.fault().raise(&error);
+                    store.error_latch().raise(&error);
                     break Err(error);
                 }
             }
@@ -177,7 +180,7 @@ fn gather(family: Family, walk: impl Iterator<Item = RawRow>) -> Result<Vec<Row>
     let mut bytes = 0;
     for item in walk {
         let (key, sealed) = item?;
-        let value = unseal(family, &key, sealed.into_vec())?;
+        let value = verify_checksum(family, &key, sealed.into_vec())?;
         bytes += key.len() + value.len();
         rows.push((key.into_vec(), value));
         if bytes >= limits::SNAPSHOT_CHUNK_BYTES {
@@ -188,7 +191,7 @@ fn gather(family: Family, walk: impl Iterator<Item = RawRow>) -> Result<Vec<Row>
 }
 
 /// Writes received chunks to a file. An unfinished file is useless and will be replaced.
-pub struct Staging {
+pub struct SnapshotWriter {
     path: PathBuf,
     file: BufWriter<File>,
     hasher: blake3::Hasher,
@@ -197,7 +200,7 @@ pub struct Staging {
 /// Name of the file a snapshot is received into, under the data directory.
 pub const STAGED_FILE: &str = "snapshot.received";
 
-impl Staging {
+impl SnapshotWriter {
     /// Starts a new file in `dir`, replacing an older one.
     ///
     /// # Errors
@@ -205,11 +208,11 @@ impl Staging {
     pub fn start(dir: &Path) -> io::Result<Self> {
         let path = dir.join(STAGED_FILE);
         let file = File::create(&path)?;
-        Ok(Self::into_file(path, file))
+        Ok(Self::from_file(path, file))
     }
 
     /// Writes into `file`, which has the path `path` and is empty.
-    pub fn into_file(path: PathBuf, file: File) -> Self {
+    pub fn from_file(path: PathBuf, file: File) -> Self {
         Self {
             path,
             file: BufWriter::new(file),
@@ -247,7 +250,7 @@ impl Staging {
 }
 
 /// Reads a finished file. It reports the end only if the hash of the whole file matches.
-pub struct Staged {
+pub struct SnapshotReader {
     file: BufReader<File>,
     hasher: blake3::Hasher,
 }
@@ -256,7 +259,7 @@ fn damaged() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "the snapshot file is corrupt")
 }
 
-impl Staged {
+impl SnapshotReader {
     /// Opens the file at `path`.
     ///
     /// # Errors

@@ -8,7 +8,7 @@ use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{EntryPayload, RaftTypeConfig, StorageError};
 use parking_lot::Mutex;
-use strowger_port::{Machine, Meta, Proposal, Rows, RowsRead};
+use strowger_port::{EntryMeta, Machine, Proposal, Rows, RowsRead};
 
 use super::log::LogStore;
 use super::machine::{Applier, ApplyOutputs};
@@ -19,13 +19,13 @@ use crate::store::{Store, Threads};
 struct Mute;
 
 impl Machine for Mute {
-    fn apply(&mut self, _: &mut dyn Rows, _: Meta, batch: &[Proposal]) -> Vec<Vec<u8>> {
+    fn apply(&mut self, _: &mut dyn Rows, _: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>> {
         batch.iter().map(|_| Vec::new()).collect()
     }
 
     fn restore(&mut self, _: &dyn RowsRead) {}
 
-    fn published(&mut self, _: u64) {}
+    fn on_published(&mut self, _: u64) {}
 
     fn state_hash(&self) -> [u8; 16] {
         [0; 16]

@@ -22,7 +22,7 @@ use strowger_port::{IncarnationNumber, NodeNumber, RowsRead};
 use crate::raft::Vote;
 use crate::raft::snapshot::Chunk;
 use crate::{
-    CallError, ClusterConfig, FencedOff, OpenError, StoreError, Unavailable, cluster, identity,
+    CallError, ClusterConfig, FenceReason, OpenError, StoreError, Unavailable, cluster, identity,
     limits,
 };
 use peers::{Peers, Probes};
@@ -192,7 +192,7 @@ async fn find_leader(peers: &Peers) -> Result<NodeNumber, RepairError> {
     loop {
         let probes = peers.probe().await;
         if peers.removed.is_cancelled() {
-            return Err(OpenError::FencedOff(FencedOff::Removed).into());
+            return Err(OpenError::FencedOff(FenceReason::Removed).into());
         }
         if let Some((leader, _)) = probes
             .iter()

@@ -14,8 +14,8 @@ use super::source::{RepairPeer, RepairRequest};
 use crate::identity::{BootstrapReply, Identity};
 use crate::store::encode;
 use crate::transport::handshake::BuildAnnouncement;
-use crate::transport::wire::Kind;
-use crate::transport::{Serve, Serving, Transport};
+use crate::transport::wire::StreamKind;
+use crate::transport::{Serve, ServeFuture, Transport};
 use crate::{Build, CallError, ClusterConfig, OpenError, Unavailable, availability, limits};
 
 /// The responses to one round of probes.
@@ -76,7 +76,7 @@ impl Peers {
             (
                 node,
                 self.transport
-                    .ask(node, Kind::Repair, &RepairRequest::Probe, timeout)
+                    .rpc(node, StreamKind::Repair, &RepairRequest::Probe, timeout)
                     .await,
             )
         });
@@ -93,7 +93,7 @@ impl Peers {
         request: &RepairRequest,
     ) -> Result<T, CallError> {
         self.transport
-            .ask(node, Kind::Repair, request, limits::REPAIR_TIMEOUT)
+            .rpc(node, StreamKind::Repair, request, limits::REPAIR_TIMEOUT)
             .await
     }
 
@@ -101,7 +101,7 @@ impl Peers {
         availability::report(&self.transport, self.known(), Some(state)).await;
     }
 
-    fn refuse(&self, from: NodeNumber) -> Serving<'static, Result<Vec<u8>, String>> {
+    fn refuse(&self, from: NodeNumber) -> ServeFuture<'static, Result<Vec<u8>, String>> {
         self.known.lock().insert(from);
         Box::pin(async {
             tokio::time::sleep(limits::REFUSAL_DELAY).await;
@@ -114,9 +114,9 @@ impl Serve for Peers {
     fn serve(
         self: Arc<Self>,
         from: NodeNumber,
-        _: Kind,
+        _: StreamKind,
         _: Vec<u8>,
-    ) -> Serving<'static, Result<Vec<u8>, String>> {
+    ) -> ServeFuture<'static, Result<Vec<u8>, String>> {
         self.refuse(from)
     }
 
@@ -124,13 +124,13 @@ impl Serve for Peers {
         self: Arc<Self>,
         from: NodeNumber,
         _: RecvStream,
-    ) -> Serving<'static, Result<Vec<u8>, String>> {
+    ) -> ServeFuture<'static, Result<Vec<u8>, String>> {
         self.refuse(from)
     }
 
     fn message(&self, _: NodeNumber, _: Vec<u8>) {}
 
-    fn bootstrap(self: Arc<Self>, _: Vec<u8>) -> Serving<'static, Vec<u8>> {
+    fn bootstrap(self: Arc<Self>, _: Vec<u8>) -> ServeFuture<'static, Vec<u8>> {
         Box::pin(async { encode(&BootstrapReply::NoQuorum) })
     }
 
@@ -141,7 +141,7 @@ impl Serve for Peers {
         }
     }
 
-    fn removed(self: Arc<Self>) {
+    fn on_removed(self: Arc<Self>) {
         self.removed.cancel();
     }
 

@@ -9,10 +9,10 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use crate::core::Core;
-use crate::propose::Origin;
+use crate::propose::ProposalOrigin;
 use crate::raft::Vote;
-use crate::raft::machine::Applied;
-use crate::raft::snapshot::Pin;
+use crate::raft::machine::AppliedPosition;
+use crate::raft::snapshot::PinnedView;
 use crate::store::{Family, encode};
 use crate::{amnesia, limits};
 
@@ -45,7 +45,7 @@ pub struct RepairPeer {
 #[derive(Serialize, Deserialize)]
 pub struct RepairSnapshot {
     pub session: u64,
-    pub applied: Applied,
+    pub applied: AppliedPosition,
     /// An estimate.
     pub rows: u64,
 }
@@ -67,7 +67,9 @@ impl Core {
                 let seen = amnesia::last_seen(&self.store, from);
                 let (incarnation, vote) = seen.map_err(|error| error.to_string())?;
                 Ok(encode(&RepairPeer {
-                    leads: self.leads_up_to_date() && self.lease_valid() && self.clock.is_synced(),
+                    leads: self.is_caught_up_leader()
+                        && self.lease_valid()
+                        && self.clock.is_synced(),
                     members: self.member_addresses(),
                     votes: vote.into_iter().chain(self.log.positions().0).collect(),
                     incarnation,
@@ -77,7 +79,7 @@ impl Core {
             RepairRequest::Fetch { session, chunk } => {
                 let held = self.repairs.0.lock().get(&from).cloned();
                 let (_, fetches) = held
-                    .filter(|(id, _)| *id == session && self.fence().is_none())
+                    .filter(|(id, _)| *id == session && self.fence_reason().is_none())
                     .ok_or(EXPIRED)?;
                 let (reply, response) = oneshot::channel();
                 fetches.send((chunk, reply)).await.map_err(|_| EXPIRED)?;
@@ -93,7 +95,7 @@ impl Core {
     ) -> Result<RepairSnapshot, String> {
         // An urgent proposal is not forwarded, so it has been applied here when it returns.
         let (outcome, _) = self
-            .propose(barrier, Origin::Urgent, limits::REPAIR_TIMEOUT / 2)
+            .propose(barrier, ProposalOrigin::Urgent, limits::REPAIR_TIMEOUT / 2)
             .await;
         if !matches!(outcome, Outcome::Committed(_)) {
             return Err("no quorum".to_owned());
@@ -117,7 +119,7 @@ impl Core {
         });
         Ok(RepairSnapshot {
             session,
-            applied: Applied {
+            applied: AppliedPosition {
                 log_id: meta.last_log_id,
                 membership: meta.last_membership,
             },
@@ -127,7 +129,7 @@ impl Core {
 }
 
 /// Holds the snapshot until its end, an error, a request out of order or a long silence.
-async fn send_chunks(mut pin: Pin, mut inbox: mpsc::Receiver<Fetch>) {
+async fn send_chunks(mut pin: PinnedView, mut inbox: mpsc::Receiver<Fetch>) {
     let (mut next, mut last) = (0_u64, None);
     while let Ok(Some((number, reply))) = timeout(limits::REPAIR_IDLE_MAX, inbox.recv()).await {
         if number == next {

@@ -14,7 +14,7 @@ use super::source::RepairSnapshot;
 use crate::cluster::STORE_DIR;
 use crate::raft::Vote;
 use crate::raft::log::{COMMITTED, PURGED, VOTE};
-use crate::raft::machine::{APPLIED, Applied};
+use crate::raft::machine::{APPLIED, AppliedPosition};
 use crate::raft::snapshot::{Chunk, STAGED_FILE};
 use crate::store::keys::{self, GroupId};
 use crate::store::{Family, Store, StoredRows, decode, encode, fault};
@@ -61,23 +61,23 @@ pub struct Salvage {
 
 impl Salvage {
     pub fn read(data_dir: &Path) -> Self {
-        let Ok(store) = Store::open_to_read(&data_dir.join(STORE_DIR)) else {
+        let Ok(store) = Store::open_read_only(&data_dir.join(STORE_DIR)) else {
             return Self::default();
         };
-        let applied: Applied =
-            read(&store, Family::State, &keys::own(GroupId::FIRST, APPLIED)).unwrap_or_default();
+        let applied: AppliedPosition = read(
+            &store,
+            Family::State,
+            &keys::internal_row(GroupId::FIRST, APPLIED),
+        )
+        .unwrap_or_default();
         let members = applied
             .membership
             .nodes()
             .map(|(node, peer)| (*node, peer.address.clone()));
-        let vote = read(
-            &store,
-            Family::Raft,
-            &keys::log_single(GroupId::FIRST, VOTE),
-        );
+        let vote = read(&store, Family::Raft, &keys::log_meta(GroupId::FIRST, VOTE));
         Self {
             members: members.collect(),
-            vote: vote.filter(|_| matches!(amnesia::remembered(&store), Ok(None))),
+            vote: vote.filter(|_| matches!(amnesia::stored_fence(&store), Ok(None))),
             incarnation: store.incarnations().unwrap_or(0),
         }
     }
@@ -114,7 +114,7 @@ impl NewStore {
             store.put(
                 &mut batch,
                 Family::Raft,
-                &keys::log_single(GroupId::FIRST, which),
+                &keys::log_meta(GroupId::FIRST, which),
                 value,
             );
         }

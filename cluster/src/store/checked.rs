@@ -8,11 +8,11 @@ const SUM: usize = 8;
 
 /// Makes values with their checksums, one after the other in the same memory.
 #[derive(Default)]
-pub struct Sealer(Vec<u8>);
+pub struct Checksummer(Vec<u8>);
 
-impl Sealer {
+impl Checksummer {
     /// The value with its checksum appended.
-    pub fn seal(&mut self, family: Family, key: &[u8], value: &[u8]) -> &[u8] {
+    pub fn append_checksum(&mut self, family: Family, key: &[u8], value: &[u8]) -> &[u8] {
         // A hash of one piece is quicker than one that is given its parts.
         let length = (key.len() as u64).to_be_bytes();
         let parts = [family.name().as_bytes(), &length, key, value];
@@ -32,13 +32,17 @@ impl Sealer {
 ///
 /// # Errors
 /// [`StoreError::Corrupt`] when the checksum does not match.
-pub fn unseal(family: Family, key: &[u8], mut sealed: Vec<u8>) -> Result<Vec<u8>, StoreError> {
+pub fn verify_checksum(
+    family: Family,
+    key: &[u8],
+    mut sealed: Vec<u8>,
+) -> Result<Vec<u8>, StoreError> {
     let corrupt = || StoreError::Corrupt {
         family: family.name(),
         key: hex::encode(key),
     };
     let length = sealed.len().checked_sub(SUM).ok_or_else(corrupt)?;
-    if sealed != Sealer::default().seal(family, key, &sealed[..length]) {
+    if sealed != Checksummer::default().append_checksum(family, key, &sealed[..length]) {
         return Err(corrupt());
     }
     sealed.truncate(length);
@@ -51,22 +55,25 @@ mod tests {
 
     #[test]
     fn every_flipped_bit_is_noticed() {
-        let sealed = Sealer::default()
-            .seal(Family::State, b"key", b"value")
+        let sealed = Checksummer::default()
+            .append_checksum(Family::State, b"key", b"value")
             .to_vec();
         let covered = blake3::hash(b"state\0\0\0\0\0\0\0\x03keyvalue");
         assert_eq!(sealed, [b"value", &covered.as_bytes()[..SUM]].concat());
         assert_eq!(
-            unseal(Family::State, b"key", sealed.clone()).expect("intact"),
+            verify_checksum(Family::State, b"key", sealed.clone()).expect("intact"),
             b"value"
         );
         for bit in 0..sealed.len() * 8 {
             let mut rotten = sealed.clone();
             rotten[bit / 8] ^= 1 << (bit % 8);
-            assert!(unseal(Family::State, b"key", rotten).is_err(), "bit {bit}");
+            assert!(
+                verify_checksum(Family::State, b"key", rotten).is_err(),
+                "bit {bit}"
+            );
         }
-        assert!(unseal(Family::State, b"kez", sealed.clone()).is_err());
-        assert!(unseal(Family::Crm, b"key", sealed).is_err());
-        assert!(unseal(Family::Crm, b"key", vec![1, 2]).is_err());
+        assert!(verify_checksum(Family::State, b"kez", sealed.clone()).is_err());
+        assert!(verify_checksum(Family::Crm, b"key", sealed).is_err());
+        assert!(verify_checksum(Family::Crm, b"key", vec![1, 2]).is_err());
     }
 }

@@ -12,27 +12,27 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::error::{OpenError, StoreError};
-use crate::event::FencedOff;
+use crate::event::FenceReason;
 
 const MARKER_FILE: &str = "fenced";
 
 /// Stores the first fault and wakes the tasks that wait for one.
 #[derive(Default)]
-pub struct Fault {
-    first: watch::Sender<Option<FencedOff>>,
+pub struct ErrorLatch {
+    first: watch::Sender<Option<FenceReason>>,
     /// Cancelled before a failed read returns, and by any other fence.
     pub(crate) fenced: CancellationToken,
     /// Where the marker goes. Unset for offline tools, which change nothing.
     pub(crate) data_dir: OnceLock<PathBuf>,
 }
 
-impl Fault {
+impl ErrorLatch {
     /// Reports `error`; only the first one is kept.
     pub fn raise(&self, error: &StoreError) {
-        let why = if error.is_of_disk() {
-            FencedOff::Disk(error.to_string())
+        let why = if error.is_io() {
+            FenceReason::Disk(error.to_string())
         } else {
-            FencedOff::Store(error.to_string())
+            FenceReason::Store(error.to_string())
         };
         self.first.send_if_modified(|slot| {
             if slot.is_some() {
@@ -49,7 +49,7 @@ impl Fault {
     }
 
     /// Writes the marker, unless there is one.
-    pub(crate) fn persist(&self, why: &FencedOff) {
+    pub(crate) fn persist(&self, why: &FenceReason) {
         let Some(data_dir) = self.data_dir.get() else {
             return;
         };
@@ -67,20 +67,20 @@ impl Fault {
     }
 
     /// The fault, if any.
-    pub fn raised(&self) -> Option<FencedOff> {
+    pub fn fence_reason(&self) -> Option<FenceReason> {
         self.first.borrow().clone()
     }
 
     /// The engine's error text, if there is a fault.
-    pub fn words(&self) -> Option<String> {
-        match self.raised()? {
-            FencedOff::Store(why) | FencedOff::Disk(why) => Some(why),
+    pub fn message(&self) -> Option<String> {
+        match self.fence_reason()? {
+            FenceReason::Store(why) | FenceReason::Disk(why) => Some(why),
             other => Some(other.to_string()),
         }
     }
 
     /// Watches for a fault.
-    pub fn watch(&self) -> watch::Receiver<Option<FencedOff>> {
+    pub fn watch(&self) -> watch::Receiver<Option<FenceReason>> {
         self.first.subscribe()
     }
 }
@@ -94,7 +94,7 @@ pub(crate) fn check_marker(data_dir: &Path) -> Result<(), OpenError> {
     let cause = std::fs::read_to_string(path)
         .ok()
         .filter(|text| text.starts_with("SW"));
-    let unknown = || FencedOff::Store("see the log of the previous run".to_owned()).to_string();
+    let unknown = || FenceReason::Store("see the log of the previous run".to_owned()).to_string();
     Err(OpenError::StillFenced(cause.unwrap_or_else(unknown)))
 }
 
@@ -125,7 +125,7 @@ mod tests {
         };
         for (error, persists) in [(full, false), (StoreError::Closed, false), (corrupt, true)] {
             let dir = tempfile::tempdir().expect("a directory");
-            let fault = Fault::default();
+            let fault = ErrorLatch::default();
             fault.data_dir.get_or_init(|| dir.path().to_owned());
             fault.raise(&error);
             assert!(fault.fenced.is_cancelled());

@@ -32,12 +32,12 @@ pub const WIPED: &[u8] = b"wiped";
 pub const REMAINS: &[u8] = b"remains/";
 
 /// Key of the note about the row `key` of `family`. An empty key stands for the whole family.
-pub fn remains(family: Family, key: &[u8]) -> Vec<u8> {
+pub fn wipe_marker(family: Family, key: &[u8]) -> Vec<u8> {
     [REMAINS, family.name().as_bytes(), b"/", key].concat()
 }
 
-/// The family and the row that [`remains`] was called with.
-pub fn of_remains(noted: &[u8]) -> Option<(Family, &[u8])> {
+/// The family and the row that [`wipe_marker`] was called with.
+pub fn parse_wipe_marker(noted: &[u8]) -> Option<(Family, &[u8])> {
     let noted = noted.strip_prefix(REMAINS)?;
     Family::ALL.into_iter().find_map(|family| {
         let rest = noted.strip_prefix(family.name().as_bytes())?;
@@ -46,7 +46,7 @@ pub fn of_remains(noted: &[u8]) -> Option<(Family, &[u8])> {
 }
 
 /// Key of the last known position of a peer, in `local`.
-pub fn witness(node: u64) -> Vec<u8> {
+pub fn peer_position(node: u64) -> Vec<u8> {
     [b"witness/".as_slice(), &node.to_be_bytes()].concat()
 }
 
@@ -63,7 +63,7 @@ pub fn log(group: GroupId, index: u64) -> [u8; 13] {
 }
 
 /// Key of a single value of the log: `v` vote, `p` purged, `c` committed.
-pub fn log_single(group: GroupId, which: u8) -> [u8; 5] {
+pub fn log_meta(group: GroupId, which: u8) -> [u8; 5] {
     let mut key = [0; 5];
     key[..4].copy_from_slice(&group.0.to_be_bytes());
     key[4] = which;
@@ -82,14 +82,14 @@ pub fn row_into(group: GroupId, table: Table, key: &[u8], full: &mut Vec<u8>) {
 
 /// The table and the key that [`row`] was called with. `None` for rows of other groups, of the
 /// cluster itself, and of tables that this version does not know.
-pub fn of_row(group: GroupId, full: &[u8]) -> Option<(Table, &[u8])> {
+pub fn parse_row(group: GroupId, full: &[u8]) -> Option<(Table, &[u8])> {
     let parts = full.strip_prefix(&group.0.to_be_bytes())?;
     let (&number, key) = parts.split_first()?;
     Some((Table::from_number(number)?, key))
 }
 
 /// Key of a row of the cluster itself, in `state`.
-pub fn own(group: GroupId, key: &[u8]) -> Vec<u8> {
+pub fn internal_row(group: GroupId, key: &[u8]) -> Vec<u8> {
     in_table(group, OWN_TABLE, key)
 }
 
@@ -146,16 +146,19 @@ mod tests {
         let group = GroupId::FIRST;
         assert_eq!(hex::encode(log(group, 258)), "000000016c0000000000000102");
         assert_eq!(hex::encode(row(group, Table::Call, b"k")), "00000001066b");
-        assert_eq!(hex::encode(own(group, b"k")), "00000001006b");
+        assert_eq!(hex::encode(internal_row(group, b"k")), "00000001006b");
     }
 
     #[test]
     fn a_note_about_remains_names_family_and_row() {
         for family in Family::ALL {
-            let noted = remains(family, b"crm/k");
-            assert_eq!(of_remains(&noted), Some((family, b"crm/k".as_slice())));
+            let noted = wipe_marker(family, b"crm/k");
+            assert_eq!(
+                parse_wipe_marker(&noted),
+                Some((family, b"crm/k".as_slice()))
+            );
         }
-        assert_eq!(of_remains(INCARNATION), None);
+        assert_eq!(parse_wipe_marker(INCARNATION), None);
     }
 
     #[test]

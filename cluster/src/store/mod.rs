@@ -29,8 +29,8 @@ use rocksdb::{
 
 use crate::error::StoreError;
 use crate::limits;
-pub use checked::{Sealer, unseal};
-pub use fault::Fault;
+pub use checked::{Checksummer, verify_checksum};
+pub use fault::ErrorLatch;
 pub use overlay::Overlay;
 pub use rows::StoredRows;
 pub(crate) use strowger_port::encoding::encode;
@@ -79,7 +79,7 @@ impl Family {
 /// The open store. Shared behind an `Arc`.
 pub struct Store {
     db: DB,
-    fault: Fault,
+    fault: ErrorLatch,
     /// Start times of the writes that are not finished.
     writing: Mutex<Vec<Instant>>,
     /// Locked while files are written anew on request, which can take minutes.
@@ -133,7 +133,7 @@ impl Store {
     ///
     /// # Errors
     /// [`StoreError::Engine`] when there is none or RocksDB refuses.
-    pub fn open_to_read(path: &Path) -> Result<Arc<Self>, StoreError> {
+    pub fn open_read_only(path: &Path) -> Result<Arc<Self>, StoreError> {
         let db = DB::open_cf_descriptors_read_only(&options(), path, families(), false)?;
         Ok(Self::of(db))
     }
@@ -141,7 +141,7 @@ impl Store {
     fn of(db: DB) -> Arc<Self> {
         Arc::new(Self {
             db,
-            fault: Fault::default(),
+            fault: ErrorLatch::default(),
             writing: Mutex::default(),
             rewriting: Mutex::default(),
             threads: Arc::default(),
@@ -183,7 +183,7 @@ impl Store {
     }
 
     /// Receives faults of the store.
-    pub fn fault(&self) -> &Fault {
+    pub fn error_latch(&self) -> &ErrorLatch {
         &self.fault
     }
 
@@ -205,7 +205,7 @@ impl Store {
     /// [`StoreError::Corrupt`] when the value does not match its checksum.
     pub fn read(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         match self.db.get_cf(self.family(family), key)? {
-            Some(sealed) => unseal(family, key, sealed).map(Some),
+            Some(sealed) => verify_checksum(family, key, sealed).map(Some),
             None => Ok(None),
         }
     }
@@ -215,7 +215,7 @@ impl Store {
         batch.put_cf(
             self.family(family),
             key,
-            Sealer::default().seal(family, key, value),
+            Checksummer::default().append_checksum(family, key, value),
         );
     }
 
@@ -241,12 +241,12 @@ impl Store {
     }
 
     /// Tells readers that sealed secrets have changed. Call it after the write.
-    pub(crate) fn note_new_secrets(&self) {
+    pub(crate) fn bump_secrets_version(&self) {
         self.secrets_version.fetch_add(1, Ordering::SeqCst);
     }
 
     /// How long the oldest unfinished write has taken so far.
-    pub(crate) fn writing_for(&self) -> Duration {
+    pub(crate) fn oldest_write_age(&self) -> Duration {
         let oldest = self.writing.lock().iter().min().copied();
         oldest.map_or(Duration::ZERO, |began| began.elapsed())
     }
@@ -263,12 +263,12 @@ impl Store {
     }
 
     /// Marks the time in which files are written anew, until the guard is dropped.
-    pub(crate) fn rewriting(&self) -> MutexGuard<'_, ()> {
+    pub(crate) fn compaction_guard(&self) -> MutexGuard<'_, ()> {
         self.rewriting.lock()
     }
 
     /// Ends such work, for a store that is about to be closed. The files stay as they are.
-    pub(crate) fn end_rewriting(&self) {
+    pub(crate) fn cancel_compaction(&self) {
         if self.rewriting.is_locked() {
             self.db.cancel_all_background_work(false);
         }

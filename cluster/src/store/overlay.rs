@@ -7,7 +7,7 @@ use std::ops::Bound;
 use rocksdb::WriteBatch;
 use strowger_port::{Row, Rows, RowsRead, Table};
 
-use super::checked::Sealer;
+use super::checked::Checksummer;
 use super::rows::StoredRows;
 use super::{Family, keys};
 
@@ -69,14 +69,14 @@ impl Overlay {
     }
 
     /// True if something is noted that is to leave the disk.
-    pub(crate) fn has_remains(&self) -> bool {
+    pub(crate) fn has_pending_wipe(&self) -> bool {
         !self.remains.is_empty()
     }
 
     /// Moves the writes into `batch`, with the notes about what is to leave the disk.
     pub(crate) fn drain_into(&mut self, batch: &mut WriteBatch) {
         let store = self.stored.store();
-        let (mut sealer, mut full) = (Sealer::default(), Vec::new());
+        let (mut sealer, mut full) = (Checksummer::default(), Vec::new());
         let mut last = None;
         self.tables.clear();
         self.undo.clear();
@@ -87,7 +87,9 @@ impl Overlay {
             let (_, handle) = *last.get_or_insert_with(|| (family, store.family(family)));
             keys::row_into(self.stored.group(), table, &key, &mut full);
             match value {
-                Some(value) => batch.put_cf(handle, &full, sealer.seal(family, &full, &value)),
+                Some(value) => {
+                    batch.put_cf(handle, &full, sealer.append_checksum(family, &full, &value))
+                }
                 None => batch.delete_cf(handle, &full),
             }
         }
@@ -96,7 +98,7 @@ impl Overlay {
             // The other families are small, so each time they are written anew as a whole.
             if matches!(family, Family::Crm | Family::CrmIdx) {
                 let full = keys::row(self.stored.group(), table, &key);
-                store.put(batch, Family::Local, &keys::remains(family, &full), &[]);
+                store.put(batch, Family::Local, &keys::wipe_marker(family, &full), &[]);
             }
         }
     }
@@ -162,7 +164,7 @@ impl RowsRead for Overlay {
                 (None, None) => break,
                 (Some(Err(_)), _) => {
                     if let Some(Err(error)) = stored.next() {
-                        self.stored.store().fault().raise(&error);
+                        self.stored.store().error_latch().raise(&error);
                     }
                     return Vec::new();
                 }

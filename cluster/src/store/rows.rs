@@ -8,7 +8,7 @@ use strowger_port::encoding::strict;
 use strowger_port::{Row, RowsRead, Table};
 
 use super::keys::{self, GroupId};
-use super::{Store, unseal};
+use super::{Store, verify_checksum};
 use crate::error::StoreError;
 
 /// Committed rows of one group. Reading a damaged value fences the node. The read then unwinds on a [`strict`]
@@ -34,7 +34,7 @@ impl StoredRows {
     }
 
     fn fail(&self, error: &StoreError) {
-        self.store.fault().raise(error);
+        self.store.error_latch().raise(error);
         strict::abort(&"the store has failed");
     }
 
@@ -66,7 +66,7 @@ impl StoredRows {
         );
         walk.map(move |item| {
             let (key, sealed) = item?;
-            let value = unseal(family, &key, sealed.into_vec())?;
+            let value = verify_checksum(family, &key, sealed.into_vec())?;
             Ok((
                 key.get(keys::ROW_PREFIX..).unwrap_or_default().to_vec(),
                 value,

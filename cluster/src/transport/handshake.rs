@@ -38,7 +38,7 @@ impl Transport {
         node: NodeNumber,
         connection: &Connection,
     ) -> Result<(), (String, bool)> {
-        if !tls::speaks(connection, tls::ALPN) {
+        if !tls::has_alpn(connection, tls::ALPN) {
             return Ok(());
         }
         let exchange = async {
@@ -53,7 +53,7 @@ impl Transport {
             }
             Ok(None) | Err(_) => {
                 if let Some(server) = self.server().filter(|_| was_removed(connection)) {
-                    server.removed();
+                    server.on_removed();
                 }
                 Err(match connection.close_reason() {
                     Some(error) => (error.to_string(), is_refusal(&error)),
@@ -65,7 +65,7 @@ impl Transport {
 
     /// The accepting side. True if the connection may be used.
     pub(super) async fn answer_handshake(&self, node: NodeNumber, connection: &Connection) -> bool {
-        if !tls::speaks(connection, tls::ALPN) {
+        if !tls::has_alpn(connection, tls::ALPN) {
             return true;
         }
         let exchange = async {
@@ -94,7 +94,10 @@ impl Transport {
         if ours.build.is_compatible(&theirs.build) {
             return Some(true);
         }
-        if self.told.is_news(&node.to_string(), &theirs.build.version) {
+        if self
+            .told
+            .should_log(&node.to_string(), &theirs.build.version)
+        {
             tracing::error!(
                 node, theirs = %theirs.build, ours = %ours.build,
                 "SW0428: rejected a peer with an incompatible build"

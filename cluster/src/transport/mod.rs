@@ -35,12 +35,12 @@ use tokio_util::sync::CancellationToken;
 use crate::error::{CallError, OpenError};
 use crate::identity::{Identity, name_of, subject_of};
 use crate::limits;
-use crate::lobby::Lobby;
+use crate::lobby::PreAuthLimiter;
 use handshake::BuildAnnouncement;
-use wire::{Kind, WireError};
+use wire::{StreamKind, WireError};
 
 /// A boxed future of this crate's servers.
-pub type Serving<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+pub type ServeFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// Answers the requests of peers.
 pub trait Serve: Send + Sync + 'static {
@@ -48,28 +48,28 @@ pub trait Serve: Send + Sync + 'static {
     fn serve(
         self: Arc<Self>,
         from: NodeNumber,
-        kind: Kind,
+        kind: StreamKind,
         body: Vec<u8>,
-    ) -> Serving<'static, Result<Vec<u8>, String>>;
+    ) -> ServeFuture<'static, Result<Vec<u8>, String>>;
 
     /// Receives a snapshot from `stream`.
     fn snapshot(
         self: Arc<Self>,
         from: NodeNumber,
         stream: RecvStream,
-    ) -> Serving<'static, Result<Vec<u8>, String>>;
+    ) -> ServeFuture<'static, Result<Vec<u8>, String>>;
 
     /// Handles a one-way message.
     fn message(&self, from: NodeNumber, body: Vec<u8>);
 
     /// Answers a newcomer, which has no certificate yet.
-    fn bootstrap(self: Arc<Self>, body: Vec<u8>) -> Serving<'static, Vec<u8>>;
+    fn bootstrap(self: Arc<Self>, body: Vec<u8>) -> ServeFuture<'static, Vec<u8>>;
 
     /// What this node tells a peer at the start of a connection.
     fn announcement(&self) -> BuildAnnouncement;
 
     /// Called when a member has told this node that it was removed.
-    fn removed(self: Arc<Self>);
+    fn on_removed(self: Arc<Self>);
 
     /// True when `node` was removed from the cluster.
     fn is_removed(&self, node: NodeNumber) -> bool;
@@ -84,10 +84,10 @@ pub struct Transport {
     /// Weak, because the server also holds the transport.
     server: std::sync::OnceLock<Weak<dyn Serve>>,
     /// Refused peers that were logged already.
-    told: told::Told,
+    told: told::RejectionLog,
     /// Limits how many newcomers are served at the same time.
     newcomers: tokio::sync::Semaphore,
-    lobby: Arc<Lobby>,
+    lobby: Arc<PreAuthLimiter>,
     /// New addresses of machines, by the old ones.
     moved: BTreeMap<IpAddr, IpAddr>,
     stop: CancellationToken,
@@ -138,7 +138,7 @@ const REFUSED_PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// The pause after this many refusals in a row. It doubles each time, and a random part of up to
 /// a fifth is taken off, so that nodes refused together do not return together.
-pub fn refused_pause(refusals: u32) -> Duration {
+pub fn rejection_backoff(refusals: u32) -> Duration {
     let doubled = REDIAL_PAUSE.saturating_mul(1_u32.checked_shl(refusals).unwrap_or(u32::MAX));
     let whole = doubled.min(REFUSED_PAUSE_MAX);
     whole.mul_f64(1.0 - 0.2 * rand::random::<f64>())
@@ -210,9 +210,9 @@ impl Transport {
             client,
             peers,
             server,
-            told: told::Told::default(),
+            told: told::RejectionLog::default(),
             newcomers: tokio::sync::Semaphore::new(limits::NEWCOMERS_MAX),
-            lobby: Lobby::new(limits::UNPROVED_MAX),
+            lobby: PreAuthLimiter::new(limits::UNPROVED_MAX),
             moved,
             stop,
         }))
@@ -267,7 +267,7 @@ impl Transport {
     }
 
     /// Closes the connection to `node`, because its process has ended. It is dialled again after
-    /// [`Transport::found`], after it has connected by itself, or after [`limits::GONE_MAX`].
+    /// [`Transport::allow_redial`], after it has connected by itself, or after [`limits::GONE_MAX`].
     pub fn drop_connection(&self, node: NodeNumber) {
         let peer = self.peer(node);
         let connection = {
@@ -282,7 +282,7 @@ impl Transport {
     }
 
     /// A process of `node` was found, so it may be dialled again.
-    pub fn found(&self, node: NodeNumber) {
+    pub fn allow_redial(&self, node: NodeNumber) {
         self.peer(node).state.lock().gone = None;
     }
 
@@ -317,7 +317,7 @@ impl Transport {
     pub async fn request(
         self: &Arc<Self>,
         node: NodeNumber,
-        kind: Kind,
+        kind: StreamKind,
         body: &[u8],
         deadline: Duration,
     ) -> Result<Vec<u8>, CallError> {
@@ -343,7 +343,7 @@ impl Transport {
             wire::send_request(&mut asking.send, kind, body)
                 .await
                 .map_err(|_| CallError::Timeout(node))?;
-            let answer = wire::read_answer(&mut receive).await;
+            let answer = wire::read_response(&mut receive).await;
             asking.answered = true;
             match answer {
                 Ok(answer) => Ok(answer),
@@ -366,10 +366,10 @@ impl Transport {
     ///
     /// # Errors
     /// [`CallError`]; an answer that cannot be read counts as refused.
-    pub async fn ask<Q: Serialize, A: DeserializeOwned>(
+    pub async fn rpc<Q: Serialize, A: DeserializeOwned>(
         self: &Arc<Self>,
         node: NodeNumber,
-        kind: Kind,
+        kind: StreamKind,
         question: &Q,
         deadline: Duration,
     ) -> Result<A, CallError> {
@@ -383,7 +383,7 @@ impl Transport {
     }
 
     /// Sends a request that needs no answer, if there is a connection to `node`. It may be lost.
-    pub fn notify(&self, node: NodeNumber, kind: Kind, body: &[u8]) {
+    pub fn notify(&self, node: NodeNumber, kind: StreamKind, body: &[u8]) {
         if let Some(connection) = self.peer(node).live() {
             // If the connection is ending, the request is lost.
             let _ = connection.send_datagram(wire::frame(kind as u8, body).into());
@@ -397,7 +397,7 @@ impl Transport {
     pub async fn stream(
         self: &Arc<Self>,
         node: NodeNumber,
-        kind: Kind,
+        kind: StreamKind,
     ) -> Result<(SendStream, RecvStream), CallError> {
         let unreachable = |why: String| CallError::Unreachable { node, why };
         let connection = self.connect(node).await?;
@@ -566,7 +566,7 @@ impl Transport {
                 return;
             }
         };
-        if tls::speaks(&connection, tls::ALPN_JOIN) {
+        if tls::has_alpn(&connection, tls::ALPN_JOIN) {
             self.bootstrap(connection).await;
             return;
         }
@@ -581,7 +581,7 @@ impl Transport {
             Some((node, cluster)) if cluster == self.identity.cluster => {
                 let name = format!("{node}");
                 if server.is_removed(node) {
-                    if self.told.is_news(&name, "removed") {
+                    if self.told.should_log(&name, "removed") {
                         tracing::warn!(node, %remote, "rejected a connection from a removed node");
                     }
                     connection.close(wire::CLOSE_REFUSED, REMOVED);
@@ -593,7 +593,7 @@ impl Transport {
             _ => {
                 if self
                     .told
-                    .is_news(&remote.ip().to_string(), "no certificate")
+                    .should_log(&remote.ip().to_string(), "no certificate")
                 {
                     tracing::error!(
                         %remote,
@@ -617,7 +617,7 @@ impl Transport {
             Some((send, body))
         };
         let question = tokio::time::timeout(limits::PROOF_WAIT, question);
-        let (mut send, body) = match self.lobby.enter(source).keep(question).await {
+        let (mut send, body) = match self.lobby.acquire(source).run_until_evicted(question).await {
             Some(Ok(Some(asked))) => asked,
             Some(Ok(None)) => return,
             Some(Err(_)) => return connection.close(wire::CLOSE_REFUSED, b"too slow"),
@@ -629,7 +629,8 @@ impl Transport {
             Some(server.bootstrap(body).await)
         };
         let answer = tokio::time::timeout(limits::JOIN_WAIT, answer);
-        let Some(Ok(Some(answer))) = self.lobby.enter(source).keep(answer).await else {
+        let Some(Ok(Some(answer))) = self.lobby.acquire(source).run_until_evicted(answer).await
+        else {
             return connection.close(wire::CLOSE_REFUSED, CROWDED);
         };
         let told = async {
@@ -639,7 +640,7 @@ impl Transport {
         };
         // A newcomer that misses its answer asks again.
         let told = tokio::time::timeout(limits::JOIN_WAIT, told);
-        let _ = self.lobby.enter(source).keep(told).await;
+        let _ = self.lobby.acquire(source).run_until_evicted(told).await;
     }
 
     async fn serve(self: Arc<Self>, node: NodeNumber, peer: Arc<Peer>, connection: Connection) {
@@ -666,7 +667,7 @@ impl Transport {
             }
         }
         if was_removed(&connection) {
-            server.removed();
+            server.on_removed();
         }
         let mut state = peer.state.lock();
         if let Some(error) = connection.close_reason()
@@ -685,7 +686,7 @@ impl PeerState {
     fn note_failure(&mut self, why: String, refused: bool) {
         let pause = if refused {
             self.refusals = self.refusals.saturating_add(1);
-            refused_pause(self.refusals)
+            rejection_backoff(self.refusals)
         } else {
             self.refusals = 0;
             REDIAL_PAUSE
@@ -729,15 +730,15 @@ async fn serve_stream(
         return;
     };
     let _ = send.set_priority(kind.priority());
-    if kind == Kind::Snapshot {
+    if kind == StreamKind::Snapshot {
         let answer = server.snapshot(node, receive).await;
-        return wire::send_answer(&mut send, answer).await;
+        return wire::send_response(&mut send, answer).await;
     }
     let Ok(body) = receive.read_to_end(limits::RPC_BYTES_MAX).await else {
         return;
     };
     let answer = server.serve(node, kind, body).await;
-    wire::send_answer(&mut send, answer).await;
+    wire::send_response(&mut send, answer).await;
 }
 
 /// Handles requests that need no answer, one after the other. If they arrive faster, the
@@ -745,7 +746,7 @@ async fn serve_stream(
 async fn serve_notices(server: Arc<dyn Serve>, node: NodeNumber, connection: Connection) {
     while let Ok(datagram) = connection.read_datagram().await {
         if let Some((kind, body)) = datagram.split_first()
-            && let Some(kind) = Kind::from_byte(*kind)
+            && let Some(kind) = StreamKind::from_byte(*kind)
         {
             let _ = server.clone().serve(node, kind, body.to_vec()).await;
         }

@@ -13,7 +13,7 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::PrivatePkcs8KeyDer;
 
-use crate::identity::{Addresses, ENDLESS, Identity};
+use crate::identity::{ENDLESS, Identity, SanFormat};
 
 const KEY_LIFETIME: Duration = Duration::from_secs(3_600);
 
@@ -51,7 +51,7 @@ impl RotatingCertificate {
 }
 
 fn issue(identity: &Identity) -> Result<Arc<CertifiedKey>, Failed> {
-    let (certificate, key) = identity.certificate_at(&[], Addresses::Usual, &ENDLESS)?;
+    let (certificate, key) = identity.issue_server_certificate(&[], SanFormat::Usual, &ENDLESS)?;
     // A joining node compares the CA certificate with the hash in its token.
     let chain = vec![certificate.into(), identity.authority.clone().into()];
     let provider = rustls::crypto::ring::default_provider();

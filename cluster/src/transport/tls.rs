@@ -12,8 +12,8 @@ use rustls::{CertificateError, DistinguishedName, Error, RootCertStore};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
 use super::rotation::RotatingCertificate;
-use super::told::Told;
-use crate::identity::{ClusterId, Identity, hash_of, subject_of};
+use super::told::RejectionLog;
+use crate::identity::{ClusterId, Identity, fingerprint, subject_of};
 use crate::limits;
 
 /// Protocol between members, which starts with a [`super::handshake`].
@@ -69,7 +69,7 @@ pub fn server(identity: &Identity) -> Result<quinn::ServerConfig, Failed> {
     let verifier = MemberVerifier {
         inner,
         cluster: identity.cluster,
-        told: Told::default(),
+        told: RejectionLog::default(),
     };
     let mut tls = rustls::ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
@@ -92,7 +92,7 @@ pub fn client(identity: &Identity) -> Result<quinn::ClientConfig, Failed> {
     let verifier = PeerVerifier {
         inner,
         cluster: identity.cluster,
-        told: Told::default(),
+        told: RejectionLog::default(),
     };
     let tls = rustls::ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
@@ -107,7 +107,7 @@ pub fn client(identity: &Identity) -> Result<quinn::ClientConfig, Failed> {
 ///
 /// # Errors
 /// When the settings contradict each other.
-pub fn newcomer(authority_hash: [u8; 32]) -> Result<quinn::ClientConfig, Failed> {
+pub fn join_client(authority_hash: [u8; 32]) -> Result<quinn::ClientConfig, Failed> {
     let verifier = PinVerifier {
         authority_hash,
         provider: provider(),
@@ -131,20 +131,20 @@ fn finish_client(
 }
 
 /// True if both ends of `connection` chose `protocol`.
-pub fn speaks(connection: &quinn::Connection, protocol: &[u8]) -> bool {
+pub fn has_alpn(connection: &quinn::Connection, protocol: &[u8]) -> bool {
     let data = connection.handshake_data();
     data.and_then(|data| data.downcast::<quinn::crypto::rustls::HandshakeData>().ok())
         .is_some_and(|data| data.protocol.as_deref() == Some(protocol))
 }
 
 /// Logs once why a certificate was refused.
-fn explain(told: &Told, certificate: &CertificateDer<'_>, ours: ClusterId, error: &Error) {
+fn explain(told: &RejectionLog, certificate: &CertificateDer<'_>, ours: ClusterId, error: &Error) {
     let subject = subject_of(certificate);
     // Drop the text after the second colon. It may contain a time, which would make each message
     // look new.
     let text = error.to_string();
     let why: Vec<&str> = text.split(':').take(2).collect();
-    if !told.is_news(&format!("{subject:?}"), &why.concat()) {
+    if !told.should_log(&format!("{subject:?}"), &why.concat()) {
         return;
     }
     match subject {
@@ -165,7 +165,7 @@ fn explain(told: &Told, certificate: &CertificateDer<'_>, ours: ClusterId, error
 struct MemberVerifier {
     inner: Arc<dyn ClientCertVerifier>,
     cluster: ClusterId,
-    told: Told,
+    told: RejectionLog,
 }
 
 impl ClientCertVerifier for MemberVerifier {
@@ -200,7 +200,7 @@ impl ClientCertVerifier for MemberVerifier {
 struct PeerVerifier {
     inner: Arc<WebPkiServerVerifier>,
     cluster: ClusterId,
-    told: Told,
+    told: RejectionLog,
 }
 
 impl ServerCertVerifier for PeerVerifier {
@@ -248,7 +248,7 @@ impl ServerCertVerifier for PinVerifier {
     ) -> Result<ServerCertVerified, Error> {
         let authority = intermediates
             .iter()
-            .find(|certificate| hash_of(certificate) == self.authority_hash)
+            .find(|certificate| fingerprint(certificate) == self.authority_hash)
             .ok_or(Error::InvalidCertificate(CertificateError::UnknownIssuer))?;
         self.inner(authority)?.verify_server_cert(
             end_entity,

@@ -12,13 +12,13 @@ const TOLD_MAX: usize = 256;
 
 /// The last refusal of each peer.
 #[derive(Debug, Default)]
-pub struct Told {
+pub struct RejectionLog {
     last: Mutex<HashMap<String, String>>,
 }
 
-impl Told {
+impl RejectionLog {
     /// True when `why` differs from the last reason logged for `peer`.
-    pub fn is_news(&self, peer: &str, why: &str) -> bool {
+    pub fn should_log(&self, peer: &str, why: &str) -> bool {
         let mut last = self.last.lock();
         if last.get(peer).is_some_and(|known| known == why) {
             return false;
@@ -42,15 +42,18 @@ mod tests {
 
     #[test]
     fn refusal_is_logged_once_for_each_reason() {
-        let told = Told::default();
-        assert!(told.is_news("3 of a", "foreign"));
-        assert!(!told.is_news("3 of a", "foreign"));
-        assert!(told.is_news("4 of a", "foreign"), "another peer");
-        assert!(told.is_news("3 of a", "not signed"), "another reason");
+        let told = RejectionLog::default();
+        assert!(told.should_log("3 of a", "foreign"));
+        assert!(!told.should_log("3 of a", "foreign"));
+        assert!(told.should_log("4 of a", "foreign"), "another peer");
+        assert!(told.should_log("3 of a", "not signed"), "another reason");
         told.forget("3 of a");
-        assert!(told.is_news("3 of a", "not signed"), "it had been taken in");
+        assert!(
+            told.should_log("3 of a", "not signed"),
+            "it had been taken in"
+        );
         for n in 0..2 * TOLD_MAX {
-            told.is_news(&n.to_string(), "foreign");
+            told.should_log(&n.to_string(), "foreign");
         }
         assert!(told.last.lock().len() <= TOLD_MAX);
     }

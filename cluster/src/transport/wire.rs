@@ -10,7 +10,7 @@ use crate::limits;
 /// Purpose of a stream. These numbers are sent between nodes and never change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub enum Kind {
+pub enum StreamKind {
     /// Asks for a vote in an election.
     Vote = 1,
     /// Asks whether the peer would vote.
@@ -49,7 +49,7 @@ pub enum Kind {
     Repair = 18,
 }
 
-impl Kind {
+impl StreamKind {
     const ALL: [Self; 18] = [
         Self::Vote,
         Self::PreVote,
@@ -131,7 +131,7 @@ pub fn frame(first: u8, body: &[u8]) -> Vec<u8> {
 /// Sends a whole request and closes our side of the stream.
 pub async fn send_request(
     stream: &mut SendStream,
-    kind: Kind,
+    kind: StreamKind,
     body: &[u8],
 ) -> Result<(), WireError> {
     stream
@@ -145,7 +145,7 @@ pub async fn send_request(
 }
 
 /// Reads a whole answer.
-pub async fn read_answer(stream: &mut RecvStream) -> Result<Vec<u8>, WireError> {
+pub async fn read_response(stream: &mut RecvStream) -> Result<Vec<u8>, WireError> {
     let mut frame = stream
         .read_to_end(limits::RPC_BYTES_MAX)
         .await
@@ -163,7 +163,7 @@ pub async fn read_answer(stream: &mut RecvStream) -> Result<Vec<u8>, WireError> 
 }
 
 /// Sends an answer and closes our side of the stream.
-pub async fn send_answer(stream: &mut SendStream, answer: Result<Vec<u8>, String>) {
+pub async fn send_response(stream: &mut SendStream, answer: Result<Vec<u8>, String>) {
     let (status, body) = match answer {
         Ok(body) => (OK, body),
         Err(why) => (REFUSED, why.into_bytes()),
@@ -176,10 +176,10 @@ pub async fn send_answer(stream: &mut SendStream, answer: Result<Vec<u8>, String
 }
 
 /// Reads the kind of a request.
-pub async fn read_kind(stream: &mut RecvStream) -> Option<Kind> {
+pub async fn read_kind(stream: &mut RecvStream) -> Option<StreamKind> {
     let mut byte = [0];
     stream.read_exact(&mut byte).await.ok()?;
-    Kind::from_byte(byte[0])
+    StreamKind::from_byte(byte[0])
 }
 
 /// Sends one frame of a longer stream: length, then bytes.

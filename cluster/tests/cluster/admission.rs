@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strowger_cluster::{Cluster, FencedOff, JoinError, MemberError, OpenError, Role, identity};
+use strowger_cluster::{Cluster, FenceReason, JoinError, MemberError, OpenError, Role, identity};
 use strowger_kit::cluster as common;
 use strowger_kit::cluster::{
     block, cluster_of, config, founder, free_address, joiner, voters, wait, write,
@@ -73,9 +73,11 @@ fn a_token_works_once_and_every_refusal_has_its_reason() {
 fn admitted_node_is_awaited_until_it_starts() {
     let node = founder(|_| {});
     let mut second = joiner(node.cluster());
-    assert_eq!(node.cluster().awaited(), [2]);
+    assert_eq!(node.cluster().pending_joins(), [2]);
     second.open(|_| {});
-    wait("it has started", || node.cluster().awaited().is_empty());
+    wait("it has started", || {
+        node.cluster().pending_joins().is_empty()
+    });
 }
 
 #[test]
@@ -146,7 +148,7 @@ fn a_certificate_of_another_cluster_is_refused() {
     write(moved.cluster(), "ours");
     let refused = block(stranger.cluster().call(
         1,
-        strowger_cluster::Lane::Control,
+        strowger_cluster::RequestPriority::Control,
         Vec::new(),
         Duration::from_secs(2),
     ));
@@ -171,7 +173,7 @@ fn a_removed_node_is_gone_for_good_and_five_vote_at_most() {
     write(nodes[1].cluster(), "still-here");
     nodes[2].open(|_| {});
     wait("the removed node learns it", || {
-        nodes[2].cluster().fenced_off() == Some(FencedOff::Removed)
+        nodes[2].cluster().fence_reason() == Some(FenceReason::Removed)
     });
     assert_eq!(nodes[0].cluster().members().len(), 2);
     let unknown = block(nodes[1].cluster().remove(9));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_cluster::cluster::PeerHandler;
-use strowger_cluster::{CallError, Lane, Liveness, limits};
+use strowger_cluster::{CallError, Liveness, RequestPriority, limits};
 use strowger_kit::cluster as common;
 use strowger_kit::cluster::{Node, block, cluster_of, founder, leader_of, rows, wait, write};
 use strowger_port::{Outcome, Proposer, RequestId};
@@ -165,15 +165,17 @@ impl PeerHandler for Echo {
     fn call(
         &self,
         from: u64,
-        lane: Lane,
+        lane: RequestPriority,
         body: Vec<u8>,
     ) -> std::pin::Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send + '_>> {
         Box::pin(async move {
             match (&*body, lane) {
                 (b"refuse", _) => Err("not today".to_owned()),
                 (b"hang", _) => std::future::pending().await,
-                (_, Lane::Control) => Ok([format!("{from}:").into_bytes(), body].concat()),
-                (_, Lane::Bulk) => Ok(body),
+                (_, RequestPriority::Control) => {
+                    Ok([format!("{from}:").into_bytes(), body].concat())
+                }
+                (_, RequestPriority::Bulk) => Ok(body),
             }
         })
     }
@@ -194,20 +196,34 @@ fn daemons_reach_each_other_with_deadlines() {
         block(one.call(two.node(), lane, body.to_vec(), Duration::from_millis(ms)))
     };
     assert!(matches!(
-        ask(b"early", Lane::Control, 2_000),
+        ask(b"early", RequestPriority::Control, 2_000),
         Err(CallError::Refused { .. })
     ));
     two.set_handler(Arc::new(Echo));
-    assert_eq!(ask(b"hi", Lane::Control, 2_000), Ok(b"1:hi".to_vec()));
+    assert_eq!(
+        ask(b"hi", RequestPriority::Control, 2_000),
+        Ok(b"1:hi".to_vec())
+    );
     let large = vec![7; 8 << 20];
-    assert_eq!(ask(&large, Lane::Bulk, 10_000), Ok(large));
+    assert_eq!(ask(&large, RequestPriority::Bulk, 10_000), Ok(large));
     let refused = CallError::Refused {
         node: 2,
         why: "not today".to_owned(),
     };
-    assert_eq!(ask(b"refuse", Lane::Control, 2_000), Err(refused));
-    assert_eq!(ask(b"hang", Lane::Control, 100), Err(CallError::Timeout(2)));
-    let nobody = block(one.call(9, Lane::Control, Vec::new(), Duration::from_secs(1)));
+    assert_eq!(
+        ask(b"refuse", RequestPriority::Control, 2_000),
+        Err(refused)
+    );
+    assert_eq!(
+        ask(b"hang", RequestPriority::Control, 100),
+        Err(CallError::Timeout(2))
+    );
+    let nobody = block(one.call(
+        9,
+        RequestPriority::Control,
+        Vec::new(),
+        Duration::from_secs(1),
+    ));
     assert_eq!(nobody, Err(CallError::Unknown(9)));
     for turn in 0..100_u8 {
         one.send(2, vec![turn]).expect("queued");
@@ -229,7 +245,7 @@ fn a_repeated_request_is_answered_and_not_repeated() {
         sequence: 1,
     };
     let second = Duration::from_secs(5);
-    let again = block(follower.propose_again(request, b"once".to_vec(), second));
+    let again = block(follower.retry_proposal(request, b"once".to_vec(), second));
     assert_eq!(again, Outcome::Committed(first.into_bytes()));
     assert!(
         write(follower, "twice").starts_with("2@"),
@@ -253,7 +269,7 @@ fn many_writers_share_entries() {
             .all(|reply| matches!(reply, Outcome::Committed(_)))
     );
     wait("it is applied here", || rows(follower).len() == 2_000);
-    let figures = follower.figures();
+    let figures = follower.stats();
     assert!(
         figures.entries < 500,
         "2000 proposals took {} entries",

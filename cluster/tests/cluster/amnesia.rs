@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use strowger_cluster::{Cluster, FencedOff, OpenError};
+use strowger_cluster::{Cluster, FenceReason, OpenError};
 use strowger_kit::cluster as common;
 use strowger_kit::cluster::{Counter, block, cluster_of, leader_of, rows, wait, write};
 use strowger_port::{Outcome, Proposer};
@@ -34,7 +34,7 @@ fn put_back(copied: &Path, dir: &Path) {
 }
 
 fn forgot(cluster: &Cluster) -> bool {
-    matches!(cluster.fenced_off(), Some(FencedOff::Forgot { .. }))
+    matches!(cluster.fence_reason(), Some(FenceReason::Forgot { .. }))
 }
 
 #[test]
@@ -59,14 +59,17 @@ fn an_old_copy_put_back_gives_no_majority_to_anybody() {
     wait("it fences itself off", || forgot(nodes[old].cluster()));
     let number = nodes[old].cluster().node();
     wait("the leader tells", || {
-        nodes[leader].cluster().forgetful() == [number]
+        nodes[leader].cluster().amnesiac_nodes() == [number]
     });
     // Restarting it does not help, although each start raises its incarnation.
     nodes[old].close();
     for _ in 0..3 {
         let config = common::config(nodes[old].dir.path(), nodes[old].address);
         let error = Cluster::open(config, Counter::default()).err();
-        let forgot = matches!(error, Some(OpenError::FencedOff(FencedOff::Forgot { .. })));
+        let forgot = matches!(
+            error,
+            Some(OpenError::FencedOff(FenceReason::Forgot { .. }))
+        );
         assert!(forgot, "{error:?}");
     }
     // The node that lacks the entry cannot get a majority with it.

@@ -31,7 +31,7 @@ fn child_leads(nodes: &[Node]) {
     wait("the survivors watch the child", || {
         nodes
             .iter()
-            .all(|node| node.cluster().figures().watched.contains(&1))
+            .all(|node| node.cluster().stats().watched.contains(&1))
     });
 }
 
@@ -82,11 +82,11 @@ fn a_killed_leader_is_replaced_long_before_its_lease_ends() {
         assert!(child::is_up(&mut process));
         write(nodes[1].cluster(), &format!("before-{round}"));
         child_leads(&nodes);
-        let term = nodes[0].cluster().figures().term;
+        let term = nodes[0].cluster().stats().term;
         let mut events = nodes[0].cluster().events();
         let forced: u64 = nodes
             .iter()
-            .map(|node| node.cluster().figures().forced_elections)
+            .map(|node| node.cluster().stats().forced_elections)
             .sum();
 
         let killed = Instant::now();
@@ -95,11 +95,11 @@ fn a_killed_leader_is_replaced_long_before_its_lease_ends() {
         let took = killed.elapsed();
         process.wait().expect("wait");
 
-        let figures = nodes[0].cluster().figures();
+        let figures = nodes[0].cluster().stats();
         assert_eq!(figures.term, term + 1, "one election settled it");
         let now: u64 = nodes
             .iter()
-            .map(|node| node.cluster().figures().forced_elections)
+            .map(|node| node.cluster().stats().forced_elections)
             .sum();
         assert!(
             now > forced,

@@ -23,8 +23,8 @@ fn held_rows_are_written_when_somebody_needs_them() {
     assert!(is_stored(cluster, "private-1"), "with a row that is read");
 
     let reply = write(cluster, "private-2");
-    let copy = block(cluster.copy()).expect("a copy");
-    assert_eq!(reply, format!("4@{}", copy.taken().index));
+    let copy = block(cluster.copy_rows()).expect("a copy");
+    assert_eq!(reply, format!("4@{}", copy.position().index));
     assert!(is_stored(cluster, "private-2"), "for a backup");
     drop(copy);
 

@@ -1,11 +1,11 @@
 //! A program that is too old for a committed entry stops before it. A newer one continues from
 //! there with the same data. Builds whose open level differs refuse each other.
 
-use strowger_cluster::{ClusterConfig, FencedOff, OpenError};
+use strowger_cluster::{ClusterConfig, FenceReason, OpenError};
 use strowger_kit::cluster::{Counter, Node, block, cluster_of, leader_of, rows, wait, write};
 
 fn is_too_old(node: &Node) -> bool {
-    node.cluster().fenced_off() == Some(FencedOff::TooOld(2))
+    node.cluster().fence_reason() == Some(FenceReason::TooOld(2))
 }
 
 fn small_log(config: &mut ClusterConfig) {
@@ -24,7 +24,7 @@ fn is_refused(node: &mut Node) {
     match reopen(node, 1) {
         Ok(()) => wait("it fences itself off", || is_too_old(node)),
         Err(error) => {
-            let too_old = matches!(error, OpenError::FencedOff(FencedOff::TooOld(2)));
+            let too_old = matches!(error, OpenError::FencedOff(FenceReason::TooOld(2)));
             assert!(too_old, "{error:?}");
         }
     }
@@ -58,7 +58,7 @@ fn older_program_stops_and_newer_one_continues() {
     });
     // Its rows have level 2 now, so the older program does not even start with them.
     let refused = reopen(&mut nodes[old], 1).expect_err("its rows are of level 2");
-    let too_old = matches!(refused, OpenError::FencedOff(FencedOff::TooOld(2)));
+    let too_old = matches!(refused, OpenError::FencedOff(FenceReason::TooOld(2)));
     assert!(too_old, "{refused:?}");
     reopen(&mut nodes[old], 2).expect("level 2 is read");
     write(nodes[old].cluster(), "goes-on");
@@ -97,8 +97,8 @@ fn fingerprint(name: &'static str) -> impl Fn(&mut ClusterConfig) {
 
 fn is_incompatible(node: &Node) -> bool {
     matches!(
-        node.cluster().fenced_off(),
-        Some(FencedOff::Incompatible { .. })
+        node.cluster().fence_reason(),
+        Some(FenceReason::Incompatible { .. })
     )
 }
 
@@ -112,7 +112,7 @@ fn another_open_level_gets_no_entry_and_may_return_with_the_right_build() {
     nodes[odd].open(fingerprint("b"));
     wait("it is refused", || is_incompatible(&nodes[odd]));
     wait("the leader names its build", || {
-        let refused = nodes[leader].cluster().incompatible();
+        let refused = nodes[leader].cluster().incompatible_nodes();
         refused.iter().any(|(_, build)| build.version == "dev+b")
     });
     write(nodes[leader].cluster(), "after");
@@ -122,7 +122,7 @@ fn another_open_level_gets_no_entry_and_may_return_with_the_right_build() {
     wait("it catches up", || {
         rows(nodes[odd].cluster()).contains_key("after")
     });
-    assert_eq!(nodes[leader].cluster().incompatible(), []);
+    assert_eq!(nodes[leader].cluster().incompatible_nodes(), []);
 }
 
 #[test]

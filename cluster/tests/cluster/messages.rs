@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use strowger_cluster::{Lane, PeerHandler};
+use strowger_cluster::{PeerHandler, RequestPriority};
 use strowger_kit::cluster::{block, cluster_of, wait};
 use strowger_port::NodeNumber;
 
@@ -15,7 +15,7 @@ type Answer = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send>>;
 struct Inbox(mpsc::Sender<Vec<u8>>);
 
 impl PeerHandler for Inbox {
-    fn call(&self, _: NodeNumber, _: Lane, body: Vec<u8>) -> Answer {
+    fn call(&self, _: NodeNumber, _: RequestPriority, body: Vec<u8>) -> Answer {
         Box::pin(async { Ok(body) })
     }
 
@@ -33,7 +33,12 @@ fn first_message_to_a_restarted_node_arrives() {
         nodes[2].cluster().set_handler(Arc::new(Inbox(inbox)));
         let sender = nodes[0].cluster();
         wait("the receiver answers", || {
-            let call = sender.call(receiver, Lane::Control, Vec::new(), Duration::from_secs(1));
+            let call = sender.call(
+                receiver,
+                RequestPriority::Control,
+                Vec::new(),
+                Duration::from_secs(1),
+            );
             block(call).is_ok()
         });
         for number in 0..2 {

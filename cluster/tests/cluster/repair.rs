@@ -45,7 +45,7 @@ fn interrupted_repair_resumes() {
     flip(nodes[0].dir.path(), "crm", b"row-20");
     nodes[0].open(|_| {});
     wait("the scrub fences it", || {
-        scrub(nodes[0].cluster()).is_err() && nodes[0].cluster().fenced_off().is_some()
+        scrub(nodes[0].cluster()).is_err() && nodes[0].cluster().fence_reason().is_some()
     });
     nodes[0].close();
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rocksdb::{DB, IteratorMode, Options};
 use strowger_cluster::scrub::Scrub;
-use strowger_cluster::{Cluster, FencedOff, OpenError, StoreError};
+use strowger_cluster::{Cluster, FenceReason, OpenError, StoreError};
 use strowger_kit::cluster as common;
 use strowger_kit::cluster::{cluster_of, leader_of, wait, write};
 use strowger_port::encoding::strict;
@@ -56,7 +56,7 @@ fn damaged_row_fences_off_only_its_node() {
     });
     assert!(job.join().is_err(), "a job gets no empty page");
     wait("it fences itself off", || {
-        matches!(bad.fenced_off(), Some(FencedOff::Store(_)))
+        matches!(bad.fence_reason(), Some(FenceReason::Store(_)))
     });
     assert!(!bad.lease_valid());
     let other = nodes[(rotten + 1) % 3].cluster();

@@ -46,16 +46,16 @@ fn a_node_far_behind_gets_a_snapshot() {
     nodes[late].open(small_log);
     let other = (late + 1) % 3;
     let guard = nodes[late].cluster().read_guard();
-    let is_before_snapshot = nodes[late].cluster().figures().snapshots_begun == 0;
+    let is_before_snapshot = nodes[late].cluster().stats().snapshots_begun == 0;
     wait("it has the same rows", || {
         rows(nodes[late].cluster()) == rows(nodes[other].cluster())
     });
     // One snapshot is enough. If the leader purges more of its log meanwhile, a second one
     // follows. A snapshot is counted after its rows can be read.
     wait("a snapshot was installed", || {
-        nodes[late].cluster().figures().snapshots_installed > 0
+        nodes[late].cluster().stats().snapshots_installed > 0
     });
-    let figures = nodes[late].cluster().figures();
+    let figures = nodes[late].cluster().stats();
     assert!(figures.snapshots_begun >= figures.snapshots_installed);
     assert!(
         guard.is_cancelled() || !is_before_snapshot,

@@ -37,7 +37,7 @@ fn wipes(node: &Node, upto: u64) {
     wait("it is wiped", || {
         block(cluster.wipe(upto)).expect("the disk is whole")
     });
-    assert!(cluster.wiped() >= upto);
+    assert!(cluster.wiped_index() >= upto);
     // The engine deletes the files that it has replaced a moment later.
     wait("nothing tells of it", || {
         telling(node.dir.path()).is_empty()
@@ -63,9 +63,9 @@ fn deleted_data_leaves_the_disk_of_every_node() {
         });
         assert!(!telling(node.dir.path()).is_empty());
         let cluster = node.cluster();
-        assert!(cluster.has_remains().expect("readable"));
+        assert!(cluster.has_pending_wipe().expect("readable"));
         wipes(node, index);
-        assert!(!cluster.has_remains().expect("readable"));
+        assert!(!cluster.has_pending_wipe().expect("readable"));
     }
     // The log does not reach back to it any more, so it gets a snapshot.
     nodes[late].open(usual);
@@ -75,5 +75,5 @@ fn deleted_data_leaves_the_disk_of_every_node() {
     wipes(&nodes[late], index);
     nodes[late].close();
     nodes[late].open(usual);
-    assert_eq!(nodes[late].cluster().wiped(), index, "it remembers");
+    assert_eq!(nodes[late].cluster().wiped_index(), index, "it remembers");
 }

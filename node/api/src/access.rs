@@ -31,7 +31,8 @@ pub struct Token {
 
 /// A request to create a token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct TokenWish {
+#[schema(as = TokenWish)]
+pub struct TokenRequest {
     /// `admin`, `supervisor`, `agent` or `reader`.
     pub role: String,
     /// Name of the user or application.

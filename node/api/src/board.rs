@@ -216,7 +216,8 @@ pub struct BoardCall {
 /// A caller who abandoned a queue and has not been reached since.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct Unreached {
+#[schema(as = Unreached)]
+pub struct AbandonedCaller {
     /// The first abandoned call.
     pub id: String,
     /// Queue of the last abandoned call.

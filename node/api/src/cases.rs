@@ -93,7 +93,8 @@ pub struct CasePage {
 /// case.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct CaseWish {
+#[schema(as = CaseWish)]
+pub struct CaseRequest {
     /// Client-chosen correlation id, returned in the outcome event.
     pub command: Option<String>,
     /// Only with `end_talk`: the case to update; `null` creates one.

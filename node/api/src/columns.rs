@@ -13,7 +13,7 @@ pub fn customer_column(name: &str) -> String {
 }
 
 /// The values in a text that has several, between `,`, `;` or `|`.
-pub fn values_in(text: &str) -> Vec<String> {
+pub fn split_values(text: &str) -> Vec<String> {
     let values = text.split([',', ';', '|']).map(str::trim);
     values
         .filter(|value| !value.is_empty())

@@ -5,7 +5,8 @@ use utoipa::ToSchema;
 
 /// A call event counted in statistics.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Counted {
+#[schema(as = Counted)]
+pub struct CountedEvent {
     /// When it happened.
     pub at: String,
     /// Metrics that count it, such as `answered` and `answered_late`. CDR lists can be filtered by each.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{CustomerStanding, DeskRecord, values_in};
+use super::{ComputedProfile, DeskRecord, split_values};
 
 /// A customer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -71,7 +71,7 @@ pub struct CustomerCard {
     pub customer: Customer,
     /// Segments, values and the offer.
     #[serde(default)]
-    pub standing: CustomerStanding,
+    pub standing: ComputedProfile,
     /// Contacts, newest first.
     pub interactions: Vec<Interaction>,
     /// The latest records, such as purchases and leads. Empty when `after` is given.
@@ -84,7 +84,8 @@ pub struct CustomerCard {
 
 /// A request to merge two customers.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct MergeWish {
+#[schema(as = MergeWish)]
+pub struct MergeRequest {
     /// Client-chosen correlation id, returned in the outcome event.
     #[serde(default)]
     pub command: Option<String>,
@@ -108,7 +109,7 @@ pub struct CustomerMerge {
     /// Phone numbers after the merge, primary first.
     pub numbers: Vec<String>,
     /// Conflicting values of the merged customer, retained only in the history.
-    pub left_out: Vec<LeftOutText>,
+    pub left_out: Vec<MergeConflict>,
     /// Numbers added to the DNC list because another of the customer's numbers is on it.
     pub opted_out: Vec<String>,
     /// Contacts moved. This and the following counts are capped at 1,000.
@@ -124,7 +125,8 @@ pub struct CustomerMerge {
 /// A field conflict in a customer merge.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct LeftOutText {
+#[schema(as = LeftOutText)]
+pub struct MergeConflict {
     /// Field name.
     pub name: String,
     /// The retained value.
@@ -247,15 +249,15 @@ pub struct CustomerPatch {
 
 impl CustomerPatch {
     /// Sets what has this name, such as `tier` or a field of the site. An empty text takes it away; several numbers or
-    /// tags are separated as in [`values_in`].
+    /// tags are separated as in [`split_values`].
     pub fn set(&mut self, name: &str, text: &str) {
         match name {
             "name" => self.name = Some(text.to_owned()),
             "tier" => self.tier = Some(text.to_owned()),
             "owner" => self.owner = Some(text.to_owned()),
             "client" => self.client = Some(text.to_owned()),
-            "tags" => self.tags = Some(values_in(text)),
-            "number" | "numbers" => self.numbers = Some(values_in(text)),
+            "tags" => self.tags = Some(split_values(text)),
+            "number" | "numbers" => self.numbers = Some(split_values(text)),
             field => {
                 let text = Some(text.to_owned()).filter(|text| !text.is_empty());
                 self.fields.insert(field.to_owned(), text);
@@ -366,7 +368,8 @@ pub struct CustomerImport {
 
 /// Status of a scheduled CRM sync.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct CustomerCopy {
+#[schema(as = CustomerCopy)]
+pub struct CustomerSync {
     /// Name in the site file.
     pub name: String,
     /// `waiting` for the first run, `running`, `ended` or `failed`.
@@ -394,7 +397,8 @@ pub struct CustomerCopy {
 /// A call awaiting write-back to an external CRM.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct UnwrittenCall {
+#[schema(as = UnwrittenCall)]
+pub struct PendingWriteBack {
     /// Name of the external CRM.
     pub crm: String,
     /// Call id; see its CDR for details.
@@ -417,7 +421,8 @@ pub struct UnwrittenCall {
 
 /// The result of a test lookup by phone number in an external CRM.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct CardTest {
+#[schema(as = CardTest)]
+pub struct ScreenPopTest {
     /// Name of the external CRM.
     pub crm: String,
     /// The E.164 number queried.

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{
-    Case, CaseWish, Customer, CustomerStanding, DeskSecret, DeskTasks, GivenSecret, Kind, NextCall,
+    Case, CaseRequest, ComputedProfile, Customer, DeskSecureCapture, DeskTasks, Kind, NextCall,
+    SecureCaptureResult,
 };
 
 /// The state of an agent desktop.
@@ -76,7 +77,7 @@ pub struct Desk {
     /// Draft case and follow-up call for the current call.
     pub draft: Option<DeskDraft>,
     /// Secure DTMF captures the agent can start now.
-    pub secrets: Vec<DeskSecret>,
+    pub secrets: Vec<DeskSecureCapture>,
     /// True while the node has no quorum: no new calls arrive and nothing can be saved.
     pub no_new_calls: bool,
 }
@@ -88,7 +89,7 @@ pub struct DeskDraft {
     /// The call.
     pub call: String,
     /// The case to create or update.
-    pub case: Option<CaseWish>,
+    pub case: Option<CaseRequest>,
     /// The follow-up call.
     pub next: Option<NextCall>,
 }
@@ -173,7 +174,7 @@ pub struct DeskCall {
     /// The agent's own note so far.
     pub note: Option<String>,
     /// Other users' notes on this call, oldest first.
-    pub notes: Vec<GivenNote>,
+    pub notes: Vec<CallNote>,
     /// The client the call is handled for.
     pub client: Option<DeskClient>,
     /// Current response to the sales offer: `taken` or `declined`.
@@ -181,12 +182,12 @@ pub struct DeskCall {
     /// Open cases that the agent is calling about or that were opened in this call.
     pub cases: Vec<Case>,
     /// The agent's progress through agent scripts.
-    pub scripts: Vec<GivenScript>,
+    pub scripts: Vec<CallScriptPath>,
     /// The lead captured in this call, the lead due for follow-up, or the options for a new one; `null` if leads
     /// are unavailable.
     pub lead: Option<DeskLead>,
     /// Secure DTMF captures in this call, with their results.
-    pub secrets: Vec<GivenSecret>,
+    pub secrets: Vec<SecureCaptureResult>,
 }
 
 /// A sales lead, captured with the `lead` command.
@@ -258,7 +259,7 @@ pub struct DeskCard {
     /// The agent who owns the account.
     pub owner: Option<String>,
     /// Segments, values, the key fields to ask for, and the offer.
-    pub standing: CustomerStanding,
+    pub standing: ComputedProfile,
     /// Recent contacts, newest first.
     pub contacts: Vec<DeskContact>,
     /// The customer's open cases, earliest due first.
@@ -488,25 +489,26 @@ pub struct CallSummary {
     /// The effective outcome: a configured one, or `none given`.
     pub outcome: Option<String>,
     /// All outcomes that were chosen, oldest first.
-    pub outcomes: Vec<GivenOutcome>,
+    pub outcomes: Vec<SelectedOutcome>,
     /// All notes, separated by blank lines.
     pub note: Option<String>,
     /// The sales offer shown, and the response.
     pub offer: Option<CallOffer>,
     /// Agent notes, oldest first.
-    pub notes: Vec<GivenNote>,
+    pub notes: Vec<CallNote>,
     /// All agent script answers as one string, such as `order: new customer → by post`.
     pub script: Option<String>,
     /// Paths taken through agent scripts, oldest first.
-    pub scripts: Vec<GivenScript>,
+    pub scripts: Vec<CallScriptPath>,
     /// Secure DTMF captures in this call, with their results.
-    pub secrets: Vec<GivenSecret>,
+    pub secrets: Vec<SecureCaptureResult>,
 }
 
 /// A path taken through an agent script.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct GivenScript {
+#[schema(as = GivenScript)]
+pub struct CallScriptPath {
     /// The script.
     pub script: String,
     /// Selected answers, in step order.
@@ -534,7 +536,8 @@ pub struct CallOffer {
 /// A call note.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct GivenNote {
+#[schema(as = GivenNote)]
+pub struct CallNote {
     /// The agent whose part of the call it covers; `null` for another user's note on the whole call.
     pub agent: Option<String>,
     /// Name of the author's token.
@@ -548,7 +551,8 @@ pub struct GivenNote {
 /// A selected outcome.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct GivenOutcome {
+#[schema(as = GivenOutcome)]
+pub struct SelectedOutcome {
     /// The outcome.
     pub outcome: String,
     /// The agent who handled the call.

@@ -5,7 +5,8 @@ use utoipa::ToSchema;
 
 /// How and why a call ended, or its current state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Sentence {
+#[schema(as = Sentence)]
+pub struct CallExplanation {
     /// A human-readable summary.
     pub sentence: String,
 }
@@ -43,9 +44,9 @@ pub struct Explanation {
     /// True if this was the caller's preferred agent.
     pub meant: bool,
     /// Eligible agents, in strategy order; may be truncated.
-    pub candidates: Vec<Considered>,
+    pub candidates: Vec<EligibleAgent>,
     /// Ineligible agents, with the reason; may be truncated.
-    pub excluded: Vec<Excluded>,
+    pub excluded: Vec<ExcludedAgent>,
     /// Total eligible agents.
     pub candidates_in_all: u64,
     /// Queue members with the required skills.
@@ -58,7 +59,8 @@ pub struct Explanation {
 
 /// An agent eligible for a call.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct Considered {
+#[schema(as = Considered)]
+pub struct EligibleAgent {
     /// The agent.
     pub agent: String,
     /// How long the agent had been idle.
@@ -73,7 +75,8 @@ pub struct Considered {
 
 /// An agent ineligible for a call.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct Excluded {
+#[schema(as = Excluded)]
+pub struct ExcludedAgent {
     /// The agent.
     pub agent: String,
     /// `skills`, `missed_this_caller`, `caller_waits_for_another`, `at_capacity`, `away` or the agent's state.

@@ -7,7 +7,8 @@ use utoipa::ToSchema;
 /// `null` if the denominator is zero.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct Figures {
+#[schema(as = Figures)]
+pub struct CallStats {
     /// Tenant.
     pub tenant: String,
     /// `queue`, `agent`, `team`, `client`, `tier`, `ivr`, `channel`, `agent_channel`, `tenant`, or `all` tenants.
@@ -155,7 +156,7 @@ pub struct Figures {
     /// one for each agent, counted for that agent and the queue for which the agent answered.
     pub outcomes: Vec<OutcomeCount>,
     /// Histogram of answered calls by wait; empty buckets are omitted.
-    pub waits: Vec<WaitClass>,
+    pub waits: Vec<WaitBucket>,
 }
 
 /// Not ready time for one reason code.
@@ -182,7 +183,8 @@ pub struct OutcomeCount {
 
 /// A bucket of the wait time histogram.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct WaitClass {
+#[schema(as = WaitClass)]
+pub struct WaitBucket {
     /// Inclusive upper bound; `null` for the last bucket.
     pub le_ms: Option<u64>,
     /// Number of calls.
@@ -216,8 +218,8 @@ pub struct Report {
 
 /// A figure as people read it.
 #[derive(Clone, Copy, Debug)]
-pub struct Meaning {
-    /// The field of [`Figures`].
+pub struct StatDefinition {
+    /// The field of [`CallStats`].
     pub field: &'static str,
     /// Its column name in exported reports, which must stay stable. Screens use [`Self::label`].
     pub title: &'static str,
@@ -225,7 +227,7 @@ pub struct Meaning {
     pub words: &'static str,
 }
 
-impl Meaning {
+impl StatDefinition {
     /// The name shown on screens and statements.
     pub fn label(&self) -> &'static str {
         match self.field {
@@ -240,8 +242,8 @@ impl Meaning {
     }
 }
 
-const fn means(field: &'static str, title: &'static str, words: &'static str) -> Meaning {
-    Meaning {
+const fn means(field: &'static str, title: &'static str, words: &'static str) -> StatDefinition {
+    StatDefinition {
         field,
         title,
         words,
@@ -250,7 +252,7 @@ const fn means(field: &'static str, title: &'static str, words: &'static str) ->
 
 /// The figures that people ask for, in the order in which they are shown. The words of the service level
 /// depend on the queue: they are in `sl_words`.
-pub const MEANINGS: &[Meaning] = &[
+pub const MEANINGS: &[StatDefinition] = &[
     means("offered", "offered", "calls that entered the queue"),
     means("answered", "answered", "answered by an agent"),
     means("abandoned", "gave up (abandoned)", "hung up before answer"),
@@ -381,7 +383,7 @@ mod tests {
 
     #[test]
     fn every_meaning_is_that_of_a_figure() {
-        let figures = serde_json::to_value(Figures::default()).expect("JSON");
+        let figures = serde_json::to_value(CallStats::default()).expect("JSON");
         for one in MEANINGS {
             assert!(figures.get(one.field).is_some(), "{}", one.field);
         }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{CaseWish, CustomerUpload, RecordUpload, TaskLine};
+use super::{CaseRequest, CustomerUpload, RecordUpload, TaskLine};
 
 /// Up to 1,000 rows to validate, in any one of the lists.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -18,7 +18,7 @@ pub struct ImportCheck {
     /// Campaign tasks.
     pub tasks: Vec<TaskLine>,
     /// Cases. The `line` of a rejection is the index in this list.
-    pub cases: Vec<CaseWish>,
+    pub cases: Vec<CaseRequest>,
     /// Phone numbers. The `line` of a rejection is the index in this list.
     pub numbers: Vec<String>,
 }

@@ -65,71 +65,73 @@ mod wording;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-pub use self::access::{AdminToken, AuditEntry, NewToken, Token, TokenWish};
+pub use self::access::{AdminToken, AuditEntry, NewToken, Token, TokenRequest};
 pub use self::actors::Actor;
 pub use self::alarms::Alarm;
 pub use self::blocklist::{BlockedCaller, NewBlock};
 pub use self::board::{
-    Board, BoardAgent, BoardCall, BoardCaller, BoardChannel, BoardQueue, BoardService, BoardTrend,
-    Unreached,
+    AbandonedCaller, Board, BoardAgent, BoardCall, BoardCaller, BoardChannel, BoardQueue,
+    BoardService, BoardTrend,
 };
 pub use self::campaign_results::{
     AnswerCount, CampaignResults, PercentEstimate, TaskConversion, TaskResponse, VariantResult,
 };
 pub use self::cases::{
-    Case, CaseCount, CaseCounts, CaseDay, CaseKind, CaseNote, CasePage, CaseStep, CaseWish,
+    Case, CaseCount, CaseCounts, CaseDay, CaseKind, CaseNote, CasePage, CaseRequest, CaseStep,
 };
 pub use self::clock::{ClusterClock, DateConfirmation};
-pub use self::columns::{customer_column, values_in};
+pub use self::columns::{customer_column, split_values};
 pub use self::conversations::{
     AgentInbox, Conversation, ConversationCommand, ConversationDraft, ConversationMessage,
     MessageAttachment, MessageProblem, NewConversation, NewConversationMessage,
 };
-pub use self::counted::Counted;
+pub use self::counted::CountedEvent;
 pub use self::customers::{
-    CardTest, ConfirmedField, Customer, CustomerCard, CustomerCopy, CustomerImport, CustomerLine,
-    CustomerMerge, CustomerPatch, CustomerProfile, CustomerReject, CustomerUpload, Interaction,
-    LeftOutText, MergeWish, UnwrittenCall,
+    ConfirmedField, Customer, CustomerCard, CustomerImport, CustomerLine, CustomerMerge,
+    CustomerPatch, CustomerProfile, CustomerReject, CustomerSync, CustomerUpload, Interaction,
+    MergeConflict, MergeRequest, PendingWriteBack, ScreenPopTest,
 };
 pub use self::dead_letters::DeadLetter;
 pub use self::desk::{
-    CallOffer, CallSummary, Desk, DeskCall, DeskCandidate, DeskCard, DeskChoice, DeskClient,
-    DeskContact, DeskDraft, DeskField, DeskHelp, DeskLead, DeskMessage, DeskOutcome, DeskOutcomes,
-    DeskParty, DeskPhone, DeskProduct, DeskQueue, DeskRecord, DeskScript, DeskStep, DeskToday,
-    DeskUnanswered, DeskWrapUp, DueLead, Faq, GivenNote, GivenOutcome, GivenScript,
+    CallNote, CallOffer, CallScriptPath, CallSummary, Desk, DeskCall, DeskCandidate, DeskCard,
+    DeskChoice, DeskClient, DeskContact, DeskDraft, DeskField, DeskHelp, DeskLead, DeskMessage,
+    DeskOutcome, DeskOutcomes, DeskParty, DeskPhone, DeskProduct, DeskQueue, DeskRecord,
+    DeskScript, DeskStep, DeskToday, DeskUnanswered, DeskWrapUp, DueLead, Faq, SelectedOutcome,
 };
 pub use self::desk_lists::{
     DeskConsult, DeskDestination, DeskDirectory, DeskHistory, DeskInteraction, DeskMatch,
     DeskMatches, DeskParticipant, DeskPastCall,
 };
 pub use self::dialer::{Compliance, Dialer};
-pub use self::explanations::{Considered, Excluded, Explanation, Sentence};
+pub use self::explanations::{CallExplanation, EligibleAgent, ExcludedAgent, Explanation};
 pub use self::faxes::{FAX_FILE_BYTES_MAX, Fax, FaxLine};
-pub use self::figures::{Figures, MEANINGS, Meaning, OutcomeCount, PauseTime, Report, WaitClass};
+pub use self::figures::{
+    CallStats, MEANINGS, OutcomeCount, PauseTime, Report, StatDefinition, WaitBucket,
+};
 pub use self::hours::{Hours, HoursDay, HoursTime};
 pub use self::import_runs::{ImportRun, SparedRow};
 pub use self::imports::ImportCheck;
 pub use self::ladder::{Ladder, LadderStep, SipTrace};
-pub use self::limits::{Ban, Banned, Limit, LimitReport, LimitedCall, NewBan};
+pub use self::limits::{Ban, Limit, LimitReport, LimitedCall, ManualBan, NewBan};
 pub use self::live::{Agent, AgentParty, Call, Leg, Queue, Registration};
-pub use self::mailboxes::{ForwardMessage, Mailbox, Message};
+pub use self::mailboxes::{ForwardVoicemail, Mailbox, VoicemailMessage};
 pub use self::network::{CertificateUpload, IceServer, InstalledCertificate};
 pub use self::nodes::{Cluster, ContinuousBackup, Invitation, Node, NodeUsage, ServiceAddress};
 pub use self::operators::{CdrPage, SiteReport, SiteTopic};
 pub use self::outages::{NewOutage, OUTAGE_FILE_BYTES_MAX, Outage, OutageFile};
-pub use self::phones::{Phone, PhoneImport, PhoneWish, PhonesImported};
+pub use self::phones::{Phone, PhoneImport, PhoneRequest, PhonesImported};
 pub use self::planning::{
     Adherence, Backtest, CallVolume, Coverage, CoverageInterval, Forecast, NewShift, Shift,
     ShiftImport, ShiftsImported,
 };
-pub use self::quality::{CallSound, Quality};
+pub use self::quality::{CallAudioQuality, Quality};
 pub use self::recordings::{
-    DAMAGED_MS_HEADER, HoldWish, Recording, RecordingGap, RecordingLink, RecordingReview,
-    ReviewWish,
+    DAMAGED_MS_HEADER, LegalHoldRequest, Recording, RecordingGap, RecordingLink, RecordingReview,
+    RecordingReviewRequest,
 };
 pub use self::records::{
-    Kind, KindField, PastChange, PastVersion, Record, RecordLine, RecordPatch, RecordUpload,
-    RecordWish, record_doubt,
+    Kind, KindField, PastChange, PastVersion, Record, RecordLine, RecordPatch, RecordRequest,
+    RecordUpload, record_warning,
 };
 pub use self::restore_hold::RestoreHold;
 pub use self::reviews::{
@@ -138,11 +140,11 @@ pub use self::reviews::{
     Scorecard, ScorecardCriterion,
 };
 pub use self::rights::{
-    ErasedTable, Erasure, ErasureBackup, ErasureNode, ErasurePreview, ErasureWish,
+    ErasedTable, Erasure, ErasureBackup, ErasureNode, ErasurePreview, ErasureRequest,
 };
-pub use self::routes::{FlowTest, FlowTestStep, LookUpTest, RouteTest, RouteTrunk};
-pub use self::say::{SITE_SPOKEN, SayWish};
-pub use self::secrets::{DeskSecret, GivenSecret};
+pub use self::routes::{FlowTest, FlowTestStep, LookupTest, RouteTest, RouteTrunk};
+pub use self::say::{SITE_SPOKEN, TtsPreviewRequest};
+pub use self::secrets::{DeskSecureCapture, SecureCaptureResult};
 pub use self::segments::{Exit, Listener, Party, Segment};
 pub use self::site_edits::{
     EditOp, NewLoan, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject, SiteObjects, is_sentence,
@@ -150,23 +152,23 @@ pub use self::site_edits::{
 pub use self::sites::{
     ExtensionImport, ExtensionsImported, GeneratedSecret, SITE_FILE_KEYS, SITE_LANGUAGES,
     SITE_SECRET_KEYS, SITE_WORD_SOUND, SITE_WORD_TEXTS, SiteChange, SiteUpload, SiteVersion,
-    ffmpeg_command, is_word_file,
+    ffmpeg_command, is_prompt_set_file,
 };
 pub use self::standing::{
-    AnsweredOffer, CustomerOffer, CustomerSegment, CustomerSegments, CustomerStanding,
-    CustomerSteps, CustomerValue, GivenValue, MissingCount, MissingField, Picked, SegmentName,
-    SegmentTry, Sorting,
+    AnsweredOffer, ComputedProfile, ComputedValue, CustomerOffer, CustomerSegment,
+    CustomerSegments, CustomerValue, MissingCount, MissingField, SalesFunnel, SegmentMatch,
+    SegmentName, SegmentPreview, SegmentationRun,
 };
 pub use self::statements::{Statement, StatementChange, StatementCharge, StatementFigure};
 pub use self::targets::{Canary, CanaryResult, KpiTarget, TargetDay};
 pub use self::tasks::{
-    Campaign, CampaignPerson, CampaignRound, CampaignTrial, DeskCampaign, DeskTask, DeskTasks,
-    NextCall, OptOut, OptOutWish, Task, TaskAttempt, TaskEdit, TaskLine, TaskPage, TaskUpload,
-    TaskWish, TasksTaken,
+    Campaign, CampaignDryRun, CampaignPerson, CampaignRound, CreateTaskRequest, DeskCampaign,
+    DeskTask, DeskTasks, NextCall, OptOut, OptOutRequest, Task, TaskAttempt, TaskEdit, TaskLine,
+    TaskPage, TaskUpload, TasksImported,
 };
 pub use self::training::{NewTrainingCall, TrainingCall, TrainingTotals};
 pub use self::transcripts::{Transcript, TranscriptPage, TranscriptSegment};
-pub use self::transfers::{NotForwarded, Transfer};
+pub use self::transfers::{FailedForward, Transfer};
 pub use self::trunks::{Destination, Trunk};
 pub use self::users::{
     AcceptInvitation, AgentPin, LoginRequest, LoginSession, NewUser, PasswordChange, SessionToken,
@@ -246,7 +248,7 @@ pub struct Cdr {
     pub transfers: Vec<Transfer>,
     /// Failed call forwards, oldest first.
     #[serde(default)]
-    pub not_forwarded: Vec<NotForwarded>,
+    pub not_forwarded: Vec<FailedForward>,
     /// Call segments, in start order.
     #[serde(default)]
     pub segments: Vec<Segment>,
@@ -273,10 +275,10 @@ pub struct Cdr {
     pub client: Option<String>,
     /// Its contributions to statistics.
     #[serde(default)]
-    pub counted: Vec<Counted>,
+    pub counted: Vec<CountedEvent>,
     /// Audio quality.
     #[serde(flatten)]
-    pub sound: CallSound,
+    pub sound: CallAudioQuality,
     /// Every leg the call ever had.
     pub legs: Vec<Leg>,
 }
@@ -692,7 +694,7 @@ pub enum Action {
         offer: Option<String>,
         /// A case to create or update.
         #[serde(default)]
-        case: Option<Box<CaseWish>>,
+        case: Option<Box<CaseRequest>>,
         /// A follow-up campaign call.
         #[serde(default)]
         next: Option<Box<NextCall>>,
@@ -871,10 +873,10 @@ pub struct Overview {
     /// Agents by state.
     pub agents: std::collections::BTreeMap<String, u64>,
     /// Statistics per queue.
-    pub figures: Vec<Figures>,
+    pub figures: Vec<CallStats>,
     /// Overall statistics.
     #[serde(default)]
-    pub total: Box<Figures>,
+    pub total: Box<CallStats>,
     /// Active alarms, most severe first.
     pub alarms: Vec<Alarm>,
     /// Not ready reason codes, in configured order. If any exist, a reason is required.

@@ -87,7 +87,8 @@ pub struct NewBan {
 
 /// A manual ban.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct Banned {
+#[schema(as = Banned)]
+pub struct ManualBan {
     /// The source, as shown in the ban list.
     pub source: String,
     /// Phones registered from this source. They keep working while they stay registered.

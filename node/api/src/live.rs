@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{CallSound, Listener, Party};
+use super::{CallAudioQuality, Listener, Party};
 use strowger_types::call_state::CallState;
 
 /// One contact of a registered phone.
@@ -200,7 +200,7 @@ pub struct Call {
     pub client: Option<String>,
     /// Audio quality.
     #[serde(flatten)]
-    pub sound: CallSound,
+    pub sound: CallAudioQuality,
     /// Its legs.
     pub legs: Vec<Leg>,
     /// IVR input, lookup results, diversion and STIR/SHAKEN details, by variable name.

@@ -25,7 +25,8 @@ pub struct Mailbox {
 
 /// A voicemail message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Message {
+#[schema(as = Message)]
+pub struct VoicemailMessage {
     /// Recording id, `rec_…`.
     pub id: String,
     /// The voicemail box.
@@ -51,7 +52,8 @@ pub struct Message {
 
 /// A request to forward a voicemail.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct ForwardMessage {
+#[schema(as = ForwardMessage)]
+pub struct ForwardVoicemail {
     /// Destination voicemail box: an extension or queue.
     pub to: String,
 }

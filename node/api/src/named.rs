@@ -6,7 +6,7 @@ const TOLD_MAX: usize = 10;
 
 /// A thing that can be named.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Known<'a> {
+pub struct NameCandidate<'a> {
     /// Its id, or the only name that it has.
     pub id: &'a str,
     /// The name that people know it by, if that is another one.
@@ -15,11 +15,11 @@ pub struct Known<'a> {
 
 /// The thing that a word means.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Meant<'a> {
+pub enum NameMatch<'a> {
     /// This one alone.
     One(&'a str),
     /// All of these fit equally well.
-    Several(Vec<Known<'a>>),
+    Several(Vec<NameCandidate<'a>>),
     /// Nothing fits.
     Nothing,
 }
@@ -35,7 +35,7 @@ enum Fit {
     Id,
 }
 
-impl Known<'_> {
+impl NameCandidate<'_> {
     fn fit(&self, word: &str, lower: &str) -> Option<Fit> {
         if self.id == word {
             return Some(Fit::Id);
@@ -75,26 +75,26 @@ fn fit(text: &str, wanted: &str) -> Option<Fit> {
     fits.then_some(Fit::Beginning)
 }
 
-impl<'a> Meant<'a> {
+impl<'a> NameMatch<'a> {
     /// The thing that `word` means among those that are `known`. A better fit counts more than any number of
     /// others.
-    pub fn by(word: &str, known: impl Iterator<Item = Known<'a>>) -> Self {
+    pub fn resolve(word: &str, known: impl Iterator<Item = NameCandidate<'a>>) -> Self {
         Self::among(known, word, Fit::Beginning)
     }
 
     /// The same where the beginning of a name is not enough: somebody changes the thing, or some that exist are
     /// not among those that are known.
-    pub fn by_whole(word: &str, known: impl Iterator<Item = Known<'a>>) -> Self {
+    pub fn resolve_exact(word: &str, known: impl Iterator<Item = NameCandidate<'a>>) -> Self {
         Self::among(known, word, Fit::Whole)
     }
 
-    fn among(known: impl Iterator<Item = Known<'a>>, word: &str, least: Fit) -> Self {
+    fn among(known: impl Iterator<Item = NameCandidate<'a>>, word: &str, least: Fit) -> Self {
         let (word, lower) = (word.trim(), word.trim().to_lowercase());
         if word.is_empty() {
             return Self::Nothing;
         }
         let mut best = least;
-        let mut found: Vec<Known<'a>> = Vec::new();
+        let mut found: Vec<NameCandidate<'a>> = Vec::new();
         for one in known {
             let Some(fit) = one.fit(word, &lower).filter(|fit| *fit >= best) else {
                 continue;
@@ -116,8 +116,8 @@ impl<'a> Meant<'a> {
 }
 
 /// Names the things that fit a word, for somebody who has to choose one.
-pub fn choices(fitting: &[Known<'_>]) -> String {
-    let told = fitting.iter().take(TOLD_MAX).map(Known::told);
+pub fn format_candidates(fitting: &[NameCandidate<'_>]) -> String {
+    let told = fitting.iter().take(TOLD_MAX).map(NameCandidate::told);
     let told: Vec<String> = told.collect();
     match fitting.len().saturating_sub(TOLD_MAX) {
         0 => told.join(", "),
@@ -141,7 +141,11 @@ mod tests {
             ("a6", Some("dan")),
             ("a7", None),
         ];
-        let known = || staff.iter().map(|(id, name)| Known { id, name: *name });
+        let known = || {
+            staff
+                .iter()
+                .map(|(id, name)| NameCandidate { id, name: *name })
+        };
         for (word, wanted) in [
             ("a1", "a1"),
             ("A1", "a1"),
@@ -162,25 +166,31 @@ mod tests {
             ("a3", ""),
             (" ", ""),
         ] {
-            let found = match Meant::by(word, known()) {
-                Meant::One(id) => id.to_owned(),
-                Meant::Several(several) => choices(&several),
-                Meant::Nothing => String::new(),
+            let found = match NameMatch::resolve(word, known()) {
+                NameMatch::One(id) => id.to_owned(),
+                NameMatch::Several(several) => format_candidates(&several),
+                NameMatch::Nothing => String::new(),
             };
             assert_eq!(found, wanted, "{word}");
         }
-        assert_eq!(Meant::by_whole("amy l", known()), Meant::Nothing);
-        assert_eq!(Meant::by_whole("AMY LEE", known()), Meant::One("a1"));
+        assert_eq!(
+            NameMatch::resolve_exact("amy l", known()),
+            NameMatch::Nothing
+        );
+        assert_eq!(
+            NameMatch::resolve_exact("AMY LEE", known()),
+            NameMatch::One("a1")
+        );
     }
 
     #[test]
     fn long_lists_of_choices_are_cut() {
         let ids: Vec<String> = (10..32).map(|n| format!("x{n}")).collect();
-        let known = ids.iter().map(|id| Known { id, name: None });
-        let Meant::Several(several) = Meant::by("x", known) else {
+        let known = ids.iter().map(|id| NameCandidate { id, name: None });
+        let NameMatch::Several(several) = NameMatch::resolve("x", known) else {
             panic!("all of them fit");
         };
-        let told = choices(&several);
+        let told = format_candidates(&several);
         assert!(told.ends_with("x19 and 12 more"), "{told}");
     }
 }

@@ -34,7 +34,8 @@ pub struct Phone {
 
 /// A phone to be added.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct PhoneWish {
+#[schema(as = PhoneWish)]
+pub struct PhoneRequest {
     /// Its MAC address, with or without `:`, `-` or `.` between the digits.
     pub mac: String,
     /// The extensions of its lines, in order.

@@ -6,7 +6,8 @@ use utoipa::ToSchema;
 /// Audio quality of a call.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct CallSound {
+#[schema(as = CallSound)]
+pub struct CallAudioQuality {
     /// MOS from 1 to 4.4, estimated with the E-model (ITU-T G.107); `null` if unknown. For an active call, the
     /// lowest of the last few seconds; for an ended call, the lowest average.
     pub mos: Option<f64>,

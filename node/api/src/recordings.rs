@@ -90,7 +90,8 @@ pub struct RecordingGap {
 
 /// A request to score a recording.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct ReviewWish {
+#[schema(as = ReviewWish)]
+pub struct RecordingReviewRequest {
     /// Score from 1 (worst) to 5.
     pub mark: u8,
     /// Comment.
@@ -100,7 +101,8 @@ pub struct ReviewWish {
 
 /// A request to set or release a legal hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct HoldWish {
+#[schema(as = HoldWish)]
+pub struct LegalHoldRequest {
     /// True to exempt the recording from retention until released.
     pub on: bool,
 }

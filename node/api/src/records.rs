@@ -43,7 +43,7 @@ pub struct KindField {
 
 impl Kind {
     /// The columns of a file of past contacts, beside `id` and `customer`. It is imported like a file of records.
-    pub fn of_contacts() -> Self {
+    pub fn for_contacts() -> Self {
         let names = [
             "date",
             "direction",
@@ -110,7 +110,7 @@ pub struct Record {
 
 /// Why a purchase or a lead is probably not meant as it was written: it belongs to nobody, or has a date to come.
 /// `today` is written like `2026-11-22`, as dates are kept.
-pub fn record_doubt(
+pub fn record_warning(
     kind: &str,
     customer: Option<&str>,
     fields: &BTreeMap<String, String>,
@@ -129,7 +129,8 @@ pub fn record_doubt(
 
 /// The data to store for a record. Numbers, dates and choices may use the tenant's local format.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct RecordWish {
+#[schema(as = RecordWish)]
+pub struct RecordRequest {
     /// Client-chosen correlation id, returned in the outcome event.
     #[serde(default)]
     pub command: Option<String>,
@@ -200,7 +201,7 @@ pub struct RecordLine {
     pub line: u64,
     /// External id.
     pub id: String,
-    /// Customer, as in [`RecordWish`].
+    /// Customer, as in [`RecordRequest`].
     #[serde(default)]
     pub customer: Option<String>,
     /// Client.
@@ -268,7 +269,7 @@ mod tests {
             ("product", None, "2026-11-23", None),
         ] {
             let fields = BTreeMap::from([("date".to_owned(), date.to_owned())]);
-            let doubt = record_doubt(kind, customer, &fields, "2026-11-22");
+            let doubt = record_warning(kind, customer, &fields, "2026-11-22");
             let is_told = match (&doubt, words) {
                 (Some(doubt), Some(words)) => doubt.contains(words),
                 (doubt, words) => doubt.is_none() && words.is_none(),

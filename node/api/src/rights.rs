@@ -8,7 +8,8 @@ use utoipa::ToSchema;
 /// An erasure request (GDPR) for a customer, or for a phone number without one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct ErasureWish {
+#[schema(as = ErasureWish)]
+pub struct ErasureRequest {
     /// Id of the customer.
     pub customer: Option<String>,
     /// Phone number, in E.164 or national format, or an e-mail address.

@@ -80,7 +80,8 @@ pub struct FlowTestStep {
 
 /// The result of a test lookup (data dip).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct LookUpTest {
+#[schema(as = LookUpTest)]
+pub struct LookupTest {
     /// Lookup name.
     pub name: String,
     /// The key.

@@ -8,7 +8,8 @@ pub const SITE_SPOKEN: &str = "say:";
 
 /// A request to preview TTS on a phone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct SayWish {
+#[schema(as = SayWish)]
+pub struct TtsPreviewRequest {
     /// The text.
     pub text: String,
     /// TTS voice; defaults to the configured one.

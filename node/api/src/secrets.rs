@@ -6,7 +6,8 @@ use utoipa::ToSchema;
 /// A secure DTMF capture available to an agent.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct DeskSecret {
+#[schema(as = DeskSecret)]
+pub struct DeskSecureCapture {
     /// Name, for the `call_secret` command.
     pub name: String,
     /// Display name.
@@ -16,7 +17,8 @@ pub struct DeskSecret {
 /// The result of a secure DTMF capture.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct GivenSecret {
+#[schema(as = GivenSecret)]
+pub struct SecureCaptureResult {
     /// Display name of the capture.
     pub secret: String,
     /// `asked` (in progress), `valid`, `invalid`, `unchecked` (entered but could not be verified), `missing` (no

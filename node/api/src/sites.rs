@@ -37,7 +37,7 @@ pub const SITE_WORD_TEXTS: [&str; 3] = ["rules", "words", "said"];
 pub const SITE_WORD_SOUND: &str = ".wav";
 
 /// True for the name of a file that belongs to a folder of words.
-pub fn is_word_file(name: &str) -> bool {
+pub fn is_prompt_set_file(name: &str) -> bool {
     SITE_WORD_TEXTS.contains(&name) || name.ends_with(SITE_WORD_SOUND)
 }
 

@@ -6,7 +6,8 @@ use utoipa::ToSchema;
 /// A customer's computed profile: key field status, segments, values and sales offer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct CustomerStanding {
+#[schema(as = CustomerStanding)]
+pub struct ComputedProfile {
     /// True if no key field is missing or unconfirmed.
     pub effective: bool,
     /// The key fields that are missing, in configured order.
@@ -16,7 +17,7 @@ pub struct CustomerStanding {
     /// The segments to which the customer belongs, in configured order.
     pub segments: Vec<SegmentName>,
     /// Computed values, in configured order.
-    pub values: Vec<GivenValue>,
+    pub values: Vec<ComputedValue>,
     /// Effective VIP tier: assigned manually, or otherwise derived from segments.
     pub tier: Option<String>,
     /// The offer for the customer; `null` if there is none.
@@ -54,7 +55,8 @@ pub struct SegmentName {
 /// A customer's computed value.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct GivenValue {
+#[schema(as = GivenValue)]
+pub struct ComputedValue {
     /// Name in the site file.
     pub name: String,
     /// Display name.
@@ -96,7 +98,7 @@ pub struct CustomerSegments {
     /// Computed values: built-in ones first, then in configured order.
     pub values: Vec<CustomerValue>,
     /// The last segmentation run; `null` before the first.
-    pub sorting: Option<Sorting>,
+    pub sorting: Option<SegmentationRun>,
     /// All customers.
     pub customers: u64,
 }
@@ -148,7 +150,8 @@ pub struct CustomerValue {
 /// A segmentation run over all customers, daily or after a rule change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct Sorting {
+#[schema(as = Sorting)]
+pub struct SegmentationRun {
     /// `waiting` (about to start), `running` or `ended`.
     pub state: String,
     /// Customers evaluated so far.
@@ -164,13 +167,14 @@ pub struct Sorting {
 /// A page of results from testing a formula.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct SegmentTry {
+#[schema(as = SegmentTry)]
+pub struct SegmentPreview {
     /// Customers evaluated for this page.
     pub looked: u64,
     /// Customers that match.
     pub found: u64,
     /// The first matches, up to the requested limit.
-    pub customers: Vec<Picked>,
+    pub customers: Vec<SegmentMatch>,
     /// Cursor for the next page; pass it as `after`. `null` on the last page.
     pub cursor: Option<String>,
 }
@@ -178,7 +182,8 @@ pub struct SegmentTry {
 /// A customer matching a formula.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct Picked {
+#[schema(as = Picked)]
+pub struct SegmentMatch {
     /// Customer id.
     pub id: String,
     /// Name.
@@ -203,7 +208,8 @@ pub struct MissingCount {
 /// segment. Offer responses count calls.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct CustomerSteps {
+#[schema(as = CustomerSteps)]
+pub struct SalesFunnel {
     /// Client; `null` for all clients.
     pub client: Option<String>,
     /// All customers.

@@ -95,7 +95,8 @@ pub struct CampaignRound {
 
 /// A page of a campaign dry run. No tasks are created.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct CampaignTrial {
+#[schema(as = CampaignTrial)]
+pub struct CampaignDryRun {
     /// Customers evaluated.
     pub customers: u64,
     /// Customers matching the formula.
@@ -200,7 +201,8 @@ pub struct TaskAttempt {
 
 /// A request to create a task.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct TaskWish {
+#[schema(as = TaskWish)]
+pub struct CreateTaskRequest {
     /// The campaign.
     pub campaign: String,
     /// The customer to be called, by id.
@@ -256,19 +258,19 @@ pub struct TaskUpload {
 pub struct TaskLine {
     /// Line number, starting at 1.
     pub line: u64,
-    /// As in [`TaskWish`].
+    /// As in [`CreateTaskRequest`].
     #[serde(default)]
     pub customer: Option<String>,
-    /// As in [`TaskWish`].
+    /// As in [`CreateTaskRequest`].
     #[serde(default)]
     pub number: Option<String>,
-    /// As in [`TaskWish`].
+    /// As in [`CreateTaskRequest`].
     #[serde(default)]
     pub due: Option<String>,
-    /// As in [`TaskWish`].
+    /// As in [`CreateTaskRequest`].
     #[serde(default)]
     pub agent: Option<String>,
-    /// As in [`TaskWish`].
+    /// As in [`CreateTaskRequest`].
     #[serde(default)]
     pub why: Option<String>,
     /// An ID that may be just a row number. It is used as `customer` only if that customer has `number`.
@@ -281,7 +283,8 @@ pub struct TaskLine {
 
 /// The result of a call list upload.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct TasksTaken {
+#[schema(as = TasksTaken)]
+pub struct TasksImported {
     /// New tasks.
     pub made: u64,
     /// Rows that already had an open task in the campaign.
@@ -309,7 +312,8 @@ pub struct OptOut {
 
 /// Numbers to add to the do-not-call (DNC) list.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct OptOutWish {
+#[schema(as = OptOutWish)]
+pub struct OptOutRequest {
     /// Up to 1,000 numbers, in national or E.164 format.
     pub numbers: Vec<String>,
     /// The reason.

@@ -27,7 +27,8 @@ pub struct Transfer {
 
 /// A failed call forward.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct NotForwarded {
+#[schema(as = NotForwarded)]
+pub struct FailedForward {
     /// Forwarding extension.
     pub by: String,
     /// The forwarding destination that failed.

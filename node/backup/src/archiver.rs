@@ -14,14 +14,14 @@ use strowger_core::ids::{NodeId, RecordingId};
 use strowger_core::limits::DAY_MS;
 use strowger_core::ports::Table;
 use strowger_core::recording::archive::{ArchiveObject, ArchivedGap, TombstoneRow};
-use strowger_core::recording::{RecordingRow, SoundCopy};
+use strowger_core::recording::{AudioReplica, RecordingRow};
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_platform::object_store::Archive;
-use strowger_recording::layout::{Layout, Missing};
+use strowger_recording::layout::{GapReason, Layout};
 use strowger_recording::opus;
 use strowger_recording::store::Store;
 use strowger_service::NodeContext;
@@ -51,7 +51,7 @@ pub async fn run(context: Arc<NodeContext>, data: PathBuf) {
         if archiver.is_none() && pause == INTERVAL {
             context
                 .cluster
-                .until(|| !tombstones(&context).is_empty())
+                .wait_until(|| !tombstones(&context).is_empty())
                 .await;
         }
         tokio::time::sleep(pause).await;
@@ -188,7 +188,7 @@ impl Archiver {
 
     fn has_copy(&self, row: &RecordingRow) -> bool {
         row.copies.contains(&NodeId(self.context.cluster.node()))
-            || self.store.bytes(row.id).is_some()
+            || self.store.file_size(row.id).is_some()
     }
 
     /// Takes the next step for a recording. True if this node has finished with it.
@@ -202,7 +202,7 @@ impl Archiver {
             }
             self.archive.get(object).await?;
             self.store.remove(id);
-            let copies = vec![SoundCopy {
+            let copies = vec![AudioReplica {
                 recording: id,
                 samples: None,
             }];
@@ -220,7 +220,7 @@ impl Archiver {
             self.upload(&row).await?;
         }
         let is_empty =
-            self.context.state.read().holders_of(&row).is_empty() && !self.has_copy(&row);
+            self.context.state.read().replica_nodes(&row).is_empty() && !self.has_copy(&row);
         Ok(is_empty && self.context.now().since(end) >= limits::RECORDING_SINGLE_MS)
     }
 
@@ -244,12 +244,12 @@ impl Archiver {
         if layout.parts.iter().map(|part| part.samples).sum::<u64>() < row.samples {
             return Ok(());
         }
-        let content = opus::complete(&self.context.recordings(), row.id, &layout).await?;
+        let content = opus::encode_file(&self.context.recordings(), row.id, &layout).await?;
         let checksum = blake3::hash(&content).to_hex().to_string();
         let gaps = layout.gaps.iter().map(|gap| ArchivedGap {
             begins: gap.begins,
             samples: gap.samples,
-            is_failover: gap.why == Missing::Takeover,
+            is_failover: gap.why == GapReason::Takeover,
         });
         let mut object = ArchiveObject {
             name: format!(

@@ -13,7 +13,9 @@ use strowger_core::conversation::ConversationRow;
 use strowger_core::conversation::read::emails;
 use strowger_core::crm::erasure::OriginalErasure;
 use strowger_core::crm::sharing::{SharedAddresses, own_addresses};
-use strowger_core::crm::{Case, Customer, EraseWish, ErasureRow, Mark, Version, Versioned, keys};
+use strowger_core::crm::{
+    Case, Customer, EraseRequest, ErasureRow, Tombstone, Version, VersionContent, keys,
+};
 use strowger_core::ids::{ClientName, CustomerId, ErasureId, Extension, TenantId};
 use strowger_core::limits::ERASURES;
 use strowger_core::number::E164;
@@ -23,17 +25,17 @@ use strowger_core::ports::Table;
 use strowger_core::recording::RecordingRow;
 use strowger_core::site::Site;
 use strowger_core::state::command::CrmChange;
-use strowger_core::state::engine::store::{marks_secret, secret_key};
+use strowger_core::state::engine::store::{secret_key, tombstone_secret};
 use strowger_core::state::{SiteRow, decode_row, encode_row};
 use strowger_dialplan::numbering;
-use strowger_platform::erasure_marks::MarksKey;
+use strowger_platform::erasure_marks::TombstoneKey;
 use strowger_platform::fault::printable;
 use strowger_platform::secrets::{SealKey, Vault};
 
-use crate::later::{Carried, Later};
+use crate::later::{CarryOver, LaterState};
 
 /// The tenant and the name of a secret with this key.
-pub(crate) fn of_secret(key: &[u8]) -> Option<(TenantId, Extension)> {
+pub(crate) fn parse_secret_key(key: &[u8]) -> Option<(TenantId, Extension)> {
     let (tenant, name) = std::str::from_utf8(key).ok()?.split_once('\0')?;
     Some((TenantId::from(tenant), Extension::from(name)))
 }
@@ -60,10 +62,10 @@ enum Subject {
 
 /// Searches the restored rows for erased people.
 pub(crate) struct Search<'a> {
-    later: &'a Later,
-    keys: BTreeMap<TenantId, MarksKey>,
+    later: &'a LaterState,
+    keys: BTreeMap<TenantId, TombstoneKey>,
     /// The last erasure with each mark, by the client that it was confined to.
-    erasures: BTreeMap<Mark, BTreeMap<Option<ClientName>, ErasureId>>,
+    erasures: BTreeMap<Tombstone, BTreeMap<Option<ClientName>, ErasureId>>,
     sites: BTreeMap<TenantId, Arc<Site>>,
     found: BTreeMap<ErasureId, BTreeSet<Subject>>,
     /// Erased addresses that belong to a customer in the restored rows. They are only erased with that customer.
@@ -79,12 +81,12 @@ pub(crate) struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    pub(crate) fn new(later: &'a Later, vault: &Vault, old_key: Option<&SealKey>) -> Self {
+    pub(crate) fn new(later: &'a LaterState, vault: &Vault, old_key: Option<&SealKey>) -> Self {
         let keys = later.keys.iter().filter_map(|(tenant, sealed)| {
-            let sealed = vault.reseal(old_key?, tenant, &marks_secret(), sealed)?;
-            Some((tenant.clone(), vault.open_marks_key(tenant, &sealed)?))
+            let sealed = vault.reseal(old_key?, tenant, &tombstone_secret(), sealed)?;
+            Some((tenant.clone(), vault.open_tombstone_key(tenant, &sealed)?))
         });
-        let mut erasures: BTreeMap<Mark, BTreeMap<_, _>> = BTreeMap::new();
+        let mut erasures: BTreeMap<Tombstone, BTreeMap<_, _>> = BTreeMap::new();
         for row in later.erasures.values() {
             for mark in &row.marks {
                 erasures
@@ -149,7 +151,8 @@ impl<'a> Search<'a> {
             }
             // Undoing an import could bring back a version that it overwrote.
             Table::History => {
-                let Versioned::Customer(profile) = decode_row::<Version>(value)?.content else {
+                let VersionContent::Customer(profile) = decode_row::<Version>(value)?.content
+                else {
                     return None;
                 };
                 let tenant = self.keys.keys().next()?.clone();
@@ -160,7 +163,7 @@ impl<'a> Search<'a> {
             }
             Table::Cdr => {
                 let row: CdrRow = decode_row(value)?;
-                self.addresses(&row.tenant, row.client.as_ref(), &[row.outside()]);
+                self.addresses(&row.tenant, row.client.as_ref(), &[row.external_number()]);
             }
             // The restore turns it into a CDR.
             Table::Call => {
@@ -204,7 +207,7 @@ impl<'a> Search<'a> {
         for number in row.profile.numbers.iter().copied().map(Subject::Number) {
             for one in self.erasures_of(&row.tenant, &number) {
                 // From level 3, a number is erased again despite a holder of another erasure or client.
-                let is_unrelated = erasure.map_or(!row.is_known_to(one.client.as_ref()), |own| {
+                let is_unrelated = erasure.map_or(!row.is_visible_to(one.client.as_ref()), |own| {
                     own.id != one.id
                 });
                 if self.keeps_origin && is_unrelated {
@@ -299,24 +302,24 @@ impl<'a> Search<'a> {
             .collect()
     }
 
-    fn mark(&self, tenant: &TenantId, subject: &Subject) -> Option<Mark> {
+    fn mark(&self, tenant: &TenantId, subject: &Subject) -> Option<Tombstone> {
         let key = self.keys.get(tenant)?;
         Some(match subject {
-            Subject::Customer(id) => key.of_customer(id),
-            Subject::Number(number) => key.of_number(*number),
-            Subject::Email(address) => key.of_email(address),
-            Subject::Unlinked(address, client) => key.of_unlinked(address, client.as_ref()),
+            Subject::Customer(id) => key.hash_customer(id),
+            Subject::Number(number) => key.hash_number(*number),
+            Subject::Email(address) => key.hash_email(address),
+            Subject::Unlinked(address, client) => key.hash_unlinked(address, client.as_ref()),
         })
     }
 
     /// Adds the commands and rows that repeat the erasures, and returns how many need no operator.
-    pub(crate) fn finish(mut self, vault: &Vault, carried: &mut Carried) -> usize {
+    pub(crate) fn finish(mut self, vault: &Vault, carried: &mut CarryOver) -> usize {
         for (tenant, key) in &self.keys {
             carried.rows.push((
                 Table::Secret,
                 (
-                    secret_key(tenant, &marks_secret()),
-                    vault.seal_marks_key(tenant, key),
+                    secret_key(tenant, &tombstone_secret()),
+                    vault.seal_tombstone_key(tenant, key),
                 ),
             ));
         }
@@ -359,7 +362,7 @@ impl<'a> Search<'a> {
                 };
                 carried.rows.push((
                     Table::Erased,
-                    (keys::erased(&row.tenant, id), encode_row(&row)),
+                    (keys::completed_erasure(&row.tenant, id), encode_row(&row)),
                 ));
             }
             for subject in subjects.into_iter().filter(|_| has_room) {
@@ -370,7 +373,7 @@ impl<'a> Search<'a> {
                     .unwrap_or_default();
                 carried.add_change(
                     &row.tenant,
-                    CrmChange::Erase(EraseWish {
+                    CrmChange::Erase(EraseRequest {
                         shared,
                         ..subject.wish(row, self.keeps_origin)
                     }),
@@ -397,14 +400,14 @@ impl Subject {
             .map_or_else(|_| Self::Email(address.to_owned()), Self::Number)
     }
 
-    fn wish(self, erasure: &ErasureRow, keeps_origin: bool) -> EraseWish {
+    fn wish(self, erasure: &ErasureRow, keeps_origin: bool) -> EraseRequest {
         let original = OriginalErasure {
             id: erasure.original_id.unwrap_or(erasure.id),
             asked_at: erasure.asked_at,
             by: erasure.by.clone(),
             client: erasure.client.clone(),
         };
-        let mut wish = EraseWish {
+        let mut wish = EraseRequest {
             marks: erasure.marks.clone(),
             original: keeps_origin.then(|| Box::new(original)),
             manual_actions: if keeps_origin {
@@ -412,7 +415,7 @@ impl Subject {
             } else {
                 Vec::new()
             },
-            ..EraseWish::default()
+            ..EraseRequest::default()
         };
         match self {
             Self::Customer(id) => wish.customer = Some(id),
@@ -452,27 +455,27 @@ mod tests {
     #[test]
     fn erased_customers_are_erased_again_but_not_a_former_owner_of_the_number() {
         let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
-        let (mut later, key) = (Later::after(1), MarksKey([7; 32]));
+        let (mut later, key) = (LaterState::after(1), TombstoneKey([7; 32]));
         later
             .keys
-            .insert("t".into(), vault.seal_marks_key(&"t".into(), &key));
-        later.note(Table::Customer, b"renumbered", b"");
+            .insert("t".into(), vault.seal_tombstone_key(&"t".into(), &key));
+        later.visit_row(Table::Customer, b"renumbered", b"");
         let marks = [
-            key.of_customer(&"erased".into()),
-            key.of_number(number(2)),
-            key.of_number(number(3)),
-            key.of_email("new@example.com"),
+            key.hash_customer(&"erased".into()),
+            key.hash_number(number(2)),
+            key.hash_number(number(3)),
+            key.hash_email("new@example.com"),
         ];
         for (index, mark) in (2..).zip(marks) {
             let row = json!({"id": ErasureId::from_parts(index, 0), "tenant": "t", "asked_at": 0, "by": "", "marks": [mark]});
-            later.note(
+            later.visit_row(
                 Table::Erased,
                 b"",
                 &encode_row(&serde_json::from_value::<ErasureRow>(row).expect("an erasure")),
             );
         }
         assert_eq!(
-            Search::new(&later, &vault, None).finish(&vault, &mut Carried::default()),
+            Search::new(&later, &vault, None).finish(&vault, &mut CarryOver::default()),
             0
         );
 
@@ -480,7 +483,7 @@ mod tests {
         for (last, id) in (1..).zip(["erased", "removed", "renumbered", "other"]) {
             search.visit(Table::Customer, id.as_bytes(), &customer(id, number(last)));
         }
-        let mut carried = Carried::default();
+        let mut carried = CarryOver::default();
         assert_eq!(search.finish(&vault, &mut carried), 3);
         let erased = carried.commands.iter().map(|command| match command {
             Command::Crm {
@@ -503,20 +506,20 @@ mod tests {
     #[test]
     fn a_shared_number_is_erased_again_only_where_it_was() {
         let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
-        let (mut later, key) = (Later::after(1), MarksKey([7; 32]));
+        let (mut later, key) = (LaterState::after(1), TombstoneKey([7; 32]));
         let (tenant, address) = (TenantId::from("t"), number(1).to_string());
         let [acme, beta] = ["acme", "beta"].map(ClientName::from);
         later
             .keys
-            .insert(tenant.clone(), vault.seal_marks_key(&tenant, &key));
+            .insert(tenant.clone(), vault.seal_tombstone_key(&tenant, &key));
         for (index, client) in [(2, &acme), (3, &beta)] {
-            let mut marks = vec![key.of_unlinked(&address, Some(client))];
-            marks.extend((index == 2).then(|| key.of_customer(&"erased".into())));
+            let mut marks = vec![key.hash_unlinked(&address, Some(client))];
+            marks.extend((index == 2).then(|| key.hash_customer(&"erased".into())));
             let row = json!({
                 "id": ErasureId::from_parts(index, 0), "tenant": "t", "asked_at": 0, "by": "", "marks": marks, "client": client,
             });
             let row: ErasureRow = serde_json::from_value(row).expect("an erasure");
-            later.note(Table::Erased, b"", &encode_row(&row));
+            later.visit_row(Table::Erased, b"", &encode_row(&row));
         }
         let mut search = Search::new(&later, &vault, SealKey::parse(&vault.export_key()).as_ref());
         search.keeps_origin = true;
@@ -527,7 +530,7 @@ mod tests {
         for client in [None, Some(&acme), Some(&beta)] {
             search.addresses(&tenant, client, &[&address]);
         }
-        let mut carried = Carried::default();
+        let mut carried = CarryOver::default();
         assert_eq!(search.finish(&vault, &mut carried), 2);
         let scopes = carried.commands.into_iter().map(|command| match command {
             Command::Crm {

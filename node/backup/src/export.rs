@@ -3,18 +3,18 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use strowger_cluster::copy::{RowsWriter, Taken};
+use strowger_cluster::copy::{CopyPosition, RowsWriter};
 use strowger_cluster::offline::{AsOf, Replay};
 use strowger_core::cluster::meta::MetaRow;
 use strowger_core::ids::BlobId;
 use strowger_core::ports::{Machine, Table};
 use strowger_core::state::{ExchangeMachine, SharedState};
-use strowger_platform::doctor::Idle;
+use strowger_platform::doctor::NoopWakeSink;
 
 use crate::{FORMAT, Manifest};
 
 /// The state in an exported file.
-pub(crate) struct Exported {
+pub(crate) struct ExportedState {
     pub(crate) meta: MetaRow,
     /// The audio files of its site.
     pub(crate) blobs: BTreeSet<BlobId>,
@@ -24,14 +24,14 @@ pub(crate) struct Exported {
 /// A state machine that wakes no actors.
 pub(crate) fn machine() -> (SharedState, Box<dyn Machine>) {
     let state = SharedState::default();
-    let machine = ExchangeMachine::new(state.clone(), Box::new(Idle));
+    let machine = ExchangeMachine::new(state.clone(), Box::new(NoopWakeSink));
     #[cfg(debug_assertions)]
     let machine = strowger_platform::failpoint::from_environment(machine);
     (state, Box::new(machine))
 }
 
 /// Writes all rows to the new file `path`.
-pub(crate) fn rows(replay: &Replay, as_of: AsOf, path: &Path) -> Result<Exported, String> {
+pub(crate) fn rows(replay: &Replay, as_of: AsOf, path: &Path) -> Result<ExportedState, String> {
     let unwritable = |why: std::io::Error| format!("{}: {why}", path.display());
     let (state, mut machine) = machine();
     machine.restore(replay.rows(as_of));
@@ -42,14 +42,14 @@ pub(crate) fn rows(replay: &Replay, as_of: AsOf, path: &Path) -> Result<Exported
     })?;
     file.finish().map_err(unwritable)?;
     let state = state.read();
-    Ok(Exported {
+    Ok(ExportedState {
         meta: state.meta.clone(),
         blobs: state.needed_blobs(),
         rows,
     })
 }
 
-impl Exported {
+impl ExportedState {
     /// A manifest without files.
     pub(crate) fn manifest(&self, cluster: &str, name: &str, node: u64) -> Manifest {
         Manifest {
@@ -58,7 +58,7 @@ impl Exported {
             name: name.to_owned(),
             node,
             // A restored cluster continues the log index, from which ids derive. It can start in any term.
-            taken: Taken {
+            taken: CopyPosition {
                 term: 1,
                 leader: node,
                 index: self.meta.index,

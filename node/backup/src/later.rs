@@ -15,19 +15,19 @@ use strowger_core::number::E164;
 use strowger_core::outbound::task::{OptOut, Task};
 use strowger_core::ports::{Row, Table};
 use strowger_core::state::command::{Command, CrmChange, NewOptOut, TaskChange};
-use strowger_core::state::engine::store::marks_secret;
+use strowger_core::state::engine::store::tombstone_secret;
 use strowger_core::state::{decode_row, encode_row};
 use strowger_core::time::TimeMs;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::secrets::{SealKey, Vault};
 use strowger_service::outbound::do_not_call;
 
 use crate::Manifest;
-use crate::erased::{Search, of_secret};
+use crate::erased::{Search, parse_secret_key};
 
 /// What a later state of the same cluster holds.
 #[derive(Default)]
-pub(crate) struct Later {
+pub(crate) struct LaterState {
     /// The last log entry of the restored state.
     pub(crate) since: u64,
     /// The log index and time of the later state; `None` if none is known.
@@ -44,7 +44,7 @@ pub(crate) struct Later {
 
 /// What a restore adds to the restored state.
 #[derive(Default)]
-pub(crate) struct Carried {
+pub(crate) struct CarryOver {
     pub(crate) rows: Vec<(Table, Row)>,
     pub(crate) commands: Vec<Command>,
     /// Lines for the operator.
@@ -63,7 +63,7 @@ fn contacts(task: &Task) -> usize {
     task.attempts.len() + usize::from(task.call().is_some() || task.response.message.is_some())
 }
 
-impl Later {
+impl LaterState {
     pub(crate) fn after(since: u64) -> Self {
         Self {
             since,
@@ -72,7 +72,7 @@ impl Later {
     }
 
     /// Reads the newest intact backup beside `from`. Newer ones may be corrupt, which is why this one is restored.
-    pub(crate) fn beside(from: &Path, restored: &Manifest) -> Self {
+    pub(crate) fn from_sibling_backup(from: &Path, restored: &Manifest) -> Self {
         let siblings = std::fs::read_dir(from.join(".."))
             .into_iter()
             .flatten()
@@ -95,7 +95,7 @@ impl Later {
         }
         newer.sort();
         let read = |(_, place): &(u64, PathBuf)| {
-            Self::of_backup(place, restored)
+            Self::from_backup(place, restored)
                 .inspect_err(|fault| eprintln!("warning: {fault}"))
                 .ok()
         };
@@ -106,9 +106,9 @@ impl Later {
             .unwrap_or_else(|| Self::after(restored.taken.index))
     }
 
-    pub(crate) fn of_backup(place: &Path, restored: &Manifest) -> Result<Self, Fault> {
+    pub(crate) fn from_backup(place: &Path, restored: &Manifest) -> Result<Self, OperatorError> {
         let refused = |code, what: String| {
-            Fault::new(code, what, "specify another backup with --erased")
+            OperatorError::new(code, what, "specify another backup with --erased")
                 .at(place.display().to_string())
         };
         let manifest = Manifest::read(place)?;
@@ -120,7 +120,7 @@ impl Later {
         }
         let mut later = Self::after(restored.taken.index);
         let read = RowsFile::read(&place.join("rows"), |table, key, value| {
-            later.note(table, key, value)
+            later.visit_row(table, key, value)
         });
         read.map_err(|error| refused(code::BACKUP_DAMAGED, error.to_string()))?;
         later.known = Some((manifest.taken.index, manifest.taken_at));
@@ -144,7 +144,7 @@ impl Later {
         ] {
             if table != Table::Customer || !self.erasures.is_empty() {
                 replay.for_each(AsOf::Committed, &[table], |table, key, value| {
-                    self.note(table, key, &value);
+                    self.visit_row(table, key, &value);
                     Ok(())
                 })?;
             }
@@ -161,10 +161,10 @@ impl Later {
         }
     }
 
-    pub(crate) fn note(&mut self, table: Table, key: &[u8], value: &[u8]) {
+    pub(crate) fn visit_row(&mut self, table: Table, key: &[u8], value: &[u8]) {
         match table {
             Table::Secret => {
-                let marks = of_secret(key).filter(|(_, name)| *name == marks_secret());
+                let marks = parse_secret_key(key).filter(|(_, name)| *name == tombstone_secret());
                 self.keys
                     .extend(marks.map(|(tenant, _)| (tenant, value.to_vec())));
             }
@@ -189,24 +189,24 @@ impl Later {
     }
 
     /// Excludes mistaken erasures.
-    pub(crate) fn skip(&mut self, ids: &[ErasureId]) -> Result<(), Fault> {
+    pub(crate) fn skip(&mut self, ids: &[ErasureId]) -> Result<(), OperatorError> {
         if let Some(id) = ids.iter().find(|id| !self.erasures.contains_key(id)) {
             let what = format!("{id} is not a known erasure after the restored state");
             let next = "restore a state from before the erasure; --check lists the later ones";
-            return Err(Fault::new(code::USAGE, what, next));
+            return Err(OperatorError::new(code::USAGE, what, next));
         }
         self.erasures.retain(|id, _| !ids.contains(id));
         Ok(())
     }
 
     /// Compares with the restored rows in the file `rows`, which are as of the time `as_of`.
-    pub(crate) fn carry(
+    pub(crate) fn carry_over(
         mut self,
         (rows, as_of): (&Path, &str),
         vault: &Vault,
         old_key: Option<&SealKey>,
-    ) -> io::Result<Carried> {
-        let mut carried = Carried::default();
+    ) -> io::Result<CarryOver> {
+        let mut carried = CarryOver::default();
         if let Some((_, until)) = &self.known {
             let (mut dnc, mut dialled) = (std::mem::take(&mut self.dnc), BTreeSet::new());
             let mut search = Search::new(&self, vault, old_key);
@@ -258,7 +258,7 @@ impl Later {
     }
 }
 
-impl Carried {
+impl CarryOver {
     /// Entries are copied as rows, to keep their date and author. Commands then close the open tasks that they block.
     fn add_dnc(
         &mut self,
@@ -289,7 +289,7 @@ impl Carried {
             for part in entries.chunks(OPT_OUTS_PER_COMMAND) {
                 self.add_change(
                     &tenant,
-                    CrmChange::Task(do_not_call::addition(client.clone(), part.to_vec())),
+                    CrmChange::Task(do_not_call::add_command(client.clone(), part.to_vec())),
                 );
             }
         }

@@ -5,9 +5,9 @@ use std::io::{Read, Write};
 use std::path::{Component, Path};
 
 use serde::{Deserialize, Serialize};
-use strowger_cluster::copy::{RowsFile, Taken};
+use strowger_cluster::copy::{CopyPosition, RowsFile};
 use strowger_core::state::FEATURE_LEVEL;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 /// Version of the backup format that this program writes. It reads no newer one.
 pub const FORMAT: u32 = 1;
@@ -41,7 +41,7 @@ pub struct Manifest {
     /// The node that the backup was taken from.
     pub node: u64,
     /// The last log entry it contains.
-    pub taken: Taken,
+    pub taken: CopyPosition,
     /// Hash of the state as of that entry.
     pub state_hash: String,
     /// Feature level in force.
@@ -80,14 +80,14 @@ fn hash_of(manifest: &Manifest) -> String {
     blake3::hash(&text).to_hex().to_string()
 }
 
-fn damaged(path: &Path, what: impl Into<String>) -> Fault {
+fn damaged(path: &Path, what: impl Into<String>) -> OperatorError {
     let next = "this backup is incomplete or corrupt; use another one";
-    Fault::new(code::BACKUP_DAMAGED, what, next).at(path.display().to_string())
+    OperatorError::new(code::BACKUP_DAMAGED, what, next).at(path.display().to_string())
 }
 
-fn newer(path: &Path, what: String) -> Fault {
+fn newer(path: &Path, what: String) -> OperatorError {
     let next = "restore it with the Strowger version listed in the manifest, or newer";
-    Fault::new(code::BACKUP_FORMAT, what, next).at(path.display().to_string())
+    OperatorError::new(code::BACKUP_FORMAT, what, next).at(path.display().to_string())
 }
 
 impl Manifest {
@@ -112,13 +112,13 @@ impl Manifest {
     /// # Errors
     /// [`code::BACKUP_FORMAT`] for one of a newer version, [`code::BACKUP_DAMAGED`] with the
     /// file that is missing or damaged.
-    pub fn verify(folder: &Path) -> Result<Self, Fault> {
+    pub fn verify(folder: &Path) -> Result<Self, OperatorError> {
         let manifest = Self::read(folder)?;
         manifest.verify_files(folder)?;
         Ok(manifest)
     }
 
-    pub(crate) fn verify_files(&self, folder: &Path) -> Result<(), Fault> {
+    pub(crate) fn verify_files(&self, folder: &Path) -> Result<(), OperatorError> {
         self.files.iter().try_for_each(|file| file.verify(folder))
     }
 
@@ -126,16 +126,15 @@ impl Manifest {
     ///
     /// # Errors
     /// As [`Manifest::verify`].
-    pub fn read(folder: &Path) -> Result<Self, Fault> {
+    pub fn read(folder: &Path) -> Result<Self, OperatorError> {
         let manifest = Self::read_any_level(folder)?;
         if RowsFile::is_postcard(&folder.join("rows")) {
             // Damage can look like the older format.
             manifest.verify_files(folder)?;
             let what = "this backup is in the older postcard format";
             let next = "convert it with `strowgerd migrate --from BACKUP --to NEW_DIR --key FILE`";
-            return Err(
-                Fault::new(code::BACKUP_FORMAT, what, next).at(folder.display().to_string())
-            );
+            return Err(OperatorError::new(code::BACKUP_FORMAT, what, next)
+                .at(folder.display().to_string()));
         }
         if manifest.feature_level > FEATURE_LEVEL {
             let level = manifest.feature_level;
@@ -146,7 +145,7 @@ impl Manifest {
     }
 
     /// Reads the manifest, whether or not this version can read the rows.
-    pub(crate) fn read_any_level(folder: &Path) -> Result<Self, Fault> {
+    pub(crate) fn read_any_level(folder: &Path) -> Result<Self, OperatorError> {
         let path = folder.join(NAME);
         let text = match File::open(&path) {
             Ok(file) => {
@@ -176,7 +175,7 @@ impl Manifest {
     }
 
     /// The files under `messages/`: the sound of messages and greetings in mailboxes.
-    pub fn messages(&self) -> impl Iterator<Item = &FileHash> {
+    pub fn voicemails(&self) -> impl Iterator<Item = &FileHash> {
         let files = self.files.iter();
         files.filter(|file| file.path.starts_with("messages/"))
     }
@@ -190,7 +189,7 @@ impl Manifest {
 
 impl FileHash {
     /// Hashes the file `path` under `folder`.
-    pub(crate) fn of(folder: &Path, path: &str) -> std::io::Result<Self> {
+    pub(crate) fn compute(folder: &Path, path: &str) -> std::io::Result<Self> {
         let mut hasher = blake3::Hasher::new();
         hasher.update_reader(File::open(folder.join(path))?)?;
         Ok(Self {
@@ -201,14 +200,14 @@ impl FileHash {
     }
 
     /// Compares the file under `folder` with its length and hash.
-    fn verify(&self, folder: &Path) -> Result<(), Fault> {
+    fn verify(&self, folder: &Path) -> Result<(), OperatorError> {
         let mut parts = Path::new(&self.path).components();
         let path = folder.join(&self.path);
         if !parts.all(|part| matches!(part, Component::Normal(_))) {
             return Err(damaged(&path, "path is outside the backup directory"));
         }
         let found =
-            Self::of(folder, &self.path).map_err(|error| damaged(&path, error.to_string()))?;
+            Self::compute(folder, &self.path).map_err(|error| damaged(&path, error.to_string()))?;
         if found != *self {
             return Err(damaged(&path, "checksum mismatch"));
         }
@@ -226,7 +225,7 @@ mod tests {
             cluster: "00".to_owned(),
             name: "lab".to_owned(),
             node: 1,
-            taken: Taken {
+            taken: CopyPosition {
                 term: 1,
                 leader: 1,
                 index: 7,

@@ -13,37 +13,37 @@ use strowger_core::ids::RecordingId;
 use strowger_core::ports::Table;
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::decode_row;
-use strowger_core::voicemail::mailbox::MessageRow;
+use strowger_core::voicemail::mailbox::VoicemailRow;
 use strowger_recording::chunk;
 use strowger_recording::store::Store;
 
 use super::manifest::Manifest;
 
 /// Samples of the sound of each message and greeting that was put on the disk.
-pub(super) type Samples = BTreeMap<RecordingId, u64>;
+pub(super) type SampleCounts = BTreeMap<RecordingId, u64>;
 
 /// Sounds that the copied rows speak of.
 #[derive(Debug, Default)]
-pub(super) struct Spoken {
+pub(super) struct ReferencedAudio {
     /// Messages and greetings that are complete.
     pub(super) messages: Vec<RecordingId>,
     /// Finished call recordings that have audio and are not archived.
     pub(super) recordings: Vec<RecordingId>,
 }
 
-impl Spoken {
+impl ReferencedAudio {
     /// Takes in some of the rows.
-    pub(super) fn note(&mut self, some: &CopiedRows) {
+    pub(super) fn visit_rows(&mut self, some: &CopiedRows) {
         for table in [Table::Message, Table::Recording] {
             some.values(table)
-                .for_each(|value| self.note_row(table, value));
+                .for_each(|value| self.visit_row(table, value));
         }
     }
 
     /// Takes in one row.
-    pub(super) fn note_row(&mut self, table: Table, value: &[u8]) {
+    pub(super) fn visit_row(&mut self, table: Table, value: &[u8]) {
         if table == Table::Message {
-            let ended = decode_row::<MessageRow>(value).filter(|row| row.ended_at.is_some());
+            let ended = decode_row::<VoicemailRow>(value).filter(|row| row.ended_at.is_some());
             self.messages.extend(ended.map(|row| row.id));
         } else if table == Table::Recording {
             let local = decode_row::<RecordingRow>(value)
@@ -58,10 +58,10 @@ impl Spoken {
 ///
 /// # Errors
 /// A file cannot be read or written.
-pub(super) fn restore(manifest: &Manifest, from: &Path, data: &Path) -> io::Result<Samples> {
+pub(super) fn restore(manifest: &Manifest, from: &Path, data: &Path) -> io::Result<SampleCounts> {
     let store = Store::new(data);
-    let mut restored = Samples::new();
-    for file in manifest.messages() {
+    let mut restored = SampleCounts::new();
+    for file in manifest.voicemails() {
         let name = Path::new(&file.path).file_name();
         let id = name.and_then(|name| name.to_str()?.parse::<RecordingId>().ok());
         let id = id
@@ -70,7 +70,7 @@ pub(super) fn restore(manifest: &Manifest, from: &Path, data: &Path) -> io::Resu
             store.add(id, passage)?;
         }
         store.sync(id)?;
-        let passages = store.passages(id).into_iter();
+        let passages = store.chunks(id).into_iter();
         let samples = passages.map(|(_, place)| u64::from(place.samples)).sum();
         restored.insert(id, samples);
     }
@@ -79,7 +79,7 @@ pub(super) fn restore(manifest: &Manifest, from: &Path, data: &Path) -> io::Resu
 
 #[cfg(test)]
 mod tests {
-    use strowger_cluster::copy::Taken;
+    use strowger_cluster::copy::CopyPosition;
 
     use super::super::manifest::{FORMAT, FileHash};
     use super::*;
@@ -91,11 +91,11 @@ mod tests {
         let (backup, data) = (backup.expect("a folder"), data.expect("a folder"));
         let id = RecordingId(7);
         let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
-        let key = vault.sound_key(id, &vault.new_sound_key(id));
+        let key = vault.open_audio_key(id, &vault.new_audio_key(id));
         let key = key.expect("its own");
-        let mut file = chunk::write(&key, id, 1, 0, &[1; 600]);
+        let mut file = chunk::seal(&key, id, 1, 0, &[1; 600]);
         file.resize(chunk::BYTES, 0);
-        file.extend(chunk::write(&key, id, 2, 300, &[2; 200]));
+        file.extend(chunk::seal(&key, id, 2, 300, &[2; 200]));
         let path = format!("messages/{id}");
         std::fs::create_dir(backup.path().join("messages")).expect("writable");
         std::fs::write(backup.path().join(&path), &file).expect("writable");
@@ -104,7 +104,7 @@ mod tests {
             cluster: String::new(),
             name: String::new(),
             node: 1,
-            taken: Taken {
+            taken: CopyPosition {
                 term: 1,
                 leader: 1,
                 index: 9,
@@ -121,9 +121,9 @@ mod tests {
             }],
         };
         let restored = restore(&manifest, backup.path(), data.path()).expect("written");
-        assert_eq!(restored, Samples::from([(id, 400)]));
+        assert_eq!(restored, SampleCounts::from([(id, 400)]));
         let store = Store::new(data.path());
-        let sound = |number| chunk::open(&key, id, &store.passage(id, number)?);
+        let sound = |number| chunk::open(&key, id, &store.read_chunk(id, number)?);
         assert_eq!(sound(0), Some(vec![1; 600]));
         assert_eq!(sound(1), Some(vec![2; 200]));
     }

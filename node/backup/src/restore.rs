@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use strowger_cluster::copy::RowsFile;
 use strowger_cluster::identity::{self, Identity};
-use strowger_cluster::offline::{self, Founding};
+use strowger_cluster::offline::{self, BootstrapSource};
 use strowger_core::ids::{ErasureId, NodeId};
 use strowger_core::operations::rules::restore_hold::restore_commands;
 use strowger_core::ports::Table;
@@ -17,14 +17,14 @@ use strowger_platform::alarms::wall;
 use strowger_platform::blobs::BlobStore;
 use strowger_platform::bootstrap;
 use strowger_platform::config::NodeConfig;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_platform::secrets::{SealKey, Vault};
 
-use super::later::Later;
+use super::later::LaterState;
 use super::manifest::Manifest;
-use super::messages::{self, Samples};
-use super::sounds::Sounds;
+use super::messages::{self, SampleCounts};
+use super::sounds::RestoredAudio;
 use super::{continuous, erased, export};
 
 /// The options of `strowgerd restore`.
@@ -71,7 +71,7 @@ pub struct RestoreOptions {
 /// # Errors
 /// Each reason has its own code. The data folder gets an identity in the last step, so that no
 /// node can run on the remains of a failed restore.
-pub fn restore(options: &RestoreOptions) -> Result<(), Fault> {
+pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     let needs_archive = options.list
         || options.until.is_some()
         || options.until_entry.or(options.timeline).is_some();
@@ -85,14 +85,14 @@ pub fn restore(options: &RestoreOptions) -> Result<(), Fault> {
         let what = "--until, --until-entry, --timeline and --list need a continuous backup";
         let next =
             "omit the flag, or set --from to the `directory` in [backup] of the old node file";
-        return Err(Fault::new(code::USAGE, what, next).at(from.display().to_string()));
+        return Err(OperatorError::new(code::USAGE, what, next).at(from.display().to_string()));
     }
     let (manifest, rows) = (Manifest::verify(from)?, from.join("rows"));
     let bytes: u64 = manifest.files.iter().map(|file| file.bytes).sum();
     let old_key = read_key(options, &rows)?;
     let mut later = match options.erased {
-        Some(_) => Later::after(manifest.taken.index),
-        None => Later::beside(from, &manifest),
+        Some(_) => LaterState::after(manifest.taken.index),
+        None => LaterState::from_sibling_backup(from, &manifest),
     };
     if options.check {
         print_check(&manifest, bytes, &select_later(options, &manifest, later)?);
@@ -100,7 +100,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), Fault> {
     }
     let config = NodeConfig::load(&options.config)?;
     prepare(&config.data)?;
-    match archive::later(&config, options.key.as_deref(), manifest.taken.index) {
+    match archive::later_state(&config, options.key.as_deref(), manifest.taken.index) {
         Ok(archived) => later = later.or_newer(archived),
         Err(fault) => {
             eprintln!("warning: cannot read later erasures and do-not-call entries: {fault}")
@@ -111,7 +111,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), Fault> {
     // Without the old key, nobody could play the audio.
     let samples = match old_key {
         Some(_) => messages::restore(&manifest, from, &config.data).map_err(failed)?,
-        None => Samples::new(),
+        None => SampleCounts::new(),
     };
     found(
         &config,
@@ -132,13 +132,13 @@ struct Restored {
     /// The file with its rows.
     rows: PathBuf,
     bytes: u64,
-    samples: Samples,
-    later: Later,
+    samples: SampleCounts,
+    later: LaterState,
     old_key: Option<SealKey>,
 }
 
-pub(crate) fn failed(error: impl std::fmt::Display) -> Fault {
-    Fault::of(
+pub(crate) fn failed(error: impl std::fmt::Display) -> OperatorError {
+    OperatorError::from_error(
         code::RESTORE_FAILED,
         &error,
         "empty the data directory and retry, or use another backup",
@@ -149,10 +149,10 @@ pub(crate) fn failed(error: impl std::fmt::Display) -> Fault {
 fn select_later(
     options: &RestoreOptions,
     manifest: &Manifest,
-    mut later: Later,
-) -> Result<Later, Fault> {
+    mut later: LaterState,
+) -> Result<LaterState, OperatorError> {
     if let Some(named) = &options.erased {
-        later = later.or_newer(Later::of_backup(named, manifest)?);
+        later = later.or_newer(LaterState::from_backup(named, manifest)?);
     }
     later.skip(&options.skip_erasure)?;
     for id in &options.skip_erasure {
@@ -162,7 +162,7 @@ fn select_later(
 }
 
 /// Founds the new cluster. Every restore ends here.
-fn found(config: &NodeConfig, restored: Restored) -> Result<(), Fault> {
+fn found(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
     let (manifest, old_key, bytes) = (&restored.manifest, &restored.old_key, restored.bytes);
     let failed =
         |error: &dyn std::fmt::Display| failed(error).at(config.data.display().to_string());
@@ -173,8 +173,8 @@ fn found(config: &NodeConfig, restored: Restored) -> Result<(), Fault> {
     );
     let identity = identity.map_err(|error| failed(&error))?;
     let vault = Vault::new(|context| identity.derive_key(context));
-    let mut sounds = Sounds::new(NodeId(config.id), restored.samples);
-    let carried = restored.later.carry(
+    let mut sounds = RestoredAudio::new(NodeId(config.id), restored.samples);
+    let carried = restored.later.carry_over(
         (&restored.rows, &manifest.taken_at),
         &vault,
         old_key.as_ref(),
@@ -199,18 +199,18 @@ fn found(config: &NodeConfig, restored: Restored) -> Result<(), Fault> {
             }
             resealed
         }
-        Table::Recording => Some(sounds.recording(&vault, old_key.as_ref(), value)),
-        Table::Message => Some(sounds.message(value)),
+        Table::Recording => Some(sounds.rewrite_recording(&vault, old_key.as_ref(), value)),
+        Table::Message => Some(sounds.rewrite_voicemail(value)),
         _ => Some(value),
     };
-    let founding = Founding {
+    let founding = BootstrapSource {
         identity: &identity,
         rows: &restored.rows,
         added: &carried.rows,
         taken: manifest.taken,
         first: &first,
     };
-    let found = offline::found_from(&config.data, &founding, edit, |rows| {
+    let found = offline::bootstrap_from(&config.data, &founding, edit, |rows| {
         check_state(manifest, rows)
     });
     let rows = found.map_err(|error| failed(&error))?;
@@ -222,15 +222,15 @@ fn found(config: &NodeConfig, restored: Restored) -> Result<(), Fault> {
         token.display()
     );
     carried.report.iter().for_each(|line| eprintln!("{line}"));
-    sounds.tell(&config.data);
+    sounds.report_missing(&config.data);
     print_next_steps(lost);
     bootstrap::load(config)?;
-    let owner = Owner::of_daemon(config, None)?;
-    owner.map_or(Ok(()), |owner| owner.give(config))
+    let owner = Owner::for_daemon(config, None)?;
+    owner.map_or(Ok(()), |owner| owner.chown_files(config))
 }
 
 /// The result of `--check`.
-fn print_check(manifest: &Manifest, bytes: u64, later: &Later) {
+fn print_check(manifest: &Manifest, bytes: u64, later: &LaterState) {
     println!(
         "whole cluster={} entry={} taken_at={} rows={} bytes={bytes}",
         manifest.cluster, manifest.taken.index, manifest.taken_at, manifest.rows
@@ -258,13 +258,13 @@ fn print_next_steps(lost: u64) {
     );
 }
 
-fn wrong_key(file: &Path, what: impl ToString) -> Fault {
+fn wrong_key(file: &Path, what: impl ToString) -> OperatorError {
     let next = "specify the file that `strowgerd backup --key-to` wrote for this backup";
-    Fault::new(code::BACKUP_KEY, what.to_string(), next).at(file.display().to_string())
+    OperatorError::new(code::BACKUP_KEY, what.to_string(), next).at(file.display().to_string())
 }
 
 /// A backup key and its text.
-fn read_key_file(file: &Path) -> Result<(SealKey, String), Fault> {
+fn read_key_file(file: &Path) -> Result<(SealKey, String), OperatorError> {
     let text = std::fs::read_to_string(file).map_err(|error| wrong_key(file, error))?;
     let text = text.trim_start_matches('\u{feff}').trim();
     let key = SealKey::parse(text).ok_or_else(|| wrong_key(file, "not a backup key"))?;
@@ -272,7 +272,7 @@ fn read_key_file(file: &Path) -> Result<(SealKey, String), Fault> {
 }
 
 /// The key of the backup's cluster; `None` if the operator has said that there is none.
-fn read_key(options: &RestoreOptions, rows: &Path) -> Result<Option<SealKey>, Fault> {
+fn read_key(options: &RestoreOptions, rows: &Path) -> Result<Option<SealKey>, OperatorError> {
     match &options.key {
         Some(file) => {
             let (key, _) = read_key_file(file)?;
@@ -286,7 +286,7 @@ fn read_key(options: &RestoreOptions, rows: &Path) -> Result<Option<SealKey>, Fa
             let what = "the passwords in this backup are encrypted";
             let next =
                 "specify the key with --key; --without-key loses all passwords and recordings";
-            Err(Fault::new(code::BACKUP_KEY, what, next))
+            Err(OperatorError::new(code::BACKUP_KEY, what, next))
         }
     }
 }
@@ -312,13 +312,13 @@ fn fits(key: &SealKey, rows: &Path) -> std::io::Result<bool> {
 
 /// Creates the target folder. Refuses one that is not empty, unless it belongs to a node that has
 /// never run: `strowgerd init` makes one together with the node file.
-fn prepare(data: &Path) -> Result<(), Fault> {
+fn prepare(data: &Path) -> Result<(), OperatorError> {
     let folder = data.display().to_string();
     let refused = |what: &str| {
         let next = format!(
             "stop the node, move the directory aside with `mv {folder} {folder}.old`, and retry"
         );
-        Fault::new(code::RESTORE_TARGET, what, next).at(folder.clone())
+        OperatorError::new(code::RESTORE_TARGET, what, next).at(folder.clone())
     };
     let found = std::fs::create_dir_all(data).and_then(|()| contents(data));
     let found = found.map_err(|error| refused(&error.to_string()))?;
@@ -371,7 +371,7 @@ fn restore_blobs(manifest: &Manifest, from: &Path, data: &Path) -> std::io::Resu
 
 /// A secret of the old cluster, sealed for the new one.
 fn reseal(vault: &Vault, old: &SealKey, key: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
-    let (tenant, name) = erased::of_secret(key)?;
+    let (tenant, name) = erased::parse_secret_key(key)?;
     vault.reseal(old, &tenant, &name, sealed)
 }
 
@@ -390,7 +390,7 @@ fn check_state(
             "state hash {hash} at entry {index} does not match the backup's {wanted} at {at}"
         ));
     }
-    match state.check().first() {
+    match state.check_invariants().first() {
         Some(broken) => Err(format!("the state is inconsistent: {broken}")),
         None => Ok(()),
     }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
-use strowger_core::cluster::host::KeptBackup;
+use strowger_core::cluster::host::RetainedBackup;
 use strowger_core::time::TimeMs;
 
 /// The form of the names; 0 stands for any digit. So they sort by time.
@@ -17,7 +17,7 @@ const FORM: &[u8] = b"0000-00-00T000000Z";
 const NAME: &str = "%Y-%m-%dT%H%M%SZ";
 
 /// The place of a backup that is taken at this time.
-pub fn place(folder: &Path, now: Timestamp) -> PathBuf {
+pub fn backup_path(folder: &Path, now: Timestamp) -> PathBuf {
     folder.join(now.strftime(NAME).to_string())
 }
 
@@ -29,11 +29,11 @@ fn time_of(name: &str) -> Option<TimeMs> {
 }
 
 /// The backups in a folder that keeps `keep` of them, oldest first.
-pub fn kept(folder: &Path, keep: u16) -> Vec<KeptBackup> {
+pub fn list_retained(folder: &Path, keep: u16) -> Vec<RetainedBackup> {
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
-    let mut kept: Vec<KeptBackup> = entries
+    let mut kept: Vec<RetainedBackup> = entries
         .filter_map(|entry| {
-            Some(KeptBackup {
+            Some(RetainedBackup {
                 at: time_of(entry.file_name().to_str()?)?,
                 place: entry.path().display().to_string(),
                 keep,
@@ -87,7 +87,7 @@ mod tests {
         let make = |name: &str| std::fs::create_dir(folder.path().join(name)).expect("new");
         for day in 1..=4 {
             let now = Timestamp::from_second(day * 86_400).expect("a time");
-            std::fs::create_dir(place(folder.path(), now)).expect("new");
+            std::fs::create_dir(backup_path(folder.path(), now)).expect("new");
         }
         make("1970-01-02T000000Z.partial-77");
         make("before-the-move");
@@ -104,7 +104,7 @@ mod tests {
             "before-the-move",
         ];
         assert_eq!(left, wanted);
-        let kept = kept(folder.path(), 2);
+        let kept = list_retained(folder.path(), 2);
         let times: Vec<u64> = kept.iter().map(|one| one.at.0).collect();
         assert_eq!(times, [3 * 86_400_000, 4 * 86_400_000]);
         assert!(kept[0].place.ends_with("/1970-01-04T000000Z"));

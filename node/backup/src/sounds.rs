@@ -5,25 +5,25 @@ use std::path::Path;
 use strowger_core::ids::NodeId;
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::{decode_row, encode_row};
-use strowger_core::voicemail::mailbox::MessageRow;
+use strowger_core::voicemail::mailbox::VoicemailRow;
 use strowger_platform::secrets::{SealKey, Vault};
 
-use super::messages::Samples;
+use super::messages::SampleCounts;
 
 /// The audio that a backup has, and the audio that it lacks.
-pub(super) struct Sounds {
+pub(super) struct RestoredAudio {
     /// The node that has the messages now.
     node: NodeId,
-    messages: Samples,
+    messages: SampleCounts,
     /// Recordings of calls that had sound.
     recordings: u64,
     /// Messages without sound.
     silent: u64,
 }
 
-impl Sounds {
+impl RestoredAudio {
     /// `messages` is the audio that was restored to `node`.
-    pub(super) fn new(node: NodeId, messages: Samples) -> Self {
+    pub(super) fn new(node: NodeId, messages: SampleCounts) -> Self {
         Self {
             node,
             messages,
@@ -34,7 +34,7 @@ impl Sounds {
 
     /// The row of a recording as the new cluster has it: its key is sealed anew, and its only copy is the restored one.
     /// Without the old cluster's key nobody can hear it any more.
-    pub(super) fn recording(
+    pub(super) fn rewrite_recording(
         &mut self,
         vault: &Vault,
         old: Option<&SealKey>,
@@ -43,7 +43,7 @@ impl Sounds {
         let Some(row) = decode_row::<RecordingRow>(&value) else {
             return value;
         };
-        let key = old.and_then(|old| vault.reseal_sound_key(old, row.id, &row.key));
+        let key = old.and_then(|old| vault.reseal_audio_key(old, row.id, &row.key));
         let samples = self.messages.get(&row.id).copied();
         if !row.is_message && row.samples > 0 && samples.is_none() && row.archived().is_none() {
             self.recordings += 1;
@@ -58,19 +58,19 @@ impl Sounds {
     }
 
     /// The row of a message, which says whether its sound is lost.
-    pub(super) fn message(&mut self, value: Vec<u8>) -> Vec<u8> {
-        let Some(row) = decode_row::<MessageRow>(&value) else {
+    pub(super) fn rewrite_voicemail(&mut self, value: Vec<u8>) -> Vec<u8> {
+        let Some(row) = decode_row::<VoicemailRow>(&value) else {
             return value;
         };
         let is_lost = !self.messages.contains_key(&row.id);
         if row.is_message() && is_lost {
             self.silent += 1;
         }
-        encode_row(&MessageRow { is_lost, ..row })
+        encode_row(&VoicemailRow { is_lost, ..row })
     }
 
     /// Says which sounds are not there.
-    pub(super) fn tell(&self, data: &Path) {
+    pub(super) fn report_missing(&self, data: &Path) {
         if self.recordings > 0 {
             eprintln!(
                 "the audio of {} call recordings is not in this backup. If you have an old node's \
@@ -99,10 +99,10 @@ mod tests {
     use super::*;
 
     /// The sounds of a backup with the message 8, restored to the node 3.
-    fn sounds() -> Sounds {
-        Sounds {
+    fn sounds() -> RestoredAudio {
+        RestoredAudio {
             node: NodeId(3),
-            messages: Samples::from([(RecordingId(8), 400)]),
+            messages: SampleCounts::from([(RecordingId(8), 400)]),
             recordings: 0,
             silent: 0,
         }
@@ -119,9 +119,9 @@ mod tests {
                     "hidden": false},
                 "left_at": 1, "ended_at": 9, "heard_at": null,
             });
-            let row: MessageRow = serde_json::from_value(row).expect("a message");
-            let kept = sounds.message(encode_row(&row));
-            let kept = decode_row::<MessageRow>(&kept).expect("a message");
+            let row: VoicemailRow = serde_json::from_value(row).expect("a message");
+            let kept = sounds.rewrite_voicemail(encode_row(&row));
+            let kept = decode_row::<VoicemailRow>(&kept).expect("a message");
             assert_eq!(kept.is_lost, !is_there, "{id}");
             let row = json!({
                 "id": id, "call": 1, "tenant": "t", "from": "1", "to": "1001", "queue": null, "agents": [],
@@ -129,7 +129,7 @@ mod tests {
                 "samples": 500, "is_message": true,
             });
             let row: RecordingRow = serde_json::from_value(row).expect("a recording");
-            let kept = sounds.recording(&vault, None, encode_row(&row));
+            let kept = sounds.rewrite_recording(&vault, None, encode_row(&row));
             let kept = decode_row::<RecordingRow>(&kept).expect("a recording");
             let (copies, samples) = if is_there {
                 (BTreeSet::from([NodeId(3)]), 400)
@@ -159,7 +159,7 @@ mod tests {
             ended_at: Some(TimeMs(9)),
             is_held: true,
             review: None,
-            key: old.new_sound_key(id),
+            key: old.new_audio_key(id),
             copies: BTreeSet::from([NodeId(1)]),
             samples: 9,
             is_message: false,
@@ -169,14 +169,14 @@ mod tests {
             answers: None,
             client: None,
         };
-        let key = old.sound_key(id, &row.key).expect("its own");
+        let key = old.open_audio_key(id, &row.key).expect("its own");
         let sealed = key.seal(b"place", b"sound");
         let restored = |old: Option<&SealKey>| {
-            let row = sounds().recording(&new, old, encode_row(&row));
+            let row = sounds().rewrite_recording(&new, old, encode_row(&row));
             let row = decode_row::<RecordingRow>(&row).expect("a recording");
             assert!(row.is_held && row.copies.is_empty(), "nobody has it yet");
             assert_eq!(row.samples, 9, "there was sound");
-            let key = new.sound_key(id, &row.key)?;
+            let key = new.open_audio_key(id, &row.key)?;
             key.open(b"place", &sealed)
         };
         let old_key = SealKey::parse(&old.export_key()).expect("a key");

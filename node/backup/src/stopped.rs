@@ -13,8 +13,8 @@ use strowger_platform::blobs::BlobStore;
 use strowger_recording::chunk;
 use strowger_recording::store::Store;
 
-use crate::messages::Spoken;
-use crate::take::{Files, LeftOut, Next};
+use crate::messages::ReferencedAudio;
+use crate::take::{BackupFiles, OmittedAudio, WriteTarget};
 use crate::{FileHash, Manifest, export};
 
 /// Writes the backup into `folder`, except for the manifest.
@@ -23,15 +23,15 @@ pub(crate) fn write(
     (data, identity): (&Path, &Identity),
     folder: &Path,
     with_recordings: bool,
-) -> Result<(Manifest, LeftOut), String> {
+) -> Result<(Manifest, OmittedAudio), String> {
     let text = |error: std::io::Error| error.to_string();
     let replay = catch_up(node, NodeId(identity.node))?;
     let rows = folder.join("rows");
     let exported = export::rows(&replay, AsOf::Applied, &rows)?;
-    let mut files = Files::new(folder).map_err(text)?;
+    let mut files = BackupFiles::new(folder).map_err(text)?;
     files
         .whole
-        .push(FileHash::of(folder, "rows").map_err(text)?);
+        .push(FileHash::compute(folder, "rows").map_err(text)?);
     for id in &exported.blobs {
         // `BlobStore::read` would delete a corrupt file.
         let content = std::fs::read(BlobStore::new(data.join("blobs")).path(*id)).ok();
@@ -45,8 +45,8 @@ pub(crate) fn write(
         )?;
         files.end().map_err(text)?;
     }
-    let mut spoken = Spoken::default();
-    RowsFile::read(&rows, |table, _, value| spoken.note_row(table, value)).map_err(text)?;
+    let mut spoken = ReferencedAudio::default();
+    RowsFile::read(&rows, |table, _, value| spoken.visit_row(table, value)).map_err(text)?;
     if with_recordings {
         spoken.messages.append(&mut spoken.recordings);
     }
@@ -65,7 +65,7 @@ pub(crate) fn write(
         "the node is stopped: this backup has its data as of {}; other nodes may have newer data",
         exported.meta.now
     );
-    let left_out = LeftOut {
+    let left_out = OmittedAudio {
         recordings: spoken.recordings.len() as u64,
         silent,
         roomless: files.roomless,
@@ -100,7 +100,7 @@ fn catch_up(node: &RawStore, id: NodeId) -> Result<Replay, String> {
             entries.len() - applied
         );
     }
-    if let Some(index) = state.read().diverged(id) {
+    if let Some(index) = state.read().diverged_at(id) {
         return Err(format!(
             "this node's state diverged from the cluster's at entry {index}"
         ));
@@ -109,12 +109,12 @@ fn catch_up(node: &RawStore, id: NodeId) -> Result<Replay, String> {
 }
 
 /// Returns the number of intact samples.
-fn copy_audio(store: &Store, id: RecordingId, files: &mut Files<'_>) -> Result<u64, String> {
-    files.next = Next::Message(id);
+fn copy_audio(store: &Store, id: RecordingId, files: &mut BackupFiles<'_>) -> Result<u64, String> {
+    files.next = WriteTarget::Message(id);
     let (mut samples, mut padding) = (0, 0);
-    for (number, place) in store.passages(id) {
-        let stored = store.passage(id, number).unwrap_or_default();
-        if let Some(passage) = chunk::whole(id, &stored) {
+    for (number, place) in store.chunks(id) {
+        let stored = store.read_chunk(id, number).unwrap_or_default();
+        if let Some(passage) = chunk::verified_bytes(id, &stored) {
             files.add(&vec![0; padding])?;
             files.add(passage)?;
             padding = chunk::BYTES - passage.len();

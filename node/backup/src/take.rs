@@ -12,19 +12,19 @@ use strowger_cluster::OpenError;
 use strowger_cluster::copy::RowsFile;
 use strowger_cluster::identity::Identity;
 use strowger_cluster::offline::RawStore;
-use strowger_core::cluster::host::{Disk, KeptBackup};
+use strowger_core::cluster::host::{DiskStatus, RetainedBackup};
 use strowger_core::ids::RecordingId;
 use strowger_platform::alarms::wall;
 use strowger_platform::config::NodeConfig;
-use strowger_platform::disk::Room;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::disk::DiskSpace;
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::secrets::Vault;
 use strowger_platform::{backup_status, bootstrap, runtime};
 use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
 use tokio::net::unix::pipe;
 
 use super::manifest::{FORMAT, FileHash, Manifest};
-use super::wire::{End, Head, Kind};
+use super::wire::{BackupFrameKind, BackupHeader, BackupTrailer};
 use super::{series, stopped};
 use crate::limits;
 
@@ -56,7 +56,7 @@ pub struct BackupOptions {
 ///
 /// # Errors
 /// [`code::BACKUP_FAILED`], or the node's own error. No folder is left under the name.
-pub fn backup(options: &BackupOptions) -> Result<(), Fault> {
+pub fn backup(options: &BackupOptions) -> Result<(), OperatorError> {
     runtime::run(take_and_prune(options))
 }
 
@@ -66,15 +66,15 @@ enum Source<'a> {
     Stopped(&'a Path, RawStore),
 }
 
-fn unreadable(data: &Path, why: &dyn std::fmt::Display) -> Fault {
+fn unreadable(data: &Path, why: &dyn std::fmt::Display) -> OperatorError {
     let next = "inspect it with `strowgerd doctor --data DIR`, or back up another node";
-    Fault::new(code::BACKUP_FAILED, why.to_string(), next).at(data.display().to_string())
+    OperatorError::new(code::BACKUP_FAILED, why.to_string(), next).at(data.display().to_string())
 }
 
-async fn take_and_prune(options: &BackupOptions) -> Result<(), Fault> {
+async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
     if let Some(data) = &options.data {
         let store = RawStore::open(data).map_err(|error| match error {
-            OpenError::Locked(_) => Fault::new(
+            OpenError::Locked(_) => OperatorError::new(
                 code::BACKUP_FAILED,
                 "the node is running",
                 "use --config instead of --data",
@@ -95,36 +95,36 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), Fault> {
         };
         take(source, options, &options.to).await?;
         let place = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
-        let taken = KeptBackup {
+        let taken = RetainedBackup {
             at,
             place: place.display().to_string(),
             keep: 0,
         };
-        backup_status::leave(&config.data, Ok(vec![taken]));
+        backup_status::record_attempt(&config.data, Ok(vec![taken]));
         return Ok(());
     };
-    let place = series::place(&options.to, jiff::Timestamp::now());
+    let place = series::backup_path(&options.to, jiff::Timestamp::now());
     let taken = take(Source::Running(&config), options, &place).await;
     // These are taken by a timer. Somebody who takes one by hand sees the error.
     let by_timer = !std::io::stderr().is_terminal();
     if let Some(fault) = taken.as_ref().err().filter(|_| by_timer) {
-        backup_status::leave(&config.data, Err(fault));
+        backup_status::record_attempt(&config.data, Err(fault));
     }
     taken?;
     let pruned = series::prune(&options.to, usize::from(keep), &place);
     let folder = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
-    backup_status::leave(&config.data, Ok(series::kept(&folder, keep)));
+    backup_status::record_attempt(&config.data, Ok(series::list_retained(&folder, keep)));
     pruned.map_err(|error| {
         let what = format!("backup succeeded, but old backups could not be deleted: {error}");
         let next = "delete them manually";
-        Fault::new(code::BACKUP_FAILED, what, next).at(options.to.display().to_string())
+        OperatorError::new(code::BACKUP_FAILED, what, next).at(options.to.display().to_string())
     })
 }
 
-async fn take(source: Source<'_>, options: &BackupOptions, to: &Path) -> Result<(), Fault> {
+async fn take(source: Source<'_>, options: &BackupOptions, to: &Path) -> Result<(), OperatorError> {
     let refused = |what: String| {
         let next = "specify a new directory on a disk with enough free space";
-        Fault::new(code::BACKUP_FAILED, what, next).at(to.display().to_string())
+        OperatorError::new(code::BACKUP_FAILED, what, next).at(to.display().to_string())
     };
     if to.exists() {
         return Err(refused("the destination already exists".to_owned()));
@@ -180,11 +180,11 @@ async fn take(source: Source<'_>, options: &BackupOptions, to: &Path) -> Result<
         }
         named().map_err(|error| refused(error.to_string()))?;
         if options.key_to.is_some() {
-            backup_status::key_saved(data);
+            backup_status::record_key_saved(data);
         }
         Ok((manifest, left_out))
     };
-    let (manifest, left_out): (Manifest, LeftOut) = match written.await {
+    let (manifest, left_out): (Manifest, OmittedAudio) = match written.await {
         Ok(written) => written,
         Err(fault) => {
             // The files are useless, and nobody would take the folder's temporary name for a
@@ -209,7 +209,7 @@ async fn take(source: Source<'_>, options: &BackupOptions, to: &Path) -> Result<
 
 /// Sounds that are not in a backup, although the rows speak of them.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LeftOut {
+pub(crate) struct OmittedAudio {
     /// Recordings of calls.
     pub(crate) recordings: u64,
     /// Messages in mailboxes that no machine has, or none that answers.
@@ -218,7 +218,7 @@ pub(crate) struct LeftOut {
     pub(crate) roomless: u64,
 }
 
-impl LeftOut {
+impl OmittedAudio {
     /// Says so on standard error.
     fn tell(self) {
         if self.recordings > 0 {
@@ -255,14 +255,14 @@ fn write_key(path: &Path, key: &str) -> std::io::Result<()> {
     file.sync_all()
 }
 
-fn unreachable(config: &NodeConfig, why: impl std::fmt::Display) -> Fault {
+fn unreachable(config: &NodeConfig, why: impl std::fmt::Display) -> OperatorError {
     let what = format!("the node is unreachable: {why}");
-    let fault = Fault::new(
+    let fault = OperatorError::new(
         code::BACKUP_FAILED,
         what,
         "start the node, or specify another node file",
     );
-    Fault {
+    OperatorError {
         exit: strowger_platform::fault::Exit::Unreachable,
         ..fault.at(config.file.display().to_string())
     }
@@ -274,16 +274,15 @@ async fn request(
     identity: &Identity,
     token: &str,
     with_recordings: bool,
-) -> Result<ureq::Body, Fault> {
+) -> Result<ureq::Body, OperatorError> {
     let address = std::net::SocketAddr::new(config.listen.address, config.listen.api);
     let scheme = if address.ip().is_loopback() {
         "http"
     } else {
         "https"
     };
-    let agent = strowger_platform::http_client::agent(&[CertificateDer::from(
-        identity.authority_certificate(),
-    )]);
+    let agent =
+        strowger_platform::http_client::agent(&[CertificateDer::from(identity.ca_certificate())]);
     let query = if with_recordings {
         "?recordings=true"
     } else {
@@ -308,7 +307,7 @@ async fn request(
         .read_json()
         .map_err(|_| unreachable(config, head.status))?;
     let message = format!("{}: {}", error.code, error.what);
-    Err(Fault::of(
+    Err(OperatorError::from_error(
         code::BACKUP_FAILED,
         &message,
         error.next.unwrap_or_default(),
@@ -330,13 +329,13 @@ async fn receive(
     token: &str,
     folder: &Path,
     with_recordings: bool,
-) -> Result<(Manifest, LeftOut), Fault> {
+) -> Result<(Manifest, OmittedAudio), OperatorError> {
     let body = request(config, identity, token, with_recordings).await?;
     let mut stream = BufReader::new(pipe(body).map_err(|error| unreachable(config, error))?);
     let taken = write_frames(&mut stream, folder).await;
     taken.map_err(|why| {
         let next = "check the node's log and retry";
-        Fault::new(code::BACKUP_FAILED, why, next).at(config.file.display().to_string())
+        OperatorError::new(code::BACKUP_FAILED, why, next).at(config.file.display().to_string())
     })
 }
 
@@ -344,14 +343,14 @@ async fn receive(
 const PARTS: [&str; 2] = ["blobs", "messages"];
 
 /// A file being written, with its hash.
-pub(crate) struct Writing {
+pub(crate) struct HashingWriter {
     path: String,
     file: File,
     hasher: blake3::Hasher,
     bytes: u64,
 }
 
-impl Writing {
+impl HashingWriter {
     fn begin(folder: &Path, path: String) -> std::io::Result<Self> {
         Ok(Self {
             file: File::create_new(folder.join(&path))?,
@@ -379,11 +378,11 @@ impl Writing {
 }
 
 /// The place of the next bytes.
-pub(crate) enum Next {
+pub(crate) enum WriteTarget {
     /// None are expected.
     Nothing,
     /// A file that has been begun.
-    File(Box<Writing>),
+    File(Box<HashingWriter>),
     /// A message, whose file begins with its sound: one without gets none.
     Message(RecordingId),
     /// A message for which there is no room.
@@ -391,15 +390,15 @@ pub(crate) enum Next {
 }
 
 /// The files of a backup behind its rows, as they come.
-pub(crate) struct Files<'f> {
+pub(crate) struct BackupFiles<'f> {
     folder: &'f Path,
     pub(crate) whole: Vec<FileHash>,
-    pub(crate) next: Next,
+    pub(crate) next: WriteTarget,
     /// Messages for which there was no room.
     pub(crate) roomless: u64,
 }
 
-impl<'f> Files<'f> {
+impl<'f> BackupFiles<'f> {
     pub(crate) fn new(folder: &'f Path) -> std::io::Result<Self> {
         PARTS
             .iter()
@@ -407,7 +406,7 @@ impl<'f> Files<'f> {
         Ok(Self {
             folder,
             whole: Vec::new(),
-            next: Next::Nothing,
+            next: WriteTarget::Nothing,
             roomless: 0,
         })
     }
@@ -420,33 +419,33 @@ impl<'f> Files<'f> {
     }
 
     pub(crate) fn begin(&mut self, path: String) -> std::io::Result<()> {
-        let file = Writing::begin(self.folder, path)?;
-        self.next = Next::File(Box::new(file));
+        let file = HashingWriter::begin(self.folder, path)?;
+        self.next = WriteTarget::File(Box::new(file));
         Ok(())
     }
 
     /// The present file is whole, if there is one.
     pub(crate) fn end(&mut self) -> std::io::Result<()> {
-        if let Next::File(file) = std::mem::replace(&mut self.next, Next::Nothing) {
+        if let WriteTarget::File(file) = std::mem::replace(&mut self.next, WriteTarget::Nothing) {
             self.whole.push(file.finish()?);
         }
         Ok(())
     }
 
     pub(crate) fn add(&mut self, bytes: &[u8]) -> Result<(), String> {
-        if let Next::Message(id) = self.next {
+        if let WriteTarget::Message(id) = self.next {
             if has_room(self.folder) {
                 let begun = self.begin(format!("messages/{id}"));
                 begun.map_err(|error| error.to_string())?;
             } else {
                 self.roomless += 1;
-                self.next = Next::Roomless;
+                self.next = WriteTarget::Roomless;
             }
         }
         match &mut self.next {
-            Next::File(file) => file.add(bytes).map_err(|error| error.to_string()),
-            Next::Roomless => Ok(()),
-            Next::Nothing | Next::Message(_) => {
+            WriteTarget::File(file) => file.add(bytes).map_err(|error| error.to_string()),
+            WriteTarget::Roomless => Ok(()),
+            WriteTarget::Nothing | WriteTarget::Message(_) => {
                 Err("unexpected file data in the backup stream".to_owned())
             }
         }
@@ -456,13 +455,13 @@ impl<'f> Files<'f> {
 /// True if messages leave the disk as much room as a node wants that has its data there. Callers may have spoken
 /// gigabytes, and without room a node takes no more calls.
 fn has_room(folder: &Path) -> bool {
-    Room::of(folder).is_ok_and(|room| room.judge(Disk::Fine) == Disk::Fine)
+    DiskSpace::measure(folder).is_ok_and(|room| room.classify(DiskStatus::Fine) == DiskStatus::Fine)
 }
 
 async fn frame(
     stream: &mut (impl AsyncRead + Unpin),
     hasher: &mut blake3::Hasher,
-) -> Result<(Kind, Vec<u8>, blake3::Hash), String> {
+) -> Result<(BackupFrameKind, Vec<u8>, blake3::Hash), String> {
     let before = hasher.finalize();
     let mut head = [0; 5];
     let reading = async {
@@ -481,7 +480,7 @@ async fn frame(
     let (kind, content) = read.map_err(|error| format!("the node aborted the backup: {error}"))?;
     hasher.update(&head);
     hasher.update(&content);
-    let kind = Kind::from_byte(kind).ok_or("unknown frame type")?;
+    let kind = BackupFrameKind::from_byte(kind).ok_or("unknown frame type")?;
     Ok((kind, content, before))
 }
 
@@ -493,56 +492,56 @@ fn parse<T: DeserializeOwned>(content: &[u8]) -> Result<T, String> {
 async fn write_frames(
     stream: &mut (impl AsyncRead + Unpin),
     folder: &Path,
-) -> Result<(Manifest, LeftOut), String> {
+) -> Result<(Manifest, OmittedAudio), String> {
     let said = |error: std::io::Error| error.to_string();
     let mut hasher = blake3::Hasher::new();
     let (kind, content, _) = frame(stream, &mut hasher).await?;
-    if kind != Kind::Head {
+    if kind != BackupFrameKind::Head {
         return Err("the backup stream has no header".to_owned());
     }
-    let head: Head = parse(&content)?;
+    let head: BackupHeader = parse(&content)?;
     let rows_path = folder.join("rows");
     let mut rows = Some(RowsFile::create(&rows_path).map_err(said)?);
-    let mut files = Files::new(folder).map_err(said)?;
-    let end: End = loop {
+    let mut files = BackupFiles::new(folder).map_err(said)?;
+    let end: BackupTrailer = loop {
         let (kind, content, before) = frame(stream, &mut hasher).await?;
-        if kind != Kind::Rows
+        if kind != BackupFrameKind::Rows
             && let Some(rows) = rows.take()
         {
             rows.finish().map_err(said)?;
-            let hash = FileHash::of(folder, "rows");
+            let hash = FileHash::compute(folder, "rows");
             files.whole.push(hash.map_err(said)?);
         }
-        if kind != Kind::Piece {
+        if kind != BackupFrameKind::Piece {
             files.end().map_err(said)?;
         }
         match kind {
-            Kind::Rows => match &mut rows {
+            BackupFrameKind::Rows => match &mut rows {
                 Some(rows) => rows.add(&content).map_err(said)?,
                 None => return Err("unexpected rows in the backup stream".to_owned()),
             },
-            Kind::Blob => {
+            BackupFrameKind::Blob => {
                 let path = format!("blobs/{}", hex::encode(&content));
                 files.begin(path).map_err(said)?;
             }
-            Kind::Message => {
+            BackupFrameKind::Message => {
                 let id: Result<[u8; 8], _> = content.try_into();
                 let id = id.map_err(|_| "invalid voicemail or recording ID")?;
-                files.next = Next::Message(RecordingId(u64::from_be_bytes(id)));
+                files.next = WriteTarget::Message(RecordingId(u64::from_be_bytes(id)));
             }
-            Kind::Piece => files.add(&content)?,
-            Kind::End => {
-                let end: End = parse(&content)?;
+            BackupFrameKind::Piece => files.add(&content)?,
+            BackupFrameKind::End => {
+                let end: BackupTrailer = parse(&content)?;
                 if before.to_hex().as_str() != end.blake3 {
                     return Err("checksum mismatch in the backup stream".to_owned());
                 }
                 break end;
             }
-            Kind::Head => return Err("duplicate header in the backup stream".to_owned()),
+            BackupFrameKind::Head => return Err("duplicate header in the backup stream".to_owned()),
         }
     };
     files.sync().map_err(said)?;
-    let left_out = LeftOut {
+    let left_out = OmittedAudio {
         recordings: end.recordings,
         silent: end.silent,
         roomless: files.roomless,
@@ -550,7 +549,7 @@ async fn write_frames(
     Ok((manifest_of(head, end, files.whole), left_out))
 }
 
-fn manifest_of(head: Head, end: End, files: Vec<FileHash>) -> Manifest {
+fn manifest_of(head: BackupHeader, end: BackupTrailer, files: Vec<FileHash>) -> Manifest {
     Manifest {
         format: FORMAT,
         cluster: head.cluster,
@@ -568,12 +567,12 @@ fn manifest_of(head: Head, end: End, files: Vec<FileHash>) -> Manifest {
 
 #[cfg(test)]
 mod tests {
-    use strowger_cluster::copy::Taken;
+    use strowger_cluster::copy::CopyPosition;
 
     use super::*;
 
     /// Adds a frame, as a node sends it.
-    fn send(sent: &mut Vec<u8>, kind: Kind, content: &[u8]) {
+    fn send(sent: &mut Vec<u8>, kind: BackupFrameKind, content: &[u8]) {
         let length = u32::try_from(content.len()).expect("it is short");
         sent.push(kind as u8);
         sent.extend(length.to_be_bytes());
@@ -583,11 +582,11 @@ mod tests {
     #[tokio::test]
     async fn message_without_sound_gets_no_file() {
         let folder = tempfile::tempdir().expect("a folder");
-        let head = Head {
+        let head = BackupHeader {
             cluster: String::new(),
             name: String::new(),
             node: 1,
-            taken: Taken {
+            taken: CopyPosition {
                 term: 1,
                 leader: 1,
                 index: 9,
@@ -597,12 +596,12 @@ mod tests {
         };
         let mut sent = Vec::new();
         let head = serde_json::to_vec(&head).expect("JSON");
-        send(&mut sent, Kind::Head, &head);
-        send(&mut sent, Kind::Message, &7_u64.to_be_bytes());
-        send(&mut sent, Kind::Message, &8_u64.to_be_bytes());
-        send(&mut sent, Kind::Piece, b"some");
-        send(&mut sent, Kind::Piece, b"sound");
-        let end = End {
+        send(&mut sent, BackupFrameKind::Head, &head);
+        send(&mut sent, BackupFrameKind::Message, &7_u64.to_be_bytes());
+        send(&mut sent, BackupFrameKind::Message, &8_u64.to_be_bytes());
+        send(&mut sent, BackupFrameKind::Piece, b"some");
+        send(&mut sent, BackupFrameKind::Piece, b"sound");
+        let end = BackupTrailer {
             rows: 0,
             state_hash: String::new(),
             feature_level: 1,
@@ -611,10 +610,10 @@ mod tests {
             silent: 1,
         };
         let end = serde_json::to_vec(&end).expect("JSON");
-        send(&mut sent, Kind::End, &end);
+        send(&mut sent, BackupFrameKind::End, &end);
         let written = write_frames(&mut sent.as_slice(), folder.path()).await;
         let (manifest, left_out) = written.expect("it is whole");
-        let messages = manifest.messages();
+        let messages = manifest.voicemails();
         let messages: Vec<_> = messages.map(|one| (one.path.as_str(), one.bytes)).collect();
         let path = format!("messages/{}", RecordingId(8));
         assert_eq!(messages, [(path.as_str(), 9)]);

@@ -5,24 +5,24 @@ use std::sync::Arc;
 
 use axum::body::{Body, Bytes};
 use serde::{Deserialize, Serialize};
-use strowger_cluster::copy::Taken;
+use strowger_cluster::copy::CopyPosition;
 use strowger_core::cluster::meta::MetaRow;
 use strowger_core::ids::{BlobId, RecordingId};
 use strowger_core::ports::Table;
 use strowger_core::state::decode_row;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_recording::layout::Layout;
 use strowger_recording::{catalog, chunk};
 use strowger_service::NodeContext;
 use tokio::sync::mpsc;
 
-use super::messages::Spoken;
+use super::messages::ReferencedAudio;
 use crate::limits;
 
 /// The kind of a frame's content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub(super) enum Kind {
+pub(super) enum BackupFrameKind {
     /// [`Head`], first.
     Head = 1,
     /// Encoded rows.
@@ -37,7 +37,7 @@ pub(super) enum Kind {
     Message = 6,
 }
 
-impl Kind {
+impl BackupFrameKind {
     pub(super) fn from_byte(byte: u8) -> Option<Self> {
         let all = [
             Self::Head,
@@ -53,18 +53,18 @@ impl Kind {
 
 /// Which cluster and entry the backup is of.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Head {
+pub(super) struct BackupHeader {
     pub(super) cluster: String,
     pub(super) name: String,
     pub(super) node: u64,
-    pub(super) taken: Taken,
+    pub(super) taken: CopyPosition,
     pub(super) version: String,
     pub(super) taken_at: String,
 }
 
 /// Sent after everything else.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct End {
+pub(super) struct BackupTrailer {
     pub(super) rows: u64,
     pub(super) state_hash: String,
     pub(super) feature_level: u32,
@@ -84,23 +84,27 @@ pub(super) struct End {
 /// # Errors
 /// [`code::BUSY`] while another backup is taken, [`code::REFUSED`] if the node is fenced off
 /// or has applied nothing.
-pub async fn stream(context: &Arc<NodeContext>, with_recordings: bool) -> Result<Body, Fault> {
+pub async fn stream(
+    context: &Arc<NodeContext>,
+    with_recordings: bool,
+) -> Result<Body, OperatorError> {
     let place = Arc::clone(&context.backups).try_acquire_owned();
     let place = place.map_err(|_| {
         let next = "wait for it to finish";
-        Fault::new(
+        OperatorError::new(
             code::BUSY,
             "a backup of this node is already in progress",
             next,
         )
     })?;
-    if let Some(why) = context.cluster.fenced_off() {
+    if let Some(why) = context.cluster.fence_reason() {
         let next = "use a healthy node";
-        return Err(Fault::of(code::REFUSED, &why, next));
+        return Err(OperatorError::from_error(code::REFUSED, &why, next));
     }
-    let blobs = context.named_blobs();
-    let copy = context.cluster.copy().await;
-    let copy = copy.map_err(|error| Fault::of(code::REFUSED, &error, "try another node"))?;
+    let blobs = context.referenced_blobs();
+    let copy = context.cluster.copy_rows().await;
+    let copy =
+        copy.map_err(|error| OperatorError::from_error(code::REFUSED, &error, "try another node"))?;
     let (give, take) = mpsc::channel::<Result<Bytes, std::io::Error>>(4);
     let context = Arc::clone(context);
     tokio::spawn(async move {
@@ -132,7 +136,7 @@ struct Sender {
 }
 
 impl Sender {
-    async fn frame(&mut self, kind: Kind, content: &[u8]) -> Result<(), String> {
+    async fn frame(&mut self, kind: BackupFrameKind, content: &[u8]) -> Result<(), String> {
         let length = u32::try_from(content.len()).map_err(|error| error.to_string())?;
         let mut frame = Vec::with_capacity(5 + content.len());
         frame.push(kind as u8);
@@ -145,7 +149,11 @@ impl Sender {
             .map_err(|_| "the client disconnected".to_owned())
     }
 
-    async fn json(&mut self, kind: Kind, content: &impl Serialize) -> Result<(), String> {
+    async fn json(
+        &mut self,
+        kind: BackupFrameKind,
+        content: &impl Serialize,
+    ) -> Result<(), String> {
         let text = serde_json::to_vec(content).map_err(|error| error.to_string())?;
         self.frame(kind, &text).await
     }
@@ -158,44 +166,44 @@ async fn send(
     with_recordings: bool,
     sender: &mut Sender,
 ) -> Result<(), String> {
-    let head = Head {
+    let head = BackupHeader {
         cluster: context.cluster.cluster_id().to_string(),
         name: context.cluster.name().to_owned(),
         node: context.cluster.node(),
-        taken: copy.taken(),
+        taken: copy.position(),
         version: context.cluster.build().to_string(),
         taken_at: context.now().rfc3339(),
     };
-    sender.json(Kind::Head, &head).await?;
+    sender.json(BackupFrameKind::Head, &head).await?;
     let mut rows = 0;
     let mut meta: Option<MetaRow> = None;
-    let mut spoken = Spoken::default();
+    let mut spoken = ReferencedAudio::default();
     while let Some(some) = copy.next().await.map_err(|error| error.to_string())? {
         rows += some.rows();
         if let Some(found) = some.find(Table::Meta, strowger_core::cluster::meta::META_KEY) {
             meta = decode_row(found);
         }
-        spoken.note(&some);
-        sender.frame(Kind::Rows, &some.encoded()).await?;
+        spoken.visit_rows(&some);
+        sender.frame(BackupFrameKind::Rows, &some.encoded()).await?;
     }
     drop(copy);
     let meta = meta.ok_or("the cluster state is not initialised yet")?;
     // Newer sites may name further sound files, which do no harm. Those of sites that were
     // replaced since are in the list already.
-    blobs.extend(context.named_blobs());
+    blobs.extend(context.referenced_blobs());
     for id in blobs {
         let bytes = context.blobs.store().get(id).await;
         let bytes = bytes.ok_or_else(|| format!("audio file {id} is missing on this node"))?;
-        sender.frame(Kind::Blob, &id.0).await?;
+        sender.frame(BackupFrameKind::Blob, &id.0).await?;
         for piece in bytes.chunks(limits::BLOB_PIECE_BYTES) {
-            sender.frame(Kind::Piece, piece).await?;
+            sender.frame(BackupFrameKind::Piece, piece).await?;
         }
     }
     if with_recordings {
         spoken.messages.append(&mut spoken.recordings);
     }
     let silent = send_messages(context, &spoken.messages, sender).await?;
-    let end = End {
+    let end = BackupTrailer {
         rows,
         state_hash: hex::encode(meta.hash),
         feature_level: meta.feature_level,
@@ -203,7 +211,7 @@ async fn send(
         recordings: spoken.recordings.len() as u64,
         silent,
     };
-    sender.json(Kind::End, &end).await
+    sender.json(BackupFrameKind::End, &end).await
 }
 
 /// Sends the sound of these messages, passage by passage: all together they may be gigabytes. Returns how many are not
@@ -216,12 +224,14 @@ async fn send_messages(
     let cluster = &context.cluster;
     let mut silent = 0;
     for id in all {
-        if !catalog::is_kept(&*cluster.rows(), *id) {
+        if !catalog::row_exists(&*cluster.rows(), *id) {
             // It was deleted meanwhile. Somebody who was erased is to be in no new backup.
             continue;
         }
         // Also if nothing follows: a node that does not answer is waited for, and the reader has to hear something.
-        sender.frame(Kind::Message, &id.0.to_be_bytes()).await?;
+        sender
+            .frame(BackupFrameKind::Message, &id.0.to_be_bytes())
+            .await?;
         let layout = Layout::find(cluster, *id).await;
         let (mut sent, count) = (0, layout.parts.len());
         for part in &layout.parts {
@@ -237,7 +247,7 @@ async fn send_messages(
             if sent < count {
                 passage.resize(chunk::BYTES, 0);
             }
-            sender.frame(Kind::Piece, &passage).await?;
+            sender.frame(BackupFrameKind::Piece, &passage).await?;
         }
         silent += u64::from(count == 0 || sent < count || layout.damaged_ms() > 0);
     }

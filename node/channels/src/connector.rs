@@ -7,11 +7,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strowger_core::ids::{AccountId, TenantId};
 use strowger_core::site::{AccountSpec, Site};
-use strowger_platform::alarms::{Conditions, Severity};
+use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::fault::{code, printable};
 use strowger_platform::http_client::Credential;
 use strowger_service::NodeContext;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::limits;
@@ -45,7 +45,7 @@ pub struct Session {
 
 /// The alarm of one connector. Dropping it clears the alarm.
 struct Health {
-    conditions: Conditions,
+    conditions: NodeAlarms,
     key: String,
     progress: Mutex<Progress>,
 }
@@ -98,13 +98,13 @@ impl Session {
             let attempted = version();
             let backoff = health.watch(connector.run(&session)).await;
             // A new site version may bring the right password.
-            let reapplied = self.context.cluster.until(|| version() != attempted);
+            let reapplied = self.context.cluster.wait_until(|| version() != attempted);
             let _ = tokio::time::timeout(backoff, reapplied).await;
         }
     }
 
     /// Reports a successful exchange with the server, which clears the alarm.
-    pub fn succeeded(&self) {
+    pub fn report_success(&self) {
         self.health.succeeded();
     }
 
@@ -131,7 +131,7 @@ impl Session {
 }
 
 impl Health {
-    fn new(conditions: &Conditions, key: String) -> Arc<Self> {
+    fn new(conditions: &NodeAlarms, key: String) -> Arc<Self> {
         Arc::new(Self {
             conditions: conditions.clone(),
             key,
@@ -209,12 +209,12 @@ pub fn secret(context: &NodeContext, site: &Site, id: &AccountId) -> Result<Stri
 }
 
 /// A refusal as a connector's error.
-pub(crate) fn reason(refused: Refused) -> String {
+pub(crate) fn reason(refused: ApiError) -> String {
     refused.0.what
 }
 
 /// Applies a timeout to a step of a connector.
-pub(crate) async fn within<T>(
+pub(crate) async fn with_timeout<T>(
     limit: Duration,
     step: impl Future<Output = Result<T, String>>,
 ) -> Result<T, String> {
@@ -237,7 +237,7 @@ mod tests {
 
     #[tokio::test]
     async fn lasting_failures_and_stalls_raise_the_alarm() {
-        let conditions = Conditions::default();
+        let conditions = NodeAlarms::default();
         let health = Health::new(&conditions, "email:support IMAP".to_owned());
         health.succeeded();
         for expected in [(1, 0), (2, 0), (4, 1)] {

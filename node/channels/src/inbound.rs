@@ -1,9 +1,11 @@
 //! Commits an inbound message with its attachments.
 
-use strowger_core::conversation::{Attachment, ConversationChange, ConversationReply, Inbound};
+use strowger_core::conversation::{
+    Attachment, ConversationChange, ConversationReply, InboundMessage,
+};
 use strowger_core::limits::OPEN_CONVERSATIONS;
-use strowger_platform::fault::{Fault, code};
-use strowger_service::error::Refused;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_service::error::ApiError;
 use strowger_service::{NodeContext, conversation};
 
 use crate::attachment::File;
@@ -11,9 +13,9 @@ use crate::attachment::File;
 /// Uploads the files, then commits the message that names them.
 pub(crate) async fn store(
     context: &NodeContext,
-    mut inbound: Inbound,
+    mut inbound: InboundMessage,
     files: Vec<File>,
-) -> Result<ConversationReply, Refused> {
+) -> Result<ConversationReply, ApiError> {
     if !files.is_empty() {
         check(context, inbound.clone(), &files)?;
     }
@@ -26,7 +28,11 @@ pub(crate) async fn store(
 }
 
 /// Anticipates a refusal, so that retries do not fill the disk with orphaned uploads.
-fn check(context: &NodeContext, mut inbound: Inbound, files: &[File]) -> Result<(), Fault> {
+fn check(
+    context: &NodeContext,
+    mut inbound: InboundMessage,
+    files: &[File],
+) -> Result<(), OperatorError> {
     let open = context
         .state
         .read()
@@ -39,7 +45,11 @@ fn check(context: &NodeContext, mut inbound: Inbound, files: &[File]) -> Result<
             "{} has reached the limit of {OPEN_CONVERSATIONS} open conversations",
             inbound.account
         );
-        return Err(Fault::new(code::BUSY, what, "retry when some are closed"));
+        return Err(OperatorError::new(
+            code::BUSY,
+            what,
+            "retry when some are closed",
+        ));
     }
     let sized = |file: &File| Attachment {
         bytes: file.bytes.len() as u64,
@@ -47,5 +57,5 @@ fn check(context: &NodeContext, mut inbound: Inbound, files: &[File]) -> Result<
     };
     inbound.content.attachments = files.iter().map(sized).collect();
     let checked = ConversationChange::Receive(inbound).check();
-    checked.map_err(|what| Fault::new(code::MESSAGE_LIMIT, what, "send a smaller message"))
+    checked.map_err(|what| OperatorError::new(code::MESSAGE_LIMIT, what, "send a smaller message"))
 }

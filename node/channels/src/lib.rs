@@ -17,7 +17,7 @@ use std::sync::Arc;
 use strowger_actors::connector::Driver;
 use strowger_core::conversation::Medium;
 use strowger_core::ids::AccountId;
-use strowger_core::state::Of;
+use strowger_core::state::TenantKey;
 use strowger_service::NodeContext;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -34,7 +34,7 @@ pub fn install(context: &Arc<NodeContext>) {
         let task = context.upgrade().map(|context| {
             let work = context.stop.clone().run_until_cancelled_owned(
                 context.run_job("connector", move |context| {
-                    follow_site(context, Of::<AccountId>::clone(&key))
+                    follow_site(context, TenantKey::<AccountId>::clone(&key))
                 }),
             );
             AbortOnDropHandle::new(runtime.spawn(work))
@@ -50,7 +50,7 @@ pub fn install(context: &Arc<NodeContext>) {
 }
 
 /// Runs an account, and restarts it when its settings change.
-async fn follow_site(context: Arc<NodeContext>, (tenant, id): Of<AccountId>) {
+async fn follow_site(context: Arc<NodeContext>, (tenant, id): TenantKey<AccountId>) {
     loop {
         let session = Session::new(&context, &tenant, &id);
         let spec = session.as_ref().map(|session| &session.spec);

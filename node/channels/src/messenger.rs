@@ -9,13 +9,14 @@ use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use strowger_core::conversation::{
-    Content, ConversationRow, Inbound, Message, Party, SendResult, Sender,
+    ConversationParty, ConversationRow, InboundMessage, Message, MessageContent, MessageSender,
+    SendResult,
 };
 use strowger_core::ids::AccountId;
-use strowger_delivery::http_post::{self, Answer, Post};
+use strowger_delivery::http_post::{self, WebhookClient, WebhookResponse};
 use strowger_platform::egress::signing_key;
-use strowger_platform::http_client::authorities;
-use strowger_service::error::Refused;
+use strowger_platform::http_client::parse_ca_certificates;
+use strowger_service::error::ApiError;
 use strowger_service::{NodeContext, conversation};
 
 use crate::attachment::File;
@@ -54,41 +55,44 @@ impl NewMessage {
     ///
     /// # Errors
     /// When it is invalid or was not committed.
-    pub async fn store(self, context: &NodeContext, account: AccountId) -> Result<Value, Refused> {
+    pub async fn store(self, context: &NodeContext, account: AccountId) -> Result<Value, ApiError> {
         for (field, value) in [("id", &self.id), ("from", &self.from)] {
             if value.trim().is_empty() || value.contains(char::is_control) {
                 let what = format!("`{field}` is empty or contains control characters");
-                return Err(Refused::bad_request(what, "use the messenger's identifier"));
+                return Err(ApiError::bad_request(
+                    what,
+                    "use the messenger's identifier",
+                ));
             }
         }
         let mut files = Vec::new();
         for (index, file) in self.attachments.unwrap_or_default().into_iter().enumerate() {
             let bytes = STANDARD.decode(&file.data).map_err(|why| {
-                Refused::bad_request(
+                ApiError::bad_request(
                     format!("invalid attachments[{index}].data: {why}"),
                     "use padded base64 on one line",
                 )
             })?;
             files.push(File::new(&file.name, &file.media_type, bytes));
         }
-        let content = Content::text(self.text.unwrap_or_default());
+        let content = MessageContent::text(self.text.unwrap_or_default());
         if content.is_empty() && files.is_empty() {
-            return Err(Refused::bad_request(
+            return Err(ApiError::bad_request(
                 "the message is empty",
                 "set `text` or `attachments`",
             ));
         }
-        let from = Party {
+        let from = ConversationParty {
             address: self.from,
             name: self.name.unwrap_or_default(),
-            ..Party::default()
+            ..ConversationParty::default()
         };
-        let message = Inbound {
+        let message = InboundMessage {
             account,
             from,
             content,
             dedup: Some(self.id),
-            ..Inbound::default()
+            ..InboundMessage::default()
         };
         let reply = inbound::store(context, message, files).await?;
         Ok(json!({
@@ -104,10 +108,10 @@ impl Receipt {
     ///
     /// # Errors
     /// When the account has sent no such message, or the receipt was not committed.
-    pub async fn store(self, context: &NodeContext, account: &AccountId) -> Result<(), Refused> {
-        match conversation::receipt(context, account, &self.id, self.error).await? {
+    pub async fn store(self, context: &NodeContext, account: &AccountId) -> Result<(), ApiError> {
+        match conversation::record_receipt(context, account, &self.id, self.error).await? {
             true => Ok(()),
-            false => Err(Refused::not_found(format!("sent message {}", self.id))),
+            false => Err(ApiError::not_found(format!("sent message {}", self.id))),
         }
     }
 }
@@ -120,18 +124,19 @@ impl Connector for Webhook {
 
     async fn run(&self, session: &Session) -> Result<Infallible, String> {
         let spec = &session.spec;
-        let roots = authorities(spec.connector.authorities.as_deref().unwrap_or_default())?;
+        let roots =
+            parse_ca_certificates(spec.connector.authorities.as_deref().unwrap_or_default())?;
         loop {
             let key = signing_key(&session.secret()?).ok_or("invalid secret")?;
-            let client = Post::new(&spec.endpoint, key, spec.connector.inside, &roots);
+            let client = WebhookClient::new(&spec.endpoint, key, spec.connector.inside, &roots);
             let client = Arc::new(client.with_credential(session.credential()));
             // While the bridge is down nothing is claimed, so the outbox keeps its order.
             let ping = json!({"type": "ping", "account": session.name});
             post(&client, format!("ping_{}", session.context.now().0), ping).await?;
             while let Some((row, message)) = session.claim_next(true).await? {
                 let result = match deliver(session, &client, &row, &message).await {
-                    Ok(Answer::Taken) => SendResult::Sent(vec![message.id.to_string()]),
-                    Ok(Answer::Rejected(why)) => {
+                    Ok(WebhookResponse::Taken) => SendResult::Sent(vec![message.id.to_string()]),
+                    Ok(WebhookResponse::Rejected(why)) => {
                         SendResult::Failed(format!("rejected by the bridge: {why}"))
                     }
                     Err(why) => session.retry(&message, why),
@@ -145,10 +150,10 @@ impl Connector for Webhook {
 
 async fn deliver(
     session: &Session,
-    client: &Arc<Post>,
+    client: &Arc<WebhookClient>,
     row: &ConversationRow,
     message: &Message,
-) -> Result<Answer, String> {
+) -> Result<WebhookResponse, String> {
     let mut attachments = Vec::new();
     for (file, bytes) in session.attachments(message).await? {
         attachments.push(json!({"name": file.name, "media_type": file.media_type, "data": STANDARD.encode(bytes)}));
@@ -160,17 +165,21 @@ async fn deliver(
         "interaction": row.id.to_string(),
         "to": row.party.address,
         "text": message.content.text,
-        "automatic": message.sender == Sender::Automatic,
+        "automatic": message.sender == MessageSender::Automatic,
         "attachments": attachments,
     });
     // A dot separates the signed fields, so `webhook-id` must not contain one.
     post(client, message.id.to_string().replace('.', "_"), body).await
 }
 
-async fn post(client: &Arc<Post>, id: String, body: Value) -> Result<Answer, String> {
+async fn post(
+    client: &Arc<WebhookClient>,
+    id: String,
+    body: Value,
+) -> Result<WebhookResponse, String> {
     let client = Arc::clone(client);
     blocking(move || {
-        client.send(&http_post::Message {
+        client.send(&http_post::WebhookMessage {
             id,
             body: body.to_string(),
         })

@@ -11,8 +11,8 @@ use crate::limits;
 
 impl Session {
     /// Waits until a message can be claimed. Cancel-safe.
-    pub async fn due(&self) {
-        conversation::outbox_due(&self.context, &self.id).await;
+    pub async fn wait_due(&self) {
+        conversation::wait_outbox_due(&self.context, &self.id).await;
     }
 
     /// Claims up to `max` messages. With `resend`, those whose lease has expired are included.
@@ -75,7 +75,7 @@ impl Session {
         self.settle(id, result.clone()).await;
         match result {
             SendResult::Sent(_) | SendResult::Failed(_) => {
-                self.succeeded();
+                self.report_success();
                 Ok(())
             }
             // The server's text may name the recipient, so it stays out of alarms and logs.
@@ -90,10 +90,13 @@ impl Session {
     pub(crate) async fn await_work(&self) {
         // A server that accepts the login but defers every message is not healthy.
         if self.next_due_ms().is_none() {
-            self.succeeded();
+            self.report_success();
         }
         let _ = self
-            .idle(tokio::time::timeout(limits::PROBE_INTERVAL, self.due()))
+            .idle(tokio::time::timeout(
+                limits::PROBE_INTERVAL,
+                self.wait_due(),
+            ))
             .await;
     }
 

@@ -9,14 +9,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_core::crm::segmentation::{
-    Portion, Rules, SortStep, SortingRound, SortingRow, Thresholds, Weighing, applied, read_sorting,
+    SegmentationBatch, SegmentationRound, SegmentationRow, SegmentationRules, SegmentationStep,
+    ThresholdScan, Thresholds, applied_index, read_segmentation,
 };
 use strowger_core::crm::{is_importing, keys, last_import};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
 use strowger_core::state::command::{Command, CrmChange, Reply};
 use strowger_service::NodeContext;
-use strowger_service::cluster::quorum::leads;
+use strowger_service::cluster::quorum::is_active_leader;
 use tokio::runtime::Handle;
 use tokio::time::MissedTickBehavior;
 
@@ -31,8 +32,8 @@ pub async fn run(context: Arc<NodeContext>) {
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         every.tick().await;
-        let (index, has_led) = (context.state.read().meta.index, leads(&context));
-        turn(&context).await;
+        let (index, has_led) = (context.state.read().meta.index, is_active_leader(&context));
+        run_once(&context).await;
         // Rules, imports and progress all come through the log. A new leader may still lack its lease.
         if has_led || context.cluster.leader() != Some(context.cluster.node()) {
             context.until(|state| state.meta.index != index).await;
@@ -42,8 +43,8 @@ pub async fn run(context: Arc<NodeContext>) {
 
 /// Goes on with sorting all customers, if this node leads and they are not sorted. A look at all of them begins with
 /// one turn, and the next one goes through with it.
-pub async fn turn(context: &Arc<NodeContext>) {
-    if !leads(context) {
+pub async fn run_once(context: &Arc<NodeContext>) {
+    if !is_active_leader(context) {
         return;
     }
     let sites: Vec<(u64, Arc<Site>)> = {
@@ -85,8 +86,8 @@ struct Sorter<'o> {
 impl Sorter<'_> {
     fn sort(&self) -> Result<(), Left> {
         let imported_at = last_import(&*self.rows, &self.site.tenant);
-        let wanted = SortingRound::of(self.site, self.context.now(), imported_at);
-        match read_sorting(&*self.rows, &self.site.tenant) {
+        let wanted = SegmentationRound::for_site(self.site, self.context.now(), imported_at);
+        match read_segmentation(&*self.rows, &self.site.tenant) {
             // One that lasts beyond midnight, or during which a file was imported, is ended first. With a file every
             // few minutes it would otherwise never end.
             Some(row) if row.ended_at.is_none() && row.round.rules == wanted.rules => {
@@ -106,34 +107,34 @@ impl Sorter<'_> {
     }
 
     /// Begins with the first customer. Before that, it looks from which values on customers are among the best.
-    fn begin(&self, round: SortingRound, before: &Thresholds) -> Result<(), Left> {
+    fn begin(&self, round: SegmentationRound, before: &Thresholds) -> Result<(), Left> {
         if self.is_empty() {
             return Ok(());
         }
-        let rules = Rules::of(self.site, before);
+        let rules = SegmentationRules::new(self.site, before);
         let mut thresholds = Thresholds::new();
-        if rules.has_best() {
-            let (mut weighing, now) = (Weighing::default(), self.context.now());
-            while !self.work(|| weighing.go_on(&*self.rows, &rules, now, limits::SORT_PAGE))? {}
+        if rules.has_percentile_segments() {
+            let (mut weighing, now) = (ThresholdScan::default(), self.context.now());
+            while !self.work(|| weighing.advance(&*self.rows, &rules, now, limits::SORT_PAGE))? {}
             thresholds = weighing.thresholds(&rules, before);
         }
-        self.commit(SortStep::Begin { round, thresholds })
+        self.commit(SegmentationStep::Begin { round, thresholds })
     }
 
     /// Goes on behind the last customer who was looked at, until nobody is left.
-    fn go_on(&self, row: &SortingRow) -> Result<(), Left> {
-        let rules = Rules::of(self.site, &row.thresholds);
-        let mut portion = Portion::behind(row, applied(&*self.rows));
+    fn go_on(&self, row: &SegmentationRow) -> Result<(), Left> {
+        let rules = SegmentationRules::new(self.site, &row.thresholds);
+        let mut portion = SegmentationBatch::resume_from(row, applied_index(&*self.rows));
         loop {
             let now = self.context.now();
-            let look = |portion: &mut Portion| {
-                let is_complete = portion.go_on(&*self.rows, &rules, now, limits::SORT_PAGE);
+            let look = |portion: &mut SegmentationBatch| {
+                let is_complete = portion.advance(&*self.rows, &rules, now, limits::SORT_PAGE);
                 is_complete || portion.looked >= limits::SORT_NOTED
             };
             while !self.work(|| look(&mut portion))? {}
-            let next = portion.next(applied(&*self.rows));
+            let next = portion.next(applied_index(&*self.rows));
             let is_last = portion.is_last;
-            self.commit(SortStep::Portion(portion))?;
+            self.commit(SegmentationStep::Portion(portion))?;
             if is_last {
                 return Ok(());
             }
@@ -148,7 +149,7 @@ impl Sorter<'_> {
             let site = state.sites.get(&self.site.tenant);
             site.is_some_and(|site| site.version == self.version)
         };
-        if self.context.stop.is_cancelled() || !leads(self.context) || !is_in_force() {
+        if self.context.stop.is_cancelled() || !is_active_leader(self.context) || !is_in_force() {
             return Err(Left);
         }
         let begun = Instant::now();
@@ -166,7 +167,7 @@ impl Sorter<'_> {
         Ok(done)
     }
 
-    fn commit(&self, step: SortStep) -> Result<(), Left> {
+    fn commit(&self, step: SegmentationStep) -> Result<(), Left> {
         let command = Command::Crm {
             id: String::new(),
             tenant: self.site.tenant.clone(),

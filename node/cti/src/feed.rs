@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 use strowger_core::ids::Extension;
 use strowger_core::state::engine::machine::{Changes, Observer};
-use strowger_core::state::{Of, State};
+use strowger_core::state::{State, TenantKey};
 use strowger_core::time::TimeMs;
 use tokio::sync::{Notify, oneshot};
 
@@ -42,7 +42,7 @@ impl Entry {
             row.site.extensions.keys().map(move |number| {
                 (
                     number.clone(),
-                    Presence::of(state, &(tenant.clone(), number.clone())),
+                    Presence::for_extension(state, &(tenant.clone(), number.clone())),
                 )
             })
         });
@@ -51,12 +51,12 @@ impl Entry {
             calls: state
                 .calls
                 .values()
-                .map(|row| Call::of(state, row, false))
+                .map(|row| Call::from_row(state, row, false))
                 .collect(),
             agents: state
                 .agents
                 .values()
-                .map(|row| Agent::of(state, row))
+                .map(|row| Agent::from_row(state, row))
                 .collect(),
             extensions: extensions.collect(),
             is_complete: true,
@@ -107,11 +107,19 @@ impl Observer for Feed {
     }
 
     fn applied(&self, state: &State, changes: &Changes<'_>) {
-        let closed = changes.closed.iter().map(|row| Call::of(state, row, true));
+        let closed = changes
+            .closed
+            .iter()
+            .map(|row| Call::from_row(state, row, true));
         let calls: Vec<Call> = closed
-            .chain(changes.calls.iter().map(|row| Call::of(state, row, false)))
+            .chain(
+                changes
+                    .calls
+                    .iter()
+                    .map(|row| Call::from_row(state, row, false)),
+            )
             .collect();
-        let mut extensions: BTreeSet<Of<Extension>> =
+        let mut extensions: BTreeSet<TenantKey<Extension>> =
             changes.extensions.iter().copied().cloned().collect();
         for call in &calls {
             extensions.extend(
@@ -132,10 +140,10 @@ impl Observer for Feed {
             let entry = Entry {
                 at: state.meta.now,
                 calls,
-                agents: agents.map(|row| Agent::of(state, row)).collect(),
+                agents: agents.map(|row| Agent::from_row(state, row)).collect(),
                 extensions: extensions
                     .iter()
-                    .map(|key| (key.1.clone(), Presence::of(state, key)))
+                    .map(|key| (key.1.clone(), Presence::for_extension(state, key)))
                     .collect(),
                 is_complete: false,
                 has_tokens: changes.has_tokens,

@@ -10,8 +10,8 @@ use strowger_core::ids::{AgentId, CallId, Extension};
 use strowger_core::security::access::Role;
 use strowger_core::state::{SharedState, State};
 use strowger_platform::masking::Mask;
-use strowger_service::security::access_scope::{AccessScope, Thing};
-use strowger_service::security::principal::Bearer;
+use strowger_service::security::access_scope::{AccessScope, ScopedResource};
+use strowger_service::security::principal::Principal;
 use tokio::sync::broadcast;
 
 use crate::feed::{Entry, Feed};
@@ -84,7 +84,7 @@ impl Hub {
 
     pub(crate) fn subscribe(
         &self,
-        bearer: &Bearer,
+        bearer: &Principal,
     ) -> (AudienceId, broadcast::Receiver<Arc<Batch>>) {
         let mut inner = self.inner.lock();
         if inner.audiences.is_empty() {
@@ -190,7 +190,7 @@ impl Inner {
         }
         for call in entry.calls {
             let change = self.all.put_call(Arc::new(call));
-            let rings = |call: &Call| call.row.is_prompting() && !call.is_over;
+            let rings = |call: &Call| call.row.is_originating() && !call.is_over;
             if change.before.as_deref().is_some_and(rings) && !rings(&change.after) {
                 update.originated.push(Arc::clone(&change.after));
             }
@@ -264,7 +264,7 @@ impl Audience {
     fn refresh(&mut self, state: &State) {
         self.scope.refresh(state);
         if self.role != Role::Admin {
-            self.mask = Mask::of_role(state, self.role).hiding_content(self.mask.hides_content());
+            self.mask = Mask::for_role(state, self.role).hiding_content(self.mask.hides_content());
         }
     }
 
@@ -284,7 +284,10 @@ impl Audience {
             extensions: all
                 .extensions
                 .iter()
-                .filter(|(number, _)| self.scope.sees(state, Thing::Extension(number.as_str())))
+                .filter(|(number, _)| {
+                    self.scope
+                        .sees(state, ScopedResource::Extension(number.as_str()))
+                })
                 .cloned()
                 .collect(),
             originated: all.originated.clone(),
@@ -298,7 +301,7 @@ impl Audience {
     }
 
     fn call(&mut self, state: &State, call: &Arc<Call>) -> Option<Change<Call>> {
-        let after = match self.scope.is_everything() || self.scope.has_call(state, &call.row) {
+        let after = match self.scope.is_unrestricted() || self.scope.has_call(state, &call.row) {
             true => call.masked(&self.scope, &self.mask),
             false => Arc::new(self.view.calls.get(&call.id)?.ended()),
         };
@@ -310,7 +313,11 @@ impl Audience {
             .sites
             .values()
             .any(|row| row.site.agents.contains_key(&agent.id));
-        if !exists || !self.scope.sees(state, Thing::Agent(agent.id.as_str())) {
+        if !exists
+            || !self
+                .scope
+                .sees(state, ScopedResource::Agent(agent.id.as_str()))
+        {
             return self.view.remove_agent(&agent.id);
         }
         let mut agent = agent.clone();

@@ -18,9 +18,9 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use strowger_api as api;
-use strowger_platform::config::Listen;
+use strowger_platform::config::ListenConfig;
 use strowger_service::NodeContext;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use tokio::sync::watch;
 
 use self::connection::Quota;
@@ -30,7 +30,7 @@ use self::listener::{Port, Protocol};
 
 /// A REST handler. It runs as the bearer of the current task.
 pub type Handler<I, O> =
-    fn(Arc<NodeContext>, I) -> Pin<Box<dyn Future<Output = Result<O, Refused>> + Send>>;
+    fn(Arc<NodeContext>, I) -> Pin<Box<dyn Future<Output = Result<O, ApiError>> + Send>>;
 
 /// The REST handlers behind CTI requests.
 pub struct Handlers {
@@ -56,7 +56,7 @@ pub(crate) struct Cti {
 /// Starts the configured listeners on the current runtime. `moves` changes when service addresses may have moved.
 pub fn start(
     context: &Arc<NodeContext>,
-    listen: &Listen,
+    listen: &ListenConfig,
     feed: Arc<Feed>,
     moves: &watch::Receiver<u64>,
     handlers: Handlers,

@@ -32,5 +32,5 @@ pub const CSTA_CALL_DATA_BYTES: usize = 48 * 1_024;
 
 /// Connections per node: half for sessions, half for logins in progress.
 pub fn connections() -> usize {
-    descriptors::shares().cti.max(8)
+    descriptors::fd_budget().cti.max(8)
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use socket2::SockRef;
 use strowger_core::ids::NodeId;
-use strowger_core::security::ban::{Hold, source_of};
+use strowger_core::security::ban::{BanLevel, source_of};
 use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
@@ -165,7 +165,10 @@ async fn accept(
 
 fn is_banned(context: &NodeContext, source: IpAddr) -> bool {
     let state = context.state.read();
-    let mut bans = state.bans.values().filter(|ban| ban.hold == Hold::Banned);
+    let mut bans = state
+        .bans
+        .values()
+        .filter(|ban| ban.hold == BanLevel::Banned);
     bans.any(|ban| {
         ban.network()
             .map_or(ban.source == source_of(source), |network| {

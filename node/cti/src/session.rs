@@ -8,12 +8,12 @@ use strowger_api as api;
 use strowger_api::ops::{self, Operation};
 use strowger_core::ids::Extension;
 use strowger_core::security::access::Author;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_service::cluster::availability::catch_read_error;
-use strowger_service::error::Refused;
-use strowger_service::security::access_scope::{AccessScope, Thing};
+use strowger_service::error::ApiError;
+use strowger_service::security::access_scope::{AccessScope, ScopedResource};
 use strowger_service::security::login;
-use strowger_service::security::principal::{Bearer, unauthorized, within};
+use strowger_service::security::principal::{Principal, unauthorized, with_principal};
 use tokio::sync::broadcast;
 use tokio::time::timeout;
 
@@ -36,14 +36,14 @@ impl Cti {
         self: &Arc<Self>,
         connection: &mut Connection,
         token: &str,
-    ) -> Result<Session, Refused> {
+    ) -> Result<Session, ApiError> {
         self.context.check_available()?;
         let bearer = login::with_token(&self.context, token, connection.source)?;
         self.context
             .permit(&bearer, route(ops::events::OPERATION), &[])?;
         let slot = self.sessions.take(bearer.name.clone());
         let slot = slot.ok_or_else(|| {
-            Fault::new(
+            OperatorError::new(
                 code::BUSY,
                 "too many CTI sessions",
                 "close unused connections, or use another node",
@@ -75,7 +75,7 @@ impl Session {
     fn validity(&self) -> io::Result<Duration> {
         self.cti
             .context
-            .valid_for(self.author)
+            .remaining_validity(self.author)
             .ok_or_else(|| io::Error::other(REVOKED))
     }
 
@@ -93,24 +93,24 @@ impl Session {
         })
     }
 
-    pub(crate) fn bearer(&self) -> Result<Bearer, Refused> {
+    pub(crate) fn principal(&self) -> Result<Principal, ApiError> {
         self.cti.context.check_available()?;
         self.cti
             .context
-            .bearer_of(self.author)
+            .principal_for(self.author)
             .ok_or_else(|| unauthorized(REVOKED))
     }
 
     /// Checks the role and quota as for this REST operation.
-    pub(crate) fn permit(&self, operation: &Operation) -> Result<Bearer, Refused> {
-        let bearer = self.bearer()?;
+    pub(crate) fn authorize(&self, operation: &Operation) -> Result<Principal, ApiError> {
+        let bearer = self.principal()?;
         self.cti.context.permit(&bearer, route(operation), &[])?;
         Ok(bearer)
     }
 
     /// True if the extension exists and is in scope.
-    pub(crate) fn sees_extension(&self, number: &str) -> bool {
-        let Ok(bearer) = self.bearer() else {
+    pub(crate) fn can_see_extension(&self, number: &str) -> bool {
+        let Ok(bearer) = self.principal() else {
             return false;
         };
         let is_hot_desk = self.cti.context.is_own_hot_desk(&bearer, number);
@@ -119,12 +119,12 @@ impl Session {
             .sites
             .values()
             .any(|row| row.site.extensions.contains_key(&Extension::from(number)));
-        exists && (is_hot_desk || bearer.scope.sees(&state, Thing::Extension(number)))
+        exists && (is_hot_desk || bearer.scope.sees(&state, ScopedResource::Extension(number)))
     }
 
     /// False if an agent's token names another party's leg: the command would substitute the agent as the transferor.
-    pub(crate) fn may_transfer_as(&self, leg: &Leg) -> Result<bool, Refused> {
-        let AccessScope::Agent(own, _) = self.bearer()?.scope else {
+    pub(crate) fn can_transfer_as(&self, leg: &Leg) -> Result<bool, ApiError> {
+        let AccessScope::Agent(own, _) = self.principal()?.scope else {
             return Ok(true);
         };
         let agents = self.agents();
@@ -139,7 +139,7 @@ impl Session {
     pub(crate) async fn command(
         &self,
         action: api::Action,
-    ) -> Result<api::CommandOutcome, Refused> {
+    ) -> Result<api::CommandOutcome, ApiError> {
         let id = format!("cti-{:016x}", rand::random::<u64>());
         let applied = self.cti.hub.feed.outcome(id.clone());
         let outcome = self
@@ -155,7 +155,7 @@ impl Session {
         Ok(outcome)
     }
 
-    pub(crate) async fn start_loan(&self, loan: api::NewLoan) -> Result<(), Refused> {
+    pub(crate) async fn start_loan(&self, loan: api::NewLoan) -> Result<(), ApiError> {
         self.request(
             ops::queue_add_agent::OPERATION,
             &[],
@@ -165,7 +165,7 @@ impl Session {
         .await
     }
 
-    pub(crate) async fn end_loan(&self, queue: String, agent: String) -> Result<(), Refused> {
+    pub(crate) async fn end_loan(&self, queue: String, agent: String) -> Result<(), ApiError> {
         let named = [
             ("queue".to_owned(), queue.clone()),
             ("agent".to_owned(), agent.clone()),
@@ -185,13 +185,13 @@ impl Session {
         named: &[(String, String)],
         handler: Handler<I, O>,
         input: I,
-    ) -> Result<O, Refused> {
-        let bearer = self.bearer()?;
+    ) -> Result<O, ApiError> {
+        let bearer = self.principal()?;
         let deed = self.cti.context.permit(&bearer, route(operation), named)?;
         let mask = bearer.mask.clone();
-        let handled = within(bearer, deed, handler(Arc::clone(&self.cti.context), input));
+        let handled = with_principal(bearer, deed, handler(Arc::clone(&self.cti.context), input));
         catch_read_error(handled).await?.map_err(|mut refused| {
-            refused.0.what = mask.text(&refused.0.what).into_owned();
+            refused.0.what = mask.redact_text(&refused.0.what).into_owned();
             refused
         })
     }

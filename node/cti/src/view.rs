@@ -8,7 +8,7 @@ use strowger_core::call::data::Variables;
 use strowger_core::call::{CallRow, Cause, LegRole, LegRow};
 use strowger_core::ids::{AgentId, CallId, Extension, LegId, QueueName, TrunkName};
 use strowger_core::pbx::blf::BlfToggle;
-use strowger_core::state::{Of, State};
+use strowger_core::state::{State, TenantKey};
 use strowger_core::time::TimeMs;
 use strowger_platform::masking::{HIDDEN, Mask};
 use strowger_service::security::access_scope::{ANONYMOUS, AccessScope};
@@ -144,7 +144,7 @@ pub enum Presence {
 }
 
 impl Call {
-    pub(crate) fn of(state: &State, row: &CallRow, is_over: bool) -> Self {
+    pub(crate) fn from_row(state: &State, row: &CallRow, is_over: bool) -> Self {
         let is_waiting = row.is_waiting() && !is_over;
         let (position, queue_length) = row.visit.as_ref().map_or((0, 0), |visit| {
             let queue = (row.tenant.clone(), visit.queue.clone());
@@ -154,14 +154,15 @@ impl Call {
                     .as_ref()
                     .is_some_and(|other| other.order < visit.order)
             };
-            let by_arrival = || state.waiting(&queue).take_while(is_earlier).count() as u64 + 1;
-            let position = is_waiting.then(|| state.position(row)).flatten();
+            let by_arrival =
+                || state.waiting_calls(&queue).take_while(is_earlier).count() as u64 + 1;
+            let position = is_waiting.then(|| state.queue_position(row)).flatten();
             (
                 position.unwrap_or_else(by_arrival),
                 state.waiting_count(&queue),
             )
         });
-        let parties = row.legs.iter().filter(|leg| !leg.is_supervisors());
+        let parties = row.legs.iter().filter(|leg| !leg.is_monitor());
         Self {
             id: row.id,
             row: Arc::new(row.clone()),
@@ -209,14 +210,17 @@ impl Call {
     /// The call without what a reader may not see.
     pub(crate) fn masked(self: &Arc<Self>, scope: &AccessScope, mask: &Mask) -> Arc<Self> {
         let withheld = scope.withheld_in_call(&self.row);
-        if mask.is_open()
+        if mask.shows_numbers()
             && withheld.is_empty()
             && (!mask.hides_content() || self.variables.is_empty())
         {
             return Arc::clone(self);
         }
-        let hide =
-            |text: &mut String| *text = mask.text(&withheld.redact(text.clone())).into_owned();
+        let hide = |text: &mut String| {
+            *text = mask
+                .redact_text(&withheld.redact(text.clone()))
+                .into_owned()
+        };
         let mut call = Self::clone(self);
         hide(&mut call.dialled);
         hide(&mut call.transferred_to);
@@ -244,7 +248,7 @@ impl Call {
 
 impl Leg {
     fn of(state: &State, call: &CallRow, leg: &LegRow) -> Self {
-        let party = state.party(call, leg);
+        let party = state.party_at(call, leg);
         let agent = match &leg.role {
             LegRole::Agent(agent) => Some(agent.clone()),
             LegRole::Caller
@@ -278,7 +282,7 @@ impl Leg {
 }
 
 impl Agent {
-    pub(crate) fn of(state: &State, row: &AgentRow) -> Self {
+    pub(crate) fn from_row(state: &State, row: &AgentRow) -> Self {
         let site = state.site(&row.tenant);
         Self {
             id: row.id.clone(),
@@ -314,7 +318,7 @@ impl Agent {
 }
 
 impl Presence {
-    pub(crate) fn of(state: &State, extension: &Of<Extension>) -> Self {
+    pub(crate) fn for_extension(state: &State, extension: &TenantKey<Extension>) -> Self {
         let activity = state.activity_of(extension);
         match (activity.talks.is_some(), activity.rings.is_some()) {
             (true, true) => Self::InUseRinging,

@@ -2,7 +2,7 @@
 
 use strowger_core::ids::TenantId;
 use strowger_core::operations::dead_letter::{DeadLetterChange, Delivery};
-use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::state::command::{Command, Rejection, Reply};
 use strowger_service::NodeContext;
 
 use crate::limits;
@@ -20,7 +20,7 @@ pub async fn add(
         .propose(&Command::DeadLetters(change), limits::COMMIT_DEADLINE)
         .await
     {
-        Ok(Reply::Refused(Refusal::Conflict(full))) => {
+        Ok(Reply::Refused(Rejection::Conflict(full))) => {
             Err(format!("rejected ({reason}), and {full}"))
         }
         Ok(Reply::Refused(_)) | Err(_) => Err(format!("rejected ({reason})")),

@@ -3,19 +3,19 @@
 use lettre::message::header::ContentType;
 use lettre::message::{Attachment, Mailbox, MultiPart, SinglePart};
 use lettre::{Address, Message};
-use strowger_platform::config::Mail;
+use strowger_platform::config::MailConfig;
 use strowger_platform::mail_server::Server;
 
 use crate::limits;
 
 /// The way of letters out of this node.
-pub struct Way {
+pub struct SmtpSender {
     server: Server,
     from: Address,
 }
 
 /// A file that is sent.
-pub struct Enclosed {
+pub struct EmailAttachment {
     /// Its name.
     pub name: String,
     /// Its type, such as `text/csv`.
@@ -25,7 +25,7 @@ pub struct Enclosed {
 }
 
 /// A letter with files.
-pub struct Letter<'a> {
+pub struct OutboundEmail<'a> {
     /// The readers.
     pub to: &'a [String],
     /// The same for the same files each time, so that mail programs know two letters for one.
@@ -36,10 +36,10 @@ pub struct Letter<'a> {
     pub text: String,
 }
 
-impl Way {
+impl SmtpSender {
     /// The way that a node file names; `None` if that cannot be used.
-    pub fn of(mail: &Mail) -> Option<Self> {
-        let (server, from) = way(mail)?;
+    pub fn from_config(mail: &MailConfig) -> Option<Self> {
+        let (server, from) = smtp_settings(mail)?;
         Some(Self { server, from })
     }
 
@@ -47,7 +47,11 @@ impl Way {
     ///
     /// # Errors
     /// Why it was not sent, in words.
-    pub async fn send(&self, letter: Letter<'_>, files: Vec<Enclosed>) -> Result<(), String> {
+    pub async fn send(
+        &self,
+        letter: OutboundEmail<'_>,
+        files: Vec<EmailAttachment>,
+    ) -> Result<(), String> {
         let letter = self.written(letter, files)?;
         let sending = tokio::time::timeout(limits::MAIL_SENT, self.server.send(&letter));
         match sending.await {
@@ -56,7 +60,11 @@ impl Way {
         }
     }
 
-    fn written(&self, letter: Letter<'_>, files: Vec<Enclosed>) -> Result<Message, String> {
+    fn written(
+        &self,
+        letter: OutboundEmail<'_>,
+        files: Vec<EmailAttachment>,
+    ) -> Result<Message, String> {
         let mut body = MultiPart::mixed().singlepart(SinglePart::plain(letter.text));
         for file in files {
             let kind = ContentType::parse(file.kind).map_err(|_| "invalid attachment MIME type")?;
@@ -75,7 +83,7 @@ impl Way {
 }
 
 /// The mail server and the sender of a node file, which was checked as it was read.
-pub fn way(mail: &Mail) -> Option<(Server, Address)> {
+pub fn smtp_settings(mail: &MailConfig) -> Option<(Server, Address)> {
     Some((Server::new(mail)?, mail.from.parse().ok()?))
 }
 
@@ -85,20 +93,20 @@ mod tests {
 
     #[test]
     fn every_reader_is_on_the_letter_with_the_files() {
-        let mail = Mail {
+        let mail = MailConfig {
             server: "smtp://127.0.0.1".to_owned(),
             from: "exchange@example.com".to_owned(),
-            ..Mail::default()
+            ..MailConfig::default()
         };
-        let way = Way::of(&mail).expect("valid");
+        let way = SmtpSender::from_config(&mail).expect("valid");
         let readers = ["a@example.com", "b@example.com"].map(str::to_owned);
-        let letter = Letter {
+        let letter = OutboundEmail {
             to: &readers,
             id: "daily.2026-11-22".to_owned(),
             subject: "daily".to_owned(),
             text: "enclosed".to_owned(),
         };
-        let file = |name: &str| Enclosed {
+        let file = |name: &str| EmailAttachment {
             name: name.to_owned(),
             kind: "text/csv; charset=utf-8",
             bytes: b"a,b".to_vec(),

@@ -14,7 +14,7 @@ use crate::limits;
 
 /// An event on its way.
 #[derive(Clone, Debug)]
-pub struct Message {
+pub struct WebhookMessage {
     /// Stays the same if the event is sent again.
     pub id: String,
     /// The event, as JSON.
@@ -23,7 +23,7 @@ pub struct Message {
 
 /// The answer of a receiver.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum WebhookResponse {
     /// It has the event.
     Taken,
     /// It rejects this message for this reason, and may accept the next.
@@ -31,13 +31,13 @@ pub enum Answer {
 }
 
 /// An address and the secret with which its messages are signed.
-pub struct Post {
+pub struct WebhookClient {
     client: Client,
     url: String,
     key: Vec<u8>,
 }
 
-impl Post {
+impl WebhookClient {
     /// The address `url`. Unless `inside`, nothing is sent to this machine or into private networks.
     /// Without `authorities`, the system's CA store applies.
     pub fn new(url: &str, key: Vec<u8>, inside: bool, authorities: &[CertificateDer<'_>]) -> Self {
@@ -63,7 +63,7 @@ impl Post {
     ///
     /// # Errors
     /// Why it is to be sent again.
-    pub fn send(&self, message: &Message) -> Result<Answer, String> {
+    pub fn send(&self, message: &WebhookMessage) -> Result<WebhookResponse, String> {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
         let seconds = now.map_or(0, |since| since.as_secs()).to_string();
         let signature = signature(&self.key, &message.id, &seconds, &message.body);
@@ -83,8 +83,8 @@ impl Post {
         let body = answer.body_mut().with_config();
         let _ = body.limit(limits::WEBHOOK_ANSWER_BYTES).read_to_vec();
         match status {
-            200..=299 => Ok(Answer::Taken),
-            400 | 413 | 422 => Ok(Answer::Rejected(format!("HTTP {status}"))),
+            200..=299 => Ok(WebhookResponse::Taken),
+            400 | 413 | 422 => Ok(WebhookResponse::Rejected(format!("HTTP {status}"))),
             300..=399 => Err(format!("redirect not followed (HTTP {status})")),
             _ => Err(format!("the server returned HTTP {status}")),
         }
@@ -103,7 +103,7 @@ fn signature(key: &[u8], id: &str, seconds: &str, body: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use strowger_platform::egress::{is_inside, signing_key};
+    use strowger_platform::egress::{is_internal, signing_key};
 
     #[test]
     fn messages_are_signed_as_the_specification_says() {
@@ -147,17 +147,17 @@ mod tests {
             ("2001:db8::1", false),
         ] {
             let address = text.parse().expect("an address");
-            assert_eq!(is_inside(address), inside, "{text}");
+            assert_eq!(is_internal(address), inside, "{text}");
         }
     }
 
     #[test]
     fn a_name_of_this_machine_is_found_out() {
-        let message = Message {
+        let message = WebhookMessage {
             id: "1".to_owned(),
             body: "{}".to_owned(),
         };
-        let post = Post::new("http://localhost:9/", Vec::new(), false, &[]);
+        let post = WebhookClient::new("http://localhost:9/", Vec::new(), false, &[]);
         let why = post.send(&message).expect_err("refused");
         assert!(why.contains("resolves to a loopback"), "{why}");
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use strowger_api::{Figures, MEANINGS, OutcomeCount};
+use strowger_api::{CallStats, MEANINGS, OutcomeCount};
 
 use crate::spreadsheet::{Column, Kind};
 
@@ -16,7 +16,7 @@ fn column(title: impl Into<String>, field: impl Into<String>, kind: Kind) -> Col
 }
 
 /// The outcomes and groups of outcomes in some figures.
-fn outcomes(figures: &Figures) -> impl Iterator<Item = &OutcomeCount> {
+fn outcomes(figures: &CallStats) -> impl Iterator<Item = &OutcomeCount> {
     let groups = figures.outcomes.iter();
     groups.flat_map(|group| std::iter::once(group).chain(&group.below))
 }
@@ -30,7 +30,7 @@ fn field_of(outcome: &str) -> String {
 ///
 /// # Errors
 /// It has no form in JSON.
-pub fn row(figures: &Figures) -> Result<Value, serde_json::Error> {
+pub fn row(figures: &CallStats) -> Result<Value, serde_json::Error> {
     let mut row = serde_json::to_value(figures)?;
     // Calls enter queues only; what an agent is offered are offers.
     if matches!(figures.of.as_str(), "agent" | "agent_channel" | "team") {
@@ -46,7 +46,7 @@ pub fn row(figures: &Figures) -> Result<Value, serde_json::Error> {
 }
 
 /// The columns of these figures, with the formula of the service level beside the number. Each outcome has one.
-pub fn figures(list: &[Figures]) -> Vec<Column> {
+pub fn stats_columns(list: &[CallStats]) -> Vec<Column> {
     let mut columns = vec![
         column("From", "from_at", Kind::Time),
         column("To", "to_at", Kind::Time),
@@ -112,7 +112,7 @@ pub fn figures(list: &[Figures]) -> Vec<Column> {
 }
 
 /// The columns of call records.
-pub fn calls() -> Vec<Column> {
+pub fn cdr_columns() -> Vec<Column> {
     vec![
         column("Started", "started_at", Kind::Time),
         column("From", "from", Kind::Text),
@@ -134,7 +134,7 @@ pub fn calls() -> Vec<Column> {
 }
 
 /// Each figure with its meaning.
-pub fn meanings() -> Vec<(String, String)> {
+pub fn stat_definitions() -> Vec<(String, String)> {
     let known = MEANINGS.iter().filter(|one| !one.words.is_empty());
     let outcome = (
         "outcome",
@@ -157,12 +157,12 @@ mod tests {
             below,
         };
         let late = outcome("complaint/late", Vec::new());
-        let with_some = Figures {
+        let with_some = CallStats {
             outcomes: vec![outcome("complaint", vec![late])],
-            ..Figures::default()
+            ..CallStats::default()
         };
         let object = row(&with_some).expect("JSON");
-        let columns = figures(&[Figures::default(), with_some]);
+        let columns = stats_columns(&[CallStats::default(), with_some]);
         for column in &columns {
             assert!(object.get(&column.field).is_some(), "{column:?}");
         }

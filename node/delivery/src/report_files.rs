@@ -8,23 +8,23 @@ use strowger_service::NodeContext;
 pub const UNFINISHED: &str = ".unfinished-";
 
 /// The folder of this node for reports.
-pub fn folder(context: &NodeContext) -> PathBuf {
-    let data = context.gauges.data().unwrap_or_else(std::env::temp_dir);
+pub fn report_dir(context: &NodeContext) -> PathBuf {
+    let data = context.gauges.data_dir().unwrap_or_else(std::env::temp_dir);
     data.join("reports")
 }
 
 /// A complete file that has no name yet. It goes with this value, also when nobody waits for it any more.
 #[derive(Debug)]
-pub struct Made(pub PathBuf);
+pub struct TempReport(pub PathBuf);
 
-impl Made {
+impl TempReport {
     /// The place of the file.
     pub fn path(&self) -> &Path {
         &self.0
     }
 }
 
-impl Drop for Made {
+impl Drop for TempReport {
     fn drop(&mut self) {
         // One that stays is removed when the node starts again. One that got a name is not here any more.
         let _ = std::fs::remove_file(&self.0);

@@ -19,7 +19,7 @@ pub fn spans_of(spec: &HoursSpec, date: Date) -> (&[Span], bool) {
 }
 
 /// The open times of a site's hours, for the days around `now`.
-pub fn times(site: &Site, now: TimeMs) -> Vec<OpenTimes> {
+pub fn open_times(site: &Site, now: TimeMs) -> Vec<OpenTimes> {
     let ms = i64::try_from(now.0).unwrap_or(i64::MAX);
     let now = Timestamp::from_millisecond(ms).unwrap_or(Timestamp::MAX);
     let day = SignedDuration::from_hours(24);
@@ -36,7 +36,7 @@ pub fn times(site: &Site, now: TimeMs) -> Vec<OpenTimes> {
 }
 
 /// The open times on one day of the zone.
-pub fn times_of_day(spec: &HoursSpec, date: Date) -> Vec<(TimeMs, TimeMs)> {
+pub fn open_times_on(spec: &HoursSpec, date: Date) -> Vec<(TimeMs, TimeMs)> {
     let zone = zone(spec);
     let midnight = |date: Date| {
         let begin = zone.to_ambiguous_timestamp(date.at(0, 0, 0, 0));

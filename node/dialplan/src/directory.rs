@@ -13,7 +13,9 @@ use strowger_core::call::Caller;
 use strowger_core::ids::Extension;
 use strowger_core::limits::KNOWN_AS;
 use strowger_core::number::{DIGITS_MIN, E164};
-use strowger_core::pbx::dial_plan::{Destination, FeatureCode, beyond, emergency_service, route};
+use strowger_core::pbx::dial_plan::{
+    Destination, FeatureCode, emergency_service, outbound_route, route,
+};
 use strowger_core::site::{CallerId, Site, TrunkSpec};
 use strowger_sip::message::Uri;
 
@@ -30,11 +32,11 @@ pub struct Directory {
 
 impl Directory {
     /// Prepares the look-ups of a site.
-    pub fn of(site: &Site) -> Self {
+    pub fn from_site(site: &Site) -> Self {
         let mut own = Self::default();
         let extensions = site.extensions.keys().map(Extension::as_str);
         for text in extensions.chain(site.numbers.keys().map(String::as_str)) {
-            if let Some(number) = complete(site, text) {
+            if let Some(number) = to_e164(site, text) {
                 own.written.entry(number).or_insert_with(|| text.to_owned());
             }
         }
@@ -61,9 +63,9 @@ impl Directory {
 
     /// The dialled number as the site writes it. If the site has no such number, as it was dialled.
     /// Behind the code of a forward stands another number, which is treated in the same way.
-    pub fn find(&self, site: &Site, dialled: &Subscriber) -> String {
+    pub fn resolve(&self, site: &Site, dialled: &Subscriber) -> String {
         let dialled = &ended(site, dialled);
-        match site.codes.forward(&dialled.text) {
+        match site.codes.parse_forward(&dialled.text) {
             Some((_, code, number)) if !number.is_empty() => {
                 let to = Subscriber {
                     text: number.to_owned(),
@@ -76,7 +78,7 @@ impl Directory {
     }
 
     /// The same for a caller who may not call outside: a number that the site lacks stays as it was dialled.
-    pub fn find_here(&self, site: &Site, dialled: &Subscriber) -> String {
+    pub fn resolve_internal(&self, site: &Site, dialled: &Subscriber) -> String {
         let own = self.own(site, &ended(site, dialled));
         own.unwrap_or_else(|digits| digits)
     }
@@ -87,7 +89,7 @@ impl Directory {
             Err(digits) => digits,
         };
         let complete =
-            dialled.in_context.is_some() || numbering::is_complete(&site.numbering, &digits);
+            dialled.in_context.is_some() || numbering::is_fully_qualified(&site.numbering, &digits);
         let way_out = outside(site, dialled, &digits).filter(|_| complete);
         way_out
             .and_then(|number| way_out_to(site, &digits, number))
@@ -103,7 +105,7 @@ impl Directory {
         if is_here(site, text) {
             return Ok(text.clone());
         }
-        let Some(digits) = numbering::plain(text) else {
+        let Some(digits) = numbering::strip_separators(text) else {
             return Ok(text.clone());
         };
         if is_here(site, &digits) {
@@ -123,7 +125,11 @@ fn ended(site: &Site, dialled: &Subscriber) -> Subscriber {
     let text = dialled.text.as_str();
     let has_it =
         site.numbers.contains_key(text) || site.extensions.contains_key(&Extension::from(text));
-    let text = if has_it { text } else { numbering::ended(text) };
+    let text = if has_it {
+        text
+    } else {
+        numbering::strip_terminator(text)
+    };
     Subscriber {
         text: text.to_owned(),
         in_context: dialled.in_context,
@@ -148,16 +154,16 @@ fn shown(site: &Site) -> impl Iterator<Item = (&str, E164)> {
         let extensions = site.extensions.keys().map(Extension::as_str);
         let own = extensions.chain(site.numbers.keys().map(String::as_str));
         own.filter_map(move |text| {
-            let shown = trunk.caller_id.shown(text);
+            let shown = trunk.caller_id.presented_number(text);
             let number = numbering::e164(&site.numbering, &shown);
-            let number = number.filter(|_| numbering::is_complete(&site.numbering, &shown));
+            let number = number.filter(|_| numbering::is_fully_qualified(&site.numbering, &shown));
             Some((text, number?))
         })
     })
 }
 
 /// True for a number at which callers from outside reach this site.
-pub fn is_own(site: &Site, number: E164) -> bool {
+pub fn is_own_number(site: &Site, number: E164) -> bool {
     let numbers = site.numbers.keys();
     let mut numbers = numbers.filter_map(|text| numbering::own_number(&site.numbering, text));
     numbers.any(|own| own == number) || shown(site).any(|(_, own)| own == number)
@@ -165,7 +171,7 @@ pub fn is_own(site: &Site, number: E164) -> bool {
 
 /// The number with its country code that a text of this site or of a call record means; `None`
 /// for a short extension and for what is no number.
-pub fn complete(site: &Site, text: &str) -> Option<E164> {
+pub fn to_e164(site: &Site, text: &str) -> Option<E164> {
     if site.numbers.contains_key(text) {
         return numbering::own_number(&site.numbering, text);
     }
@@ -184,12 +190,12 @@ fn is_here(site: &Site, text: &str) -> bool {
         || site.numbers.contains_key(text)
         || site.parking.contains_key(text)
         || site.room_at(text).is_some()
-        || FeatureCode::of(site, text).is_some()
+        || FeatureCode::for_site(site, text).is_some()
 }
 
 /// The dialled number in international form, if the caller has dialled one outside. Where a number
 /// of the site leads is not the caller's choice.
-pub fn called(site: &Site, from: &Caller, dialled: &str) -> Option<E164> {
+pub fn called_e164(site: &Site, from: &Caller, dialled: &str) -> Option<E164> {
     // Opening hours play no part: only numbers of the site have some.
     match route(site, |_| true, from, dialled) {
         Destination::Trunk { to, number } if to == dialled => {
@@ -211,7 +217,7 @@ pub fn called(site: &Site, from: &Caller, dialled: &str) -> Option<E164> {
 
 /// The numbers outside of the extension from which somebody calls: a customer there is found by them. They are the
 /// extension itself, where it is one, the number that the site gives it, and those that trunks make of it.
-pub fn known_as(site: &Site, from: &Caller) -> Vec<E164> {
+pub fn external_numbers(site: &Site, from: &Caller) -> Vec<E164> {
     let Some(extension) = &from.extension else {
         return Vec::new();
     };
@@ -220,7 +226,7 @@ pub fn known_as(site: &Site, from: &Caller) -> Vec<E164> {
     let made = site.trunks.values().filter_map(|trunk| {
         let is_own =
             matches!(&trunk.caller_id, CallerId::Own { prepend, .. } if !prepend.is_empty());
-        is_own.then(|| trunk.caller_id.shown(extension.as_str()))
+        is_own.then(|| trunk.caller_id.presented_number(extension.as_str()))
     });
     let texts = std::iter::once(extension.to_string());
     let mut numbers = Vec::new();
@@ -233,28 +239,28 @@ pub fn known_as(site: &Site, from: &Caller) -> Vec<E164> {
 }
 
 /// A number outside as a route takes it, however it is written here. `None` if no route does.
-pub fn way_out(site: &Site, text: &str) -> Option<String> {
-    let digits = numbering::plain(text)?;
+pub fn routable_number(site: &Site, text: &str) -> Option<String> {
+    let digits = numbering::strip_separators(text)?;
     let number = numbering::e164(&site.numbering, &digits);
-    let number = number.filter(|_| numbering::is_complete(&site.numbering, &digits));
+    let number = number.filter(|_| numbering::is_fully_qualified(&site.numbering, &digits));
     match number {
         Some(number) => way_out_to(site, &digits, number),
-        None => beyond(site, &digits).is_some().then_some(digits),
+        None => outbound_route(site, &digits).is_some().then_some(digits),
     }
 }
 
 /// How to dial an outside number so that a route takes it: as it was dialled, in another form
 /// that is usual in the country, or with the digit in front that gets an outside line.
 fn way_out_to(site: &Site, digits: &str, number: E164) -> Option<String> {
-    if beyond(site, digits).is_some() {
+    if outbound_route(site, digits).is_some() {
         return Some(digits.to_owned());
     }
     // A route that removes its whole prefix has such a digit: the prefix is not part of the
     // number.
     let gets_line = |prefix: &str, strip: usize| strip >= prefix.chars().count();
-    let ways = numbering::ways_to_dial(&site.numbering, number);
+    let ways = numbering::dial_formats(&site.numbering, number);
     let known = ways.into_iter().find(|way| {
-        beyond(site, way).is_some_and(|(route, _)| !gets_line(&route.prefix, route.strip))
+        outbound_route(site, way).is_some_and(|(route, _)| !gets_line(&route.prefix, route.strip))
     });
     known.or_else(|| {
         let mut routes = site.routes.iter();
@@ -265,16 +271,16 @@ fn way_out_to(site: &Site, digits: &str, number: E164) -> Option<String> {
 
 /// The directory of the site in force, stored until another site is applied.
 #[derive(Debug, Default)]
-pub struct Directories(Mutex<Option<(Arc<Site>, Arc<Directory>)>>);
+pub struct DirectoryCache(Mutex<Option<(Arc<Site>, Arc<Directory>)>>);
 
-impl Directories {
+impl DirectoryCache {
     /// The directory of this site.
-    pub fn of(&self, site: &Arc<Site>) -> Arc<Directory> {
+    pub fn for_site(&self, site: &Arc<Site>) -> Arc<Directory> {
         let mut kept = self.0.lock();
         match &*kept {
             Some((of, directory)) if Arc::ptr_eq(of, site) => Arc::clone(directory),
             _ => {
-                let directory = Arc::new(Directory::of(site));
+                let directory = Arc::new(Directory::from_site(site));
                 *kept = Some((Arc::clone(site), Arc::clone(&directory)));
                 directory
             }
@@ -334,7 +340,7 @@ auth = "ip"
 
     fn found(site: &Site, user: &str) -> String {
         let uri = Uri::parse(&format!("sip:{user}@192.0.2.1")).expect(user);
-        Directory::of(site).find(site, &Subscriber::of(&uri).expect(user))
+        Directory::from_site(site).resolve(site, &Subscriber::from_uri(&uri).expect(user))
     }
 
     #[test]
@@ -429,7 +435,7 @@ auth = "ip"
     fn a_customer_at_an_extension_has_its_outside_numbers() {
         let mut site = site(&route("0", 0));
         let numbers = |site: &Site| -> Vec<String> {
-            let known = known_as(site, &Caller::at_extension("1001".into()));
+            let known = external_numbers(site, &Caller::from_extension("1001".into()));
             known.iter().map(ToString::to_string).collect()
         };
         assert!(numbers(&site).is_empty(), "1001 means nobody outside");
@@ -452,7 +458,7 @@ auth = "ip"
             strip: 0,
             prepend: "+493055".to_owned(),
         };
-        let is_own = |text: &str| is_own(&site, text.parse().expect(text));
+        let is_own = |text: &str| is_own_number(&site, text.parse().expect(text));
         for text in ["+4930123450", "+4930123451", "+49304008", "+4930551001"] {
             assert!(is_own(text), "{text}");
         }
@@ -472,7 +478,7 @@ auth = "ip"
             let site = site(&routes);
             for way in ways {
                 let to = found(&site, way);
-                let literal = beyond(&site, way).is_some();
+                let literal = outbound_route(&site, way).is_some();
                 assert_eq!(to, if literal { way } else { sent }, "{way} by\n{routes}");
             }
         }
@@ -481,8 +487,8 @@ auth = "ip"
         assert_eq!(found(&nine, "+4930555001"), "9+4930555001");
         assert_eq!(found(&nine, "030555001"), "9030555001");
         let uri = Uri::parse("sip:+4930555001@192.0.2.1").expect("a URI");
-        let dialled = Subscriber::of(&uri).expect("a number");
-        let by_carrier = Directory::of(&nine).find_here(&nine, &dialled);
+        let dialled = Subscriber::from_uri(&uri).expect("a number");
+        let by_carrier = Directory::from_site(&nine).resolve_internal(&nine, &dialled);
         assert_eq!(by_carrier, "+4930555001", "nobody outside dials the 9");
         // A wrongly dialled extension does not become a call outside.
         assert_eq!(found(&nine, "100234"), "100234");
@@ -490,7 +496,7 @@ auth = "ip"
 
     #[test]
     fn fixed_devices_are_found_by_their_address() {
-        let directory = Directory::of(&site(""));
+        let directory = Directory::from_site(&site(""));
         let at = |text: &str| directory.devices_at(text.parse().expect(text)).len();
         assert_eq!((at("192.0.2.60"), at("192.0.2.61")), (2, 0));
     }

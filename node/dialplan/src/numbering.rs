@@ -5,9 +5,9 @@
 //! of the site say how to read digits. How long local numbers are is known by country
 //! ([`countries`]).
 
-use strowger_core::countries::{self, Country, Dialled};
+use strowger_core::countries::{self, Country, LocalNumberLength};
 use strowger_core::number::E164;
-use strowger_core::site::{DialAs, Numbering, RouteSpec, Site, TrunkSpec};
+use strowger_core::site::{DialFormat, Numbering, RouteSpec, Site, TrunkSpec};
 use strowger_sip::message::Uri;
 
 /// A national number with at most this many digits is a local one that needs the area code, in a country
@@ -34,7 +34,7 @@ pub struct Subscriber {
 
 impl Subscriber {
     /// Reads the user part of a URI; `None` if there is none.
-    pub fn of(uri: &Uri) -> Option<Self> {
+    pub fn from_uri(uri: &Uri) -> Option<Self> {
         let user = uri.user.as_deref().filter(|user| !user.is_empty())?;
         let (head, within) = user.split_once(';').unwrap_or((user, ""));
         let text_of = |user: &str| {
@@ -77,8 +77,8 @@ impl Subscriber {
 
 /// A local number completed by the code in its context. The context may also be a domain.
 fn joined(context: &str, text: &str) -> Option<E164> {
-    let code = plain(context).filter(|code| code.starts_with('+'))?;
-    let digits = plain(text).filter(|digits| !digits.starts_with('+'))?;
+    let code = strip_separators(context).filter(|code| code.starts_with('+'))?;
+    let digits = strip_separators(text).filter(|digits| !digits.starts_with('+'))?;
     // The trunk prefix is dialled only within the country.
     let digits = digits.strip_prefix('0').unwrap_or(&digits);
     format!("{code}{digits}").parse().ok()
@@ -86,13 +86,13 @@ fn joined(context: &str, text: &str) -> Option<E164> {
 
 /// True for digits, with or without the usual separators.
 pub fn is_number(text: &str) -> bool {
-    plain(text).is_some_and(|digits| digits.len() > usize::from(digits.starts_with('+')))
+    strip_separators(text).is_some_and(|digits| digits.len() > usize::from(digits.starts_with('+')))
 }
 
 /// True if the number itself shows that it is outside the exchange: it begins with `+`, a
 /// prefix, or the country code.
-pub fn is_complete(numbering: &Numbering, text: &str) -> bool {
-    let Some(digits) = plain(text) else {
+pub fn is_fully_qualified(numbering: &Numbering, text: &str) -> bool {
+    let Some(digits) = strip_separators(text) else {
         return false;
     };
     let begins = |prefix: &String| !prefix.is_empty() && digits.starts_with(prefix.as_str());
@@ -103,7 +103,7 @@ pub fn is_complete(numbering: &Numbering, text: &str) -> bool {
 }
 
 /// The forms in which a number can be dialled in the tenant's country, the most usual first.
-pub fn ways_to_dial(numbering: &Numbering, number: E164) -> Vec<String> {
+pub fn dial_formats(numbering: &Numbering, number: E164) -> Vec<String> {
     let complete = number.to_string();
     let digits = complete.trim_start_matches('+').to_owned();
     let country = Some(&numbering.country).filter(|country| !country.is_empty());
@@ -122,7 +122,7 @@ pub fn ways_to_dial(numbering: &Numbering, number: E164) -> Vec<String> {
 
 /// A number as the carrier of a trunk is told it. Emergency numbers stay as they are, and so do the
 /// extensions of another exchange.
-pub fn sent_over(site: &Site, trunk: &TrunkSpec, number: &str) -> String {
+pub fn format_for_trunk(site: &Site, trunk: &TrunkSpec, number: &str) -> String {
     if site.emergency.contains(number) {
         return number.to_owned();
     }
@@ -136,9 +136,9 @@ pub fn sent_over(site: &Site, trunk: &TrunkSpec, number: &str) -> String {
 
 /// The number of a caller as the carrier of a trunk is told it: in the form of the numbers that are called there, however
 /// the site writes it. Extensions, and short numbers of which nobody can tell the area, stay as they are.
-pub fn shown_over(site: &Site, trunk: &TrunkSpec, number: &str) -> String {
+pub fn format_caller_id(site: &Site, trunk: &TrunkSpec, number: &str) -> String {
     let is_short = number.len() < strowger_core::number::DIGITS_MIN;
-    if is_short && !is_complete(&site.numbering, number) {
+    if is_short && !is_fully_qualified(&site.numbering, number) {
         return number.to_owned();
     }
     written_as(&site.numbering, trunk.dial_as, number)
@@ -153,19 +153,19 @@ fn is_beyond(site: &Site, trunk: &TrunkSpec, number: &str) -> bool {
     };
     let mut whole = site.routes.iter().filter(|route| route.strip == 0);
     number.len() < strowger_core::number::DIGITS_MIN
-        && !is_complete(&site.numbering, number)
+        && !is_fully_qualified(&site.numbering, number)
         && whole.any(|route| number.starts_with(&route.prefix) && leads_there(route))
 }
 
 /// A dialled number in this form. Numbers of services stay as they are.
-fn written_as(numbering: &Numbering, form: DialAs, text: &str) -> String {
-    let number = plain(text).and_then(|digits| outside(numbering, &digits));
+fn written_as(numbering: &Numbering, form: DialFormat, text: &str) -> String {
+    let number = strip_separators(text).and_then(|digits| outside(numbering, &digits));
     let form = match (form, number) {
-        (DialAs::AsDialled, _) | (_, None) => None,
-        (DialAs::E164, Some(number)) => Some(number.to_string()),
-        (DialAs::E164NoPlus, Some(number)) => Some(number.to_string().replace('+', "")),
+        (DialFormat::AsDialled, _) | (_, None) => None,
+        (DialFormat::E164, Some(number)) => Some(number.to_string()),
+        (DialFormat::E164NoPlus, Some(number)) => Some(number.to_string().replace('+', "")),
         // After the complete form, the one that is dialled inside the country, or abroad.
-        (DialAs::National, Some(number)) => ways_to_dial(numbering, number).into_iter().nth(1),
+        (DialFormat::National, Some(number)) => dial_formats(numbering, number).into_iter().nth(1),
     };
     form.unwrap_or_else(|| text.to_owned())
 }
@@ -177,21 +177,21 @@ fn country_of(numbering: &Numbering) -> Option<&'static Country> {
 
 /// False if people of the country dial numbers of their own area without its code, and the site does not
 /// say which area that is.
-pub fn knows_area(numbering: &Numbering) -> bool {
+pub fn is_area_known(numbering: &Numbering) -> bool {
     let dialled = country_of(numbering).map(|country| country.dialled);
-    !numbering.area.is_empty() || !matches!(dialled, Some(Dialled::Local { .. }))
+    !numbering.area.is_empty() || !matches!(dialled, Some(LocalNumberLength::Local { .. }))
 }
 
 /// The international form of a number that was dialled outside. `None` for that of a service, such as
 /// 116117, and for a local number while the site does not name its area.
 fn outside(numbering: &Numbering, digits: &str) -> Option<E164> {
-    if is_complete(numbering, digits) {
+    if is_fully_qualified(numbering, digits) {
         return e164(numbering, digits);
     }
     let country = country_of(numbering);
     let (shortest, is_local) = match country.map(|country| country.dialled) {
-        Some(Dialled::Local { shortest, longest }) => (shortest, digits.len() <= longest),
-        Some(Dialled::Whole { shortest, .. }) => (shortest, false),
+        Some(LocalNumberLength::Local { shortest, longest }) => (shortest, digits.len() <= longest),
+        Some(LocalNumberLength::Whole { shortest, .. }) => (shortest, false),
         None => (strowger_core::number::DIGITS_MIN, false),
     };
     let lacks_area = is_local && numbering.area.is_empty();
@@ -216,8 +216,10 @@ fn has_country(numbering: &Numbering, digits: &str) -> bool {
     } = numbering;
     let told = !trunk_prefix.is_empty() && country.len() > 1 && digits.len() > LOCAL_DIGITS_MAX;
     let long = match country_of(numbering).map(|known| known.dialled) {
-        Some(Dialled::Whole { longest, .. }) => digits.len() > longest,
-        Some(Dialled::Local { .. }) | None => digits.len() >= country.len() + NATIONAL_DIGITS_MIN,
+        Some(LocalNumberLength::Whole { longest, .. }) => digits.len() > longest,
+        Some(LocalNumberLength::Local { .. }) | None => {
+            digits.len() >= country.len() + NATIONAL_DIGITS_MIN
+        }
     };
     !country.is_empty() && digits.starts_with(country.as_str()) && (told || long)
 }
@@ -232,7 +234,7 @@ pub fn example(numbering: &Numbering) -> String {
 
 /// The international form of `text`; `None` if it is not a number.
 pub fn e164(numbering: &Numbering, text: &str) -> Option<E164> {
-    let digits = plain(text)?;
+    let digits = strip_separators(text)?;
     if let Some(international) = digits.strip_prefix('+') {
         return E164::from_digits(international);
     }
@@ -254,8 +256,8 @@ pub fn e164(numbering: &Numbering, text: &str) -> Option<E164> {
         return E164::from_digits(&format!("{country}{national}"));
     }
     let longest = match country_of(numbering).map(|country| country.dialled) {
-        Some(Dialled::Local { longest, .. }) => longest,
-        Some(Dialled::Whole { .. }) | None => LOCAL_DIGITS_MAX,
+        Some(LocalNumberLength::Local { longest, .. }) => longest,
+        Some(LocalNumberLength::Whole { .. }) | None => LOCAL_DIGITS_MAX,
     };
     if digits.len() <= longest && !area.is_empty() {
         return E164::from_digits(&format!("{country}{area}{digits}"));
@@ -271,8 +273,9 @@ pub fn e164(numbering: &Numbering, text: &str) -> Option<E164> {
 pub fn own_number(numbering: &Numbering, text: &str) -> Option<E164> {
     let Numbering { country, area, .. } = numbering;
     let local = || {
-        let digits = plain(text).filter(|digits| digits.len() < LOCAL_DIGITS_MIN)?;
-        let is_local = !country.is_empty() && !area.is_empty() && !is_complete(numbering, &digits);
+        let digits = strip_separators(text).filter(|digits| digits.len() < LOCAL_DIGITS_MIN)?;
+        let is_local =
+            !country.is_empty() && !area.is_empty() && !is_fully_qualified(numbering, &digits);
         E164::from_digits(&format!("{country}{area}{digits}")).filter(|_| is_local)
     };
     e164(numbering, text).or_else(local)
@@ -280,7 +283,7 @@ pub fn own_number(numbering: &Numbering, text: &str) -> Option<E164> {
 
 /// A dialled number or code of ours without the `#` with which many phones end it. Codes for a carrier, such as
 /// `0*21*555001#` behind the digit for a line, keep it: they mean nothing without it.
-pub fn ended(dialled: &str) -> &str {
+pub fn strip_terminator(dialled: &str) -> &str {
     let is_ours = |rest: &&str| {
         let number = rest.strip_prefix('*').unwrap_or(rest);
         number.ends_with(|last: char| last.is_ascii_digit()) && !number.contains(['*', '#'])
@@ -290,13 +293,13 @@ pub fn ended(dialled: &str) -> &str {
 
 /// The digits, with a leading `+` if there was one. `None` if the text contains anything that
 /// is not part of a number.
-pub fn plain(text: &str) -> Option<String> {
+pub fn strip_separators(text: &str) -> Option<String> {
     let text = text.trim();
     let text = text.strip_prefix("tel:").unwrap_or(text);
     // `+44 (0)20 …`: the trunk prefix in brackets is dialled only within the country.
     let text = text.replace("(0)", "");
     let mut plain = String::with_capacity(text.len());
-    for letter in text.chars().map(narrow) {
+    for letter in text.chars().map(to_half_width) {
         match letter {
             '0'..='9' => plain.push(letter),
             '+' if plain.is_empty() => plain.push(letter),
@@ -309,7 +312,7 @@ pub fn plain(text: &str) -> Option<String> {
 }
 
 /// Full-width digits and signs, as Chinese documents contain them, in their usual form.
-pub(crate) fn narrow(letter: char) -> char {
+pub(crate) fn to_half_width(letter: char) -> char {
     match letter {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
         _ => letter,
@@ -318,7 +321,7 @@ pub(crate) fn narrow(letter: char) -> char {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::Choice;
+    use strowger_core::site::WeightedEntry;
 
     use super::*;
 
@@ -402,9 +405,9 @@ mod tests {
             ("*31#", "*31#", "*31#"),
         ] {
             let written = |form| written_as(&berlin, form, dialled);
-            assert_eq!(written(DialAs::E164), e164, "{dialled}");
-            assert_eq!(written(DialAs::National), national, "{dialled}");
-            assert_eq!(written(DialAs::AsDialled), dialled);
+            assert_eq!(written(DialFormat::E164), e164, "{dialled}");
+            assert_eq!(written(DialFormat::National), national, "{dialled}");
+            assert_eq!(written(DialFormat::AsDialled), dialled);
         }
     }
 
@@ -437,7 +440,7 @@ mod tests {
             let known = countries::by_code(country);
             let trunk = known.map_or("0", |known| known.trunk);
             let rules = rules(country, area, trunk, "00");
-            let told = written_as(&rules, DialAs::E164, dialled);
+            let told = written_as(&rules, DialFormat::E164, dialled);
             assert_eq!(told, sent, "{dialled} in {country} {area}");
         }
     }
@@ -463,13 +466,13 @@ mod tests {
     #[test]
     fn extensions_of_the_far_exchange_stay_as_they_are() {
         let trunk = TrunkSpec {
-            dial_as: DialAs::E164,
+            dial_as: DialFormat::E164,
             ..TrunkSpec::default()
         };
         let route = |prefix: &str, strip| RouteSpec {
             prefix: prefix.to_owned(),
             strip,
-            trunks: vec![Choice::plain("branch".into())],
+            trunks: vec![WeightedEntry::unweighted("branch".into())],
         };
         let site = Site {
             numbering: rules("49", "30", "0", "00"),
@@ -477,8 +480,8 @@ mod tests {
             routes: vec![route("2", 0), route("9", 1)],
             ..Site::default()
         };
-        assert_eq!(sent_over(&site, &trunk, "20015"), "20015");
-        assert_eq!(sent_over(&site, &trunk, "55501"), "+493055501");
+        assert_eq!(format_for_trunk(&site, &trunk, "20015"), "20015");
+        assert_eq!(format_for_trunk(&site, &trunk, "55501"), "+493055501");
     }
 
     #[test]
@@ -492,7 +495,7 @@ mod tests {
                 dial_as,
                 ..TrunkSpec::default()
             };
-            shown_over(&site, &trunk, number)
+            format_caller_id(&site, &trunk, number)
         };
         for (number, complete, national) in [
             ("030123450", "+4930123450", "030123450"),
@@ -501,13 +504,13 @@ mod tests {
             ("1001", "1001", "1001"),
             ("anonymous", "anonymous", "anonymous"),
         ] {
-            assert_eq!(shown(DialAs::AsDialled, number), number);
-            assert_eq!(shown(DialAs::E164, number), complete);
+            assert_eq!(shown(DialFormat::AsDialled, number), number);
+            assert_eq!(shown(DialFormat::E164, number), complete);
             assert_eq!(
-                shown(DialAs::E164NoPlus, number),
+                shown(DialFormat::E164NoPlus, number),
                 complete.trim_start_matches('+')
             );
-            assert_eq!(shown(DialAs::National, number), national);
+            assert_eq!(shown(DialFormat::National, number), national);
         }
     }
 
@@ -519,8 +522,8 @@ mod tests {
             dial_prefix: "0".to_owned(),
             ..TrunkSpec::default()
         };
-        assert_eq!(sent_over(&site, &trunk, "030123450"), "0030123450");
-        assert_eq!(sent_over(&site, &trunk, "112"), "112");
+        assert_eq!(format_for_trunk(&site, &trunk, "030123450"), "0030123450");
+        assert_eq!(format_for_trunk(&site, &trunk, "112"), "112");
     }
 
     #[test]
@@ -568,7 +571,7 @@ mod tests {
             ("sip:a;b=c@a", "a;b=c", None),
             ("sip:*11@a", "*11", None),
         ] {
-            let read = Subscriber::of(&Uri::parse(uri).expect(uri)).expect(uri);
+            let read = Subscriber::from_uri(&Uri::parse(uri).expect(uri)).expect(uri);
             let context = read.in_context.map(|number| number.to_string());
             assert_eq!(
                 (&*read.text, context.as_deref()),
@@ -576,7 +579,10 @@ mod tests {
                 "{uri}"
             );
         }
-        assert_eq!(Subscriber::of(&Uri::parse("sip:a").expect("a URI")), None);
+        assert_eq!(
+            Subscriber::from_uri(&Uri::parse("sip:a").expect("a URI")),
+            None
+        );
     }
 
     #[test]

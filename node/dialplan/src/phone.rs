@@ -11,7 +11,7 @@ mod repair;
 mod tests;
 mod text;
 
-use strowger_core::countries::{self, Dialled};
+use strowger_core::countries::{self, LocalNumberLength};
 use strowger_core::number::{DIGITS_MIN, E164};
 use strowger_core::site::Numbering;
 
@@ -82,7 +82,7 @@ fn before_extension(numbering: &Numbering, written: &str, whole_is_possible: boo
     let last_group = head.bytes().rev().take_while(u8::is_ascii_digit).count();
     // A grouped head may only look like a local number, as in `1-202-555-010`.
     let is_complete = last_group >= DIGITS_MIN
-        || (!whole_is_possible && numbering::plain(head)?.ends_with(national));
+        || (!whole_is_possible && numbering::strip_separators(head)?.ends_with(national));
     let fits =
         national.len() >= plan.typical_length && extension.trim().len() <= EXTENSION_DIGITS_MAX;
     (is_complete && fits).then_some(number)
@@ -90,7 +90,7 @@ fn before_extension(numbering: &Numbering, written: &str, whole_is_possible: boo
 
 /// Resolves digits and separators by the site's numbering.
 fn resolve(numbering: &Numbering, written: &str) -> Result<E164, Invalid> {
-    let digits = numbering::plain(written).filter(|digits| !digits.is_empty());
+    let digits = numbering::strip_separators(written).filter(|digits| !digits.is_empty());
     let digits = digits.ok_or(Invalid::Syntax)?;
     let prefixes = ["+", numbering.international_prefix.as_str(), "00"];
     let mut prefixes = prefixes.into_iter().filter(|prefix| !prefix.is_empty());
@@ -128,8 +128,8 @@ fn resolve(numbering: &Numbering, written: &str) -> Result<E164, Invalid> {
 fn lacks_area(numbering: &Numbering, digits: &str) -> bool {
     let dialled = countries::by_code(&numbering.country).map(|country| country.dialled);
     numbering.area.is_empty()
-        && matches!(dialled, Some(Dialled::Local { longest, .. }) if digits.len() <= longest)
-        && !numbering::is_complete(numbering, digits)
+        && matches!(dialled, Some(LocalNumberLength::Local { longest, .. }) if digits.len() <= longest)
+        && !numbering::is_fully_qualified(numbering, digits)
 }
 
 /// Reads digits as international if they are ungrouped, or their first group is a country code.

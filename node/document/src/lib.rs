@@ -69,7 +69,7 @@ pub struct Section {
 
 impl Section {
     /// A section that consists of one table; `None` if that has no rows.
-    pub fn of_table(table: Table, note: &str) -> Option<Self> {
+    pub fn from_table(table: Table, note: &str) -> Option<Self> {
         (!table.rows.is_empty()).then(|| Self {
             title: table.title.clone(),
             tables: vec![table],
@@ -194,7 +194,8 @@ mod tests {
     fn text_never_becomes_markup() {
         let text = "\"><b>王";
         let row = vec![Cell::link(text, Some(text.to_owned()))];
-        let mut section = Section::of_table(Table::new(text, &[text], [row]), text).expect("rows");
+        let mut section =
+            Section::from_table(Table::new(text, &[text], [row]), text).expect("rows");
         let series = Series::new(text, Mark::Bar, Colour::Blue, [Some(1.0)]);
         section.charts = vec![Chart::new(text, &[text.to_owned()], vec![series])];
         let document = Document {

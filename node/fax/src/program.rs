@@ -68,7 +68,7 @@ impl Program {
     ///
     /// # Errors
     /// The process cannot be started.
-    pub fn modem(
+    pub fn spawn_modem(
         &self,
         settings: Settings,
         tiff: Option<&[u8]>,

@@ -13,20 +13,20 @@ use jiff::tz::TimeZone;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use strowger_core::acd::abandoned::UnreachedRow;
+use strowger_core::acd::abandoned::AbandonedCallerRow;
 use strowger_core::acd::callback::CallbackRow;
-use strowger_core::acd::saved_position::PlaceRow;
+use strowger_core::acd::saved_position::SavedPositionRow;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::conversation::sms::SmsPartsRow;
 use strowger_core::conversation::{AttachmentRow, ConversationRow, read};
 use strowger_core::crm::case::case_key;
 use strowger_core::crm::event_links::OTHER_CUSTOMERS;
 use strowger_core::crm::history::versions;
-use strowger_core::crm::personal_data::Trace;
+use strowger_core::crm::personal_data::ErasureAction;
 use strowger_core::crm::record::records_of;
 use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{Case, HistoryOf, Interaction, Record, keys};
-use strowger_core::encoding::retold;
+use strowger_core::crm::{Case, HistorySubject, Interaction, Record, keys};
+use strowger_core::encoding::rewrite_strings;
 use strowger_core::ids::{CustomerId, MailboxName, RecordingId};
 use strowger_core::operations::dead_letter::{DeadLetterRow, Delivery};
 use strowger_core::ports::{RowsRead, Table};
@@ -42,7 +42,7 @@ use strowger_core::tables::conversations::CONVERSATION;
 use strowger_core::tables::{self, PersonalData, RowRef};
 use strowger_core::time::TimeMs;
 use strowger_core::transcript::TranscriptRow;
-use strowger_core::voicemail::mailbox::MessageRow;
+use strowger_core::voicemail::mailbox::VoicemailRow;
 use strowger_recording::wav::Wav;
 use strowger_service::{NodeContext, view};
 use tokio::runtime::Handle;
@@ -149,14 +149,14 @@ fn part_of(table: Table) -> Option<&'static str> {
 }
 
 /// The pieces of a file, as they are written.
-pub type Pieces = mpsc::Receiver<io::Result<Bytes>>;
+pub type ExportChunks = mpsc::Receiver<io::Result<Bytes>>;
 
 /// Begins to write the file of a person, and gives its pieces. `place` is given back at its end.
-pub fn begin(
+pub fn spawn_export(
     context: Arc<NodeContext>,
     subject: Subject,
     place: OwnedSemaphorePermit,
-) -> (Pieces, tokio::task::JoinHandle<()>) {
+) -> (ExportChunks, tokio::task::JoinHandle<()>) {
     let (give, pieces) = mpsc::channel(4);
     let handle = Handle::current();
     let producer = tokio::task::spawn_blocking(move || {
@@ -224,7 +224,7 @@ fn may_hear(subject: &Subject, mailbox: &MailboxName) -> bool {
 /// The texts in a stored row, each with its field.
 fn texts(row: &[u8]) -> BTreeSet<(String, String)> {
     let mut texts = BTreeSet::new();
-    retold(row, |field, text| {
+    rewrite_strings(row, |field, text| {
         texts.insert((field.to_owned(), text.to_owned()));
         None
     });
@@ -258,7 +258,7 @@ impl<'a> Dossier<'a> {
             .into_iter()
             .filter(|table| part_of(*table).is_some())
         {
-            let keys = traces.disclosed(&*rows, table, limits::PERSON_ROWS_MAX);
+            let keys = traces.disclosed_rows(&*rows, table, limits::PERSON_ROWS_MAX);
             found.extend(keys.into_iter().map(|key| (table, key)));
         }
         Self {
@@ -299,17 +299,17 @@ impl<'a> Dossier<'a> {
         file.start_file("index.html", options())?;
         let mut page = Page::begin(&mut file, &self.zone, &made_at)?;
         for (name, title, words) in PARTS {
-            page.part(title, words)?;
+            page.begin_section(title, words)?;
             let mut is_empty = true;
             self.each(name, &mut |one| {
                 is_empty = false;
-                page.add(&one)
+                page.add_item(&one)
             })?;
             if is_empty {
-                page.nothing()?;
+                page.write_empty()?;
             }
         }
-        page.end()?;
+        page.finish()?;
         file.finish()?.into_inner().flush()
     }
 
@@ -320,7 +320,7 @@ impl<'a> Dossier<'a> {
             .found_in::<RecordingRow>(Table::Recording)
             .filter(|row| !row.is_message);
         let voicemail = self
-            .found_in::<MessageRow>(Table::Message)
+            .found_in::<VoicemailRow>(Table::Message)
             .filter(|row| may_hear(self.subject, &row.mailbox));
         for id in calls.map(|row| row.id).chain(voicemail.map(|row| row.id)) {
             let catalog = self.context.recordings();
@@ -358,7 +358,7 @@ impl<'a> Dossier<'a> {
         let name = format!("sound/{id}.wav");
         file.start_file(&name, options().compression_level(Some(1)))?;
         let (reader, mut parts) = mpsc::channel(4);
-        let length = sound.bytes();
+        let length = sound.file_size();
         self.handle.spawn(sound.send((0, length), reader));
         while let Some(Ok(bytes)) = parts.blocking_recv() {
             file.write_all(&bytes)?;
@@ -431,12 +431,12 @@ impl<'a> Dossier<'a> {
             ("refused", _) => self
                 .found_in::<SpendingRow>(Table::Spending)
                 .flat_map(|row| row.hits)
-                .filter(|hit| self.subject.traces().has(&hit.to))
+                .filter(|hit| self.subject.traces().matches_number(&hit.to))
                 .try_for_each(|hit| give(json!({ "at": hit.at.rfc3339(), "to": hit.to }))),
             ("customer", Some(id)) => read_customer(rows, tenant, id)
                 .map_or(Ok(()), |card| give(value(&view::crm::customer(&card)))),
             ("versions", Some(id)) => {
-                let versions = versions(rows, tenant, &HistoryOf::Customer(id.clone()));
+                let versions = versions(rows, tenant, &HistorySubject::Customer(id.clone()));
                 let former = view::crm::history(&versions).into_iter().skip(1);
                 let all = former.chain(view::crm::merged_history(rows, tenant, id));
                 all.map(|one| value(&one)).try_for_each(give)
@@ -468,7 +468,7 @@ impl<'a> Dossier<'a> {
             Table::Case => {
                 let case: Case = decode_row(stored)?;
                 let mut told = value(&view::crm::case(rows, &self.subject.site, &case));
-                let versions = versions(rows, tenant, &HistoryOf::Case(case.id));
+                let versions = versions(rows, tenant, &HistorySubject::Case(case.id));
                 told["versions"] = value(&view::crm::history(&versions));
                 told
             }
@@ -484,7 +484,7 @@ impl<'a> Dossier<'a> {
                 json!({ "at": row.at.rfc3339(), "what": row.what, "on": row.on, "refused": row.refused })
             }
             Table::Message => {
-                let row: MessageRow = decode_row(stored)?;
+                let row: VoicemailRow = decode_row(stored)?;
                 let missing = (!may_hear(self.subject, &row.mailbox))
                     .then_some("only an administrator can export the audio");
                 json!({
@@ -501,14 +501,14 @@ impl<'a> Dossier<'a> {
                 })
             }
             Table::Unreached => {
-                let row: UnreachedRow = decode_row(stored)?;
+                let row: AbandonedCallerRow = decode_row(stored)?;
                 json!({
                     "at": row.last_at.rfc3339(), "kind": "reached nobody", "queue": row.queue, "from": row.from.number,
                     "times": row.times, "display_name": row.from.display,
                 })
             }
             Table::Place => {
-                let row: PlaceRow = decode_row(stored)?;
+                let row: SavedPositionRow = decode_row(stored)?;
                 json!({
                     "at": row.since.rfc3339(), "kind": "place in a queue", "queue": row.queue, "from": row.number,
                     "until": row.until.rfc3339(),
@@ -529,10 +529,14 @@ impl<'a> Dossier<'a> {
     /// For a table without a view: the texts that an erasure would remove, and nothing about others.
     fn erasable_texts(&self, table: Table, key: &[u8], stored: &[u8]) -> Value {
         let is_mention = tables::declaration(table).personal_data() == PersonalData::Mentioned;
-        let erased = match self.subject.traces().of(&*self.rows, table, key, stored) {
-            Trace::Becomes(rest) if is_mention => &texts(stored) - &texts(&rest),
-            Trace::Stays if is_mention => BTreeSet::new(),
-            Trace::Stays | Trace::Goes | Trace::Becomes(_) => texts(stored),
+        let erased = match self
+            .subject
+            .traces()
+            .action_for(&*self.rows, table, key, stored)
+        {
+            ErasureAction::Becomes(rest) if is_mention => &texts(stored) - &texts(&rest),
+            ErasureAction::Stays if is_mention => BTreeSet::new(),
+            ErasureAction::Stays | ErasureAction::Goes | ErasureAction::Becomes(_) => texts(stored),
         };
         let data: Value = erased
             .into_iter()
@@ -553,7 +557,7 @@ impl<'a> Dossier<'a> {
                 let most = limits::PAGE_DEFAULT;
                 let page = records_of(rows, tenant, customer, kind, last.as_ref(), most);
                 for record in &page {
-                    let of = HistoryOf::Record(kind.clone(), record.content.id.clone());
+                    let of = HistorySubject::Record(kind.clone(), record.content.id.clone());
                     let mut told = value(&view::crm::record(record));
                     told["versions"] = value(&view::crm::history(&versions(rows, tenant, &of)));
                     give(told)?;
@@ -592,7 +596,7 @@ impl<'a> Dossier<'a> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::crm::Person;
+    use strowger_core::crm::DataSubject;
     use strowger_core::site::{MailboxSpec, Site};
 
     use super::*;
@@ -607,14 +611,14 @@ mod tests {
         site.mailboxes.all.extend(
             owners
                 .clone()
-                .map(|owner| (owner.mailbox(), MailboxSpec::of(owner))),
+                .map(|owner| (owner.mailbox(), MailboxSpec::for_owner(owner))),
         );
         let site = Arc::new(site);
         for hears_all in [true, false] {
             let subject = Subject {
                 tenant: "t".into(),
                 site: Arc::clone(&site),
-                person: Person::default(),
+                person: DataSubject::default(),
                 hears_all,
             };
             assert_eq!(

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::crm::Person;
+use strowger_core::crm::DataSubject;
 use strowger_core::crm::erasure::ManualAction;
-use strowger_core::crm::personal_data::Traces;
-use strowger_core::encoding::{encode, retold};
+use strowger_core::crm::personal_data::SubjectScanner;
+use strowger_core::encoding::{encode, rewrite_strings};
 use strowger_core::ports::RowsRead;
 use strowger_core::scan::scan_all;
 use strowger_core::tables::{self, PersonalData};
@@ -21,7 +21,7 @@ pub fn manual_actions(
 ) -> Vec<(ManualAction, String)> {
     let (site, person) = (&*subject.site, &subject.person);
     let mut found = Vec::new();
-    if retold(&encode(site), |_, text| person.without(text)).is_some() {
+    if rewrite_strings(&encode(site), |_, text| person.redact(text)).is_some() {
         let what = "the site file contains the number: remove it and apply the file";
         found.push((ManualAction::SiteFile, what.to_owned()));
     }
@@ -101,11 +101,11 @@ fn in_other_clients(subject: &Subject, rows: Option<&dyn RowsRead>) -> BTreeSet<
         return addresses.collect();
     };
     let people: Vec<_> = addresses
-        .map(|address| (Person::unlinked(&address, None), address))
+        .map(|address| (DataSubject::unlinked(&address, None), address))
         .collect();
     let searches: Vec<_> = people
         .iter()
-        .map(|(one, address)| (Traces::new(&subject.tenant, site, one), address))
+        .map(|(one, address)| (SubjectScanner::new(&subject.tenant, site, one), address))
         .collect();
     let (covered, mut found) = (subject.traces(), BTreeSet::<String>::new());
     for declared in tables::all().filter(|one| one.personal_data() == PersonalData::Owned) {

@@ -62,12 +62,12 @@ impl<'a, W: Write> Page<'a, W> {
     }
 
     /// Begins a part.
-    pub(super) fn part(&mut self, title: &str, words: &str) -> io::Result<()> {
+    pub(super) fn begin_section(&mut self, title: &str, words: &str) -> io::Result<()> {
         write!(self.out, "<h2>{title}</h2><p>{words}</p>")
     }
 
     /// Adds a thing to the part.
-    pub(super) fn add(&mut self, thing: &Value) -> io::Result<()> {
+    pub(super) fn add_item(&mut self, thing: &Value) -> io::Result<()> {
         let line = LINE.iter().filter_map(|name| thing.get(name)?.as_str());
         let line: Vec<&str> = line.filter(|text| !text.is_empty()).take(IN_LINE).collect();
         self.out.write_all(b"<details><summary>")?;
@@ -83,12 +83,12 @@ impl<'a, W: Write> Page<'a, W> {
     }
 
     /// Says that a part is empty.
-    pub(super) fn nothing(&mut self) -> io::Result<()> {
+    pub(super) fn write_empty(&mut self) -> io::Result<()> {
         self.out.write_all(b"<p>Nothing.</p>")
     }
 
     /// Ends the page.
-    pub(super) fn end(mut self) -> io::Result<()> {
+    pub(super) fn finish(mut self) -> io::Result<()> {
         self.out.flush()
     }
 
@@ -174,8 +174,8 @@ mod tests {
             "note": "<script>alert(1)</script>",
             "segments": [{ "queue": "support" }],
         });
-        page.add(&call).expect("memory");
-        page.end().expect("memory");
+        page.add_item(&call).expect("memory");
+        page.finish().expect("memory");
         let text = String::from_utf8(text).expect("text");
         for wanted in [
             "As of 2026-07-01 12:00:00",

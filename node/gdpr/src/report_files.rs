@@ -7,10 +7,10 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-use strowger_core::crm::person::without_numbers;
+use strowger_core::crm::person::redact_numbers;
 use strowger_delivery::report_columns;
-use strowger_delivery::report_files::{Made, UNFINISHED, folder};
-use strowger_platform::erasure_marks::Erased;
+use strowger_delivery::report_files::{TempReport, UNFINISHED, report_dir};
+use strowger_platform::erasure_marks::ErasedSubjects;
 use strowger_service::NodeContext;
 use zip::write::SimpleFileOptions;
 use zip::{ZipArchive, ZipWriter};
@@ -24,11 +24,11 @@ const BOM: &[u8] = b"\xef\xbb\xbf";
 ///
 /// # Errors
 /// When a file cannot be read or written.
-pub fn erase(context: &NodeContext, erased: &Erased) -> io::Result<usize> {
-    let folder = folder(context);
+pub fn erase(context: &NodeContext, erased: &ErasedSubjects) -> io::Result<usize> {
+    let folder = report_dir(context);
     let mut changed = 0;
     for path in files(&folder) {
-        let made = Made(folder.join(format!("{UNFINISHED}{:016x}", rand::random::<u64>())));
+        let made = TempReport(folder.join(format!("{UNFINISHED}{:016x}", rand::random::<u64>())));
         let ending = path.extension().and_then(|ending| ending.to_str());
         let has_changed = match ending {
             Some("csv") => csv(&path, made.path(), erased),
@@ -77,7 +77,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 
 /// Takes people out of the cells of a table.
 struct Cells<'a> {
-    erased: &'a Erased,
+    erased: &'a ErasedSubjects,
     /// The place of the column with the customer, from 0 on. Tables of figures have none.
     customer: Option<usize>,
     /// The same for the answers in scripts. It is behind the columns that say whose call it was.
@@ -87,7 +87,7 @@ struct Cells<'a> {
 }
 
 impl<'a> Cells<'a> {
-    fn new(erased: &'a Erased) -> Self {
+    fn new(erased: &'a ErasedSubjects) -> Self {
         Self {
             erased,
             customer: None,
@@ -98,7 +98,7 @@ impl<'a> Cells<'a> {
 
     /// Takes in the title of a column.
     fn title(&mut self, text: &str, place: usize) {
-        let columns = report_columns::calls();
+        let columns = report_columns::cdr_columns();
         let column = columns.iter().find(|one| one.title == text);
         match column.map(|one| one.field.as_str()) {
             Some("customer") => self.customer = Some(place),
@@ -117,13 +117,13 @@ impl<'a> Cells<'a> {
         // An id that a spreadsheet would take for a number or a formula has an apostrophe before it.
         let id = text.strip_prefix('\'').unwrap_or(text);
         let is_id = self.customer == Some(place) && !id.is_empty();
-        let is_customer = is_id && (self.erased.is_customer(id) || self.erased.is_customer(text));
+        let is_customer = is_id && (self.erased.has_customer(id) || self.erased.has_customer(text));
         let is_answer = self.is_theirs && self.script == Some(place) && !text.is_empty();
         if is_customer || is_answer {
             self.is_theirs = true;
             return Some(String::new());
         }
-        let without = without_numbers(text, |number| self.erased.has(number));
+        let without = redact_numbers(text, |number| self.erased.has_number(number));
         self.is_theirs |= without.is_some();
         without
     }
@@ -134,7 +134,7 @@ fn unreadable(why: impl std::fmt::Display) -> io::Error {
 }
 
 /// Writes the table at `from` anew. Returns whether that has changed anything.
-fn csv(from: &Path, to: &Path, erased: &Erased) -> io::Result<bool> {
+fn csv(from: &Path, to: &Path, erased: &ErasedSubjects) -> io::Result<bool> {
     let mut from = BufReader::new(File::open(from)?);
     if from.fill_buf()?.starts_with(BOM) {
         from.consume(BOM.len());
@@ -174,7 +174,7 @@ fn csv(from: &Path, to: &Path, erased: &Erased) -> io::Result<bool> {
 }
 
 /// The same for a workbook.
-fn workbook(from: &Path, to: &Path, erased: &Erased) -> io::Result<bool> {
+fn workbook(from: &Path, to: &Path, erased: &ErasedSubjects) -> io::Result<bool> {
     let mut from = ZipArchive::new(BufReader::new(File::open(from)?))?;
     let mut to = ZipWriter::new(BufWriter::new(File::create(to)?));
     let mut has_changed = false;
@@ -193,7 +193,7 @@ fn workbook(from: &Path, to: &Path, erased: &Erased) -> io::Result<bool> {
 }
 
 /// Copies the XML of a table. Its rows are as [`strowger_delivery::spreadsheet`] writes them: each text stands in its cell.
-fn table(from: impl BufRead, to: &mut impl Write, erased: &Erased) -> io::Result<bool> {
+fn table(from: impl BufRead, to: &mut impl Write, erased: &ErasedSubjects) -> io::Result<bool> {
     let (mut cells, mut has_changed) = (Cells::new(erased), false);
     let (mut row, mut place) = (0, 0);
     for (number, part) in from.split(b'<').enumerate() {
@@ -266,9 +266,9 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let (from, to) = (folder.path().join("from"), folder.path().join("to"));
         let zone = TimeZone::get("Europe/Berlin").expect("known");
-        let erased = Erased::for_test("0017", ANNA);
+        let erased = ErasedSubjects::for_test("0017", ANNA);
         for format in [ReportFormat::Csv, ReportFormat::Xlsx] {
-            let columns = ("Calls", report_columns::calls());
+            let columns = ("Calls", report_columns::cdr_columns());
             let mut sheet = Sheet::create(&from, format, columns, &zone).expect("writable");
             for (number, customer, script) in [(ANNA, "0017", "moves"), (BEN, "C-8", "stays")] {
                 let row = json!({ "from": number, "to": "0017", "customer": customer,

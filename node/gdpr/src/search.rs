@@ -7,15 +7,15 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_core::crm::personal_data::{Trace, Traces, searched};
-use strowger_core::crm::{ErasePortion, ErasureRow, FoundRow};
+use strowger_core::crm::personal_data::{ErasureAction, SubjectScanner, searched_tables};
+use strowger_core::crm::{EraseBatch, ErasureMatch, ErasureRow};
 use strowger_core::ids::ErasureId;
 use strowger_core::limits::ERASED_AT_ONCE;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
 use strowger_core::state::command::{Command, CrmChange, Reply};
 use strowger_service::NodeContext;
-use strowger_service::cluster::quorum::leads;
+use strowger_service::cluster::quorum::is_active_leader;
 use tokio::time::MissedTickBehavior;
 
 use crate::limits;
@@ -51,7 +51,7 @@ enum Next {
 /// The next step of the oldest erasure that does not wait for a call, if this node leads. Nobody is to read the card of
 /// one person while the tables are searched for another.
 fn next(context: &NodeContext) -> Option<Next> {
-    if !leads(context) {
+    if !is_active_leader(context) {
         return None;
     }
     let state = context.state.read();
@@ -59,7 +59,7 @@ fn next(context: &NodeContext) -> Option<Next> {
         let rows = state.erasures.values();
         rows.filter(|row| row.person.is_some())
     };
-    let is_free = |row: &&ErasureRow| !state.is_busy_with(row);
+    let is_free = |row: &&ErasureRow| !state.is_erasure_blocked(row);
     let card = open().filter(|row| !row.is_card_gone).find(is_free);
     if let Some(row) = card {
         return Some(Next::Card(row.clone()));
@@ -72,7 +72,7 @@ fn next(context: &NodeContext) -> Option<Next> {
 async fn go_on(context: &NodeContext, next: Next) -> Result<(), String> {
     let (row, found, next) = match next {
         // With a place behind which to search, the answer can never be that all is searched.
-        Next::Card(row) => (row, Vec::new(), Some(FoundRow::new(Table::Cdr, b""))),
+        Next::Card(row) => (row, Vec::new(), Some(ErasureMatch::new(Table::Cdr, b""))),
         Next::Search(row, site) => {
             let rows = context.cluster.rows();
             let searching = tokio::task::spawn_blocking(move || {
@@ -88,11 +88,11 @@ async fn go_on(context: &NodeContext, next: Next) -> Result<(), String> {
 async fn propose(
     context: &NodeContext,
     row: &ErasureRow,
-    found: Vec<FoundRow>,
-    next: Option<FoundRow>,
+    found: Vec<ErasureMatch>,
+    next: Option<ErasureMatch>,
 ) -> Result<(), String> {
     let erasure: ErasureId = row.id;
-    let portion = ErasePortion {
+    let portion = EraseBatch {
         erasure,
         found,
         next,
@@ -118,16 +118,16 @@ pub fn search(
     site: &Site,
     row: &ErasureRow,
     patience: Duration,
-) -> (Vec<FoundRow>, Option<FoundRow>) {
+) -> (Vec<ErasureMatch>, Option<ErasureMatch>) {
     let began = Instant::now();
     let mut found = Vec::new();
     let Some(person) = &row.person else {
         return (found, None);
     };
-    let traces = Traces::new(&row.tenant, site, person);
-    let tables = searched();
+    let traces = SubjectScanner::new(&row.tenant, site, person);
+    let tables = searched_tables();
     let mut last = row.searched.clone();
-    let is_last = |last: &FoundRow, table: Table| last.table == table as u8;
+    let is_last = |last: &ErasureMatch, table: Table| last.table == table as u8;
     let first = last.as_ref().and_then(|last| {
         let mut tables = tables.iter();
         tables.position(|table| is_last(last, *table))
@@ -139,15 +139,15 @@ pub fn search(
             let page = rows.scan(*table, &[], after.as_deref(), limits::ERASURE_PAGE);
             let Some((end, _)) = page.last() else { break };
             for (key, value) in &page {
-                if traces.of(rows, *table, key, value) != Trace::Stays {
-                    found.push(FoundRow::new(*table, key.clone()));
+                if traces.action_for(rows, *table, key, value) != ErasureAction::Stays {
+                    found.push(ErasureMatch::new(*table, key.clone()));
                 }
                 if found.len() >= ERASED_AT_ONCE {
-                    return (found, Some(FoundRow::new(*table, key.clone())));
+                    return (found, Some(ErasureMatch::new(*table, key.clone())));
                 }
             }
             if began.elapsed() >= patience {
-                return (found, Some(FoundRow::new(*table, end.clone())));
+                return (found, Some(ErasureMatch::new(*table, end.clone())));
             }
             after = Some(end.clone());
         }
@@ -156,7 +156,7 @@ pub fn search(
             && !found.is_empty()
             && let Some(end) = after
         {
-            return (found, Some(FoundRow::new(*table, end)));
+            return (found, Some(ErasureMatch::new(*table, end)));
         }
     }
     (found, None)
@@ -166,7 +166,7 @@ pub fn search(
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::crm::Person;
+    use strowger_core::crm::DataSubject;
     use strowger_core::crm::erasure::ErasedCounts;
     use strowger_core::ports::Row;
     use strowger_core::state::encode_row;
@@ -201,7 +201,9 @@ mod tests {
             asked_at: TimeMs(0),
             by: String::new(),
             marks: Vec::new(),
-            person: Some(Person::at("+493012345678".parse().expect("a number"))),
+            person: Some(DataSubject::from_number(
+                "+493012345678".parse().expect("a number"),
+            )),
             is_card_gone: true,
             searched: None,
             counts: ErasedCounts::default(),
@@ -217,7 +219,7 @@ mod tests {
         let site = Site::default();
         for (table, is_last) in [(Table::Cdr, false), (Table::Interaction, true)] {
             let (found, next) = search(&rows, &site, &erasure, limits::ERASURE_NOTED);
-            assert_eq!(found, [FoundRow::new(table, vec![1])]);
+            assert_eq!(found, [ErasureMatch::new(table, vec![1])]);
             assert_eq!(next.is_none(), is_last, "{table:?}");
             erasure.searched = next;
         }

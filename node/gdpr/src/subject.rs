@@ -5,9 +5,9 @@ use std::sync::Arc;
 use strowger_core::conversation::ConversationRow;
 use strowger_core::conversation::read::{conversation, customers_at};
 use strowger_core::crm::ownership::own_emails;
-use strowger_core::crm::personal_data::Traces;
+use strowger_core::crm::personal_data::SubjectScanner;
 use strowger_core::crm::sharing::{SharedAddresses, unambiguous_clients};
-use strowger_core::crm::{Customer, Person, keys};
+use strowger_core::crm::{Customer, DataSubject, keys};
 use strowger_core::ids::TenantId;
 use strowger_core::limits::CUSTOMERS_PER_NUMBER;
 use strowger_core::ports::{RowsRead, Table};
@@ -23,21 +23,21 @@ pub struct Subject {
     /// Its site.
     pub site: Arc<Site>,
     /// The person.
-    pub person: Person,
+    pub person: DataSubject,
     /// False for a reader who is not to hear messages for extensions.
     pub hears_all: bool,
 }
 
 impl Subject {
     /// Decides which rows are the person's.
-    pub fn traces(&self) -> Traces<'_> {
-        Traces::new(&self.tenant, &self.site, &self.person)
+    pub fn traces(&self) -> SubjectScanner<'_> {
+        SubjectScanner::new(&self.tenant, &self.site, &self.person)
     }
 }
 
 /// A person's open and closed conversations, oldest first.
-pub fn conversations_of(rows: &dyn RowsRead, person: &Traces<'_>) -> Vec<ConversationRow> {
-    let keys = |table| person.disclosed(rows, table, usize::MAX).into_iter();
+pub fn conversations_of(rows: &dyn RowsRead, person: &SubjectScanner<'_>) -> Vec<ConversationRow> {
+    let keys = |table| person.disclosed_rows(rows, table, usize::MAX).into_iter();
     let open: Vec<_> = keys(Table::Conversation)
         .filter_map(|key| CONVERSATION.read(rows, &key))
         .collect();

@@ -16,7 +16,7 @@ use strowger_core::ports::Table;
 use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
-use strowger_platform::erasure_marks::Erased;
+use strowger_platform::erasure_marks::ErasedSubjects;
 use strowger_platform::logging;
 use strowger_recording::catalog;
 use strowger_recording::store::Store;
@@ -34,7 +34,10 @@ pub async fn run(context: Arc<NodeContext>) {
     loop {
         every.tick().await;
         let now = context.now();
-        let own = (NodeId(context.cluster.node()), context.cluster.wiped());
+        let own = (
+            NodeId(context.cluster.node()),
+            context.cluster.wiped_index(),
+        );
         let mut upto = due(&context.state.read(), own, now);
         if upto.is_none() && cleaned.elapsed() >= limits::WIPE_LATE {
             upto = late(&context).await;
@@ -83,15 +86,15 @@ fn due(state: &State, (own, wiped): (NodeId, u64), now: TimeMs) -> Option<u64> {
 /// The last log index, if something was erased after the last time, such as a recording that was held before.
 async fn late(context: &Arc<NodeContext>) -> Option<u64> {
     let cluster = context.cluster.clone();
-    let wiped = cluster.wiped();
+    let wiped = cluster.wiped_index();
     // Then it goes with the next person.
     let is_next = |row: &ErasureRow| row.index == 0 || row.index > wiped;
     if context.state.read().erasures.values().any(is_next) {
         return None;
     }
-    let looking = tokio::task::spawn_blocking(move || cluster.has_remains());
+    let looking = tokio::task::spawn_blocking(move || cluster.has_pending_wipe());
     let has_remains = matches!(looking.await, Ok(Ok(true)));
-    has_remains.then(|| context.cluster.figures().applied)
+    has_remains.then(|| context.cluster.stats().applied)
 }
 
 /// Cleans up everything that was erased up to this log index. The reason if that is not possible yet.
@@ -114,7 +117,7 @@ async fn clean(context: &Arc<NodeContext>, upto: u64) -> Result<Option<&'static 
 /// Takes erased people out of what this node has besides the store. False while it has the sound of a recording that
 /// was deleted. Blocks.
 fn clean_files(context: &NodeContext) -> Result<bool, String> {
-    let Some(data) = context.gauges.data() else {
+    let Some(data) = context.gauges.data_dir() else {
         return Ok(false);
     };
     if !is_silent(&context.cluster, &Store::new(&data)) {
@@ -128,26 +131,27 @@ fn clean_files(context: &NodeContext) -> Result<bool, String> {
     };
     let rows = context.cluster.rows();
     let site = |tenant: &TenantId| sites.iter().find(|site| site.tenant == *tenant).cloned();
-    let erased = Erased::of(erasures.iter(), (&*rows, &context.vault), site);
+    let erased = ErasedSubjects::from_erasures(erasures.iter(), (&*rows, &context.vault), site);
     let reports = report_files::erase(context, &erased).map_err(|why| format!("reports: {why}"))?;
     if reports > 0 {
         tracing::info!(reports, "erased personal data redacted from reports");
     }
-    let is_written = |text: &str| erased.is_in(text);
-    context.gauges.forget_carried(&is_written);
-    logging::take_out(|number| erased.has(number)).map_err(|why| format!("log file: {why}"))?;
+    let is_written = |text: &str| erased.appears_in(text);
+    context.gauges.purge_sip_traces(&is_written);
+    logging::redact_log_numbers(|number| erased.has_number(number))
+        .map_err(|why| format!("log file: {why}"))?;
     Ok(true)
 }
 
 /// True if there is no audio on the disk or in the archive whose recording was deleted. It is looked for all the time
 /// (`recordings::keep`), so there is only to wait.
 fn is_silent(cluster: &Cluster, store: &Store) -> bool {
-    let (rows, applied) = (cluster.rows(), cluster.figures().applied);
-    let folders = store.folders().into_iter();
-    let mut all = folders.flat_map(|folder| Store::in_folder(&folder));
+    let (rows, applied) = (cluster.rows(), cluster.stats().applied);
+    let folders = store.dirs().into_iter();
+    let mut all = folders.flat_map(|folder| Store::list_dir(&folder));
     // The copy of a new recording may come before its row.
-    let is_left = all.any(|id| id.index() <= applied && !catalog::is_kept(&*rows, id));
-    catalog::complete_rows(cluster).is_some()
+    let is_left = all.any(|id| id.index() <= applied && !catalog::row_exists(&*rows, id));
+    catalog::snapshot_generation(cluster).is_some()
         && !is_left
         && rows.scan(Table::Tombstone, &[], None, 1).is_empty()
 }
@@ -155,7 +159,7 @@ fn is_silent(cluster: &Cluster, store: &Store) -> bool {
 #[cfg(test)]
 mod tests {
     use strowger_core::cluster::address::NodeRow;
-    use strowger_core::cluster::host::Host;
+    use strowger_core::cluster::host::HostReport;
     use strowger_core::crm::erasure::ErasedCounts;
     use strowger_core::ids::ErasureId;
 
@@ -178,9 +182,9 @@ mod tests {
                 diverged: None,
                 witness: false,
                 conditions: Vec::new(),
-                host: Host {
+                host: HostReport {
                     wiped: wiped.unwrap_or(0),
-                    ..Host::default()
+                    ..HostReport::default()
                 },
             });
         }

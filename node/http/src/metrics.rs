@@ -6,20 +6,20 @@ use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
 
 use strowger_api as api;
-use strowger_cluster::ClusterFigures;
+use strowger_cluster::ClusterStats;
 use strowger_cluster::commits::BOUNDS_MS;
 use strowger_core::crm::case_sum::CaseSumRow;
 use strowger_core::operations::condition::Severity;
-use strowger_core::statistics::tally::{WAIT_CLASSES, wait_bound_ms};
-use strowger_lookup::LookUpCounts;
+use strowger_core::statistics::tally::{WAIT_CLASSES, wait_bucket_bound_ms};
+use strowger_lookup::LookupCounts;
 use strowger_platform::memory::Memory;
-use strowger_statistics::mos::{SCORE_BOUNDS, ScoreCounts};
+use strowger_statistics::mos::{MosHistogram, SCORE_BOUNDS};
 
 /// The values that the metrics show.
 #[derive(Debug)]
-pub struct Readings<'a> {
+pub struct MetricsSnapshot<'a> {
     /// Totals of the queues.
-    pub figures: &'a [api::Figures],
+    pub figures: &'a [api::CallStats],
     /// Trunks.
     pub trunks: &'a [api::Trunk],
     /// Alarms in force.
@@ -39,7 +39,7 @@ pub struct Readings<'a> {
     /// Registered contacts.
     pub registrations: u64,
     /// Agreement and storage.
-    pub cluster: &'a ClusterFigures,
+    pub cluster: &'a ClusterStats,
     /// RTP port pairs in use on this node.
     pub rtp_ports: u64,
     /// RTP packets transcoded here between far ends without a common codec since the node started.
@@ -65,13 +65,13 @@ pub struct Readings<'a> {
     /// Sources that all nodes hold back.
     pub banned_sources: u64,
     /// Scores of five seconds of sound each since the node started, by kind of far end.
-    pub scores: &'a [(&'static str, ScoreCounts)],
+    pub scores: &'a [(&'static str, MosHistogram)],
     /// Live calls of this node with sound in one direction only.
     pub one_way_calls: u64,
     /// Requests of phones for their settings since the node started, by outcome.
     pub phone_files: &'a [(&'static str, u64)],
     /// Counts of what flows have looked up here.
-    pub look_ups: &'a [LookUpCounts],
+    pub look_ups: &'a [LookupCounts],
     /// Requests refused since the node started because their token does not permit them, by token.
     pub forbidden: &'a BTreeMap<String, u64>,
     /// Event readers connected here.
@@ -83,9 +83,9 @@ pub struct Readings<'a> {
 }
 
 /// The metrics as text, format version 0.0.4.
-pub fn text(readings: &Readings<'_>) -> String {
+pub fn render(readings: &MetricsSnapshot<'_>) -> String {
     let mut out = String::with_capacity(4_096);
-    type Total = (&'static str, fn(&api::Figures) -> u64);
+    type Total = (&'static str, fn(&api::CallStats) -> u64);
     let totals: [Total; 11] = [
         ("offered", |figures| figures.offered),
         ("answered", |figures| figures.answered),
@@ -357,7 +357,7 @@ pub fn text(readings: &Readings<'_>) -> String {
 }
 
 /// Questions of flows, and the time that their answers took.
-fn looked_up(out: &mut String, look_ups: &[LookUpCounts]) {
+fn looked_up(out: &mut String, look_ups: &[LookupCounts]) {
     let name = "strowger_look_ups_total";
     let help = "IVR lookups on this node, by lookup and outcome: kept is a cache hit, spared is skipped \
      because the host is down.";
@@ -376,7 +376,7 @@ fn looked_up(out: &mut String, look_ups: &[LookUpCounts]) {
 }
 
 /// The metrics that should alert an operator.
-fn health(out: &mut String, readings: &Readings<'_>) {
+fn health(out: &mut String, readings: &MetricsSnapshot<'_>) {
     let name = "strowger_alarms";
     head(out, name, "gauge", "Active alarms, one per cause.");
     for severity in Severity::ALL.map(Severity::as_str) {
@@ -422,7 +422,7 @@ fn health(out: &mut String, readings: &Readings<'_>) {
 }
 
 /// The clock of this node, and the time that its commands take to be committed.
-fn agreement(out: &mut String, cluster: &ClusterFigures) {
+fn agreement(out: &mut String, cluster: &ClusterStats) {
     let name = "strowger_clock_offset_seconds";
     let help = "Estimated clock offset of this node from the leader.";
     head(out, name, "gauge", help);
@@ -447,7 +447,7 @@ fn agreement(out: &mut String, cluster: &ClusterFigures) {
 }
 
 /// How calls sound that pass this node.
-fn sound(out: &mut String, readings: &Readings<'_>) {
+fn sound(out: &mut String, readings: &MetricsSnapshot<'_>) {
     let name = "strowger_sound_mos";
     let help = "MOS of received audio, sampled every five seconds per call leg.";
     head(out, name, "histogram", help);
@@ -472,8 +472,8 @@ fn sound(out: &mut String, readings: &Readings<'_>) {
 }
 
 /// How the sound of far ends arrives: losses, jitter and round trip.
-fn arrival(out: &mut String, scores: &[(&'static str, ScoreCounts)]) {
-    type Count = (&'static str, &'static str, fn(&ScoreCounts) -> u64);
+fn arrival(out: &mut String, scores: &[(&'static str, MosHistogram)]) {
+    type Count = (&'static str, &'static str, fn(&MosHistogram) -> u64);
     let counts: [Count; 2] = [
         (
             "strowger_sound_packets_total",
@@ -493,7 +493,7 @@ fn arrival(out: &mut String, scores: &[(&'static str, ScoreCounts)]) {
         }
     }
     // The name, the help, the sum in microseconds, and the number of values.
-    type Sum = (&'static str, &'static str, fn(&ScoreCounts) -> (u64, u64));
+    type Sum = (&'static str, &'static str, fn(&MosHistogram) -> (u64, u64));
     let sums: [Sum; 2] = [
         (
             "strowger_sound_jitter_seconds",
@@ -518,13 +518,15 @@ fn arrival(out: &mut String, scores: &[(&'static str, ScoreCounts)]) {
 }
 
 /// The waits of answered calls as a histogram, a bucket for each doubling.
-fn waits(out: &mut String, figures: &[api::Figures]) {
+fn waits(out: &mut String, figures: &[api::CallStats]) {
     let name = "strowger_queue_wait_seconds";
     head(out, name, "histogram", "Wait time of answered calls.");
     let bucket = format!("{name}_bucket");
     for one in figures {
         let [tenant, queue] = queue_labels(one);
-        let bounds = (0..WAIT_CLASSES).step_by(4).filter_map(wait_bound_ms);
+        let bounds = (0..WAIT_CLASSES)
+            .step_by(4)
+            .filter_map(wait_bucket_bound_ms);
         for bound in bounds {
             let within = one.waits.iter();
             let within = within.filter(|class| class.le_ms.is_some_and(|le| le <= bound));
@@ -556,14 +558,14 @@ fn seconds(ms: u64) -> String {
 }
 
 /// Appends the lag of continuous backup.
-pub fn backup_lag(out: &mut String, lag_ms: u64) {
+pub fn append_backup_lag(out: &mut String, lag_ms: u64) {
     let name = "strowger_backup_lag_seconds";
     let help = "Upper bound of the age of changes that continuous backup has not archived.";
     head(out, name, "gauge", help);
     line(out, name, &[], seconds(lag_ms));
 }
 
-fn queue_labels(figures: &api::Figures) -> [(&'static str, &str); 2] {
+fn queue_labels(figures: &api::CallStats) -> [(&'static str, &str); 2] {
     [("tenant", &figures.tenant), ("queue", &figures.name)]
 }
 

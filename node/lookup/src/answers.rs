@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use strowger_core::site::LookUpSpec;
+use strowger_core::site::LookupSpec;
 
 /// Fields by name.
 pub type Fields = BTreeMap<String, String>;
 
 /// The answer about a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum LookupResult {
     /// These wanted fields, at least one.
     Found(Fields),
     /// The key is unknown there.
@@ -19,10 +19,10 @@ pub enum Answer {
     Refused(String),
 }
 
-impl Answer {
+impl LookupResult {
     /// Takes the fields out of `found` that the site wants. An answer without any of them says that the
     /// key is unknown.
-    pub fn of(spec: &LookUpSpec, found: &Fields) -> Self {
+    pub fn from_fields(spec: &LookupSpec, found: &Fields) -> Self {
         let wanted = spec.values(found);
         if wanted.is_empty() {
             Self::Unknown
@@ -32,12 +32,12 @@ impl Answer {
     }
 
     /// The same for an answer in JSON. A dot in the name of a field leads into an object or a list.
-    pub fn of_json(spec: &LookUpSpec, answer: &Value) -> Self {
+    pub fn from_json(spec: &LookupSpec, answer: &Value) -> Self {
         let found = spec.fields.iter().filter_map(|name| {
             let text = text(field(answer, name)?)?;
             Some((name.clone(), text))
         });
-        Self::of(spec, &found.collect())
+        Self::from_fields(spec, &found.collect())
     }
 }
 
@@ -55,7 +55,7 @@ pub fn field<'v>(answer: &'v Value, name: &str) -> Option<&'v Value> {
 /// A value as text, and a list of them with `;` between. `None` for none, and for an object.
 fn text(value: &Value) -> Option<String> {
     match value {
-        Value::String(text) => Some(plain(text)),
+        Value::String(text) => Some(single_line(text)),
         Value::Number(number) => Some(number.to_string()),
         Value::Bool(is_so) => Some(is_so.to_string()),
         Value::Array(items) => {
@@ -67,7 +67,7 @@ fn text(value: &Value) -> Option<String> {
 }
 
 /// A text on one line, without the blanks with which old databases fill their columns.
-pub fn plain(text: &str) -> String {
+pub fn single_line(text: &str) -> String {
     let letters = text.trim().chars();
     let blank = |letter: char| if letter.is_control() { ' ' } else { letter };
     letters.map(blank).collect()
@@ -90,9 +90,9 @@ mod tests {
             "a.b",
             "phones",
         ];
-        let spec = LookUpSpec {
+        let spec = LookupSpec {
             fields: fields.map(str::to_owned).to_vec(),
-            ..LookUpSpec::default()
+            ..LookupSpec::default()
         };
         let answer = json!({
             "state": "sent     ", "total": 12.5, "paid": true, "password": "precious",
@@ -109,16 +109,16 @@ mod tests {
             ("phones", "110;112"),
         ];
         let wanted = wanted.map(|(name, text)| (name.to_owned(), text.to_owned()));
-        let found = Answer::of_json(&spec, &answer);
-        assert_eq!(found, Answer::Found(BTreeMap::from(wanted)));
+        let found = LookupResult::from_json(&spec, &answer);
+        assert_eq!(found, LookupResult::Found(BTreeMap::from(wanted)));
         for nothing in [
             json!(null),
             json!({}),
             json!([]),
             json!({"error": "unknown"}),
         ] {
-            let found = Answer::of_json(&spec, &nothing);
-            assert_eq!(found, Answer::Unknown, "{nothing}");
+            let found = LookupResult::from_json(&spec, &nothing);
+            assert_eq!(found, LookupResult::Unknown, "{nothing}");
         }
     }
 }

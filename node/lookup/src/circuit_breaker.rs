@@ -8,33 +8,33 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use strowger_core::site::LookUpSpec;
+use strowger_core::site::LookupSpec;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
-use super::answers::{Answer, Fields};
+use super::answers::{Fields, LookupResult};
 use crate::limits;
 
 /// Where answers come from.
 #[async_trait]
-pub trait Source: Send + Sync + 'static {
+pub trait LookupCircuit: Send + Sync + 'static {
     /// Asks about a key, and gives up at this time or a moment later.
     ///
     /// # Errors
     /// Why there is no answer, in words for operators. Only a failure of the source itself is an error: whatever
     /// depends on the key must not keep other callers from being answered.
-    async fn ask(&self, key: &str, until: Instant) -> Result<Answer, String>;
+    async fn query(&self, key: &str, until: Instant) -> Result<LookupResult, String>;
 
     /// Asks about a key with secret digits in it. Nobody on the way may write it down.
     ///
     /// # Errors
-    /// As for [`Source::ask`]. The words must not repeat the key: operators read them.
-    async fn check(&self, key: &str, until: Instant) -> Result<Answer, String> {
-        self.ask(key, until).await
+    /// As for [`LookupCircuit::query`]. The words must not repeat the key: operators read them.
+    async fn query_secret(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
+        self.query(key, until).await
     }
 
     /// Until when the source wants to be left alone, if it has said so.
-    fn rests_until(&self) -> Option<Instant> {
+    fn backoff_until(&self) -> Option<Instant> {
         None
     }
 }
@@ -89,8 +89,8 @@ struct Counts {
 }
 
 /// A source with its guard.
-pub struct Guarded {
-    source: Box<dyn Source>,
+pub struct CircuitBreaker {
+    source: Box<dyn LookupCircuit>,
     own: Semaphore,
     all: Arc<Semaphore>,
     kept: Mutex<Kept>,
@@ -106,9 +106,9 @@ pub struct Guarded {
     counts: Counts,
 }
 
-impl Guarded {
+impl CircuitBreaker {
     /// A source that is asked within the bounds of `spec`, and of `all` together with others.
-    pub fn new(source: Box<dyn Source>, spec: &LookUpSpec, all: Arc<Semaphore>) -> Self {
+    pub fn new(source: Box<dyn LookupCircuit>, spec: &LookupSpec, all: Arc<Semaphore>) -> Self {
         Self {
             source,
             own: Semaphore::new(usize::try_from(spec.at_once).unwrap_or(1)),
@@ -132,52 +132,55 @@ impl Guarded {
     ///
     /// # Errors
     /// Why there is no answer.
-    pub async fn answer(&self, key: &str, until: Instant) -> Result<Answer, String> {
+    pub async fn query_cached(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         let kept = self.kept.lock().get(key, Instant::now()).cloned();
         if let Some(found) = kept {
             self.counts.kept.fetch_add(1, Ordering::Relaxed);
-            return Ok(Answer::Found(found));
+            return Ok(LookupResult::Found(found));
         }
         *self.last_key.lock() = key.to_owned();
         if self.is_down() {
             self.counts.spared.fetch_add(1, Ordering::Relaxed);
             return Err(DOWN.to_owned());
         }
-        self.ask(key, until).await
+        self.query(key, until).await
     }
 
     /// The answer about a key with secret digits in it. Neither is kept for others, nor for the node's own questions.
     ///
     /// # Errors
     /// Why there is no answer.
-    pub async fn check(&self, key: &str, until: Instant) -> Result<Answer, String> {
+    pub async fn query_secret(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         if self.is_down() {
             self.counts.spared.fetch_add(1, Ordering::Relaxed);
             return Err(DOWN.to_owned());
         }
-        self.within(until, self.source.check(key, until)).await
+        self.within(until, self.source.query_secret(key, until))
+            .await
     }
 
     /// Asks by itself whether the source answers again, in the way in which callers have asked last.
     ///
     /// # Errors
     /// Why there is no answer.
-    pub async fn ask_again(&self, until: Instant) -> Result<Answer, String> {
+    pub async fn probe(&self, until: Instant) -> Result<LookupResult, String> {
         let last = self.last_key.lock().clone();
         if last.is_empty() {
             // A host that knows secret digits may take no other questions.
-            return self.within(until, self.source.check(NOBODYS, until)).await;
+            return self
+                .within(until, self.source.query_secret(NOBODYS, until))
+                .await;
         }
-        self.ask(&last, until).await
+        self.query(&last, until).await
     }
 
     /// Asks the source although it may be down, unless it wants to be left alone.
     ///
     /// # Errors
     /// Why there is no answer.
-    pub async fn ask(&self, key: &str, until: Instant) -> Result<Answer, String> {
-        let answer = self.within(until, self.source.ask(key, until)).await;
-        if let Ok(Answer::Found(found)) = &answer {
+    pub async fn query(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
+        let answer = self.within(until, self.source.query(key, until)).await;
+        if let Ok(LookupResult::Found(found)) = &answer {
             let mut kept = self.kept.lock();
             kept.put(key, found.clone(), Instant::now());
         }
@@ -188,10 +191,10 @@ impl Guarded {
     async fn within(
         &self,
         until: Instant,
-        asking: impl Future<Output = Result<Answer, String>>,
-    ) -> Result<Answer, String> {
+        asking: impl Future<Output = Result<LookupResult, String>>,
+    ) -> Result<LookupResult, String> {
         let begun = Instant::now();
-        let rests_until = self.source.rests_until();
+        let rests_until = self.source.backoff_until();
         if let Some(until) = rests_until.filter(|until| *until > begun) {
             self.counts.spared.fetch_add(1, Ordering::Relaxed);
             if until - begun > limits::LOOK_UP_REST_MAX {
@@ -214,16 +217,16 @@ impl Guarded {
         let took = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.counts.took_ms.fetch_add(took, Ordering::Relaxed);
         let count = match &answer {
-            Ok(Answer::Found(_)) => &self.counts.found,
-            Ok(Answer::Unknown) => &self.counts.unknown,
-            Ok(Answer::Refused(_)) | Err(_) => &self.counts.failed,
+            Ok(LookupResult::Found(_)) => &self.counts.found,
+            Ok(LookupResult::Unknown) => &self.counts.unknown,
+            Ok(LookupResult::Refused(_)) | Err(_) => &self.counts.failed,
         };
         count.fetch_add(1, Ordering::Relaxed);
         match &answer {
             Ok(answer) => {
                 self.failures.store(0, Ordering::Relaxed);
                 self.is_down.store(false, Ordering::Relaxed);
-                if matches!(answer, Answer::Refused(_)) {
+                if matches!(answer, LookupResult::Refused(_)) {
                     self.refused.fetch_add(1, Ordering::Relaxed);
                 } else {
                     self.refused.store(0, Ordering::Relaxed);
@@ -243,7 +246,7 @@ impl Guarded {
 
     /// Notes that the source is down if too many questions in a row had no answer. True only for the
     /// first one who asks.
-    pub fn goes_down(&self) -> bool {
+    pub fn try_trip(&self) -> bool {
         let failures = self.failures.load(Ordering::Relaxed);
         if failures < limits::LOOK_UP_FAILURES || self.is_down.swap(true, Ordering::Relaxed) {
             return false;
@@ -254,14 +257,14 @@ impl Guarded {
 
     /// True if the source refuses to tell anything, whatever the key: its secret may be void, or its address
     /// have moved.
-    pub fn refuses_all(&self) -> bool {
+    pub fn is_rejecting_all(&self) -> bool {
         let refuses = self.refused.load(Ordering::Relaxed) >= limits::LOOK_UP_REFUSED;
         self.is_refusing.fetch_or(refuses, Ordering::Relaxed);
         refuses
     }
 
     /// True once after that, when the source has told something again.
-    pub fn tells_again(&self) -> bool {
+    pub fn take_recovered(&self) -> bool {
         let refuses = self.refused.load(Ordering::Relaxed) > 0;
         !refuses && self.is_refusing.swap(false, Ordering::Relaxed)
     }
@@ -285,7 +288,7 @@ impl Guarded {
     }
 
     /// Time that the source has taken since the start, ms.
-    pub fn took_ms(&self) -> u64 {
+    pub fn total_latency_ms(&self) -> u64 {
         self.counts.took_ms.load(Ordering::Relaxed)
     }
 }
@@ -299,27 +302,29 @@ mod tests {
     struct Desk(Arc<AtomicU64>);
 
     #[async_trait]
-    impl Source for Desk {
-        async fn ask(&self, key: &str, until: Instant) -> Result<Answer, String> {
+    impl LookupCircuit for Desk {
+        async fn query(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
             self.0.fetch_add(1, Ordering::Relaxed);
             if key == "hangs" {
                 tokio::time::sleep_until(until).await;
                 return Err(LATE.to_owned());
             }
-            Ok(Answer::Found([("state".to_owned(), key.to_owned())].into()))
+            Ok(LookupResult::Found(
+                [("state".to_owned(), key.to_owned())].into(),
+            ))
         }
     }
 
-    fn guarded(at_once: u32) -> (Guarded, Arc<AtomicU64>) {
+    fn guarded(at_once: u32) -> (CircuitBreaker, Arc<AtomicU64>) {
         let asked = Arc::new(AtomicU64::new(0));
-        let spec = LookUpSpec {
+        let spec = LookupSpec {
             at_once,
             keep_ms: 30_000,
-            ..LookUpSpec::default()
+            ..LookupSpec::default()
         };
         let source = Box::new(Desk(Arc::clone(&asked)));
         let all = Arc::new(Semaphore::new(100));
-        (Guarded::new(source, &spec, all), asked)
+        (CircuitBreaker::new(source, &spec, all), asked)
     }
 
     fn soon() -> Instant {
@@ -331,12 +336,12 @@ mod tests {
         let (guarded, asked) = guarded(8);
         for (pause_s, wanted) in [(0, 1), (29, 1), (2, 2)] {
             tokio::time::sleep(Duration::from_secs(pause_s)).await;
-            let answer = guarded.answer("471100", soon()).await;
-            assert!(matches!(answer, Ok(Answer::Found(_))), "{answer:?}");
+            let answer = guarded.query_cached("471100", soon()).await;
+            assert!(matches!(answer, Ok(LookupResult::Found(_))), "{answer:?}");
             assert_eq!(asked.load(Ordering::Relaxed), wanted);
         }
         for key in 0..2 * limits::LOOK_UP_ANSWERS_KEPT {
-            let answer = guarded.answer(&key.to_string(), soon()).await;
+            let answer = guarded.query_cached(&key.to_string(), soon()).await;
             assert!(answer.is_ok());
         }
         let kept = guarded.kept.lock().answers.len();
@@ -347,29 +352,29 @@ mod tests {
     async fn secret_keys_are_asked_anew_and_kept_nowhere() {
         let (guarded, asked) = guarded(8);
         for wanted in 1..=2 {
-            assert!(guarded.check("4711", soon()).await.is_ok());
+            assert!(guarded.query_secret("4711", soon()).await.is_ok());
             assert_eq!(asked.load(Ordering::Relaxed), wanted);
         }
         assert!(guarded.kept.lock().answers.is_empty());
-        let nobodys = Answer::Found([("state".to_owned(), NOBODYS.to_owned())].into());
-        assert_eq!(guarded.ask_again(soon()).await, Ok(nobodys));
+        let nobodys = LookupResult::Found([("state".to_owned(), NOBODYS.to_owned())].into());
+        assert_eq!(guarded.probe(soon()).await, Ok(nobodys));
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_source_that_hangs_is_not_waited_for_any_more() {
         let (guarded, asked) = guarded(8);
         for _ in 0..limits::LOOK_UP_FAILURES {
-            assert!(!guarded.goes_down());
-            assert!(guarded.answer("hangs", soon()).await.is_err());
+            assert!(!guarded.try_trip());
+            assert!(guarded.query_cached("hangs", soon()).await.is_err());
         }
-        assert!(guarded.goes_down() && !guarded.goes_down(), "told once");
+        assert!(guarded.try_trip() && !guarded.try_trip(), "told once");
         let before = Instant::now();
-        assert!(guarded.answer("471100", soon()).await.is_err());
+        assert!(guarded.query_cached("471100", soon()).await.is_err());
         assert_eq!(before.elapsed(), Duration::ZERO);
         let questions = u64::from(limits::LOOK_UP_FAILURES);
         assert_eq!(asked.load(Ordering::Relaxed), questions);
         // The node asks by itself, and not about a key that hangs for ever. One answer is enough.
-        assert!(guarded.ask_again(soon()).await.is_ok());
+        assert!(guarded.probe(soon()).await.is_ok());
         assert!(!guarded.is_down());
     }
 
@@ -377,10 +382,10 @@ mod tests {
     async fn a_source_is_not_blamed_for_others_that_hang() {
         let source = Box::new(Desk(Arc::default()));
         let no_room = Arc::new(Semaphore::new(0));
-        let guarded = Guarded::new(source, &LookUpSpec::default(), no_room);
+        let guarded = CircuitBreaker::new(source, &LookupSpec::default(), no_room);
         for _ in 0..=limits::LOOK_UP_FAILURES {
-            assert!(guarded.answer("471100", soon()).await.is_err());
-            assert!(!guarded.goes_down());
+            assert!(guarded.query_cached("471100", soon()).await.is_err());
+            assert!(!guarded.try_trip());
         }
     }
 
@@ -391,7 +396,7 @@ mod tests {
         let (begun, until) = (Instant::now(), soon());
         let callers = (0..10).map(|_| {
             let guarded = Arc::clone(&guarded);
-            tokio::spawn(async move { guarded.answer("hangs", until).await })
+            tokio::spawn(async move { guarded.query_cached("hangs", until).await })
         });
         let callers: Vec<_> = callers.collect();
         tokio::time::sleep(Duration::from_millis(400)).await;

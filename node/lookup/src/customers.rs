@@ -5,18 +5,18 @@ use std::cmp::Reverse;
 use async_trait::async_trait;
 use strowger_cluster::Cluster;
 use strowger_core::crm::Customer;
-use strowger_core::crm::rules::customers::{customers_with, read_customer};
+use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
 use strowger_core::ids::{CustomerId, TenantId};
 use strowger_core::ports::RowsRead;
-use strowger_core::site::{LookUpSpec, Numbering};
+use strowger_core::site::{LookupSpec, Numbering};
 use strowger_dialplan::numbering;
 use tokio::time::Instant;
 
-use super::answers::{Answer, Fields};
-use crate::circuit_breaker::Source;
+use super::answers::{Fields, LookupResult};
+use crate::circuit_breaker::LookupCircuit;
 
 /// The customers of a tenant.
-pub struct Customers {
+pub struct CustomerLookup {
     /// Has their rows.
     pub cluster: Cluster,
     /// The tenant.
@@ -24,18 +24,18 @@ pub struct Customers {
     /// How numbers are written there.
     pub numbering: Numbering,
     /// The wanted fields.
-    pub spec: LookUpSpec,
+    pub spec: LookupSpec,
 }
 
 #[async_trait]
-impl Source for Customers {
-    async fn ask(&self, key: &str, _until: Instant) -> Result<Answer, String> {
+impl LookupCircuit for CustomerLookup {
+    async fn query(&self, key: &str, _until: Instant) -> Result<LookupResult, String> {
         let (rows, tenant) = (self.cluster.rows(), self.tenant.clone());
         let (numbering, key) = (self.numbering.clone(), key.to_owned());
         let reading = tokio::task::spawn_blocking(move || find(&*rows, &tenant, &numbering, &key));
         let found = reading.await.map_err(|why| why.to_string())?;
         let fields = found.map(fields).unwrap_or_default();
-        Ok(Answer::of(&self.spec, &fields))
+        Ok(LookupResult::from_fields(&self.spec, &fields))
     }
 }
 
@@ -49,7 +49,7 @@ fn find(
     let with_id = read_customer(rows, tenant, &CustomerId::from(key));
     with_id.or_else(|| {
         let number = numbering::e164(numbering, key)?;
-        let found = customers_with(rows, tenant, number).into_iter();
+        let found = customers_by_number(rows, tenant, number).into_iter();
         found.min_by_key(|one| Reverse(one.last_contact_at))
     })
 }

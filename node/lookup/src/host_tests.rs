@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use serde_json::{Value, json};
 use strowger_core::site::Site;
 use strowger_platform::http_client::LATE;
-use strowger_site::walk::{Walker, named, walk};
+use strowger_site::walk::{SimulatedCaller, find_script, simulate};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -17,23 +17,27 @@ const AMPLE: Duration = Duration::from_secs(5);
 
 const SECRET: &str = "geheim";
 
-fn spec() -> LookUpSpec {
-    LookUpSpec {
+fn spec() -> LookupSpec {
+    LookupSpec {
         fields: vec!["state".to_owned()],
-        ..LookUpSpec::default()
+        ..LookupSpec::default()
     }
 }
 
-fn found(state: &str) -> Result<Answer, String> {
-    Ok(Answer::Found(
+fn found(state: &str) -> Result<LookupResult, String> {
+    Ok(LookupResult::Found(
         [("state".to_owned(), state.to_owned())].into(),
     ))
 }
 
 /// Asks, and checks that this takes no longer than the caller waits.
-async fn ask(source: &dyn Source, key: &str, wait: Duration) -> Result<Answer, String> {
+async fn ask(
+    source: &dyn LookupCircuit,
+    key: &str,
+    wait: Duration,
+) -> Result<LookupResult, String> {
     let begun = Instant::now();
-    let answer = source.ask(key, begun + wait).await;
+    let answer = source.query(key, begun + wait).await;
     let took = begun.elapsed();
     assert!(took < wait + Duration::from_millis(500), "{key}: {took:?}");
     answer
@@ -99,10 +103,10 @@ async fn web(mut stream: TcpStream) -> Option<()> {
 async fn http_hosts_are_understood_and_never_waited_for_too_long() {
     let (address, connections) = listen(web).await;
     let url = format!("http://{address}/orders/{{key}}");
-    let http = Http::new(&url, &spec(), Some(SECRET), &[]);
+    let http = HttpLookup::new(&url, &spec(), Some(SECRET), &[]);
     assert_eq!(ask(&http, "471100", AMPLE).await, found("471100"));
     assert_eq!(ask(&http, "1/2?3", AMPLE).await, found("1%2F2%3F3"));
-    assert_eq!(ask(&http, "none", AMPLE).await, Ok(Answer::Unknown));
+    assert_eq!(ask(&http, "none", AMPLE).await, Ok(LookupResult::Unknown));
     assert_eq!(ask(&http, "hangs", SHORT).await, Err(LATE.to_owned()));
     let before = connections.load(Ordering::Relaxed);
     for (key, words, is_failure) in [
@@ -115,21 +119,21 @@ async fn http_hosts_are_understood_and_never_waited_for_too_long() {
     ] {
         let told = ask(&http, key, AMPLE).await;
         assert_eq!(told.is_err(), is_failure, "{key}: {told:?}");
-        let (Ok(Answer::Refused(told)) | Err(told)) = told else {
+        let (Ok(LookupResult::Refused(told)) | Err(told)) = told else {
             panic!("{key}: {told:?}");
         };
         assert!(told.contains(words), "{key}: {told}");
     }
     let asked = connections.load(Ordering::Relaxed) - before;
     assert_eq!(asked, 6, "once each, and not where one leads");
-    let stranger = Http::new(&url, &spec(), None, &[]);
+    let stranger = HttpLookup::new(&url, &spec(), None, &[]);
     let told = ask(&stranger, "471100", AMPLE).await;
     assert!(told.is_err_and(|why| why.contains("authentication failed")));
     // Nobody listens at this port any more.
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let closed = listener.local_addr().expect("bound");
     drop(listener);
-    let nobody = Http::new(&format!("http://{closed}/{{key}}"), &spec(), None, &[]);
+    let nobody = HttpLookup::new(&format!("http://{closed}/{{key}}"), &spec(), None, &[]);
     assert!(ask(&nobody, "471100", AMPLE).await.is_err());
 }
 
@@ -152,8 +156,8 @@ async fn mirror(mut stream: TcpStream) -> Option<()> {
 async fn secret_digits_stand_in_no_address() {
     let (address, _) = listen(mirror).await;
     let url = format!("http://{address}/pins/{{key}}");
-    let http = Http::new(&url, &spec(), Some(SECRET), &[]);
-    let told = http.check("C7/4711", Instant::now() + AMPLE).await;
+    let http = HttpLookup::new(&url, &spec(), Some(SECRET), &[]);
+    let told = http.query_secret("C7/4711", Instant::now() + AMPLE).await;
     assert_eq!(told, found("POST /pins/ HTTP/1.1 {\"key\":\"C7/4711\"}"));
 }
 
@@ -169,23 +173,23 @@ async fn keys_that_a_healthy_host_refuses_harm_no_other_caller() {
         ("broken", true),
         ("html", true),
     ] {
-        let http = Box::new(Http::new(&url, &spec(), Some(SECRET), &[]));
-        let guarded = Guarded::new(http, &spec(), Arc::new(Semaphore::new(8)));
+        let http = Box::new(HttpLookup::new(&url, &spec(), Some(SECRET), &[]));
+        let guarded = CircuitBreaker::new(http, &spec(), Arc::new(Semaphore::new(8)));
         for _ in 0..limits::LOOK_UP_FAILURES {
-            let answer = guarded.answer(key, until()).await;
+            let answer = guarded.query_cached(key, until()).await;
             assert_eq!(answer.is_err(), fails, "{key}: {answer:?}");
         }
-        assert_eq!(guarded.goes_down(), fails, "{key}");
+        assert_eq!(guarded.try_trip(), fails, "{key}");
     }
     // A host that asks for a pause gets it.
-    let http = Box::new(Http::new(&url, &spec(), Some(SECRET), &[]));
-    let guarded = Guarded::new(http, &spec(), Arc::new(Semaphore::new(8)));
+    let http = Box::new(HttpLookup::new(&url, &spec(), Some(SECRET), &[]));
+    let guarded = CircuitBreaker::new(http, &spec(), Arc::new(Semaphore::new(8)));
     let before = connections.load(Ordering::Relaxed);
     for key in ["often", "471100", "471100"] {
-        assert!(guarded.answer(key, until()).await.is_err(), "{key}");
+        assert!(guarded.query_cached(key, until()).await.is_err(), "{key}");
     }
     assert_eq!(connections.load(Ordering::Relaxed) - before, 1);
-    assert!(!guarded.goes_down(), "it is not down");
+    assert!(!guarded.try_trip(), "it is not down");
 }
 
 #[tokio::test]
@@ -194,23 +198,26 @@ async fn operators_learn_that_a_host_tells_nothing_for_long() {
     let url = format!("http://{address}/orders/{{key}}");
     let until = || Instant::now() + AMPLE;
     let guarded = || {
-        let http = Box::new(Http::new(&url, &spec(), Some(SECRET), &[]));
-        Guarded::new(http, &spec(), Arc::new(Semaphore::new(8)))
+        let http = Box::new(HttpLookup::new(&url, &spec(), Some(SECRET), &[]));
+        CircuitBreaker::new(http, &spec(), Arc::new(Semaphore::new(8)))
     };
     let closed = guarded();
     for _ in 0..limits::LOOK_UP_FAILURES {
-        assert!(!closed.goes_down());
-        assert!(closed.answer("later", until()).await.is_err());
+        assert!(!closed.try_trip());
+        assert!(closed.query_cached("later", until()).await.is_err());
     }
-    assert!(closed.goes_down(), "it wants to be left alone for an hour");
+    assert!(closed.try_trip(), "it wants to be left alone for an hour");
     let moved = guarded();
     for _ in 0..limits::LOOK_UP_REFUSED {
-        assert!(!moved.refuses_all());
-        assert!(moved.answer("elsewhere", until()).await.is_ok());
+        assert!(!moved.is_rejecting_all());
+        assert!(moved.query_cached("elsewhere", until()).await.is_ok());
     }
-    assert!(moved.refuses_all() && !moved.tells_again());
-    assert_eq!(moved.answer("471100", until()).await, found("471100"));
-    assert!(moved.tells_again() && !moved.tells_again(), "told once");
+    assert!(moved.is_rejecting_all() && !moved.take_recovered());
+    assert_eq!(moved.query_cached("471100", until()).await, found("471100"));
+    assert!(
+        moved.take_recovered() && !moved.take_recovered(),
+        "told once"
+    );
 }
 
 /// Speaks the line protocol, and answers as the keys ask for.
@@ -219,7 +226,7 @@ async fn program(mut stream: TcpStream) -> Option<()> {
     let mut lines = BufReader::new(read).lines();
     write.write_all(b"{\"challenge\": \"9b1f\"}\n").await.ok()?;
     let proof: Value = serde_json::from_str(&lines.next_line().await.ok()??).ok()?;
-    if proof["proof"] != line::proof(SECRET, "9b1f") {
+    if proof["proof"] != line::challenge_response(SECRET, "9b1f") {
         let refusal = b"{\"error\": \"wrong secret\"}\n";
         return write.write_all(refusal).await.ok();
     }
@@ -247,8 +254,8 @@ async fn program(mut stream: TcpStream) -> Option<()> {
     None
 }
 
-fn line_to(address: &str, secret: &str) -> Line {
-    let line = Line::new(address, &"orders".into(), &spec(), secret, &[]);
+fn line_to(address: &str, secret: &str) -> LineLookup {
+    let line = LineLookup::new(address, &"orders".into(), &spec(), secret, &[]);
     line.expect("without TLS nothing can be wrong")
 }
 
@@ -265,7 +272,7 @@ async fn a_line_carries_many_questions_and_outlives_its_host() {
         ask(&line, "first", AMPLE).await
     });
     assert_eq!(both, (found("last"), found("first")));
-    assert_eq!(ask(&line, "none", AMPLE).await, Ok(Answer::Unknown));
+    assert_eq!(ask(&line, "none", AMPLE).await, Ok(LookupResult::Unknown));
     let told = ask(&line, "fails", AMPLE).await;
     assert_eq!(told, Err("the disk is full".to_owned()));
     assert_eq!(count(), 1);
@@ -282,8 +289,8 @@ async fn a_line_carries_many_questions_and_outlives_its_host() {
 async fn hosts_know_which_keys_are_secret_and_cannot_tell_them() {
     let (address, _) = listen(program).await;
     let source = Box::new(line_to(&address, SECRET));
-    let guarded = Guarded::new(source, &spec(), Arc::new(Semaphore::new(1)));
-    let told = guarded.check("4711", Instant::now() + AMPLE).await;
+    let guarded = CircuitBreaker::new(source, &spec(), Arc::new(Semaphore::new(1)));
+    let told = guarded.query_secret("4711", Instant::now() + AMPLE).await;
     assert_eq!(told, Err("**** is late".to_owned()));
 }
 
@@ -324,11 +331,11 @@ async fn callers_go_where_the_flow_says_whatever_a_host_does() {
     let site = known_callers();
     let (web, _) = listen(web).await;
     let (program, _) = listen(program).await;
-    let http = |address: &str| -> Box<dyn Source> {
+    let http = |address: &str| -> Box<dyn LookupCircuit> {
         let url = format!("http://{address}/orders/{{key}}");
-        Box::new(Http::new(&url, &spec(), Some(SECRET), &[]))
+        Box::new(HttpLookup::new(&url, &spec(), Some(SECRET), &[]))
     };
-    let line = |address: &str| -> Box<dyn Source> { Box::new(line_to(address, SECRET)) };
+    let line = |address: &str| -> Box<dyn LookupCircuit> { Box::new(line_to(address, SECRET)) };
     for (kind, source, refuses, nonsense) in [
         ("http", http(&web), http(&closed().await), "html"),
         ("line", line(&program), line(&closed().await), "nonsense"),
@@ -342,12 +349,12 @@ async fn callers_go_where_the_flow_says_whatever_a_host_does() {
             (&refuses, "471100", AMPLE, "queue:main"),
         ] {
             let answer = for_flow(ask(&**source, key, wait).await);
-            let script = named(&site, "known").expect("the site has it");
-            let walker = Walker {
+            let script = find_script(&site, "known").expect("the site has it");
+            let walker = SimulatedCaller {
                 number: Some(key.to_owned()),
-                ..Walker::default()
+                ..SimulatedCaller::default()
             };
-            let walked = walk(&site, script, walker, (&|_| true, &|_| answer.clone()));
+            let walked = simulate(&site, script, walker, (&|_| true, &|_| answer.clone()));
             assert_eq!(walked.ends, wanted, "{kind} {key}");
             println!("{kind}, {key}: {answer:?}, and the caller comes to {wanted}");
         }
@@ -376,7 +383,7 @@ impl Drop for Program {
 }
 
 /// Asks until the program listens, which takes a moment.
-async fn answers(line: &Line, key: &str, state: &str) {
+async fn answers(line: &LineLookup, key: &str, state: &str) {
     let begun = Instant::now();
     while ask(line, key, AMPLE).await != found(state) {
         assert!(begun.elapsed() < 4 * AMPLE, "it does not answer");
@@ -412,18 +419,18 @@ async fn sql(folder: &std::path::Path) -> (Program, String) {
 async fn the_program_for_databases_answers_on_the_line() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let (_program, address) = sql(folder.path()).await;
-    let people = Line::new(&address, &"people".into(), &spec(), SECRET, &[]).expect("no TLS");
+    let people = LineLookup::new(&address, &"people".into(), &spec(), SECRET, &[]).expect("no TLS");
     answers(&people, "1", "away").await;
-    assert_eq!(ask(&people, "2", AMPLE).await, Ok(Answer::Unknown));
+    assert_eq!(ask(&people, "2", AMPLE).await, Ok(LookupResult::Unknown));
     let orders = line_to(&address, SECRET);
     assert_eq!(ask(&orders, "471100", AMPLE).await, found("sent"));
     let injected = ask(&orders, "1 OR 1=1", AMPLE).await;
     assert_eq!(
         injected,
-        Ok(Answer::Unknown),
+        Ok(LookupResult::Unknown),
         "the key is no part of the query"
     );
-    let other = Line::new(&address, &"other".into(), &spec(), SECRET, &[]).expect("no TLS");
+    let other = LineLookup::new(&address, &"other".into(), &spec(), SECRET, &[]).expect("no TLS");
     assert!(ask(&other, "1", AMPLE).await.is_err());
     let told = ask(&line_to(&address, "guessed"), "1", AMPLE).await;
     assert_eq!(told, Err("authentication failed: wrong secret".to_owned()));
@@ -441,7 +448,7 @@ async fn the_sample_for_an_old_host_answers_on_the_line() {
     let _program = Program::start(folder.path(), "old-host.py", &words);
     let line = line_to(&address, SECRET);
     answers(&line, "471101", "packed").await;
-    assert_eq!(ask(&line, "47110", AMPLE).await, Ok(Answer::Unknown));
+    assert_eq!(ask(&line, "47110", AMPLE).await, Ok(LookupResult::Unknown));
     let told = ask(&line_to(&address, "guessed"), "471100", AMPLE).await;
     assert_eq!(told, Err("authentication failed: wrong secret".to_owned()));
 }

@@ -11,25 +11,27 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use rustls_pki_types::CertificateDer;
 use serde_json::json;
-use strowger_core::site::LookUpSpec;
+use strowger_core::site::LookupSpec;
 use strowger_platform::alarms::wall;
-use strowger_platform::http_client::{Client, Credential, Destinations, LATE, parse_json, words};
+use strowger_platform::http_client::{
+    Client, Credential, Destinations, LATE, describe_error, parse_json,
+};
 use tokio::time::Instant;
 
-use super::answers::Answer;
-use crate::circuit_breaker::Source;
+use super::answers::LookupResult;
+use crate::circuit_breaker::LookupCircuit;
 use crate::limits;
 
 /// The place of the key in an address.
 pub const KEY: &str = "{key}";
 
 /// An HTTP address that is asked.
-pub struct Http {
+pub struct HttpLookup {
     client: Client,
     url: String,
     /// The value of the header that proves who asks.
     bearer: Option<String>,
-    spec: LookUpSpec,
+    spec: LookupSpec,
     /// Until when the host wants to be left alone.
     rests_until: Arc<Mutex<Option<Instant>>>,
 }
@@ -46,11 +48,11 @@ impl From<String> for Failure {
     }
 }
 
-impl Http {
+impl HttpLookup {
     /// The address `url` with a key in it. Without `authorities`, the system's CA store applies.
     pub fn new(
         url: &str,
-        spec: &LookUpSpec,
+        spec: &LookupSpec,
         secret: Option<&str>,
         authorities: &[CertificateDer<'_>],
     ) -> Self {
@@ -75,7 +77,7 @@ impl Http {
         url: String,
         body: Option<String>,
         until: Instant,
-    ) -> Result<Answer, String> {
+    ) -> Result<LookupResult, String> {
         let client = self.client.clone();
         let (bearer, spec) = (self.bearer.clone(), self.spec.clone());
         let left = until.saturating_duration_since(Instant::now());
@@ -96,24 +98,24 @@ impl Http {
 }
 
 #[async_trait]
-impl Source for Http {
-    async fn ask(&self, key: &str, until: Instant) -> Result<Answer, String> {
+impl LookupCircuit for HttpLookup {
+    async fn query(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         match escaped(key) {
             Some(key) => {
                 let url = self.url.replace(KEY, &key);
                 self.ask_at(url, None, until).await
             }
-            None => Ok(Answer::Unknown),
+            None => Ok(LookupResult::Unknown),
         }
     }
 
-    async fn check(&self, key: &str, until: Instant) -> Result<Answer, String> {
+    async fn query_secret(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         let body = json!({"key": key}).to_string();
         self.ask_at(self.url.replace(KEY, ""), Some(body), until)
             .await
     }
 
-    fn rests_until(&self) -> Option<Instant> {
+    fn backoff_until(&self) -> Option<Instant> {
         *self.rests_until.lock()
     }
 }
@@ -135,18 +137,18 @@ fn ask(
     (url, body): (&str, Option<&str>),
     bearer: Option<&str>,
     left: Duration,
-    spec: &LookUpSpec,
-) -> Result<Answer, Failure> {
+    spec: &LookupSpec,
+) -> Result<LookupResult, Failure> {
     let mut headers = vec![("Accept", "application/json")];
     headers.extend(bearer.map(|bearer| ("Authorization", bearer)));
     let mut answer = client.send(url, &headers, body, left)?;
     match answer.status().as_u16() {
         // 400 and 422 come for keys that make no sense there.
-        204 | 400 | 404 | 410 | 422 => return Ok(Answer::Unknown),
+        204 | 400 | 404 | 410 | 422 => return Ok(LookupResult::Unknown),
         200..=299 => {}
         status @ 300..=399 => {
             let why = format!("redirect not followed (HTTP {status})");
-            return Ok(Answer::Refused(why));
+            return Ok(LookupResult::Refused(why));
         }
         401 => return Err("authentication failed (HTTP 401)".to_owned().into()),
         status @ (429 | 500..=599) => {
@@ -159,16 +161,18 @@ fn ask(
         408 => return Err(LATE.to_owned().into()),
         status => {
             let why = format!("the server returned HTTP {status}");
-            return Ok(Answer::Refused(why));
+            return Ok(LookupResult::Refused(why));
         }
     }
     let most = u64::try_from(limits::LOOK_UP_ANSWER_BYTES).unwrap_or(u64::MAX);
     let body = answer.body_mut().with_config().limit(most).read_to_vec();
     let body = match body {
-        Err(why @ ureq::Error::BodyExceedsLimit(_)) => return Ok(Answer::Refused(words(&why))),
-        body => body.map_err(|why| words(&why))?,
+        Err(why @ ureq::Error::BodyExceedsLimit(_)) => {
+            return Ok(LookupResult::Refused(describe_error(&why)));
+        }
+        body => body.map_err(|why| describe_error(&why))?,
     };
-    Ok(Answer::of_json(spec, &parse_json(&body)?))
+    Ok(LookupResult::from_json(spec, &parse_json(&body)?))
 }
 
 /// A key as one piece of an address (RFC 3986 §2.3). `None` for `.` and `..`, which lead to another

@@ -24,30 +24,30 @@ use strowger_api as api;
 use strowger_cluster::Cluster;
 use strowger_core::ids::{LookUpName, TenantId};
 use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::ivr::flow::lookup::Question;
-use strowger_core::ivr::flow::secure_dtmf::SecretQuestion;
+use strowger_core::ivr::flow::lookup::LookupRequest;
+use strowger_core::ivr::flow::secure_dtmf::SecretCheckRequest;
 use strowger_core::operations::condition::Severity;
 use strowger_core::ports::Table;
-use strowger_core::site::{AnswersFrom, LookUpSpec, Numbering};
+use strowger_core::site::{LookupSource, LookupSpec, Numbering};
 use strowger_core::state::SharedState;
-use strowger_core::state::engine::store::{look_up_secret, secret_key};
-use strowger_platform::alarms::Conditions;
+use strowger_core::state::engine::store::{lookup_secret, secret_key};
+use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::fault::code;
-use strowger_platform::http_client::{Credential, authorities};
+use strowger_platform::http_client::{Credential, parse_ca_certificates};
 use strowger_platform::secrets::Vault;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use self::answers::Answer;
-use self::circuit_breaker::{Guarded, Source};
-use self::customers::Customers;
-use self::http::Http;
-use self::line::Line;
+use self::answers::LookupResult;
+use self::circuit_breaker::{CircuitBreaker, LookupCircuit};
+use self::customers::CustomerLookup;
+use self::http::HttpLookup;
+use self::line::LineLookup;
 
 /// The counts of one look-up on this node since it started, or since the site changed it.
 #[derive(Clone, Debug)]
-pub struct LookUpCounts {
+pub struct LookupCounts {
     /// Its name.
     pub name: String,
     /// Questions by outcome.
@@ -59,7 +59,7 @@ pub struct LookUpCounts {
 /// The things of which a source is made.
 #[derive(Clone, PartialEq)]
 struct Made {
-    spec: LookUpSpec,
+    spec: LookupSpec,
     sealed: Option<Vec<u8>>,
     numbering: Numbering,
 }
@@ -69,12 +69,12 @@ type Key = (TenantId, LookUpName);
 const GONE: &str = "the lookup is not configured";
 
 /// The look-ups of the sites in force, as far as this node has used them.
-pub struct LookUps {
+pub struct Lookups {
     cluster: Cluster,
     state: SharedState,
     vault: Arc<Vault>,
-    conditions: Conditions,
-    known: Mutex<BTreeMap<Key, (Made, Arc<Guarded>)>>,
+    conditions: NodeAlarms,
+    known: Mutex<BTreeMap<Key, (Made, Arc<CircuitBreaker>)>>,
     /// Room for questions at other hosts.
     all: Arc<Semaphore>,
     /// The runtime of the calls. All questions are asked there, since a connection that one of them has opened
@@ -82,13 +82,13 @@ pub struct LookUps {
     runtime: Handle,
 }
 
-impl LookUps {
+impl Lookups {
     /// Those of the sites in this state. They are asked on the runtime of the caller of this method.
     pub fn new(
         cluster: Cluster,
         state: SharedState,
         vault: Arc<Vault>,
-        conditions: Conditions,
+        conditions: NodeAlarms,
     ) -> Arc<Self> {
         Arc::new(Self {
             cluster,
@@ -102,7 +102,7 @@ impl LookUps {
     }
 
     /// Answers the question of a flow.
-    pub async fn answer(self: Arc<Self>, tenant: TenantId, question: Question) -> MenuAnswer {
+    pub async fn query(self: Arc<Self>, tenant: TenantId, question: LookupRequest) -> MenuAnswer {
         let until = Instant::now() + Duration::from_millis(question.timeout_ms);
         let runtime = self.runtime.clone();
         // It goes on when the caller has given up, so that a host that hangs is noticed.
@@ -111,13 +111,17 @@ impl LookUps {
     }
 
     /// Answers whether secret digits are right: something is found if they are. Nothing of that is kept.
-    pub async fn check(self: Arc<Self>, tenant: TenantId, question: SecretQuestion) -> MenuAnswer {
+    pub async fn query_secret(
+        self: Arc<Self>,
+        tenant: TenantId,
+        question: SecretCheckRequest,
+    ) -> MenuAnswer {
         let until = Instant::now() + Duration::from_millis(question.timeout_ms);
         let runtime = self.runtime.clone();
         let asking = runtime.spawn(async move {
             let key = (tenant, question.look_up);
             let look_up = self.look_up(&key).ok_or(GONE)?;
-            let answer = look_up.check(question.key.reveal(), until).await;
+            let answer = look_up.query_secret(question.key.reveal(), until).await;
             self.follow(key, question.timeout_ms, look_up, &answer);
             answer
         });
@@ -126,12 +130,12 @@ impl LookUps {
 
     async fn ask(
         self: Arc<Self>,
-        (tenant, question): (TenantId, Question),
+        (tenant, question): (TenantId, LookupRequest),
         until: Instant,
-    ) -> Result<Answer, String> {
+    ) -> Result<LookupResult, String> {
         let key = (tenant, question.look_up);
         let look_up = self.look_up(&key).ok_or(GONE)?;
-        let answer = look_up.answer(&question.key, until).await;
+        let answer = look_up.query_cached(&question.key, until).await;
         self.follow(key, question.timeout_ms, look_up, &answer);
         answer
     }
@@ -141,12 +145,12 @@ impl LookUps {
         self: Arc<Self>,
         key: Key,
         timeout_ms: u64,
-        look_up: Arc<Guarded>,
-        answer: &Result<Answer, String>,
+        look_up: Arc<CircuitBreaker>,
+        answer: &Result<LookupResult, String>,
     ) {
         self.tell_refusals(&key.1, &look_up, answer);
         if let Err(why) = answer
-            && look_up.goes_down()
+            && look_up.try_trip()
         {
             self.tell(&key.1, why);
             tokio::spawn(self.watch(key, timeout_ms, look_up));
@@ -154,21 +158,21 @@ impl LookUps {
     }
 
     /// Asks about a key now, whatever was answered before. `None` if the site has no such look-up.
-    pub async fn test(&self, tenant: &TenantId, name: &str, key: &str) -> Option<api::LookUpTest> {
+    pub async fn test(&self, tenant: &TenantId, name: &str, key: &str) -> Option<api::LookupTest> {
         let look_up = self.look_up(&(tenant.clone(), LookUpName::from(name)))?;
         let begun = Instant::now();
         let (asked, wanted) = (Arc::clone(&look_up), key.to_owned());
         let until = begun + limits::LOOK_UP_TEST;
-        let asking = async move { asked.ask(&wanted, until).await };
+        let asking = async move { asked.query(&wanted, until).await };
         let answer = self.runtime.spawn(asking).await;
         let answer = answer.unwrap_or_else(|why| Err(why.to_string()));
         self.tell_refusals(&LookUpName::from(name), &look_up, &answer);
         let (outcome, fields, why) = match answer {
-            Ok(Answer::Found(fields)) => ("found", fields, None),
-            Ok(Answer::Unknown) => ("unknown", BTreeMap::new(), None),
-            Ok(Answer::Refused(why)) | Err(why) => ("no_answer", BTreeMap::new(), Some(why)),
+            Ok(LookupResult::Found(fields)) => ("found", fields, None),
+            Ok(LookupResult::Unknown) => ("unknown", BTreeMap::new(), None),
+            Ok(LookupResult::Refused(why)) | Err(why) => ("no_answer", BTreeMap::new(), Some(why)),
         };
-        Some(api::LookUpTest {
+        Some(api::LookupTest {
             name: name.to_owned(),
             key: key.to_owned(),
             outcome: outcome.to_owned(),
@@ -179,21 +183,26 @@ impl LookUps {
     }
 
     /// Questions so far, for metrics.
-    pub fn counts(&self) -> Vec<LookUpCounts> {
+    pub fn counts(&self) -> Vec<LookupCounts> {
         let known = self.known.lock();
-        let counts = known.iter().map(|((_, name), (_, look_up))| LookUpCounts {
+        let counts = known.iter().map(|((_, name), (_, look_up))| LookupCounts {
             name: name.to_string(),
             outcomes: look_up.outcomes(),
-            took_ms: look_up.took_ms(),
+            took_ms: look_up.total_latency_ms(),
         });
         counts.collect()
     }
 
     /// Raises the alarm if a host refuses one key after the other, and ends it when it tells something again.
-    fn tell_refusals(&self, name: &LookUpName, look_up: &Guarded, answer: &Result<Answer, String>) {
+    fn tell_refusals(
+        &self,
+        name: &LookUpName,
+        look_up: &CircuitBreaker,
+        answer: &Result<LookupResult, String>,
+    ) {
         match answer {
-            Ok(Answer::Refused(why)) if look_up.refuses_all() => self.tell(name, why),
-            Ok(_) if look_up.tells_again() => {
+            Ok(LookupResult::Refused(why)) if look_up.is_rejecting_all() => self.tell(name, why),
+            Ok(_) if look_up.take_recovered() => {
                 self.conditions.clear(code::LOOK_UP_DOWN, name.as_str());
             }
             Ok(_) | Err(_) => {}
@@ -214,7 +223,7 @@ impl LookUps {
     }
 
     /// Asks a host that is down again and again, until it answers.
-    async fn watch(self: Arc<Self>, key: Key, timeout_ms: u64, look_up: Arc<Guarded>) {
+    async fn watch(self: Arc<Self>, key: Key, timeout_ms: u64, look_up: Arc<CircuitBreaker>) {
         let (name, outage) = (&key.1, look_up.outages());
         let mut rest = limits::LOOK_UP_REST;
         while look_up.is_down() {
@@ -232,7 +241,7 @@ impl LookUps {
             }
             let until = Instant::now() + Duration::from_millis(timeout_ms);
             // The host may fail at a single key. So this is the last one, not always the same.
-            if let Err(why) = look_up.ask_again(until).await {
+            if let Err(why) = look_up.probe(until).await {
                 self.tell(name, &why);
             }
             rest = (rest * 2).min(limits::LOOK_UP_REST_MAX);
@@ -241,7 +250,7 @@ impl LookUps {
     }
 
     /// A look-up as the site in force has it.
-    fn look_up(&self, key: &Key) -> Option<Arc<Guarded>> {
+    fn look_up(&self, key: &Key) -> Option<Arc<CircuitBreaker>> {
         let (tenant, name) = key;
         let site = self.state.read().site(tenant).cloned();
         let spec = site.as_ref().and_then(|site| site.look_ups.get(name));
@@ -250,7 +259,7 @@ impl LookUps {
             return None;
         };
         let rows = self.cluster.rows();
-        let secret = secret_key(tenant, &look_up_secret(name));
+        let secret = secret_key(tenant, &lookup_secret(name));
         let made = Made {
             spec: spec.clone(),
             sealed: rows.get(Table::Secret, &secret).filter(|_| spec.has_secret),
@@ -264,11 +273,11 @@ impl LookUps {
         }
         let all = match spec.from {
             // They take no connection, and must not wait for hosts that hang.
-            AnswersFrom::Customers => Arc::new(Semaphore::new(limits::LOOK_UPS_UNDER_WAY)),
-            AnswersFrom::Url(_) | AnswersFrom::Line(_) => Arc::clone(&self.all),
+            LookupSource::Customers => Arc::new(Semaphore::new(limits::LOOK_UPS_UNDER_WAY)),
+            LookupSource::Url(_) | LookupSource::Line(_) => Arc::clone(&self.all),
         };
         let source = self.source(key, &made);
-        let look_up = Arc::new(Guarded::new(source, spec, all));
+        let look_up = Arc::new(CircuitBreaker::new(source, spec, all));
         self.conditions.clear(code::LOOK_UP_DOWN, name.as_str());
         // Those that have left the site take their answers and secrets with them.
         known.retain(|(of, name), _| of != tenant || site.look_ups.contains_key(name));
@@ -276,28 +285,29 @@ impl LookUps {
         Some(look_up)
     }
 
-    fn source(&self, (tenant, name): &Key, made: &Made) -> Box<dyn Source> {
+    fn source(&self, (tenant, name): &Key, made: &Made) -> Box<dyn LookupCircuit> {
         let spec = &made.spec;
         let sealed = made.sealed.as_deref();
         let place = (name, &spec.from);
-        let secret = sealed.and_then(|sealed| self.vault.open_look_up(tenant, place, sealed));
+        let secret = sealed.and_then(|sealed| self.vault.open_lookup(tenant, place, sealed));
         if spec.has_secret && secret.is_none() {
             let why = "secret missing; reapply the site file with its secret files";
             return Box::new(Unusable(why.to_owned()));
         }
-        let authorities = match authorities(spec.authorities.as_deref().unwrap_or_default()) {
-            Ok(authorities) => authorities,
-            Err(why) => return Box::new(Unusable(why)),
-        };
+        let authorities =
+            match parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default()) {
+                Ok(authorities) => authorities,
+                Err(why) => return Box::new(Unusable(why)),
+            };
         match &spec.from {
-            AnswersFrom::Customers => Box::new(Customers {
+            LookupSource::Customers => Box::new(CustomerLookup {
                 cluster: self.cluster.clone(),
                 tenant: tenant.clone(),
                 numbering: made.numbering.clone(),
                 spec: spec.clone(),
             }),
-            AnswersFrom::Url(url) => {
-                let http = Http::new(url, spec, secret.as_deref(), &authorities);
+            LookupSource::Url(url) => {
+                let http = HttpLookup::new(url, spec, secret.as_deref(), &authorities);
                 Box::new(http.with_credential(Credential {
                     cluster: self.cluster.clone(),
                     state: self.state.clone(),
@@ -306,9 +316,9 @@ impl LookUps {
                     integration: format!("look_up:{name}"),
                 }))
             }
-            AnswersFrom::Line(address) => {
+            LookupSource::Line(address) => {
                 let secret = secret.unwrap_or_default();
-                match Line::new(address, name, spec, &secret, &authorities) {
+                match LineLookup::new(address, name, spec, &secret, &authorities) {
                     Ok(line) => Box::new(line),
                     Err(why) => Box::new(Unusable(why)),
                 }
@@ -318,11 +328,11 @@ impl LookUps {
 }
 
 /// An answer as a flow goes on with it.
-fn for_flow(answer: Result<Answer, String>) -> MenuAnswer {
+fn for_flow(answer: Result<LookupResult, String>) -> MenuAnswer {
     match answer {
-        Ok(Answer::Found(found)) => MenuAnswer::Found(found),
-        Ok(Answer::Unknown) => MenuAnswer::Unknown,
-        Ok(Answer::Refused(_)) | Err(_) => MenuAnswer::Silence,
+        Ok(LookupResult::Found(found)) => MenuAnswer::Found(found),
+        Ok(LookupResult::Unknown) => MenuAnswer::Unknown,
+        Ok(LookupResult::Refused(_)) | Err(_) => MenuAnswer::Silence,
     }
 }
 
@@ -330,8 +340,8 @@ fn for_flow(answer: Result<Answer, String>) -> MenuAnswer {
 struct Unusable(String);
 
 #[async_trait]
-impl Source for Unusable {
-    async fn ask(&self, _key: &str, _until: Instant) -> Result<Answer, String> {
+impl LookupCircuit for Unusable {
+    async fn query(&self, _key: &str, _until: Instant) -> Result<LookupResult, String> {
         Err(self.0.clone())
     }
 }

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use sha2::Sha256;
 use socket2::{SockRef, TcpKeepalive};
 use strowger_core::ids::LookUpName;
-use strowger_core::site::LookUpSpec;
+use strowger_core::site::LookupSpec;
 use strowger_platform::http_client::LATE;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -26,8 +26,8 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_util::codec::{Framed, LinesCodec};
 
-use super::answers::{Answer, plain};
-use crate::circuit_breaker::Source;
+use super::answers::{LookupResult, single_line};
+use crate::circuit_breaker::LookupCircuit;
 use crate::limits;
 
 /// How long a connection without questions stays unchecked. Firewalls forget silent ones after minutes.
@@ -42,33 +42,33 @@ const LOST: &str = "the connection was lost";
 pub const STRANGE: &str = "malformed response";
 
 /// A connection, with TLS or without.
-pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
+pub trait LineTransport: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> LineTransport for T {}
 
 /// Lines in both directions.
-pub type Lines = Framed<Box<dyn Duplex>, LinesCodec>;
-type Told = oneshot::Sender<Result<Answer, String>>;
+pub type LineConnection = Framed<Box<dyn LineTransport>, LinesCodec>;
+type ReplySender = oneshot::Sender<Result<LookupResult, String>>;
 
 /// A question on its way to the connection.
-struct Asked {
+struct LineRequest {
     key: String,
     /// The host must not write the key down.
     is_secret: bool,
-    answer: Told,
+    answer: ReplySender,
 }
 
 /// A program that is asked on lines.
-pub struct Line {
+pub struct LineLookup {
     /// `HOST:PORT`.
     address: String,
     name: LookUpName,
     secret: String,
     tls: Option<(TlsConnector, ServerName<'static>)>,
-    spec: LookUpSpec,
-    link: Mutex<Option<mpsc::Sender<Asked>>>,
+    spec: LookupSpec,
+    link: Mutex<Option<mpsc::Sender<LineRequest>>>,
 }
 
-impl Line {
+impl LineLookup {
     /// The program at `address`. With `authorities` the connection is encrypted, and the program needs a
     /// certificate of one of them.
     ///
@@ -77,7 +77,7 @@ impl Line {
     pub fn new(
         address: &str,
         name: &LookUpName,
-        spec: &LookUpSpec,
+        spec: &LookupSpec,
         secret: &str,
         authorities: &[CertificateDer<'_>],
     ) -> Result<Self, String> {
@@ -97,7 +97,7 @@ impl Line {
     }
 
     /// The connection that stands, or a new one.
-    async fn link(&self) -> Result<mpsc::Sender<Asked>, String> {
+    async fn link(&self) -> Result<mpsc::Sender<LineRequest>, String> {
         let mut link = self.link.lock().await;
         if let Some(standing) = link.as_ref().filter(|standing| !standing.is_closed()) {
             return Ok(standing.clone());
@@ -110,7 +110,7 @@ impl Line {
     }
 
     /// A new connection, on which both sides have told that they know the secret.
-    pub async fn connect(&self) -> Result<Lines, String> {
+    pub async fn connect(&self) -> Result<LineConnection, String> {
         let stream = TcpStream::connect(&self.address).await;
         let stream = stream.map_err(|why| why.to_string())?;
         let probes = TcpKeepalive::new()
@@ -119,7 +119,7 @@ impl Line {
         // Without these the connection is slower, or is lost sooner.
         let _ = SockRef::from(&stream).set_tcp_keepalive(&probes);
         let _ = stream.set_nodelay(true);
-        let stream: Box<dyn Duplex> = match &self.tls {
+        let stream: Box<dyn LineTransport> = match &self.tls {
             None => Box::new(stream),
             Some((connector, name)) => {
                 let secured = connector.connect(name.clone(), stream).await;
@@ -128,13 +128,13 @@ impl Line {
         };
         let codec = LinesCodec::new_with_max_length(limits::LOOK_UP_ANSWER_BYTES);
         let mut lines = Framed::new(stream, codec);
-        let greeting = hear(&mut lines).await?;
+        let greeting = read_reply(&mut lines).await?;
         let challenge = greeting.get("challenge").and_then(Value::as_str);
-        let proof = json!({"proof": proof(&self.secret, challenge.ok_or(STRANGE)?)});
+        let proof = json!({"proof": challenge_response(&self.secret, challenge.ok_or(STRANGE)?)});
         let sent = lines.send(proof.to_string()).await;
         sent.map_err(|why| why.to_string())?;
         // Without an error, the host has accepted the proof.
-        hear(&mut lines).await?;
+        read_reply(&mut lines).await?;
         Ok(lines)
     }
 
@@ -143,14 +143,14 @@ impl Line {
         &self,
         (key, is_secret): (&str, bool),
         until: Instant,
-    ) -> Option<Result<Answer, String>> {
+    ) -> Option<Result<LookupResult, String>> {
         let link = match timeout_at(until, self.link()).await {
             Ok(Ok(link)) => link,
             Ok(Err(why)) => return Some(Err(why)),
             Err(_) => return Some(Err(LATE.to_owned())),
         };
         let (answer, answered) = oneshot::channel();
-        let asked = Asked {
+        let asked = LineRequest {
             key: key.to_owned(),
             is_secret,
             answer,
@@ -169,7 +169,7 @@ impl Line {
         Some(Err(LATE.to_owned()))
     }
 
-    async fn ask_twice(&self, asked: (&str, bool), until: Instant) -> Result<Answer, String> {
+    async fn ask_twice(&self, asked: (&str, bool), until: Instant) -> Result<LookupResult, String> {
         // The program may have been started anew since the last question.
         for _ in 0..2 {
             if let Some(answer) = self.ask_once(asked, until).await {
@@ -181,12 +181,12 @@ impl Line {
 }
 
 #[async_trait]
-impl Source for Line {
-    async fn ask(&self, key: &str, until: Instant) -> Result<Answer, String> {
+impl LookupCircuit for LineLookup {
+    async fn query(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         self.ask_twice((key, false), until).await
     }
 
-    async fn check(&self, key: &str, until: Instant) -> Result<Answer, String> {
+    async fn query_secret(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         let answer = self.ask_twice((key, true), until).await;
         // The host may repeat in its words what it was asked.
         answer.map_err(|why| without_digits(&why))
@@ -217,7 +217,7 @@ fn tls(
 }
 
 /// The next line of the host; an error if it tells one.
-pub async fn hear(lines: &mut Lines) -> Result<Value, String> {
+pub async fn read_reply(lines: &mut LineConnection) -> Result<Value, String> {
     let line = lines.next().await.ok_or(LOST)?;
     let line = line.map_err(|why| why.to_string())?;
     let said: Value = serde_json::from_str(&line).map_err(|_| STRANGE)?;
@@ -230,13 +230,15 @@ pub async fn hear(lines: &mut Lines) -> Result<Value, String> {
 /// The error that a host tells, on one line.
 fn error_in(said: &Value) -> Option<String> {
     let error = said.get("error").filter(|error| !error.is_null())?;
-    let words = error.as_str().map_or_else(|| error.to_string(), plain);
+    let words = error
+        .as_str()
+        .map_or_else(|| error.to_string(), single_line);
     Some(words.chars().take(WORDS).collect())
 }
 
 /// Proves that we know the secret, without telling it: its HMAC-SHA-256 (RFC 2104) of the challenge, in
 /// hexadecimal digits.
-pub fn proof(secret: &str, challenge: &str) -> String {
+pub fn challenge_response(secret: &str, challenge: &str) -> String {
     let mut mac: Hmac<Sha256> =
         Hmac::new_from_slice(secret.as_bytes()).expect("HMAC takes a key of any length");
     mac.update(challenge.as_bytes());
@@ -246,12 +248,12 @@ pub fn proof(secret: &str, challenge: &str) -> String {
 /// Sends questions and takes in answers, until the connection is lost, or given up and nobody waits for
 /// an answer any more.
 async fn talk(
-    mut lines: Lines,
-    mut asked: mpsc::Receiver<Asked>,
+    mut lines: LineConnection,
+    mut asked: mpsc::Receiver<LineRequest>,
     name: LookUpName,
-    spec: LookUpSpec,
+    spec: LookupSpec,
 ) {
-    let mut waiting: BTreeMap<u64, Told> = BTreeMap::new();
+    let mut waiting: BTreeMap<u64, ReplySender> = BTreeMap::new();
     let mut last = 0;
     loop {
         tokio::select! {
@@ -278,12 +280,12 @@ async fn talk(
 }
 
 /// Takes in an answer. False if the host gives up the connection, or talks nonsense.
-fn take(line: &str, waiting: &mut BTreeMap<u64, Told>, spec: &LookUpSpec) -> bool {
+fn take(line: &str, waiting: &mut BTreeMap<u64, ReplySender>, spec: &LookupSpec) -> bool {
     let said: Value = serde_json::from_str(line).unwrap_or_default();
     let error = error_in(&said);
     if let Some(id) = said.get("id").and_then(Value::as_u64) {
         let found = said.get("found").unwrap_or(&Value::Null);
-        let answer = error.map_or_else(|| Ok(Answer::of_json(spec, found)), Err);
+        let answer = error.map_or_else(|| Ok(LookupResult::from_json(spec, found)), Err);
         // An answer that came too late is not waited for any more.
         if let Some(told) = waiting.remove(&id) {
             let _ = told.send(answer);
@@ -305,7 +307,7 @@ mod tests {
     fn the_proof_is_the_one_of_the_documentation() {
         let page = include_str!("../../../docs/integrators/line-protocol.md");
         assert!(page.contains("\"challenge\": \"9b1f\""));
-        let proof = proof("geheim", "9b1f");
+        let proof = challenge_response("geheim", "9b1f");
         assert!(page.contains(&format!("\"proof\": \"{proof}\"")), "{proof}");
     }
 }

@@ -22,7 +22,7 @@ use strowger_kit::sound::coder::Coder;
 use strowger_kit::sound::voice::{self, PACKET, RATE, Says};
 use strowger_media::{
     Clip, Codec, Engine, EngineConfig, Event, EventReceiver, LegKey, LegMedia, MediaError,
-    PlayToken, Recorder, RecordingKey, Repeat, Work,
+    MediaWorkload, PlayToken, Recorder, RecordingKey, Repeat,
 };
 
 const SERVICE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 77, 2));
@@ -51,11 +51,15 @@ impl Case {
         self.codecs.len() == 1
     }
 
-    fn work(&self) -> Work {
-        if self.codecs.iter().all(|codec| codec.suits(self.codecs[0])) {
-            Work::Relay
+    fn work(&self) -> MediaWorkload {
+        if self
+            .codecs
+            .iter()
+            .all(|codec| codec.is_relay_compatible(self.codecs[0]))
+        {
+            MediaWorkload::Relay
         } else {
-            Work::Transcoding
+            MediaWorkload::Transcoding
         }
     }
 
@@ -260,7 +264,7 @@ fn ours(case: &Case, sounds: &Sounds, calls: u64, time: Duration) -> ((f64, Miss
     let mut lines: Vec<Line> = Vec::new();
     let mut refused = 0;
     for call in 0..calls {
-        if case.work() == Work::Transcoding {
+        if case.work() == MediaWorkload::Transcoding {
             // These calls arrive over time, so that the load of the earlier ones is measured.
             phones.talk(&lines, ARRIVAL_INTERVAL);
         }

@@ -31,7 +31,7 @@ const IDLE_LEVEL: f32 = 16.0;
 
 /// The detector for one phase of one call. It takes linear audio at 8 kHz.
 #[derive(Debug)]
-pub struct Detector {
+pub struct AmdDetector {
     phase: AmdPhase,
     frame: Vec<f32>,
     levels: VecDeque<f32>,
@@ -41,7 +41,7 @@ pub struct Detector {
     tone: Option<(f32, usize)>,
 }
 
-impl Detector {
+impl AmdDetector {
     /// A detector that has heard nothing yet.
     pub fn new(phase: AmdPhase) -> Self {
         Self {

@@ -50,7 +50,7 @@ impl Clip {
     /// The file is not a valid WAV file.
     pub fn from_wav(bytes: &[u8]) -> Result<Self, ClipError> {
         if !bytes.starts_with(b"RIFF") {
-            return Err(decode::damaged(0, 1, "not a WAV file"));
+            return Err(decode::damaged_error(0, 1, "not a WAV file"));
         }
         Self::from_file(bytes)
     }
@@ -95,8 +95,8 @@ impl Clip {
     /// Writes one frame of the clip, from sample `at`, into `out`; returns the number of bytes.
     /// It never encodes the whole clip: when a leg has just changed its codec, its worker encodes
     /// frame by frame.
-    pub(crate) fn frame(&self, encoder: &mut Encoder, at: usize, out: &mut [u8]) -> usize {
-        let law = Law::of(encoder.codec());
+    pub(crate) fn write_frame(&self, encoder: &mut Encoder, at: usize, out: &mut [u8]) -> usize {
+        let law = Law::from_codec(encoder.codec());
         match law.and_then(|law| self.cell(law).get()) {
             Some(encoded) => {
                 let rest = encoded.get(at..).unwrap_or_default();

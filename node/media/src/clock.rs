@@ -6,24 +6,24 @@
 use crate::clip::SAMPLE_RATE;
 
 /// Steps of a clock for each of the engine's.
-pub(crate) const fn steps(clock_rate: u32) -> u32 {
+pub(crate) const fn rate_ratio(clock_rate: u32) -> u32 {
     clock_rate / SAMPLE_RATE
 }
 
 /// The timestamps of one far end, in the engine's steps.
 #[derive(Debug, Default)]
-pub(crate) struct Clock {
+pub(crate) struct RtpClock {
     /// The last timestamp, rounded down to one of the engine's steps.
     theirs: u32,
     /// The same in the engine's steps.
     ours: u32,
 }
 
-impl Clock {
+impl RtpClock {
     /// A timestamp of the far end in the engine's steps. The difference between any two stays what it
     /// is, also over the wrap.
-    pub(crate) fn read(&mut self, clock_rate: u32, timestamp: u32) -> u32 {
-        let steps = steps(clock_rate);
+    pub(crate) fn normalise(&mut self, clock_rate: u32, timestamp: u32) -> u32 {
+        let steps = rate_ratio(clock_rate);
         if steps <= 1 {
             return timestamp;
         }
@@ -39,7 +39,7 @@ impl Clock {
 /// Changes the length in the payload of a telephone event (RFC 4733 §2.3) from one clock rate to
 /// another. With 48,000 steps a second it ends at 1.4 seconds, however long a key is pressed.
 pub(crate) fn convert_event(payload: &mut [u8], from: u32, to: u32) {
-    let (from, to) = (steps(from).max(1), steps(to).max(1));
+    let (from, to) = (rate_ratio(from).max(1), rate_ratio(to).max(1));
     if from == to {
         return;
     }
@@ -55,15 +55,15 @@ mod tests {
 
     #[test]
     fn differences_between_timestamps_stay() {
-        let mut clock = Clock::default();
+        let mut clock = RtpClock::default();
         let start = u32::MAX - 5_000;
-        let first = clock.read(48_000, start);
+        let first = clock.normalise(48_000, start);
         // The third packet was overtaken by the second one.
         for packet in [1, 3, 2, 4, 500, 100_000, 100_001] {
-            let read = clock.read(48_000, start.wrapping_add(960 * packet));
+            let read = clock.normalise(48_000, start.wrapping_add(960 * packet));
             assert_eq!(read.wrapping_sub(first), 160 * packet, "{packet}");
         }
-        assert_eq!(clock.read(8_000, 77), 77);
+        assert_eq!(clock.normalise(8_000, 77), 77);
     }
 
     #[test]

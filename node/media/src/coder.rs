@@ -7,7 +7,7 @@
 
 use crate::g711::{self, Law};
 use crate::g722;
-use crate::half_band::{Doubler, Halver};
+use crate::half_band::{Downsampler, Upsampler};
 use crate::limits;
 use crate::opus;
 use crate::types::Codec;
@@ -17,7 +17,7 @@ use crate::types::Codec;
 pub(crate) struct Encoder {
     codec: Codec,
     wide: g722::Encoder,
-    doubler: Doubler,
+    doubler: Upsampler,
     opus: Option<Box<opus::Encoder>>,
     /// Samples between two codecs.
     sound: Vec<i16>,
@@ -28,7 +28,7 @@ impl Encoder {
         Self {
             codec,
             wide: g722::Encoder::new(),
-            doubler: Doubler::default(),
+            doubler: Upsampler::default(),
             opus: (codec == Codec::Opus).then(|| Box::new(opus::Encoder::new())),
             sound: Vec::new(),
         }
@@ -39,7 +39,7 @@ impl Encoder {
     }
 
     /// Goes on in this codec.
-    pub(crate) fn change_to(&mut self, codec: Codec) {
+    pub(crate) fn set_codec(&mut self, codec: Codec) {
         if self.codec != codec {
             *self = Self::new(codec);
         }
@@ -50,7 +50,7 @@ impl Encoder {
         match self.codec {
             Codec::Pcmu => g711::encode(Law::Mu, sample),
             Codec::Pcma => g711::encode(Law::A, sample),
-            Codec::G722 => self.wide.encode(self.doubler.double(sample)),
+            Codec::G722 => self.wide.encode(self.doubler.upsample(sample)),
             Codec::Opus => {
                 if let Some(opus) = &mut self.opus {
                     opus.push(sample);
@@ -61,14 +61,14 @@ impl Encoder {
     }
 
     /// Fills a frame with silence.
-    pub(crate) fn silence(&mut self, frame: &mut [u8]) {
+    pub(crate) fn fill_silence(&mut self, frame: &mut [u8]) {
         frame.fill_with(|| self.encode(0));
     }
 
     /// Writes a packet of silence to `to`. Returns the number of bytes.
-    pub(crate) fn pause(&mut self, samples: usize, to: &mut [u8]) -> usize {
+    pub(crate) fn encode_silence(&mut self, samples: usize, to: &mut [u8]) -> usize {
         let frame = to.get_mut(..samples).unwrap_or_default();
-        self.silence(frame);
+        self.fill_silence(frame);
         self.finish(frame)
     }
 
@@ -97,23 +97,23 @@ impl Encoder {
         decoder: &mut Decoder,
     ) -> usize {
         if codec == self.codec {
-            return copy(from, to);
+            return copy_payload(from, to);
         }
-        if let (Some(law), Some(_)) = (Law::of(codec), Law::of(self.codec)) {
-            g711::to_other_law(law, from, to);
+        if let (Some(law), Some(_)) = (Law::from_codec(codec), Law::from_codec(self.codec)) {
+            g711::transcode(law, from, to);
             return from.len().min(to.len());
         }
         let mut sound = std::mem::take(&mut self.sound);
-        decoder.read(codec, from, &mut sound);
+        decoder.decode(codec, from, &mut sound);
         let length = self.write(&sound, to);
         self.sound = sound;
         length
     }
 
     /// The same for a lost packet, whose sound `next` repeats in Opus.
-    pub(crate) fn restore(&mut self, next: &[u8], to: &mut [u8], decoder: &mut Decoder) -> usize {
+    pub(crate) fn relay_fec(&mut self, next: &[u8], to: &mut [u8], decoder: &mut Decoder) -> usize {
         let mut sound = std::mem::take(&mut self.sound);
-        decoder.restore(next, &mut sound);
+        decoder.decode_fec(next, &mut sound);
         let length = self.write(&sound, to);
         self.sound = sound;
         length
@@ -134,7 +134,7 @@ impl Encoder {
 pub(crate) struct Decoder {
     codec: Codec,
     wide: g722::Decoder,
-    halver: Halver,
+    halver: Downsampler,
     opus: Option<Box<opus::Decoder>>,
 }
 
@@ -143,13 +143,13 @@ impl Decoder {
         Self {
             codec,
             wide: g722::Decoder::new(),
-            halver: Halver::default(),
+            halver: Downsampler::default(),
             opus: (codec == Codec::Opus).then(|| Box::new(opus::Decoder::new())),
         }
     }
 
     /// Reads the samples of a packet. Packets before it may have had another codec.
-    pub(crate) fn read(&mut self, codec: Codec, payload: &[u8], sound: &mut Vec<i16>) {
+    pub(crate) fn decode(&mut self, codec: Codec, payload: &[u8], sound: &mut Vec<i16>) {
         self.change_to(codec);
         sound.clear();
         // Memory is allocated for the first packet only.
@@ -159,22 +159,22 @@ impl Decoder {
             Codec::Pcma => sound.extend(payload.iter().map(|byte| g711::decode(Law::A, *byte))),
             Codec::G722 => {
                 let pairs = payload.iter().map(|byte| self.wide.decode(*byte));
-                sound.extend(pairs.map(|pair| self.halver.halve(pair)));
+                sound.extend(pairs.map(|pair| self.halver.downsample(pair)));
             }
             Codec::Opus => {
                 if let Some(opus) = &mut self.opus {
-                    opus.read(payload, sound);
+                    opus.decode_packet(payload, sound);
                 }
             }
         }
     }
 
     /// Makes the samples of a lost packet from the one behind it, which has Opus.
-    pub(crate) fn restore(&mut self, next: &[u8], sound: &mut Vec<i16>) {
+    pub(crate) fn decode_fec(&mut self, next: &[u8], sound: &mut Vec<i16>) {
         self.change_to(Codec::Opus);
         sound.clear();
         if let Some(opus) = &mut self.opus {
-            opus.restore(next, sound);
+            opus.decode_fec(next, sound);
         }
     }
 
@@ -186,15 +186,15 @@ impl Decoder {
 }
 
 /// Samples of a packet: how long its sound lasts. 0 for one that cannot be Opus.
-pub(crate) fn samples(codec: Codec, payload: &[u8]) -> usize {
+pub(crate) fn sample_count(codec: Codec, payload: &[u8]) -> usize {
     match codec {
         Codec::Pcmu | Codec::Pcma | Codec::G722 => payload.len(),
-        Codec::Opus => opus::samples(payload),
+        Codec::Opus => opus::sample_count(payload),
     }
 }
 
 /// Copies a payload as it is, as far as both go. Returns the number of bytes.
-pub(crate) fn copy(from: &[u8], to: &mut [u8]) -> usize {
+pub(crate) fn copy_payload(from: &[u8], to: &mut [u8]) -> usize {
     let length = from.len().min(to.len());
     if let (Some(to), Some(from)) = (to.get_mut(..length), from.get(..length)) {
         to.copy_from_slice(from);

@@ -12,10 +12,10 @@ use crate::event::LegStats;
 use crate::jitter::JitterBuffer;
 use crate::leg::Leg;
 use crate::mix::Mix;
-use crate::srtp::Protection;
+use crate::srtp::SrtpSession;
 use crate::stream::Duplex;
 use crate::types::{Digit, LegKey, LegMedia, PlayToken, Repeat, Ringback};
-use crate::webrtc::BrowserMedia;
+use crate::webrtc::WebRtcParams;
 
 /// One command to a worker.
 pub(crate) enum Command {
@@ -25,11 +25,11 @@ pub(crate) enum Command {
     Release(LegKey, Sender<Box<Leg>>),
     Configure(LegKey, LegMedia),
     /// Encrypt from now on with these keys, or not at all.
-    Protect(LegKey, Option<Box<Protection>>),
+    Protect(LegKey, Option<Box<SrtpSession>>),
     /// How far the encrypted streams of a far end had counted before the leg came here.
     Recall(LegKey, Vec<Rollover>),
     /// The far end is a browser.
-    Browser(LegKey, Box<BrowserMedia>),
+    Browser(LegKey, Box<WebRtcParams>),
     /// Both legs are with this worker.
     Bridge(LegKey, LegKey),
     /// End the bridge of a leg, both ways, and the mix it receives.
@@ -64,7 +64,7 @@ impl Command {
     /// True if nobody hears the difference when a worker that has legs is not woken for this command. It looks for
     /// commands before it reads or sends a packet, and at least once in each slow round. The sound of a new leg
     /// begins with a command that wakes it. This does not hold while the kernel sends packets for the worker.
-    pub(crate) fn may_wait(&self) -> bool {
+    pub(crate) fn is_deferrable(&self) -> bool {
         match self {
             Self::Adopt(_)
             | Self::Configure(..)

@@ -30,7 +30,7 @@ pub(crate) struct Continuity {
 
 impl Continuity {
     /// Notes a packet. True if it begins a new stream.
-    pub(crate) fn note(&mut self, packet: &Packet<'_>, is_audio: bool) -> bool {
+    pub(crate) fn detect_restart(&mut self, packet: &Packet<'_>, is_audio: bool) -> bool {
         let step = packet.sequence.wrapping_sub(self.highest) as i16;
         let is_restart = self.ssrc != Some(packet.ssrc)
             || step.unsigned_abs() > DROPOUT_MAX
@@ -50,7 +50,7 @@ impl Continuity {
     }
 
     /// Identifies the current stream.
-    pub(crate) fn stream(&self) -> u32 {
+    pub(crate) fn stream_id(&self) -> u32 {
         self.restarts
     }
 

@@ -7,7 +7,7 @@ mod receiver;
 
 use std::collections::VecDeque;
 
-pub(crate) use self::receiver::{DigitReceiver, Position, ReceivedDigit};
+pub(crate) use self::receiver::{DigitReceiver, EventPosition, ReceivedDigit};
 use crate::limits;
 use crate::types::Digit;
 
@@ -39,7 +39,7 @@ struct Sending {
 
 /// The content of the leg's next frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Frame {
+pub(crate) enum DtmfFrame {
     /// An event packet.
     Event {
         payload: [u8; 4],
@@ -64,16 +64,16 @@ impl DigitSender {
     }
 
     /// True while there is something to send or a pause to keep.
-    pub(crate) fn busy(&self) -> bool {
+    pub(crate) fn is_busy(&self) -> bool {
         self.present.is_some() || self.pause > 0 || !self.waiting.is_empty()
     }
 
     /// The next frame, `samples` long; `None` when there is nothing to send.
-    pub(crate) fn next(&mut self, samples: u32) -> Option<Frame> {
+    pub(crate) fn next_frame(&mut self, samples: u32) -> Option<DtmfFrame> {
         if self.present.is_none() {
             if self.pause > 0 {
                 self.pause = self.pause.saturating_sub(samples);
-                return Some(Frame::Pause);
+                return Some(DtmfFrame::Pause);
             }
             let (digit, total) = self.waiting.pop_front()?;
             self.present = Some(Sending {
@@ -99,7 +99,7 @@ impl DigitSender {
             self.pause = (limits::DIGIT_PAUSE_MS * UNITS_PER_MS).saturating_sub(silent);
             self.present = None;
         }
-        Some(Frame::Event {
+        Some(DtmfFrame::Event {
             payload,
             span,
             first,
@@ -129,7 +129,7 @@ mod tests {
             ssrc,
             payload,
         };
-        receiver.note(&packet, now).1
+        receiver.receive(&packet, now).1
     }
 
     fn payload(event: u8, end: bool, length: u16) -> [u8; 4] {
@@ -235,8 +235,8 @@ mod tests {
         let now = Instant::now();
         let (mut receiver, mut received) = (DigitReceiver::default(), Vec::new());
         let (mut clock, mut start, mut ends) = (0u32, 0, 0);
-        while let Some(frame) = sender.next(160) {
-            if let Frame::Event { payload, first, .. } = frame {
+        while let Some(frame) = sender.next_frame(160) {
+            if let DtmfFrame::Event { payload, first, .. } = frame {
                 start = if first { clock } else { start };
                 ends += u32::from(payload[1] >> 7);
                 received.extend(
@@ -252,7 +252,7 @@ mod tests {
             .flatten()
             .collect();
         assert_eq!((received, ends), (wanted, 9));
-        assert!(!sender.busy());
+        assert!(!sender.is_busy());
         let one = Digit::from_event(1).expect("a key");
         assert_eq!(
             (0..100).filter(|_| sender.push(one, 50)).count(),

@@ -24,24 +24,24 @@ use crate::clip::{Clip, SAMPLE_RATE};
 use crate::command::{Command, Playback};
 use crate::ebpf::KernelRelay;
 use crate::error::{MediaError, OpenError, StartError};
-use crate::event::{EventReceiver, LegStats, Totals};
+use crate::event::{EventReceiver, LegStats, MediaTotals};
 use crate::g711::Law;
 use crate::jitter::JitterBuffer;
 use crate::leg::Leg;
 use crate::limits;
-use crate::load::{Reservations, Work};
+use crate::load::{MediaWorkload, Reservations};
 use crate::mix::Mix;
 use crate::ports::{PortLease, PortPool};
-use crate::ring::Ring;
-use crate::socket::{self, Address, Waker};
-use crate::srtp::Protection;
+use crate::ring::AudioRing;
+use crate::socket::{self, BindMode, Waker};
+use crate::srtp::SrtpSession;
 use crate::stream::Duplex;
 use crate::tone::Tone;
 use crate::types::{
-    Codec, Digit, EngineConfig, LegKey, LegMedia, Need, NewLeg, OpenLeg, PlayToken, Repeat,
+    Codec, Digit, EngineConfig, LegKey, LegMedia, NewLeg, OpenLeg, PlayToken, PortPriority, Repeat,
     Ringback,
 };
-use crate::webrtc::BrowserMedia;
+use crate::webrtc::WebRtcParams;
 use crate::worker::{self, WorkerTotals};
 
 /// The RTP engine. Clones share it; it stops with [`Engine::stop`] or the last clone.
@@ -81,7 +81,7 @@ struct Entry {
     /// Its packets are encrypted.
     is_protected: bool,
     /// The far end's audio for mixes, while there are any with this leg as a source.
-    audio: Weak<Ring>,
+    audio: Weak<AudioRing>,
 }
 
 struct WorkerHandle {
@@ -93,7 +93,7 @@ struct WorkerHandle {
 impl WorkerHandle {
     /// True if the worker need not be woken for this command.
     fn lets_wait(&self, command: &Command) -> bool {
-        command.may_wait() && self.commands.len() < limits::COMMANDS_WAITING_MAX
+        command.is_deferrable() && self.commands.len() < limits::COMMANDS_WAITING_MAX
     }
 }
 
@@ -130,7 +130,7 @@ impl Engine {
     pub(crate) fn assemble(
         config: EngineConfig,
         start: Option<Instant>,
-    ) -> Result<(Self, EventReceiver, Vec<worker::Parts>), StartError> {
+    ) -> Result<(Self, EventReceiver, Vec<worker::WorkerParts>), StartError> {
         if config.workers == 0 || config.workers > limits::WORKERS_MAX {
             return Err(StartError::Workers(config.workers));
         }
@@ -145,7 +145,7 @@ impl Engine {
             let (commands, inbox) = bounded(limits::COMMAND_QUEUE);
             let waker = Arc::new(Waker::new()?);
             let totals = Arc::new(WorkerTotals::default());
-            parts_of_all.push(worker::Parts {
+            parts_of_all.push(worker::WorkerParts {
                 number,
                 config: config.clone(),
                 inbox,
@@ -191,7 +191,7 @@ impl Engine {
     /// Says whether other nodes may have taken over this node's calls without its knowledge.
     /// Audio goes on, but a phone that has stopped sending to this node is sent nothing: it
     /// probably talks to the other node by now, and would hear both.
-    pub fn set_in_doubt(&self, in_doubt: bool) {
+    pub fn set_ownership_uncertain(&self, in_doubt: bool) {
         self.inner.in_doubt.store(in_doubt, Ordering::Relaxed);
     }
 
@@ -201,14 +201,19 @@ impl Engine {
     /// # Errors
     /// See [`OpenError`]; nothing is held after an error.
     pub fn open(&self, leg: LegKey, local: IpAddr) -> Result<OpenLeg, OpenError> {
-        self.open_for(leg.into(), local, Need::Ordinary)
+        self.open_with_priority(leg.into(), local, PortPriority::Ordinary)
     }
 
     /// As [`Engine::open`]; a leg with an urgent need gets one of the last ports too.
     ///
     /// # Errors
     /// As [`Engine::open`].
-    pub fn open_for(&self, leg: NewLeg, local: IpAddr, need: Need) -> Result<OpenLeg, OpenError> {
+    pub fn open_with_priority(
+        &self,
+        leg: NewLeg,
+        local: IpAddr,
+        need: PortPriority,
+    ) -> Result<OpenLeg, OpenError> {
         let mut directory = self.inner.directory.lock();
         let worker = directory.place(leg)?;
         let mut tries = 0;
@@ -216,15 +221,15 @@ impl Engine {
         // search moves on. Dropping the leases returns them.
         let mut occupied: Vec<PortLease> = Vec::new();
         loop {
-            let lease = self.inner.pool.take(local, need)?;
+            let lease = self.inner.pool.allocate(local, need)?;
             tries += 1;
-            match socket::bind_pair(local, lease.port(), Address::Present) {
+            match socket::bind_pair(local, lease.port(), BindMode::Present) {
                 Ok(sockets) => {
                     return self
                         .inner
                         .adopt(&mut directory, worker, leg.key, lease, sockets);
                 }
-                Err(failure) if failure.occupied() && tries < limits::BIND_TRIES => {
+                Err(failure) if failure.is_addr_in_use() && tries < limits::BIND_TRIES => {
                     occupied.push(lease);
                 }
                 Err(failure) => return Err(failure.into()),
@@ -240,8 +245,8 @@ impl Engine {
     pub fn open_at(&self, leg: NewLeg, local: IpAddr, port: u16) -> Result<OpenLeg, OpenError> {
         self.inner.directory.lock().place(leg)?;
         // Without the lock, so that several threads can open the legs of a takeover.
-        let lease = self.inner.pool.take_port(local, port)?;
-        let sockets = socket::bind_pair(local, port, Address::Expected)?;
+        let lease = self.inner.pool.allocate_port(local, port)?;
+        let sockets = socket::bind_pair(local, port, BindMode::Expected)?;
         let mut directory = self.inner.directory.lock();
         let worker = directory.place(leg)?;
         self.inner
@@ -250,19 +255,19 @@ impl Engine {
 
     /// Divides the ports among these addresses: each uses only its part, in their order. Without
     /// any address, or with too few ports for them, each has all ports. Open legs keep theirs.
-    pub fn divide_ports(&self, addresses: Vec<IpAddr>) {
-        self.inner.pool.divide(addresses);
+    pub fn partition_ports(&self, addresses: Vec<IpAddr>) {
+        self.inner.pool.partition(addresses);
     }
 
     /// The ports of the address at `place` when they are divided among `count` addresses. `None` if
     /// none are left for it.
-    pub fn ports_of(&self, place: usize, count: usize) -> Option<RangeInclusive<u16>> {
-        self.inner.pool.ports_of(place, count)
+    pub fn port_partition(&self, place: usize, count: usize) -> Option<RangeInclusive<u16>> {
+        self.inner.pool.port_partition(place, count)
     }
 
     /// True if an address may use this RTP port for a new leg.
     pub fn has_port(&self, local: IpAddr, port: u16) -> bool {
-        self.inner.pool.has(local, port)
+        self.inner.pool.has_port(local, port)
     }
 
     /// Keeps ports of an address for a minute, for legs that will be opened at them. Other legs
@@ -270,12 +275,12 @@ impl Engine {
     ///
     /// # Errors
     /// `TooManyAddresses`.
-    pub fn keep_ports(
+    pub fn reserve_ports(
         &self,
         local: IpAddr,
         ports: impl IntoIterator<Item = u16>,
     ) -> Result<(), OpenError> {
-        self.inner.pool.keep(local, ports, limits::PORTS_KEPT)
+        self.inner.pool.reserve(local, ports, limits::PORTS_KEPT)
     }
 
     /// Sets what offer and answer agreed for a leg; may be called again at any time (hold,
@@ -284,7 +289,7 @@ impl Engine {
     /// # Errors
     /// `UnknownLeg`, `PayloadType`, `Stopped`.
     pub fn configure(&self, leg: LegKey, media: LegMedia) -> Result<(), MediaError> {
-        self.configure_with(leg, media, None)
+        self.configure_with_srtp(leg, media, None)
     }
 
     /// The same for a leg whose packets are encrypted with these keys (SRTP). As long as a key stays the same,
@@ -293,7 +298,7 @@ impl Engine {
     ///
     /// # Errors
     /// As [`Engine::configure`].
-    pub fn configure_with(
+    pub fn configure_with_srtp(
         &self,
         leg: LegKey,
         media: LegMedia,
@@ -317,7 +322,7 @@ impl Engine {
         let worker = entry.worker;
         if keys.is_some() || entry.is_protected {
             entry.is_protected = keys.is_some();
-            let protection = keys.map(|keys| Box::new(Protection::new(keys)));
+            let protection = keys.map(|keys| Box::new(SrtpSession::new(keys)));
             self.inner
                 .send_surely(worker, Command::Protect(leg, protection))?;
         }
@@ -325,7 +330,7 @@ impl Engine {
             .send_surely(worker, Command::Configure(leg, media))?;
         let entry = directory.entry(leg)?;
         entry.codec = Some(media.codec);
-        entry.takes_digits = media.takes_digits();
+        entry.takes_digits = media.can_send_dtmf();
         Ok(())
     }
 
@@ -337,7 +342,11 @@ impl Engine {
     /// `UnknownLeg`, `Stopped`.
     ///
     /// [`Event::RolledOver`]: crate::Event::RolledOver
-    pub fn recall(&self, leg: LegKey, rollovers: Vec<Rollover>) -> Result<(), MediaError> {
+    pub fn restore_rollovers(
+        &self,
+        leg: LegKey,
+        rollovers: Vec<Rollover>,
+    ) -> Result<(), MediaError> {
         self.surely(leg, Command::Recall(leg, rollovers))
     }
 
@@ -347,7 +356,7 @@ impl Engine {
     ///
     /// # Errors
     /// `UnknownLeg`, `Stopped`.
-    pub fn connect_browser(&self, leg: LegKey, agreed: BrowserMedia) -> Result<(), MediaError> {
+    pub fn connect_webrtc(&self, leg: LegKey, agreed: WebRtcParams) -> Result<(), MediaError> {
         self.surely(leg, Command::Browser(leg, Box::new(agreed)))
     }
 
@@ -397,7 +406,7 @@ impl Engine {
     pub(crate) fn rings(
         &self,
         [first, second]: [&[LegKey]; 2],
-    ) -> Result<[Vec<Arc<Ring>>; 2], MediaError> {
+    ) -> Result<[Vec<Arc<AudioRing>>; 2], MediaError> {
         let mut directory = self.inner.directory.lock();
         let first = first.iter().copied();
         let first = self.inner.rings(&mut directory, first)?;
@@ -466,7 +475,7 @@ impl Engine {
     ///
     /// # Errors
     /// As [`Engine::play`].
-    pub fn tone(
+    pub fn play_tone(
         &self,
         leg: LegKey,
         tone: Tone,
@@ -529,7 +538,7 @@ impl Engine {
     ///
     /// # Errors
     /// `UnknownLeg`, `Stopped`.
-    pub fn hold_codes(&self, leg: LegKey, may_dial: bool) -> Result<(), MediaError> {
+    pub fn intercept_feature_codes(&self, leg: LegKey, may_dial: bool) -> Result<(), MediaError> {
         self.surely(leg, Command::HoldCodes(leg, may_dial))
     }
 
@@ -555,7 +564,7 @@ impl Engine {
     }
 
     /// Has commands carried out now that would wait for the next packet, such as [`Engine::close`].
-    pub fn hurry(&self) {
+    pub fn wake_workers(&self) {
         for worker in &self.inner.workers {
             worker.waker.wake();
         }
@@ -585,8 +594,8 @@ impl Engine {
 
     /// Sums over all legs, for metrics. They are as old as each worker's last round, because only
     /// counters are read.
-    pub fn totals(&self) -> Totals {
-        let mut sum = Totals::default();
+    pub fn totals(&self) -> MediaTotals {
+        let mut sum = MediaTotals::default();
         for worker in &self.inner.workers {
             worker.totals.add_to(&mut sum);
         }
@@ -605,7 +614,7 @@ impl Engine {
     }
 
     /// True if another such call leaves enough CPU for the established ones.
-    pub fn has_capacity(&self, work: Work) -> bool {
+    pub fn has_capacity(&self, work: MediaWorkload) -> bool {
         let now = self.inner.start.unwrap_or_else(Instant::now);
         let reserved = self
             .inner
@@ -616,9 +625,9 @@ impl Engine {
     }
 
     /// Like [`Engine::has_capacity`], and reserves the CPU for a transcoded call.
-    pub fn admit(&self, work: Work) -> bool {
+    pub fn admit(&self, work: MediaWorkload) -> bool {
         let is_admitted = self.has_capacity(work);
-        if is_admitted && work == Work::Transcoding {
+        if is_admitted && work == MediaWorkload::Transcoding {
             self.inner.reservations.lock().add(Instant::now());
         }
         is_admitted
@@ -626,7 +635,7 @@ impl Engine {
 
     fn playback(&self, leg: LegKey, playback: Playback) -> Result<(), MediaError> {
         let codec = self.inner.directory.lock().entry(leg)?.codec;
-        if let Some(law) = codec.and_then(Law::of) {
+        if let Some(law) = codec.and_then(Law::from_codec) {
             // Encode here, outside every lock and worker; the clip keeps the result.
             playback.clip.encoded(law);
         }
@@ -694,7 +703,7 @@ impl Inner {
         worker: usize,
         leg: LegKey,
         lease: PortLease,
-        sockets: socket::Pair,
+        sockets: socket::RtpSockets,
     ) -> Result<OpenLeg, OpenError> {
         let rtp_port = lease.port();
         let adopted = Box::new(Leg::new(leg, sockets, lease));
@@ -723,15 +732,15 @@ impl Inner {
         &self,
         directory: &mut Directory,
         sources: impl Iterator<Item = LegKey>,
-    ) -> Result<Vec<Arc<Ring>>, MediaError> {
-        let mut rings: Vec<Arc<Ring>> = Vec::new();
+    ) -> Result<Vec<Arc<AudioRing>>, MediaError> {
+        let mut rings: Vec<Arc<AudioRing>> = Vec::new();
         for source in sources {
             let Some(entry) = directory.legs.get_mut(&source) else {
                 continue;
             };
             let present = entry.audio.upgrade();
             let start = || self.start.unwrap_or_else(Instant::now);
-            let ring = present.unwrap_or_else(|| Arc::new(Ring::new(start())));
+            let ring = present.unwrap_or_else(|| Arc::new(AudioRing::new(start())));
             if rings.iter().any(|other| Arc::ptr_eq(other, &ring)) {
                 continue;
             }
@@ -786,7 +795,7 @@ impl Inner {
                 TrySendError::Full(_) => MediaError::Overloaded,
                 TrySendError::Disconnected(_) => MediaError::Stopped,
             })?;
-        if !may_wait || handle.totals.has_open_lanes() {
+        if !may_wait || handle.totals.has_offloads() {
             handle.waker.wake();
         }
         Ok(())
@@ -803,7 +812,7 @@ impl Inner {
             .commands
             .send(command)
             .map_err(|_| MediaError::Stopped)?;
-        if !may_wait || handle.totals.has_open_lanes() {
+        if !may_wait || handle.totals.has_offloads() {
             handle.waker.wake();
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! Reports of the engine: events in a bounded queue, statistics of a leg, totals.
 //!
 //! Workers never wait for the receiver. When the queue is full, events go to a bounded backlog;
-//! when that is full too, they are lost and counted in [`Totals::events_dropped`].
+//! when that is full too, they are lost and counted in [`MediaTotals::events_dropped`].
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -38,7 +38,7 @@ pub enum Event {
         duration_ms: u32,
     },
     /// The same for a key that may belong to a code of the exchange, so that the other party of a bridge has not
-    /// got it ([`crate::Engine::hold_codes`]).
+    /// got it ([`crate::Engine::intercept_feature_codes`]).
     HeldDigit {
         /// The leg.
         leg: LegKey,
@@ -88,7 +88,7 @@ pub enum Event {
         leg: LegKey,
     },
     /// The sequence numbers of an encrypted stream from the phone have begun anew. Another machine has to know
-    /// the count to go on with the leg ([`crate::Engine::recall`]).
+    /// the count to go on with the leg ([`crate::Engine::restore_rollovers`]).
     RolledOver {
         /// The leg.
         leg: LegKey,
@@ -176,7 +176,7 @@ pub struct LegStats {
 
 /// Sums over all legs since the engine started, for metrics.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Totals {
+pub struct MediaTotals {
     /// Legs open now.
     pub legs: u64,
     /// Legs that receive a mix now. Counted every 50 ms.

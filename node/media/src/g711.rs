@@ -16,7 +16,7 @@ pub enum Law {
 
 impl Law {
     /// The form that a codec has, if it is G.711.
-    pub const fn of(codec: Codec) -> Option<Self> {
+    pub const fn from_codec(codec: Codec) -> Option<Self> {
         match codec {
             Codec::Pcmu => Some(Self::Mu),
             Codec::Pcma => Some(Self::A),
@@ -52,7 +52,7 @@ pub(crate) fn decode(law: Law, byte: u8) -> i16 {
 }
 
 /// Copies `from`, which has this law, to `to` in the other one, as far as both go.
-pub(crate) fn to_other_law(law: Law, from: &[u8], to: &mut [u8]) {
+pub(crate) fn transcode(law: Law, from: &[u8], to: &mut [u8]) {
     let table = match law {
         Law::Mu => &MU_TO_A,
         Law::A => &A_TO_MU,
@@ -190,14 +190,14 @@ mod tests {
     fn transcoding_keeps_silence_and_settles() {
         let mut once = [0; 256];
         let bytes: Vec<u8> = (0..=255).collect();
-        to_other_law(Law::Mu, &bytes, &mut once);
+        transcode(Law::Mu, &bytes, &mut once);
         assert_eq!(once[0xff], 0xd5);
         let (mut back, mut again) = ([0; 256], [0; 256]);
-        to_other_law(Law::A, &once, &mut back);
-        to_other_law(Law::Mu, &back, &mut again);
+        transcode(Law::A, &once, &mut back);
+        transcode(Law::Mu, &back, &mut again);
         assert_eq!(once, again);
         let mut short = [0; 3];
-        to_other_law(Law::Mu, &bytes, &mut short);
+        transcode(Law::Mu, &bytes, &mut short);
         assert_eq!(short, once[..3]);
     }
 }

@@ -9,13 +9,13 @@ const TAPS: [i32; 8] = [10_394, -3_281, 1_762, -1_059, 646, -381, 207, -96];
 
 /// From 8,000 to 16,000 samples a second.
 #[derive(Debug, Default)]
-pub(crate) struct Doubler {
+pub(crate) struct Upsampler {
     past: [i16; 16],
 }
 
-impl Doubler {
+impl Upsampler {
     /// The next two samples, the earlier one first. They are 1 ms late.
-    pub(crate) fn double(&mut self, sample: i16) -> [i16; 2] {
+    pub(crate) fn upsample(&mut self, sample: i16) -> [i16; 2] {
         push(&mut self.past, sample);
         [self.past[7], halfway(&self.past)]
     }
@@ -23,14 +23,14 @@ impl Doubler {
 
 /// From 16,000 to 8,000 samples a second.
 #[derive(Debug, Default)]
-pub(crate) struct Halver {
+pub(crate) struct Downsampler {
     first: [i16; 8],
     second: [i16; 16],
 }
 
-impl Halver {
+impl Downsampler {
     /// The next sample, from two of which the earlier one comes first. It is 1 ms late.
-    pub(crate) fn halve(&mut self, [first, second]: [i16; 2]) -> i16 {
+    pub(crate) fn downsample(&mut self, [first, second]: [i16; 2]) -> i16 {
         push(&mut self.first, first);
         push(&mut self.second, second);
         let sum = i32::from(self.first[0]) + i32::from(halfway(&self.second));
@@ -81,9 +81,9 @@ mod tests {
     #[test]
     fn telephone_sound_passes_and_nothing_is_added() {
         for hz in [300.0, 1_000.0, 3_400.0] {
-            let mut doubler = Doubler::default();
+            let mut doubler = Upsampler::default();
             let sound = tone(hz, 8_000.0);
-            let wide = sound.iter().flat_map(|sample| doubler.double(*sample));
+            let wide = sound.iter().flat_map(|sample| doubler.upsample(*sample));
             let wide: Vec<i16> = wide.collect();
             let kept = amplitude(&wide, hz, 16_000.0);
             assert!((9_700.0..10_300.0).contains(&kept), "{hz} Hz has {kept}");
@@ -100,10 +100,12 @@ mod tests {
             (4_600.0, 0.0..250.0),
             (7_000.0, 0.0..250.0),
         ] {
-            let mut halver = Halver::default();
+            let mut halver = Downsampler::default();
             let sound = tone(hz, 16_000.0);
             let pairs = sound.chunks_exact(2);
-            let narrow: Vec<i16> = pairs.map(|pair| halver.halve([pair[0], pair[1]])).collect();
+            let narrow: Vec<i16> = pairs
+                .map(|pair| halver.downsample([pair[0], pair[1]]))
+                .collect();
             let heard = f64::min(hz, 8_000.0 - hz);
             let kept = amplitude(&narrow, heard, 8_000.0);
             assert!(wanted.contains(&kept), "{hz} Hz has {kept}");

@@ -53,7 +53,7 @@ const LOUDNESS: f64 = 7_200.0;
 
 /// Recognises the keys in the audio of one leg.
 #[derive(Debug)]
-pub(crate) struct KeyEar {
+pub(crate) struct InbandDtmfDetector {
     decoder: Decoder,
     /// The samples of the present packet.
     sound: Vec<i16>,
@@ -73,7 +73,7 @@ pub(crate) struct KeyEar {
     heard_at: Option<Instant>,
 }
 
-impl KeyEar {
+impl InbandDtmfDetector {
     pub(crate) fn new() -> Self {
         Self {
             decoder: Decoder::new(Codec::Pcma),
@@ -96,7 +96,7 @@ impl KeyEar {
     }
 
     /// Listens to a packet. Each press that ends in it is given to `report`.
-    pub(crate) fn listen(
+    pub(crate) fn feed(
         &mut self,
         codec: Codec,
         packet: &Packet<'_>,
@@ -108,7 +108,7 @@ impl KeyEar {
             return;
         }
         let mut sound = std::mem::take(&mut self.sound);
-        self.decoder.read(codec, packet.payload, &mut sound);
+        self.decoder.decode(codec, packet.payload, &mut sound);
         for sample in &sound {
             let sample = f32::from(*sample);
             self.power += sample * sample;
@@ -135,7 +135,7 @@ impl KeyEar {
         if gap != 0 {
             (self.filled, self.power) = (0, 0.0);
         }
-        let length = u32::try_from(coder::samples(codec, packet.payload)).unwrap_or(0);
+        let length = u32::try_from(coder::sample_count(codec, packet.payload)).unwrap_or(0);
         self.timestamp = Some(packet.timestamp.wrapping_add(length));
         true
     }
@@ -147,12 +147,12 @@ impl KeyEar {
     }
 
     /// The key that is pressed.
-    pub(crate) fn pressed(&self) -> Option<Digit> {
+    pub(crate) fn active_digit(&self) -> Option<Digit> {
         self.pressed
     }
 
     /// A key that has sounded last, and whose press has perhaps just begun.
-    pub(crate) fn begins(&self) -> Option<Digit> {
+    pub(crate) fn candidate_digit(&self) -> Option<Digit> {
         self.last
     }
 
@@ -231,7 +231,13 @@ fn strongest(group: &[f32]) -> Option<(usize, f32)> {
 
 /// Writes a part of a key's tone that begins `from` samples after the press. The press lasts
 /// `length` samples; silence follows.
-pub(crate) fn write(digit: Digit, from: u32, length: u32, encoder: &mut Encoder, out: &mut [u8]) {
+pub(crate) fn write_tone(
+    digit: Digit,
+    from: u32,
+    length: u32,
+    encoder: &mut Encoder,
+    out: &mut [u8],
+) {
     let key = KEYPAD.iter().position(|key| *key == digit.as_char());
     let key = key.unwrap_or_default();
     let pair = [FREQUENCIES[key / 4], FREQUENCIES[4 + key % 4]];
@@ -278,12 +284,12 @@ mod tests {
 
     /// The presses that are heard in samples.
     fn heard(pcm: &[i16]) -> Vec<(char, u32)> {
-        let (mut ear, mut found) = (KeyEar::new(), Vec::new());
+        let (mut ear, mut found) = (InbandDtmfDetector::new(), Vec::new());
         let mut note = |(digit, ms): ReceivedDigit| found.push((digit.as_char(), ms));
         for (number, sound) in pcm.chunks(160).enumerate() {
             let bytes = encoded(sound);
             let packet = packet(number * 160, &bytes);
-            ear.listen(Codec::Pcma, &packet, Instant::now(), &mut note);
+            ear.feed(Codec::Pcma, &packet, Instant::now(), &mut note);
         }
         found
     }
@@ -302,7 +308,7 @@ mod tests {
         let digit = Digit::from_char(key).expect("a key");
         let length = ms * PER_MS;
         let mut bytes = vec![0; usize::try_from(length + 60 * PER_MS).expect("short")];
-        write(digit, 0, length, &mut Encoder::new(Codec::Pcmu), &mut bytes);
+        write_tone(digit, 0, length, &mut Encoder::new(Codec::Pcmu), &mut bytes);
         let samples = bytes.iter().map(|byte| g711::decode(Law::Mu, *byte));
         samples.collect()
     }
@@ -391,11 +397,11 @@ mod tests {
                 pcm.push((phase.sin() * 8_000.0) as i16);
             }
         }
-        let mut ear = KeyEar::new();
+        let mut ear = InbandDtmfDetector::new();
         for (number, sound) in pcm.chunks(160).enumerate() {
             let bytes = encoded(sound);
             let packet = packet(number * 160, &bytes);
-            ear.listen(Codec::Pcma, &packet, Instant::now(), |key| {
+            ear.feed(Codec::Pcma, &packet, Instant::now(), |key| {
                 panic!("{key:?}")
             });
             assert!(!ear.hears_key(), "in packet {number}");
@@ -422,7 +428,7 @@ mod tests {
     #[test]
     fn keys_are_recognised_in_opus() {
         let pcm: Vec<i16> = "159#".chars().flat_map(|key| press(key, 100)).collect();
-        let (mut encoder, mut ear) = (Encoder::new(Codec::Opus), KeyEar::new());
+        let (mut encoder, mut ear) = (Encoder::new(Codec::Opus), InbandDtmfDetector::new());
         let mut names = Vec::new();
         for (number, sound) in pcm.chunks_exact(160).enumerate() {
             let mut bytes = [0; 160];
@@ -432,7 +438,7 @@ mod tests {
             let length = encoder.finish(&mut bytes);
             let packet = packet(number * 160, &bytes[..length]);
             let note = |(digit, _): ReceivedDigit| names.push(digit.as_char());
-            ear.listen(Codec::Opus, &packet, Instant::now(), note);
+            ear.feed(Codec::Opus, &packet, Instant::now(), note);
         }
         assert_eq!(names, ['1', '5', '9', '#']);
     }
@@ -454,14 +460,14 @@ mod tests {
     #[test]
     fn press_ends_when_the_audio_does() {
         let now = Instant::now();
-        let mut ear = KeyEar::new();
+        let mut ear = InbandDtmfDetector::new();
         let bytes: Vec<u8> = press('#', 100)
             .iter()
             .take(800)
             .map(|sample| g711::encode(Law::A, *sample))
             .collect();
         let packet = packet(0, &bytes);
-        ear.listen(Codec::Pcma, &packet, now, |ended| panic!("{ended:?}"));
+        ear.feed(Codec::Pcma, &packet, now, |ended| panic!("{ended:?}"));
         assert!(ear.hears_key());
         assert_eq!(ear.expire(now + Duration::from_millis(100)), None);
         let ended = ear.expire(now + limits::DIGIT_TIMEOUT);

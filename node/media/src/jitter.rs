@@ -16,9 +16,9 @@ use std::time::Instant;
 
 use crate::coder::Decoder;
 use crate::limits;
-use crate::mix::limited;
-use crate::noise::{Background, Noise};
-use crate::ring::Ring;
+use crate::mix::limit_sample;
+use crate::noise::{NoiseGenerator, NoiseParams};
+use crate::ring::AudioRing;
 use crate::rtp::Packet;
 use crate::types::Codec;
 
@@ -57,13 +57,13 @@ const PAST: usize = PERIOD_MAX + COMPARED;
 
 /// The jitter buffer of one leg.
 pub(crate) struct JitterBuffer {
-    ring: Arc<Ring>,
+    ring: Arc<AudioRing>,
     stream: Option<Stream>,
     decoder: Decoder,
     /// The samples of the present packet. It has room for any packet from the beginning.
     sound: Vec<i16>,
     /// The noise of the present pause.
-    noise: Option<Noise>,
+    noise: Option<NoiseGenerator>,
 }
 
 /// The packets of one sender since it began.
@@ -82,7 +82,7 @@ struct Stream {
 }
 
 impl JitterBuffer {
-    pub(crate) fn new(ring: Arc<Ring>) -> Self {
+    pub(crate) fn new(ring: Arc<AudioRing>) -> Self {
         Self {
             ring,
             stream: None,
@@ -98,7 +98,7 @@ impl JitterBuffer {
     }
 
     /// True if both write into the same ring.
-    pub(crate) fn has_ring_of(&self, other: &Self) -> bool {
+    pub(crate) fn shares_ring_with(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.ring, &other.ring)
     }
 
@@ -109,28 +109,30 @@ impl JitterBuffer {
 
     /// Takes the audio of a packet.
     pub(crate) fn receive(&mut self, codec: Codec, packet: &Packet<'_>, arrived: Instant) {
-        self.decoder.read(codec, packet.payload, &mut self.sound);
+        self.decoder.decode(codec, packet.payload, &mut self.sound);
         self.place(packet, arrived);
     }
 
     /// Takes the audio of a lost packet, which the payload of this one repeats in Opus.
-    pub(crate) fn restore(&mut self, packet: &Packet<'_>, arrived: Instant) {
-        self.decoder.restore(packet.payload, &mut self.sound);
+    pub(crate) fn receive_fec(&mut self, packet: &Packet<'_>, arrived: Instant) {
+        self.decoder.decode_fec(packet.payload, &mut self.sound);
         self.place(packet, arrived);
     }
 
     /// Nobody speaks at the far end: makes the noise of this background for a moment ahead. It fades in
     /// behind the last packet, and the next one overwrites it.
-    pub(crate) fn pause(&mut self, background: Background, now: Instant) {
+    pub(crate) fn fill_comfort_noise(&mut self, background: NoiseParams, now: Instant) {
         let ring = &self.ring;
-        let (now, end) = (ring.place(now), ring.end());
+        let (now, end) = (ring.position_at(now), ring.end());
         let fade_from = if self.noise.is_some() {
             end
         } else {
             end - TAIL
         };
-        let noise = self.noise.get_or_insert_with(|| Noise::new(background));
-        noise.change_to(background);
+        let noise = self
+            .noise
+            .get_or_insert_with(|| NoiseGenerator::new(background));
+        noise.set_params(background);
         let from = fade_from.max(now - TAKEN_LATE);
         let until = end.max(now + NOISE_AHEAD);
         ring.pad_to(from);
@@ -140,10 +142,10 @@ impl JitterBuffer {
             }
             let before = i32::from(ring.sample(at));
             let gain = i32::try_from(at - fade_from).unwrap_or(0);
-            limited(before + i32::from(noise) * gain / TAIL as i32)
+            limit_sample(before + i32::from(noise) * gain / TAIL as i32)
         });
         ring.write(from, samples);
-        ring.end_at(until);
+        ring.set_end(until);
     }
 
     fn place(&mut self, packet: &Packet<'_>, arrived: Instant) {
@@ -152,7 +154,7 @@ impl JitterBuffer {
         if length == 0 {
             return;
         }
-        let now = self.ring.place(arrived);
+        let now = self.ring.position_at(arrived);
         let ssrc = self.stream.as_ref().map(|stream| stream.ssrc);
         if ssrc != Some(packet.ssrc) {
             self.stream = None;
@@ -228,7 +230,7 @@ impl Stream {
 
 /// Writes the sound of a packet. If it does not follow the sound before it, it fades in from what
 /// is there.
-fn write(ring: &Ring, at: i64, sound: impl Iterator<Item = i16>) {
+fn write(ring: &AudioRing, at: i64, sound: impl Iterator<Item = i16>) {
     let follows = ring.end() == at + TAIL;
     let fade = if follows { 0 } else { FADE_IN };
     ring.pad_to(at + fade);
@@ -243,7 +245,7 @@ fn write(ring: &Ring, at: i64, sound: impl Iterator<Item = i16>) {
 }
 
 /// Writes behind the last packet the sound that is taken if no other comes.
-fn write_tail(ring: &Ring, end: i64) {
+fn write_tail(ring: &AudioRing, end: i64) {
     let mut past = [0; PAST];
     for (back, sample) in (1..).zip(past.iter_mut().rev()) {
         *sample = ring.sample(end - back);
@@ -255,7 +257,7 @@ fn write_tail(ring: &Ring, end: i64) {
         (i64::from(*sample) * gain / full) as i16
     });
     ring.write(end, tail);
-    ring.end_at(end + TAIL);
+    ring.set_end(end + TAIL);
 }
 
 /// The distance at which the last samples are most like earlier ones.
@@ -306,7 +308,7 @@ mod tests {
     /// for each packet how many samples before its time it came.
     fn listen(count: u64, ms: u64, arrives: impl Fn(u64) -> Option<u64>) -> (Vec<i16>, Vec<i64>) {
         let start = Instant::now();
-        let ring = Arc::new(Ring::new(start));
+        let ring = Arc::new(AudioRing::new(start));
         let mut buffer = JitterBuffer::new(Arc::clone(&ring));
         // The tone has 20 samples in a period, so all packets are alike.
         let sample = |n: u64| (n as f64 / 20.0 * TAU).sin() * 8_000.0;
@@ -332,7 +334,7 @@ mod tests {
                 buffer.receive(Codec::Pcma, &packet, arrived);
                 let end = buffer.stream.as_ref().map_or(0, |stream| stream.next);
                 let length = i64::try_from(payload.len()).expect("short");
-                early.push(end - length - ring.place(arrived));
+                early.push(end - length - ring.position_at(arrived));
             }
             let mut sums = [0; 160];
             ring.add_to(&mut sums, start + Duration::from_micros(frame * FRAME));
@@ -395,7 +397,7 @@ mod tests {
     #[test]
     fn a_pause_sounds_like_its_background_from_end_to_end() {
         let start = Instant::now();
-        let ring = Arc::new(Ring::new(start));
+        let ring = Arc::new(AudioRing::new(start));
         let mut buffer = JitterBuffer::new(Arc::clone(&ring));
         // A soft tone, and a background of −45 dBov, which is about as loud.
         let sample = |n: u64| ((n as f64 / 20.0 * TAU).sin() * 300.0) as i16;
@@ -405,7 +407,7 @@ mod tests {
             if (20..150).contains(&frame) {
                 // More noise is made every 40 ms.
                 if frame % 2 == 0 {
-                    buffer.pause(Background::read(&[45]), now);
+                    buffer.fill_comfort_noise(NoiseParams::parse(&[45]), now);
                 }
             } else {
                 let packet = Packet {

@@ -2,7 +2,7 @@
 //! several packets.
 //!
 //! This serves symmetric RTP (RFC 4961) behind NAT without letting a third party take the stream:
-//! audio is exchanged only with the hosts that [`Reach`] allows, and only their port is learnt. A
+//! audio is exchanged only with the hosts that [`AllowedHosts`] allows, and only their port is learnt. A
 //! pinned source stays until signalling names a new remote, however long the phone is silent.
 //!
 //! There are two exceptions: the address from the SDP replaces a source that was merely learnt,
@@ -16,16 +16,16 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use nix::ifaddrs::{InterfaceAddress, getifaddrs};
 
 use crate::limits;
-use crate::types::{LegMedia, Reach};
+use crate::types::{AllowedHosts, LegMedia};
 
 /// The pinning of one leg.
 #[derive(Debug)]
-pub(crate) struct Pin {
+pub(crate) struct RtpLatch {
     /// The last address that the phone's SDP named.
     described: Option<SocketAddr>,
     /// The host that the leg's signalling comes from.
     signalling: Option<IpAddr>,
-    reach: Reach,
+    reach: AllowedHosts,
     pinned: Option<SocketAddr>,
     /// The last host that has sent audio, or a report about ours: it knows of the call.
     known: Option<IpAddr>,
@@ -39,7 +39,7 @@ pub(crate) struct Pin {
 
 /// The decision about a packet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum LatchVerdict {
     /// From the pinned source.
     Accept,
     /// The source was pinned by this packet.
@@ -50,12 +50,12 @@ pub(crate) enum Verdict {
     Foreign,
 }
 
-impl Pin {
+impl RtpLatch {
     pub(crate) fn new() -> Self {
         Self {
             described: None,
             signalling: None,
-            reach: Reach::Unconfirmed,
+            reach: AllowedHosts::Unconfirmed,
             pinned: None,
             known: None,
             candidate: None,
@@ -65,13 +65,13 @@ impl Pin {
     }
 
     /// From now on the far end says by checks where it is, and no packet gets here that it has not encrypted.
-    pub(crate) fn follow_checks(&mut self) {
+    pub(crate) fn enable_ice(&mut self) {
         self.is_proved = true;
     }
 
     /// The far end has proved this address by a check, and perhaps chosen it. Until it has chosen one, that of
     /// the latest check will do: after a takeover, some browsers never choose again.
-    pub(crate) fn checked(&mut self, source: SocketAddr, is_chosen: bool) {
+    pub(crate) fn on_ice_check(&mut self, source: SocketAddr, is_chosen: bool) {
         if is_chosen || !self.is_chosen {
             self.pinned = Some(canonical(source));
         }
@@ -82,7 +82,7 @@ impl Pin {
     ///
     /// An SDP without an address (`c=0.0.0.0`, the hold of RFC 2543) changes nothing: the phone
     /// may send music meanwhile, and later continues at its old address.
-    pub(crate) fn signal(&mut self, media: &LegMedia) -> bool {
+    pub(crate) fn apply_sdp(&mut self, media: &LegMedia) -> bool {
         self.signalling = media.signalling.map(|ip| ip.to_canonical());
         self.reach = media.reach;
         if self.is_proved {
@@ -103,29 +103,29 @@ impl Pin {
     }
 
     /// Judges the source of a valid RTP packet.
-    pub(crate) fn judge(&mut self, source: SocketAddr, latch_packets: u32) -> Verdict {
+    pub(crate) fn check_source(&mut self, source: SocketAddr, latch_packets: u32) -> LatchVerdict {
         let source = canonical(source);
         if self.pinned == Some(source) {
             self.candidate = None;
-            return Verdict::Accept;
+            return LatchVerdict::Accept;
         }
         if self.is_proved {
             // After a takeover the sound comes before the next check.
             return match self.pinned {
-                Some(_) => Verdict::Accept,
+                Some(_) => LatchVerdict::Accept,
                 None => self.pin(source),
             };
         }
         if !self.allows(source) {
-            return Verdict::Foreign;
+            return LatchVerdict::Foreign;
         }
         if self.described.is_some_and(|known| is_same(known, source)) {
             return self.pin(source);
         }
         let (needed, until_then) = match self.pinned {
-            Some(pinned) if pinned.ip() != source.ip() => return Verdict::Foreign,
-            Some(_) => (limits::MOVED_PORT_PACKETS, Verdict::Foreign),
-            None => (latch_packets, Verdict::Wait),
+            Some(pinned) if pinned.ip() != source.ip() => return LatchVerdict::Foreign,
+            Some(_) => (limits::MOVED_PORT_PACKETS, LatchVerdict::Foreign),
+            None => (latch_packets, LatchVerdict::Wait),
         };
         let count = match self.candidate {
             Some((candidate, count)) if candidate == source => count.saturating_add(1),
@@ -147,30 +147,30 @@ impl Pin {
     }
 
     /// The source of the phone's packets, once that is known.
-    pub(crate) fn pinned(&self) -> Option<SocketAddr> {
+    pub(crate) fn latched_source(&self) -> Option<SocketAddr> {
         self.pinned
     }
 
     /// True while nothing may be sent because the caller has not acknowledged our answer.
     pub(crate) fn is_unconfirmed(&self) -> bool {
-        self.reach == Reach::Unconfirmed
+        self.reach == AllowedHosts::Unconfirmed
     }
 
     /// True while audio goes to a host that was only named, and from which nothing has come.
-    pub(crate) fn is_unheard(&self) -> bool {
+    pub(crate) fn is_target_unverified(&self) -> bool {
         let named = self.described.map(|known| known.ip());
         let is_only_named = self.pinned.is_none() && !self.is_proved;
         let is_known = named == self.signalling || named == self.known;
-        self.reach == Reach::Claimed && is_only_named && !is_known
+        self.reach == AllowedHosts::Claimed && is_only_named && !is_known
     }
 
     /// A report about our audio has come from this host.
-    pub(crate) fn has_reported(&mut self, host: IpAddr) {
+    pub(crate) fn on_rtcp(&mut self, host: IpAddr) {
         self.known = Some(host.to_canonical());
     }
 
     /// True if a packet from this source may count, before it is judged.
-    pub(crate) fn may_be_phone(&self, source: SocketAddr) -> bool {
+    pub(crate) fn is_allowed_source(&self, source: SocketAddr) -> bool {
         let source = canonical(source);
         self.is_proved || self.pinned == Some(source) || self.allows(source)
     }
@@ -196,18 +196,18 @@ impl Pin {
     }
 
     fn hosts(&self) -> impl Iterator<Item = IpAddr> {
-        let counts = matches!(self.reach, Reach::Described | Reach::Claimed);
+        let counts = matches!(self.reach, AllowedHosts::Described | AllowedHosts::Claimed);
         let described = self.described.filter(|_| counts);
         [self.signalling, described.map(|known| known.ip())]
             .into_iter()
             .flatten()
     }
 
-    fn pin(&mut self, source: SocketAddr) -> Verdict {
+    fn pin(&mut self, source: SocketAddr) -> LatchVerdict {
         self.pinned = Some(source);
         self.known = Some(source.ip());
         self.candidate = None;
-        Verdict::Pinned
+        LatchVerdict::Pinned
     }
 }
 
@@ -248,7 +248,7 @@ mod tests {
     }
 
     /// A leg signalled by host 1 whose SDP names `remote`.
-    fn media(remote: SocketAddr, reach: Reach) -> LegMedia {
+    fn media(remote: SocketAddr, reach: AllowedHosts) -> LegMedia {
         LegMedia {
             signalling: Some(at(1, 0).ip()),
             reach,
@@ -256,37 +256,41 @@ mod tests {
         }
     }
 
-    fn pin(remote: SocketAddr, reach: Reach) -> Pin {
-        let mut pin = Pin::new();
-        assert!(pin.signal(&media(remote, reach)));
+    fn pin(remote: SocketAddr, reach: AllowedHosts) -> RtpLatch {
+        let mut pin = RtpLatch::new();
+        assert!(pin.apply_sdp(&media(remote, reach)));
         pin
     }
 
     /// The verdict on the last of `packets` packets.
-    fn judge(pin: &mut Pin, source: SocketAddr, packets: u32) -> Verdict {
-        let verdicts = (0..packets).map(|_| pin.judge(source, LATCH));
+    fn judge(pin: &mut RtpLatch, source: SocketAddr, packets: u32) -> LatchVerdict {
+        let verdicts = (0..packets).map(|_| pin.check_source(source, LATCH));
         verdicts.last().expect("packets")
     }
 
     #[test]
     fn described_source_is_pinned_at_once_and_others_are_foreign() {
-        let mut pin = pin(at(9, 1), Reach::Described);
+        let mut pin = pin(at(9, 1), AllowedHosts::Described);
         assert_eq!(pin.target(), Some(at(9, 1)));
-        assert_eq!(judge(&mut pin, at(9, 1), 1), Verdict::Pinned);
-        assert_eq!(judge(&mut pin, at(9, 1), 1), Verdict::Accept);
-        assert_eq!(judge(&mut pin, at(9, 2), 10), Verdict::Foreign);
-        assert_eq!(judge(&mut pin, at(1, 1), 100), Verdict::Foreign);
-        let again = media(at(9, 1), Reach::Described);
-        assert!(!pin.signal(&again), "the same remote changes nothing");
-        assert_eq!(judge(&mut pin, at(9, 1), 1), Verdict::Accept);
+        assert_eq!(judge(&mut pin, at(9, 1), 1), LatchVerdict::Pinned);
+        assert_eq!(judge(&mut pin, at(9, 1), 1), LatchVerdict::Accept);
+        assert_eq!(judge(&mut pin, at(9, 2), 10), LatchVerdict::Foreign);
+        assert_eq!(judge(&mut pin, at(1, 1), 100), LatchVerdict::Foreign);
+        let again = media(at(9, 1), AllowedHosts::Described);
+        assert!(!pin.apply_sdp(&again), "the same remote changes nothing");
+        assert_eq!(judge(&mut pin, at(9, 1), 1), LatchVerdict::Accept);
     }
 
     #[test]
     fn third_host_is_never_accepted_even_if_the_phone_is_silent() {
-        for reach in [Reach::Described, Reach::Signalling, Reach::Unconfirmed] {
+        for reach in [
+            AllowedHosts::Described,
+            AllowedHosts::Signalling,
+            AllowedHosts::Unconfirmed,
+        ] {
             for remote in [at(1, 7), at(9, 7), "192.168.1.5:4000".parse().expect("one")] {
                 let mut pin = pin(remote, reach);
-                assert_eq!(judge(&mut pin, at(66, 7), 1_000), Verdict::Foreign);
+                assert_eq!(judge(&mut pin, at(66, 7), 1_000), LatchVerdict::Foreign);
                 assert_ne!(pin.target(), Some(at(66, 7)));
             }
         }
@@ -294,141 +298,166 @@ mod tests {
 
     #[test]
     fn only_another_host_that_sent_nothing_is_unheard() {
-        assert!(!pin(at(1, 7), Reach::Claimed).is_unheard());
-        assert!(!pin(at(9, 7), Reach::Described).is_unheard());
-        let mut elsewhere = pin(at(9, 7), Reach::Claimed);
-        assert!(elsewhere.is_unheard());
+        assert!(!pin(at(1, 7), AllowedHosts::Claimed).is_target_unverified());
+        assert!(!pin(at(9, 7), AllowedHosts::Described).is_target_unverified());
+        let mut elsewhere = pin(at(9, 7), AllowedHosts::Claimed);
+        assert!(elsewhere.is_target_unverified());
         assert_eq!(elsewhere.target(), Some(at(9, 7)));
         judge(&mut elsewhere, at(9, 7), 1);
-        assert!(!elsewhere.is_unheard());
-        elsewhere.signal(&media(at(9, 8), Reach::Claimed));
-        assert!(!elsewhere.is_unheard(), "it only has another port");
-        elsewhere.signal(&media(at(66, 7), Reach::Claimed));
-        assert!(elsewhere.is_unheard(), "it names another host now");
-        elsewhere.has_reported(at(9, 7).ip());
-        assert!(elsewhere.is_unheard(), "another one reports");
-        elsewhere.has_reported(at(66, 8).ip());
-        assert!(!elsewhere.is_unheard(), "it only listens");
+        assert!(!elsewhere.is_target_unverified());
+        elsewhere.apply_sdp(&media(at(9, 8), AllowedHosts::Claimed));
+        assert!(
+            !elsewhere.is_target_unverified(),
+            "it only has another port"
+        );
+        elsewhere.apply_sdp(&media(at(66, 7), AllowedHosts::Claimed));
+        assert!(
+            elsewhere.is_target_unverified(),
+            "it names another host now"
+        );
+        elsewhere.on_rtcp(at(9, 7).ip());
+        assert!(elsewhere.is_target_unverified(), "another one reports");
+        elsewhere.on_rtcp(at(66, 8).ip());
+        assert!(!elsewhere.is_target_unverified(), "it only listens");
     }
 
     #[test]
     fn silent_far_end_goes_on_hearing_after_a_takeover() {
-        let mut taken_over = Pin::new();
+        let mut taken_over = RtpLatch::new();
         let goes_on = |remote| LegMedia {
             goes_on: true,
-            ..media(remote, Reach::Claimed)
+            ..media(remote, AllowedHosts::Claimed)
         };
-        taken_over.signal(&goes_on(at(9, 7)));
-        assert!(!taken_over.is_unheard());
-        taken_over.signal(&goes_on(at(66, 7)));
-        assert!(taken_over.is_unheard(), "it names another host now");
+        taken_over.apply_sdp(&goes_on(at(9, 7)));
+        assert!(!taken_over.is_target_unverified());
+        taken_over.apply_sdp(&goes_on(at(66, 7)));
+        assert!(
+            taken_over.is_target_unverified(),
+            "it names another host now"
+        );
     }
 
     #[test]
     fn port_behind_a_nat_is_learnt_by_five_packets_in_a_row() {
-        let mut pin = pin("192.168.1.5:4000".parse().expect("one"), Reach::Described);
-        assert_eq!(judge(&mut pin, at(1, 2), 4), Verdict::Wait);
-        assert_eq!(judge(&mut pin, at(1, 3), 1), Verdict::Wait, "counts anew");
-        assert_eq!(judge(&mut pin, at(1, 2), 4), Verdict::Wait);
-        assert_eq!(judge(&mut pin, at(1, 2), 1), Verdict::Pinned);
+        let mut pin = pin(
+            "192.168.1.5:4000".parse().expect("one"),
+            AllowedHosts::Described,
+        );
+        assert_eq!(judge(&mut pin, at(1, 2), 4), LatchVerdict::Wait);
+        assert_eq!(
+            judge(&mut pin, at(1, 3), 1),
+            LatchVerdict::Wait,
+            "counts anew"
+        );
+        assert_eq!(judge(&mut pin, at(1, 2), 4), LatchVerdict::Wait);
+        assert_eq!(judge(&mut pin, at(1, 2), 1), LatchVerdict::Pinned);
         assert_eq!(pin.target(), Some(at(1, 2)));
     }
 
     #[test]
     fn phone_that_gets_another_port_in_a_call_is_followed() {
-        let mut pin = pin(at(1, 1), Reach::Described);
+        let mut pin = pin(at(1, 1), AllowedHosts::Described);
         judge(&mut pin, at(1, 1), 3);
         let many = limits::MOVED_PORT_PACKETS;
-        assert_eq!(judge(&mut pin, at(1, 2), many - 1), Verdict::Foreign);
-        assert_eq!(judge(&mut pin, at(1, 1), 1), Verdict::Accept);
-        assert_eq!(judge(&mut pin, at(1, 2), many - 1), Verdict::Foreign);
-        assert_eq!(judge(&mut pin, at(1, 2), 1), Verdict::Pinned);
+        assert_eq!(judge(&mut pin, at(1, 2), many - 1), LatchVerdict::Foreign);
+        assert_eq!(judge(&mut pin, at(1, 1), 1), LatchVerdict::Accept);
+        assert_eq!(judge(&mut pin, at(1, 2), many - 1), LatchVerdict::Foreign);
+        assert_eq!(judge(&mut pin, at(1, 2), 1), LatchVerdict::Pinned);
         assert_eq!(pin.target(), Some(at(1, 2)));
     }
 
     #[test]
     fn described_address_wins_and_new_remote_reopens_learning() {
-        let mut pin = pin(at(1, 1), Reach::Described);
-        assert_eq!(judge(&mut pin, at(1, 2), LATCH), Verdict::Pinned);
-        assert_eq!(judge(&mut pin, at(1, 1), 1), Verdict::Pinned);
-        assert_eq!(judge(&mut pin, at(1, 2), 1), Verdict::Foreign);
-        assert!(pin.signal(&media(at(1, 4), Reach::Described)));
+        let mut pin = pin(at(1, 1), AllowedHosts::Described);
+        assert_eq!(judge(&mut pin, at(1, 2), LATCH), LatchVerdict::Pinned);
+        assert_eq!(judge(&mut pin, at(1, 1), 1), LatchVerdict::Pinned);
+        assert_eq!(judge(&mut pin, at(1, 2), 1), LatchVerdict::Foreign);
+        assert!(pin.apply_sdp(&media(at(1, 4), AllowedHosts::Described)));
         assert_eq!(pin.target(), Some(at(1, 4)));
-        assert_eq!(judge(&mut pin, at(1, 1), 1), Verdict::Wait);
-        assert_eq!(judge(&mut pin, at(1, 4), 1), Verdict::Pinned);
+        assert_eq!(judge(&mut pin, at(1, 1), 1), LatchVerdict::Wait);
+        assert_eq!(judge(&mut pin, at(1, 4), 1), LatchVerdict::Pinned);
     }
 
     #[test]
     fn stranger_is_sent_nothing_before_ack() {
-        let mut victim = pin(at(66, 1), Reach::Unconfirmed);
+        let mut victim = pin(at(66, 1), AllowedHosts::Unconfirmed);
         assert_eq!(victim.target(), None);
-        victim.signal(&media(at(66, 1), Reach::Signalling));
+        victim.apply_sdp(&media(at(66, 1), AllowedHosts::Signalling));
         assert_eq!(victim.target(), None);
-        assert_eq!(judge(&mut victim, at(66, 1), 9), Verdict::Foreign);
-        assert_eq!(judge(&mut victim, at(1, 5), LATCH), Verdict::Pinned);
+        assert_eq!(judge(&mut victim, at(66, 1), 9), LatchVerdict::Foreign);
+        assert_eq!(judge(&mut victim, at(1, 5), LATCH), LatchVerdict::Pinned);
         assert_eq!(victim.target(), Some(at(1, 5)));
-        let mut honest = pin(at(1, 1), Reach::Unconfirmed);
-        assert_eq!(judge(&mut honest, at(1, 1), 1), Verdict::Pinned);
+        let mut honest = pin(at(1, 1), AllowedHosts::Unconfirmed);
+        assert_eq!(judge(&mut honest, at(1, 1), 1), LatchVerdict::Pinned);
         assert_eq!(honest.target(), None);
-        assert!(!honest.signal(&media(at(1, 1), Reach::Signalling)));
+        assert!(!honest.apply_sdp(&media(at(1, 1), AllowedHosts::Signalling)));
         assert_eq!(honest.target(), Some(at(1, 1)));
     }
 
     #[test]
     fn hold_without_an_address_keeps_the_source() {
-        let mut pin = pin(at(9, 1), Reach::Described);
+        let mut pin = pin(at(9, 1), AllowedHosts::Described);
         judge(&mut pin, at(9, 1), 1);
         let held = LegMedia {
             remote: None,
             send: false,
-            ..media(at(9, 1), Reach::Described)
+            ..media(at(9, 1), AllowedHosts::Described)
         };
-        assert!(!pin.signal(&held));
-        assert_eq!(judge(&mut pin, at(9, 1), 1), Verdict::Accept);
-        assert!(!pin.signal(&media(at(9, 1), Reach::Described)));
+        assert!(!pin.apply_sdp(&held));
+        assert_eq!(judge(&mut pin, at(9, 1), 1), LatchVerdict::Accept);
+        assert!(!pin.apply_sdp(&media(at(9, 1), AllowedHosts::Described)));
         assert_eq!(pin.target(), Some(at(9, 1)));
     }
 
     #[test]
     fn program_of_this_machine_that_binds_no_address_is_heard() {
         let loopback = |host: u8, port: u16| SocketAddr::from(([127, 0, 0, host], port));
-        let mut pin = Pin::new();
-        pin.signal(&LegMedia::new(loopback(71, 4_000), Codec::Pcmu));
-        assert_eq!(judge(&mut pin, loopback(66, 4_000), 99), Verdict::Foreign);
-        assert_eq!(judge(&mut pin, loopback(1, 4_002), 99), Verdict::Foreign);
-        assert_eq!(judge(&mut pin, loopback(1, 4_000), LATCH), Verdict::Pinned);
+        let mut pin = RtpLatch::new();
+        pin.apply_sdp(&LegMedia::new(loopback(71, 4_000), Codec::Pcmu));
+        assert_eq!(
+            judge(&mut pin, loopback(66, 4_000), 99),
+            LatchVerdict::Foreign
+        );
+        assert_eq!(
+            judge(&mut pin, loopback(1, 4_002), 99),
+            LatchVerdict::Foreign
+        );
+        assert_eq!(
+            judge(&mut pin, loopback(1, 4_000), LATCH),
+            LatchVerdict::Pinned
+        );
     }
 
     #[test]
     fn browser_is_sent_sound_where_it_wants_it() {
-        let mut pin = Pin::new();
-        pin.follow_checks();
+        let mut pin = RtpLatch::new();
+        pin.enable_ice();
         let browser = LegMedia {
             remote: None,
-            ..media(at(1, 1), Reach::Claimed)
+            ..media(at(1, 1), AllowedHosts::Claimed)
         };
-        assert!(!pin.signal(&browser));
-        assert!(!pin.is_unheard(), "it proves where it is");
+        assert!(!pin.apply_sdp(&browser));
+        assert!(!pin.is_target_unverified(), "it proves where it is");
         // After a takeover its sound comes first.
-        assert!(pin.may_be_phone(at(8, 1)));
-        assert_eq!(judge(&mut pin, at(8, 1), 1), Verdict::Pinned);
+        assert!(pin.is_allowed_source(at(8, 1)));
+        assert_eq!(judge(&mut pin, at(8, 1), 1), LatchVerdict::Pinned);
         for (source, is_chosen, target) in [
             (at(7, 2), false, at(7, 2)),
             (at(7, 3), true, at(7, 3)),
             (at(7, 4), false, at(7, 3)),
             (at(7, 5), true, at(7, 5)),
         ] {
-            pin.checked(source, is_chosen);
+            pin.on_ice_check(source, is_chosen);
             assert_eq!(pin.target(), Some(target));
         }
-        assert_eq!(judge(&mut pin, at(7, 4), 1), Verdict::Accept);
+        assert_eq!(judge(&mut pin, at(7, 4), 1), LatchVerdict::Accept);
     }
 
     #[test]
     fn ipv4_source_is_known_through_a_socket_of_ipv6() {
-        let mut pin = pin(at(1, 1), Reach::Signalling);
+        let mut pin = pin(at(1, 1), AllowedHosts::Signalling);
         let mapped = "[::ffff:192.0.2.1]:1".parse().expect("one");
-        assert_eq!(judge(&mut pin, mapped, 1), Verdict::Pinned);
-        assert_eq!(judge(&mut pin, at(1, 1), 1), Verdict::Accept);
+        assert_eq!(judge(&mut pin, mapped, 1), LatchVerdict::Pinned);
+        assert_eq!(judge(&mut pin, at(1, 1), 1), LatchVerdict::Accept);
     }
 }

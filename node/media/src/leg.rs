@@ -22,36 +22,36 @@ use std::time::{Duration, Instant};
 
 use strowger_types::srtp::Rollover;
 
-use self::credit::Credit;
-use self::in_kernel::InKernel;
-pub(crate) use self::in_kernel::Sound;
-use self::keys::{CodeGuard, EventStart, KeyTone};
-use self::pause::{Content, Pauses};
-use crate::clock::{self, Clock};
+use self::credit::SendCredit;
+use self::in_kernel::KernelOffload;
+pub(crate) use self::in_kernel::OffloadPacket;
+use self::keys::{EventStart, FeatureCodeGuard, InbandDtmf};
+use self::pause::{DtxTracker, PacketContent};
+use crate::clock::{self, RtpClock};
 use crate::coder::{self, Decoder, Encoder};
 use crate::continuity::Continuity;
 use crate::dtmf::{DigitReceiver, DigitSender};
 use crate::ebpf::KernelRelay;
 use crate::event::{Event, LegStats};
-use crate::inband_dtmf::KeyEar;
+use crate::inband_dtmf::InbandDtmfDetector;
 use crate::jitter::JitterBuffer;
-use crate::latching::{Pin, Verdict};
+use crate::latching::{LatchVerdict, RtpLatch};
 use crate::limits;
 use crate::mix::Mix;
-use crate::noise::{Background, Noise};
-use crate::outgoing::{Outgoing, Place, Relayed};
+use crate::noise::{NoiseGenerator, NoiseParams};
+use crate::outgoing::{OutgoingStream, RelayedPacket, RtpPosition};
 use crate::player::Player;
 use crate::ports::PortLease;
-use crate::receive::Reception;
-use crate::received::Received;
+use crate::receive::ReceptionStats;
+use crate::received::ReceivedPacket;
 use crate::rtcp::{NtpClock, RemoteReports};
 use crate::rtp::{Header, Packet};
-use crate::socket::{Pair, SendBatch};
-use crate::srtp::Protection;
+use crate::socket::{RtpSockets, SendBatch};
+use crate::srtp::SrtpSession;
 use crate::stream::Duplex;
-use crate::types::{Codec, Keys, LegKey, LegMedia};
-use crate::webrtc::Link;
-use crate::worker::Sink;
+use crate::types::{Codec, DtmfTransport, LegKey, LegMedia};
+use crate::webrtc::WebRtcTransport;
+use crate::worker::LegEventSink;
 
 /// RTCP packet types, as they appear in the second byte of a datagram on the RTP port (RFC 5761
 /// §4).
@@ -59,7 +59,7 @@ const RTCP_TYPES: std::ops::RangeInclusive<u8> = 200..=207;
 
 /// Settings of the engine that a leg needs.
 #[derive(Debug, Clone)]
-pub(crate) struct Rules {
+pub(crate) struct LegSettings {
     pub(crate) latch_packets: u32,
     pub(crate) no_audio_after: Duration,
     /// Other nodes may have taken over this node's calls without its knowledge.
@@ -71,8 +71,8 @@ pub(crate) struct Rules {
 /// closed before their ports are free.
 pub(crate) struct Leg {
     pub(crate) key: LegKey,
-    in_kernel: Option<InKernel>,
-    pub(crate) sockets: Pair,
+    in_kernel: Option<KernelOffload>,
+    pub(crate) sockets: RtpSockets,
     lease: PortLease,
     /// The slot of the leg that this one's packets are relayed to, at the same worker.
     pub(crate) peer: Option<usize>,
@@ -83,9 +83,9 @@ pub(crate) struct Leg {
     pub(crate) mix: Option<Mix>,
     /// Keeps the far end's audio for mixes, while there are any with this leg as a source.
     jitter: Option<Box<JitterBuffer>>,
-    pauses: Pauses,
+    pauses: DtxTracker,
     /// The noise that this leg is sent while the far end that it hears makes a pause.
-    noise: Option<Noise>,
+    noise: Option<NoiseGenerator>,
     /// The tick at which this leg sends its next frame, while it has something of its own to
     /// send.
     pub(crate) due: Option<u64>,
@@ -96,20 +96,20 @@ pub(crate) struct Leg {
     pub(crate) modem: Option<Arc<UnixDatagram>>,
     /// The voice bot that the leg talks to.
     pub(crate) stream: Option<Box<Duplex>>,
-    pin: Pin,
+    pin: RtpLatch,
     /// The way to the far end, if that is a browser.
-    link: Option<Box<Link>>,
+    link: Option<Box<WebRtcTransport>>,
     /// The far end's timestamps.
-    clock: Clock,
+    clock: RtpClock,
     continuity: Continuity,
-    reception: Reception,
+    reception: ReceptionStats,
     /// The packet before the last one has not come.
     misses_one: bool,
     /// Packets that waited too long to be relayed. For the other phone they are lost, not withheld.
     pub(crate) stale_dropped: u64,
-    outgoing: Outgoing,
+    outgoing: OutgoingStream,
     /// Encrypts all that is sent, and opens all that comes.
-    srtp: Option<Box<Protection>>,
+    srtp: Option<Box<SrtpSession>>,
     /// How far the streams of the far end had counted when encryption ended, as it does for a fax.
     counted: Vec<Rollover>,
     /// Makes all audio that the leg is sent, but for packets that come in its codec.
@@ -118,13 +118,13 @@ pub(crate) struct Leg {
     decoder: Decoder,
     digits_received: DigitReceiver,
     event_start: Option<EventStart>,
-    codes: CodeGuard,
+    codes: FeatureCodeGuard,
     /// Hears the keys of a far end that sends them as tones.
-    ear: Option<Box<KeyEar>>,
-    amd: Option<Box<amd::Detection>>,
+    ear: Option<Box<InbandDtmfDetector>>,
+    amd: Option<Box<amd::AmdSession>>,
     digits: DigitSender,
     player: Option<Player>,
-    ringing: Option<ringback::Ringing>,
+    ringing: Option<ringback::RingbackState>,
     /// Plays in place of a bridged leg that rings.
     ringback: Option<Player>,
     remote_reports: RemoteReports,
@@ -138,7 +138,7 @@ pub(crate) struct Leg {
     /// `AudioMissing` was reported, and nothing has come since.
     missing: bool,
     /// For hosts that were only named.
-    credit: Credit,
+    credit: SendCredit,
     /// Packets received without a pause, and the time of the last one.
     steady: u32,
     last_received: Option<Instant>,
@@ -146,7 +146,7 @@ pub(crate) struct Leg {
 }
 
 impl Leg {
-    pub(crate) fn new(key: LegKey, sockets: Pair, lease: PortLease) -> Self {
+    pub(crate) fn new(key: LegKey, sockets: RtpSockets, lease: PortLease) -> Self {
         Self {
             key,
             in_kernel: None,
@@ -156,18 +156,18 @@ impl Leg {
             relayed_from: None,
             mix: None,
             jitter: None,
-            pauses: Pauses::default(),
+            pauses: DtxTracker::default(),
             noise: None,
             due: None,
             media: None,
             fax_since: None,
             modem: None,
             stream: None,
-            pin: Pin::new(),
+            pin: RtpLatch::new(),
             link: None,
-            clock: Clock::default(),
+            clock: RtpClock::default(),
             continuity: Continuity::default(),
-            reception: Reception::default(),
+            reception: ReceptionStats::default(),
             misses_one: false,
             stale_dropped: 0,
             outgoing: new_stream(),
@@ -177,7 +177,7 @@ impl Leg {
             decoder: Decoder::new(Codec::Pcmu),
             digits_received: DigitReceiver::default(),
             event_start: None,
-            codes: CodeGuard::default(),
+            codes: FeatureCodeGuard::default(),
             ear: None,
             amd: None,
             digits: DigitSender::default(),
@@ -192,7 +192,7 @@ impl Leg {
             received_at: None,
             silent: false,
             missing: false,
-            credit: Credit::default(),
+            credit: SendCredit::default(),
             steady: 0,
             last_received: None,
             figures: LegStats::default(),
@@ -200,7 +200,7 @@ impl Leg {
     }
 
     /// Applies what offer and answer agreed.
-    pub(crate) fn configure(&mut self, mut media: LegMedia, now: Instant, sink: &mut Sink) {
+    pub(crate) fn configure(&mut self, mut media: LegMedia, now: Instant, sink: &mut LegEventSink) {
         media.ptime_ms = (media.ptime_ms.clamp(10, 60) / 5) * 5;
         if media.codec == Codec::Opus {
             // A frame of Opus lasts 10, 20, 40 or 60 ms.
@@ -211,7 +211,7 @@ impl Leg {
             // A stream keeps its clock rate, so this is another one (RFC 7160 §4).
             self.outgoing = new_stream();
         }
-        let moved = self.pin.signal(&media);
+        let moved = self.pin.apply_sdp(&media);
         let goes_on = |before: LegMedia| before.receive && before.fax == media.fax;
         let expected = self.media.is_some_and(goes_on);
         if moved {
@@ -229,8 +229,9 @@ impl Leg {
         if (!media.receive || media.fax) && std::mem::take(&mut self.missing) {
             sink.emit(Event::AudioBack { leg: self.key });
         }
-        if media.keys == Keys::Tones {
-            self.ear.get_or_insert_with(|| Box::new(KeyEar::new()));
+        if media.keys == DtmfTransport::Tones {
+            self.ear
+                .get_or_insert_with(|| Box::new(InbandDtmfDetector::new()));
         } else {
             self.ear = None;
         }
@@ -238,24 +239,24 @@ impl Leg {
         self.next_report.get_or_insert(now + limits::RTCP_INTERVAL);
         self.next_measure
             .get_or_insert(now + limits::MEASURE_INTERVAL / 2);
-        self.encoder.change_to(media.codec);
-        self.pauses.agreed_anew();
+        self.encoder.set_codec(media.codec);
+        self.pauses.on_renegotiation();
         self.media = Some(media);
     }
 
     /// Ticks between two frames that we originate.
-    pub(crate) fn period(&self) -> u64 {
+    pub(crate) fn frame_ticks(&self) -> u64 {
         u64::from(self.media.map_or(20, |media| media.ptime_ms) / 5)
     }
 
     /// Begins to play. Anything played before ends.
-    pub(crate) fn play(&mut self, player: Player, sink: &mut Sink) {
+    pub(crate) fn play(&mut self, player: Player, sink: &mut LegEventSink) {
         self.stop_playing(false, sink);
         self.player = Some(player);
     }
 
     /// Ends playing, if any.
-    pub(crate) fn stop_playing(&mut self, complete: bool, sink: &mut Sink) {
+    pub(crate) fn stop_playing(&mut self, complete: bool, sink: &mut LegEventSink) {
         if let Some(player) = self.player.take() {
             sink.emit(Event::PlayEnded {
                 leg: self.key,
@@ -267,7 +268,10 @@ impl Leg {
 
     /// True while the leg has something of its own to send, instead of what is relayed to it.
     fn active(&self) -> bool {
-        self.player.is_some() || self.ringback.is_some() || self.mix.is_some() || self.digits.busy()
+        self.player.is_some()
+            || self.ringback.is_some()
+            || self.mix.is_some()
+            || self.digits.is_busy()
     }
 
     /// True while the leg sends frames at its own pace.
@@ -276,9 +280,9 @@ impl Leg {
     }
 
     /// Makes this leg a source of mixes. If it is one already, its present buffer stays.
-    pub(crate) fn keep_audio(&mut self, jitter: Box<JitterBuffer>) {
+    pub(crate) fn attach_jitter_buffer(&mut self, jitter: Box<JitterBuffer>) {
         let present = self.jitter.as_ref();
-        if !present.is_some_and(|present| present.has_ring_of(&jitter)) {
+        if !present.is_some_and(|present| present.shares_ring_with(&jitter)) {
             self.jitter = Some(jitter);
         }
     }
@@ -286,7 +290,12 @@ impl Leg {
     /// Passes received audio on to the bot and the mixes with this leg as a source. Keys are not passed on,
     /// neither as events nor as tones. `age` is how long the packet has waited for this worker,
     /// which is no delay of the network.
-    pub(crate) fn mix_in(&mut self, received: &Received<'_>, age: Duration, now: Instant) {
+    pub(crate) fn feed_mixes(
+        &mut self,
+        received: &ReceivedPacket<'_>,
+        age: Duration,
+        now: Instant,
+    ) {
         if let Some(stream) = &mut self.stream {
             stream.receive(received, now);
         }
@@ -295,16 +304,24 @@ impl Leg {
         };
         let arrived = now.checked_sub(age).unwrap_or(now);
         match received {
-            Received::Audio(codec, packet) => jitter.receive(*codec, packet, arrived),
-            Received::Lost(packet) => jitter.restore(packet, arrived),
-            Received::Pause(packet) => jitter.pause(Background::read(packet.payload), arrived),
-            Received::Tone(..) | Received::Muted(..) | Received::Event(..) | Received::Fax(_) => {}
+            ReceivedPacket::Audio(codec, packet) => jitter.receive(*codec, packet, arrived),
+            ReceivedPacket::Lost(packet) => jitter.receive_fec(packet, arrived),
+            ReceivedPacket::Pause(packet) => {
+                jitter.fill_comfort_noise(NoiseParams::parse(packet.payload), arrived)
+            }
+            ReceivedPacket::Tone(..)
+            | ReceivedPacket::Muted(..)
+            | ReceivedPacket::Event(..)
+            | ReceivedPacket::Fax(_) => {}
         }
     }
 
     /// The packet before the one just received, if that was lost and this one repeats its sound.
-    pub(crate) fn lost_before<'a>(&self, received: &Received<'a>) -> Option<Received<'a>> {
-        let lost = self.misses_one.then(|| received.lost_before());
+    pub(crate) fn fec_packet<'a>(
+        &self,
+        received: &ReceivedPacket<'a>,
+    ) -> Option<ReceivedPacket<'a>> {
+        let lost = self.misses_one.then(|| received.fec_packet());
         lost.flatten()
     }
 
@@ -315,17 +332,17 @@ impl Leg {
         bytes: &'a mut [u8],
         source: SocketAddr,
         now: Instant,
-        rules: &Rules,
+        rules: &LegSettings,
         clock: &NtpClock,
-        sink: &mut Sink,
-    ) -> Option<Received<'a>> {
+        sink: &mut LegEventSink,
+    ) -> Option<ReceivedPacket<'a>> {
         let media = self.media?;
-        let bytes = self.open(bytes, source, now, sink)?;
+        let bytes = self.unprotect_rtp(bytes, source, now, sink)?;
         if media.fax {
             return self.receive_fax(bytes, source, now, sink);
         }
         if bytes.get(1).is_some_and(|kind| RTCP_TYPES.contains(kind)) {
-            self.receive_report(bytes, source, now, clock, sink);
+            self.receive_rtcp(bytes, source, now, clock, sink);
             return None;
         }
         let packet = Packet::parse(bytes).filter(|packet| is_whole(&media, packet));
@@ -336,7 +353,7 @@ impl Leg {
         };
         let event = media.is_event(packet.payload_type);
         let codec = media.codec_of(packet.payload_type).filter(|_| !event);
-        let Some(content) = Content::of(&packet, codec, event) else {
+        let Some(content) = PacketContent::classify(&packet, codec, event) else {
             self.figures.payload_dropped += 1;
             sink.tally.payload_dropped += 1;
             return None;
@@ -346,46 +363,53 @@ impl Leg {
         }
         let timestamp = packet.timestamp;
         let clock_rate = codec.unwrap_or(media.codec).clock_rate();
-        packet.timestamp = self.clock.read(clock_rate, timestamp);
+        packet.timestamp = self.clock.normalise(clock_rate, timestamp);
         self.count_received(&packet, codec.is_some(), now, sink);
-        if !self.pauses.note(&packet, content, now) {
+        if !self.pauses.observe(&packet, content, now) {
             return None;
         }
         if let Some(ringing) = &mut self.ringing {
-            ringing.note(codec, packet.payload, now);
+            ringing.observe(codec, packet.payload, now);
         }
-        if event && self.take_event(&mut packet, timestamp, now, sink) {
+        if event && self.receive_dtmf_event(&mut packet, timestamp, now, sink) {
             return None;
         }
         self.run_amd(codec.map(|codec| (codec, packet.payload)), now, sink);
-        let tone = codec.map(|codec| self.listen(codec, &packet, now, sink));
+        let tone = codec.map(|codec| self.detect_inband_dtmf(codec, &packet, now, sink));
         if !media.receive {
             return None;
         }
         Some(match codec {
             // Some phones send a key as a tone as well. The other party must not get it twice.
-            Some(codec) if self.digits_received.is_key_pressed() => Received::Muted(codec, packet),
-            Some(codec) if tone == Some(KeyTone::Held) => Received::Muted(codec, packet),
-            Some(codec) if tone == Some(KeyTone::Passes) => Received::Tone(codec, packet),
-            Some(codec) => Received::Audio(codec, packet),
-            None if event => Received::Event(media.dtmf_clock_rate, packet),
-            None => Received::Pause(packet),
+            Some(codec) if self.digits_received.is_digit_active() => {
+                ReceivedPacket::Muted(codec, packet)
+            }
+            Some(codec) if tone == Some(InbandDtmf::Held) => ReceivedPacket::Muted(codec, packet),
+            Some(codec) if tone == Some(InbandDtmf::Passes) => ReceivedPacket::Tone(codec, packet),
+            Some(codec) => ReceivedPacket::Audio(codec, packet),
+            None if event => ReceivedPacket::Event(media.dtmf_clock_rate, packet),
+            None => ReceivedPacket::Pause(packet),
         })
     }
 
     /// Judges the source of a packet, and learns from it. False if the packet is to be dropped.
-    fn is_from_phone(&mut self, source: SocketAddr, latch_packets: u32, sink: &mut Sink) -> bool {
-        match self.pin.judge(source, latch_packets) {
-            Verdict::Accept => true,
-            Verdict::Pinned => {
+    fn is_from_phone(
+        &mut self,
+        source: SocketAddr,
+        latch_packets: u32,
+        sink: &mut LegEventSink,
+    ) -> bool {
+        match self.pin.check_source(source, latch_packets) {
+            LatchVerdict::Accept => true,
+            LatchVerdict::Pinned => {
                 sink.emit(Event::FirstPacket {
                     leg: self.key,
                     source,
                 });
                 true
             }
-            Verdict::Wait => false,
-            Verdict::Foreign => {
+            LatchVerdict::Wait => false,
+            LatchVerdict::Foreign => {
                 self.figures.foreign_dropped += 1;
                 sink.tally.foreign_dropped += 1;
                 false
@@ -393,17 +417,27 @@ impl Leg {
         }
     }
 
-    fn count_received(&mut self, packet: &Packet<'_>, audio: bool, now: Instant, sink: &mut Sink) {
+    fn count_received(
+        &mut self,
+        packet: &Packet<'_>,
+        audio: bool,
+        now: Instant,
+        sink: &mut LegEventSink,
+    ) {
         let bytes = u64::try_from(packet.payload.len()).unwrap_or(0);
         self.figures.packets_received += 1;
         self.figures.bytes_received += bytes;
         sink.tally.packets_received += 1;
-        if self.continuity.note(packet, audio && bytes > 0) {
+        if self.continuity.detect_restart(packet, audio && bytes > 0) {
             self.resynchronise();
         }
-        self.misses_one =
-            self.reception
-                .note(packet.ssrc, packet.sequence, packet.timestamp, audio, now);
+        self.misses_one = self.reception.record_packet(
+            packet.ssrc,
+            packet.sequence,
+            packet.timestamp,
+            audio,
+            now,
+        );
         let pause = self
             .last_received
             .replace(now)
@@ -430,7 +464,7 @@ impl Leg {
     }
 
     /// Notes that something has come from the far end.
-    fn is_there(&mut self, now: Instant, sink: &mut Sink) {
+    fn is_there(&mut self, now: Instant, sink: &mut LegEventSink) {
         if self.received_at.is_some() {
             self.received_at = Some(now);
         }
@@ -442,7 +476,7 @@ impl Leg {
 
     /// True if the phone has probably moved to another node without this node's knowledge. It
     /// must not hear two nodes at once. Its next packet to this node ends this state.
-    fn has_moved(&self, now: Instant, rules: &Rules) -> bool {
+    fn has_moved(&self, now: Instant, rules: &LegSettings) -> bool {
         let pause = self
             .last_received
             .map(|last| now.saturating_duration_since(last));
@@ -454,9 +488,9 @@ impl Leg {
 
     /// The destination of audio for the phone now.
     fn target(&self, now: Instant) -> Option<SocketAddr> {
-        let has_enough = self.pin.is_unheard() && !self.credit.is_left();
+        let has_enough = self.pin.is_target_unverified() && !self.credit.is_available();
         let target = self.pin.target();
-        target.filter(|_| !has_enough && self.may_send(now))
+        target.filter(|_| !has_enough && self.can_send(now))
     }
 
     /// Relays to this leg's phone a packet that the leg `from` received. Nothing is sent while
@@ -464,14 +498,14 @@ impl Leg {
     pub(crate) fn send(
         &mut self,
         from: &Self,
-        received: &Received<'_>,
+        received: &ReceivedPacket<'_>,
         now: Instant,
-        rules: &Rules,
+        rules: &LegSettings,
         batch: &mut SendBatch,
-        sink: &mut Sink,
+        sink: &mut LegEventSink,
     ) {
         self.update_ringback(from, now);
-        if self.begins_pause(received) {
+        if self.replace_with_noise(received) {
             return;
         }
         // While one of the two has changed to fax and the other has not yet, nothing passes.
@@ -486,23 +520,23 @@ impl Leg {
             return;
         }
         let (audio, payload_type) = match received {
-            Received::Fax(bytes) => return self.send_fax(bytes, target, batch, sink),
+            ReceivedPacket::Fax(bytes) => return self.send_fax(bytes, target, batch, sink),
             // The phone finds the lost sound by itself.
-            Received::Lost(_) if media.codec == Codec::Opus => return,
-            Received::Event(..) => (false, media.dtmf_payload_type),
-            Received::Audio(..)
-            | Received::Lost(_)
-            | Received::Tone(..)
-            | Received::Muted(..)
-            | Received::Pause(_) => (true, Some(media.payload_type)),
+            ReceivedPacket::Lost(_) if media.codec == Codec::Opus => return,
+            ReceivedPacket::Event(..) => (false, media.dtmf_payload_type),
+            ReceivedPacket::Audio(..)
+            | ReceivedPacket::Lost(_)
+            | ReceivedPacket::Tone(..)
+            | ReceivedPacket::Muted(..)
+            | ReceivedPacket::Pause(_) => (true, Some(media.payload_type)),
         };
         let (Some(payload_type), Some(packet)) = (payload_type, received.packet()) else {
             return;
         };
-        let samples = u32::try_from(received.samples()).unwrap_or(160);
-        let relayed = Relayed {
+        let samples = u32::try_from(received.sample_count()).unwrap_or(160);
+        let relayed = RelayedPacket {
             audio,
-            ..from.relayed(packet, samples)
+            ..from.relayed_packet(packet, samples)
         };
         let Some(place) = self.outgoing.relay(&relayed, now) else {
             return;
@@ -511,7 +545,7 @@ impl Leg {
         let mut length = 0;
         let sent = batch.push(target, |buffer| {
             length = self.write(&media, received, header.write(buffer)?, sink);
-            self.seal(buffer, crate::rtp::HEADER + length)
+            self.protect_rtp(buffer, crate::rtp::HEADER + length)
         });
         self.count_sent(sent, length, sink);
     }
@@ -520,33 +554,33 @@ impl Leg {
     fn write(
         &mut self,
         media: &LegMedia,
-        received: &Received<'_>,
+        received: &ReceivedPacket<'_>,
         body: &mut [u8],
-        sink: &mut Sink,
+        sink: &mut LegEventSink,
     ) -> usize {
         match received {
-            Received::Pause(_) | Received::Muted(..) => {
-                self.encoder.pause(received.samples(), body)
+            ReceivedPacket::Pause(_) | ReceivedPacket::Muted(..) => {
+                self.encoder.encode_silence(received.sample_count(), body)
             }
-            Received::Tone(..) if media.spares_tones() => {
-                self.encoder.pause(received.samples(), body)
+            ReceivedPacket::Tone(..) if media.suppresses_inband_dtmf() => {
+                self.encoder.encode_silence(received.sample_count(), body)
             }
-            Received::Audio(codec, packet) | Received::Tone(codec, packet) => {
-                sink.tally.packets_transcoded += u64::from(!codec.suits(media.codec));
+            ReceivedPacket::Audio(codec, packet) | ReceivedPacket::Tone(codec, packet) => {
+                sink.tally.packets_transcoded += u64::from(!codec.is_relay_compatible(media.codec));
                 self.encoder
                     .relay(*codec, packet.payload, body, &mut self.decoder)
             }
-            Received::Lost(packet) => {
+            ReceivedPacket::Lost(packet) => {
                 sink.tally.packets_transcoded += 1;
                 self.encoder
-                    .restore(packet.payload, body, &mut self.decoder)
+                    .relay_fec(packet.payload, body, &mut self.decoder)
             }
-            Received::Event(clock_rate, packet) => {
-                let length = coder::copy(packet.payload, body);
+            ReceivedPacket::Event(clock_rate, packet) => {
+                let length = coder::copy_payload(packet.payload, body);
                 clock::convert_event(body, *clock_rate, media.dtmf_clock_rate);
                 length
             }
-            Received::Fax(bytes) => coder::copy(bytes, body),
+            ReceivedPacket::Fax(bytes) => coder::copy_payload(bytes, body),
         }
     }
 
@@ -559,9 +593,9 @@ impl Leg {
         &mut self,
         due: Instant,
         now: Instant,
-        rules: &Rules,
+        rules: &LegSettings,
         batch: &mut SendBatch,
-        sink: &mut Sink,
+        sink: &mut LegEventSink,
     ) {
         let Some(mut media) = self.media.filter(|_| !self.pin.is_unconfirmed()) else {
             return;
@@ -574,12 +608,12 @@ impl Leg {
         let target = self.target(now);
         let samples = u32::from(media.ptime_ms) * 8;
         if let Some(target) = target
-            && let Some(frame) = self.digits.next(samples)
+            && let Some(frame) = self.digits.next_frame(samples)
         {
-            if media.keys == Keys::Tones {
-                self.tick_tone(&media, frame, (samples, target, due), batch, sink);
+            if media.keys == DtmfTransport::Tones {
+                self.send_dtmf_tone(&media, frame, (samples, target, due), batch, sink);
             } else {
-                self.tick_digit(&media, frame, samples, target, due, batch, sink);
+                self.send_dtmf_event(&media, frame, samples, target, due, batch, sink);
             }
             return;
         }
@@ -596,7 +630,7 @@ impl Leg {
             mix.fill(&mut self.encoder, due, room);
             (length, true)
         } else if let Some(noise) = &mut self.noise {
-            if self.outgoing.defers_noise(samples, due) {
+            if self.outgoing.should_defer_noise(samples, due) {
                 return;
             }
             for (byte, sample) in room.iter_mut().zip(noise) {
@@ -625,22 +659,22 @@ impl Leg {
         frame: &mut [u8],
         (target, due): (SocketAddr, Instant),
         batch: &mut SendBatch,
-        sink: &mut Sink,
+        sink: &mut LegEventSink,
     ) {
         let samples = u32::try_from(frame.len()).unwrap_or(0);
-        let place = self.outgoing.own(samples, due);
+        let place = self.outgoing.next_frame(samples, due);
         let header = self.header(place, media.payload_type, false);
         let length = self.encoder.finish(frame);
         let payload = frame.get(..length).unwrap_or_default();
         let sent = batch.push(target, |buffer| {
             let length = put(&header, payload, buffer)?;
-            self.seal(buffer, length)
+            self.protect_rtp(buffer, length)
         });
         self.count_sent(sent, length, sink);
     }
 
     /// Called after a panic in this leg's tick: ends what the leg was sending.
-    pub(crate) fn abandon(&mut self, sink: &mut Sink) {
+    pub(crate) fn abort_output(&mut self, sink: &mut LegEventSink) {
         if self.player.is_some() {
             self.stop_playing(true, sink);
         } else {
@@ -650,16 +684,16 @@ impl Leg {
     }
 
     /// Called when the leg has frames to send again.
-    pub(crate) fn ends_pause(&mut self, now: Instant) {
-        self.outgoing.ends_pause(now);
+    pub(crate) fn resume_output(&mut self, now: Instant) {
+        self.outgoing.resume(now);
     }
 
     /// Called after the worker stood still: what is played continues with the present time.
-    pub(crate) fn stalled(&mut self) {
+    pub(crate) fn on_stall(&mut self) {
         self.outgoing.restart();
     }
 
-    fn header(&self, place: Place, payload_type: u8, marker: bool) -> Header {
+    fn header(&self, place: RtpPosition, payload_type: u8, marker: bool) -> Header {
         Header {
             marker: marker || place.first,
             payload_type,
@@ -672,12 +706,12 @@ impl Leg {
     /// Steps of our stream's timestamps for each of the engine's.
     fn steps(&self) -> u32 {
         self.media
-            .map_or(1, |media| clock::steps(media.codec.clock_rate()))
+            .map_or(1, |media| clock::rate_ratio(media.codec.clock_rate()))
     }
 
-    fn count_sent(&mut self, sent: bool, bytes: usize, sink: &mut Sink) {
+    fn count_sent(&mut self, sent: bool, bytes: usize, sink: &mut LegEventSink) {
         if sent {
-            if self.pin.is_unheard() {
+            if self.pin.is_target_unverified() {
                 self.credit.spend();
             }
             self.figures.packets_sent += 1;
@@ -690,7 +724,7 @@ impl Leg {
 
     /// Writes the packets of the batch. Packets that the system refuses are counted as failed,
     /// not as sent. True if it took all.
-    pub(crate) fn flush(&mut self, batch: &mut SendBatch, sink: &mut Sink) -> bool {
+    pub(crate) fn flush(&mut self, batch: &mut SendBatch, sink: &mut LegEventSink) -> bool {
         let failed = batch.flush(&self.sockets.rtp);
         if failed > 0 {
             let count = u64::try_from(failed).unwrap_or(0);
@@ -701,22 +735,28 @@ impl Leg {
         failed == 0
     }
 
-    fn count_failed(&mut self, count: u64, sink: &mut Sink) {
+    fn count_failed(&mut self, count: u64, sink: &mut LegEventSink) {
         self.figures.send_failed += count;
         sink.tally.send_failed += count;
     }
 
     /// The slow round: digits whose end was lost, silence, figures, RTCP reports, audio that no mix
     /// needs.
-    pub(crate) fn slow(&mut self, now: Instant, rules: &Rules, clock: &NtpClock, sink: &mut Sink) {
+    pub(crate) fn housekeep(
+        &mut self,
+        now: Instant,
+        rules: &LegSettings,
+        clock: &NtpClock,
+        sink: &mut LegEventSink,
+    ) {
         let jitter = self.jitter.take();
         self.jitter = jitter.filter(|jitter| jitter.is_used());
-        self.credit.rise(now);
-        self.tick_link(now);
-        self.expire_key(now, sink);
+        self.credit.refill(now);
+        self.tick_dtls(now);
+        self.expire_dtmf(now, sink);
         self.run_amd(None, now, sink);
-        self.miss_audio(now, sink);
-        self.tell_rollover(sink);
+        self.check_rtp_timeout(now, sink);
+        self.report_rollover(sink);
         if let Some(at) = self.received_at.filter(|_| !self.silent) {
             let quiet = now.saturating_duration_since(at);
             if quiet >= rules.no_audio_after {
@@ -731,7 +771,7 @@ impl Leg {
         }
         if self.next_report.is_some_and(|at| now >= at) {
             self.next_report = Some(now + limits::RTCP_INTERVAL);
-            self.report(false, now, clock);
+            self.send_rtcp(false, now, clock);
         }
         if self.next_measure.is_some_and(|at| now >= at) {
             self.next_measure = Some(now + limits::MEASURE_INTERVAL);
@@ -768,12 +808,12 @@ fn put(header: &Header, payload: &[u8], buffer: &mut [u8]) -> Option<usize> {
 /// True unless the packet should be Opus and is none.
 fn is_whole(media: &LegMedia, packet: &Packet<'_>) -> bool {
     let is_opus = media.codec_of(packet.payload_type) == Some(Codec::Opus);
-    !is_opus || packet.payload.is_empty() || coder::samples(Codec::Opus, packet.payload) > 0
+    !is_opus || packet.payload.is_empty() || coder::sample_count(Codec::Opus, packet.payload) > 0
 }
 
 /// A stream of our own, at a place that nobody can guess (RFC 3550 §5.1). Its first sequence number is in the
 /// lower half, so that losses at the start do not hide that the numbers begin anew (RFC 3711 §3.3.1).
-fn new_stream() -> Outgoing {
+fn new_stream() -> OutgoingStream {
     let sequence: u16 = rand::random();
-    Outgoing::new(rand::random(), sequence >> 1, rand::random())
+    OutgoingStream::new(rand::random(), sequence >> 1, rand::random())
 }

@@ -88,17 +88,17 @@ pub use clip::Clip;
 pub use decode::ClipError;
 pub use engine::Engine;
 pub use error::{MediaError, OpenError, StartError};
-pub use event::{Event, EventReceiver, LegStats, TimedOut, Totals};
+pub use event::{Event, EventReceiver, LegStats, MediaTotals, TimedOut};
 pub use g711::Law;
-pub use load::Work;
-pub use ogg_opus::{OpusFile, OpusReader};
-pub use recorder::{PASSAGE_BYTES, Passage, PassageReceiver, Recorder, RecordingKey};
-pub use simulated::Simulated;
+pub use load::MediaWorkload;
+pub use ogg_opus::{OpusReader, OpusWriter};
+pub use recorder::{ChunkReceiver, PASSAGE_BYTES, Recorder, RecordingChunk, RecordingKey};
+pub use simulated::SimulatedEngine;
 pub use strowger_types::srtp::{MasterKey, Rollover, SrtpKeys, Suite};
 pub use tone::Tone;
 pub use types::{
-    Codec, Digit, EngineConfig, Keys, LegKey, LegMedia, Need, NewLeg, OpenLeg, PlayToken, Reach,
-    Repeat, Ringback,
+    AllowedHosts, Codec, Digit, DtmfTransport, EngineConfig, LegKey, LegMedia, NewLeg, OpenLeg,
+    PlayToken, PortPriority, Repeat, Ringback,
 };
 
-pub use self::webrtc::BrowserMedia;
+pub use self::webrtc::WebRtcParams;

@@ -11,14 +11,14 @@ use crate::limits;
 
 /// The media processing that a new call needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Work {
+pub enum MediaWorkload {
     /// Relaying or G.711 playback.
     Relay,
     /// Encoding G.722 or Opus.
     Transcoding,
 }
 
-impl Work {
+impl MediaWorkload {
     /// The load from which such calls are refused, in percent.
     pub const fn limit(self) -> u32 {
         match self {
@@ -29,13 +29,13 @@ impl Work {
 }
 
 /// Measures the load of the thread that calls it.
-pub(crate) struct Meter {
+pub(crate) struct LoadMeter {
     since: Instant,
     cpu_time: Duration,
     percent: u128,
 }
 
-impl Meter {
+impl LoadMeter {
     pub(crate) fn start(now: Instant) -> Self {
         let cpu_time = clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID);
         Self {

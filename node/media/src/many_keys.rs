@@ -6,10 +6,10 @@
 use std::time::{Duration, Instant};
 
 use crate::coder::Encoder;
-use crate::dtmf::{DigitReceiver, DigitSender, Frame};
-use crate::inband_dtmf::{self, KeyEar};
+use crate::dtmf::{DigitReceiver, DigitSender, DtmfFrame};
+use crate::inband_dtmf::{self, InbandDtmfDetector};
 use crate::limits;
-use crate::outgoing::{Outgoing, Relayed};
+use crate::outgoing::{OutgoingStream, RelayedPacket};
 use crate::rtp::Packet;
 use crate::types::{Codec, Digit, LegKey};
 
@@ -141,7 +141,7 @@ fn received(packets: &[Sent], start: Instant) -> String {
                 ssrc: SSRC,
                 payload: event,
             };
-            let (_, ended) = receiver.note(&packet, now);
+            let (_, ended) = receiver.receive(&packet, now);
             let ended = ended.into_iter().flatten();
             heard.extend(ended.map(|(digit, _)| digit.as_char()));
         }
@@ -168,10 +168,10 @@ fn without_lost(packets: Vec<Sent>, dice: &mut Dice) -> Vec<Sent> {
 
 /// The packets as they leave for the other party of a bridge.
 fn relayed(packets: &[Sent], start: Instant) -> Vec<Sent> {
-    let mut outgoing = Outgoing::new(1, 65_000, 5);
+    let mut outgoing = OutgoingStream::new(1, 65_000, 5);
     let pass = |packet: &Sent| {
         let audio = packet.event.is_none();
-        let relayed = Relayed {
+        let relayed = RelayedPacket {
             from: LegKey(1),
             count: 0,
             stream: 0,
@@ -192,22 +192,22 @@ fn relayed(packets: &[Sent], start: Instant) -> Vec<Sent> {
 
 /// The packets in which this exchange sends the keys by itself.
 fn made(presses: &[Press], start: Instant) -> Vec<Sent> {
-    let (mut sender, mut outgoing) = (DigitSender::default(), Outgoing::new(1, 65_000, 5));
+    let (mut sender, mut outgoing) = (DigitSender::default(), OutgoingStream::new(1, 65_000, 5));
     let (mut packets, mut after) = (Vec::new(), Duration::ZERO);
     for press in presses {
         assert!(sender.push(press.digit, press.ms));
-        while let Some(frame) = sender.next(SAMPLES) {
+        while let Some(frame) = sender.next_frame(SAMPLES) {
             after += Duration::from_millis(u64::from(PACKET_MS));
             match frame {
-                Frame::Event {
+                DtmfFrame::Event {
                     payload,
                     span,
                     first,
                 } => {
                     let place = if first {
-                        outgoing.own(SAMPLES, start + after)
+                        outgoing.next_frame(SAMPLES, start + after)
                     } else {
-                        outgoing.own_again(span, start + after)
+                        outgoing.continue_event(span, start + after)
                     };
                     packets.push(Sent {
                         after,
@@ -216,7 +216,7 @@ fn made(presses: &[Press], start: Instant) -> Vec<Sent> {
                         event: Some(payload),
                     });
                 }
-                Frame::Pause => outgoing.skip(SAMPLES),
+                DtmfFrame::Pause => outgoing.skip(SAMPLES),
             }
         }
     }
@@ -248,14 +248,14 @@ fn sound_of(presses: &[Press]) -> Vec<u8> {
         let whole = usize::try_from(length + press.pause_ms * PER_MS).expect("short");
         let from = sound.len();
         sound.resize(from + whole, 0);
-        inband_dtmf::write(press.digit, 0, length, &mut encoder, &mut sound[from..]);
+        inband_dtmf::write_tone(press.digit, 0, length, &mut encoder, &mut sound[from..]);
     }
     sound
 }
 
 /// The keys that are heard in a sound, of whose packets some are lost.
 fn heard_in(sound: &[u8], mut is_lost: impl FnMut() -> bool) -> String {
-    let (mut ear, mut heard) = (KeyEar::new(), String::new());
+    let (mut ear, mut heard) = (InbandDtmfDetector::new(), String::new());
     let start = Instant::now();
     let mut timestamp = u32::MAX - 100_000;
     for payload in sound.chunks(160) {
@@ -270,7 +270,7 @@ fn heard_in(sound: &[u8], mut is_lost: impl FnMut() -> bool) -> String {
         timestamp = timestamp.wrapping_add(SAMPLES);
         if !is_lost() {
             let note = |(digit, _): (Digit, u32)| heard.push(digit.as_char());
-            ear.listen(Codec::Pcma, &packet, start, note);
+            ear.feed(Codec::Pcma, &packet, start, note);
         }
     }
     let late = ear.expire(start + limits::DIGIT_TIMEOUT);

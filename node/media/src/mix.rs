@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use crate::coder::Encoder;
-use crate::ring::Ring;
+use crate::ring::AudioRing;
 
 /// Samples of the longest frame that a leg sends (60 ms).
 const FRAME_MAX: usize = 480;
@@ -18,11 +18,11 @@ const TOP: i64 = 32_767;
 /// The sources whose sum a leg receives. It holds nothing else, so a leg can leave it and come back
 /// at any time.
 pub(crate) struct Mix {
-    sources: Box<[Arc<Ring>]>,
+    sources: Box<[Arc<AudioRing>]>,
 }
 
 impl Mix {
-    pub(crate) fn new(sources: Vec<Arc<Ring>>) -> Self {
+    pub(crate) fn new(sources: Vec<Arc<AudioRing>>) -> Self {
         Self {
             sources: sources.into_boxed_slice(),
         }
@@ -36,13 +36,13 @@ impl Mix {
             source.add_to(sums, until);
         }
         for (byte, sum) in frame.iter_mut().zip(sums) {
-            *byte = encoder.encode(limited(*sum));
+            *byte = encoder.encode(limit_sample(*sum));
         }
     }
 }
 
 /// A sum of samples as one sample.
-pub(crate) fn limited(sum: i32) -> i16 {
+pub(crate) fn limit_sample(sum: i32) -> i16 {
     let sum = i64::from(sum);
     let over = sum.abs() - BEND;
     let sum = if over <= 0 {
@@ -63,10 +63,10 @@ mod tests {
     use std::time::Duration;
 
     /// A source with 100 ms of one value.
-    fn source(start: Instant, value: i16) -> Arc<Ring> {
-        let ring = Ring::new(start);
+    fn source(start: Instant, value: i16) -> Arc<AudioRing> {
+        let ring = AudioRing::new(start);
         ring.write(0, std::iter::repeat_n(value, 800));
-        ring.end_at(800);
+        ring.set_end(800);
         Arc::new(ring)
     }
 
@@ -102,11 +102,11 @@ mod tests {
     #[test]
     fn loud_sums_are_bent_and_never_cut_off() {
         for quiet in [0, 1, -1, 24_576, -24_576] {
-            assert_eq!(i32::from(limited(quiet)), quiet);
+            assert_eq!(i32::from(limit_sample(quiet)), quiet);
         }
-        let bent: Vec<i16> = (20..200).map(|sum| limited(sum * 1_000)).collect();
+        let bent: Vec<i16> = (20..200).map(|sum| limit_sample(sum * 1_000)).collect();
         assert!(bent.is_sorted() && bent.iter().all(|sample| *sample < i16::MAX));
-        assert_eq!(limited(-60_000), -limited(60_000));
-        assert!(limited(i32::MIN) < -32_000 && limited(i32::MAX) > 32_000);
+        assert_eq!(limit_sample(-60_000), -limit_sample(60_000));
+        assert!(limit_sample(i32::MIN) < -32_000 && limit_sample(i32::MAX) > 32_000);
     }
 }

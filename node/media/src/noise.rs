@@ -17,16 +17,16 @@ const PEAK: f32 = 5_000.0;
 
 /// The background at a far end.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Background {
+pub(crate) struct NoiseParams {
     /// The size of the plain noise from which the filter makes that of the background.
     size: f32,
     /// The filter, as the reflection coefficients of an all-pole model.
     reflections: [f32; ORDER],
 }
 
-impl Background {
+impl NoiseParams {
     /// Reads the payload of a packet of comfort noise. Any bytes will do.
-    pub(crate) fn read(payload: &[u8]) -> Self {
+    pub(crate) fn parse(payload: &[u8]) -> Self {
         let (level, coded) = match payload {
             [level, coded @ ..] => (*level & 0x7f, coded),
             [] => (QUIET, payload),
@@ -47,24 +47,24 @@ impl Background {
     }
 }
 
-impl Default for Background {
+impl Default for NoiseParams {
     /// The background of a far end that has not described any.
     fn default() -> Self {
-        Self::read(&[])
+        Self::parse(&[])
     }
 }
 
 /// The noise of a background, without end.
 #[derive(Debug)]
-pub(crate) struct Noise {
-    background: Background,
+pub(crate) struct NoiseGenerator {
+    background: NoiseParams,
     /// The last sample as each stage of the filter has it.
     stages: [f32; ORDER],
     dice: u32,
 }
 
-impl Noise {
-    pub(crate) fn new(background: Background) -> Self {
+impl NoiseGenerator {
+    pub(crate) fn new(background: NoiseParams) -> Self {
         Self {
             background,
             stages: [0.0; ORDER],
@@ -74,7 +74,7 @@ impl Noise {
     }
 
     /// Goes on as the noise of this background.
-    pub(crate) fn change_to(&mut self, background: Background) {
+    pub(crate) fn set_params(&mut self, background: NoiseParams) {
         self.background = background;
     }
 
@@ -87,7 +87,7 @@ impl Noise {
     }
 }
 
-impl Iterator for Noise {
+impl Iterator for NoiseGenerator {
     type Item = i16;
 
     fn next(&mut self) -> Option<i16> {
@@ -112,7 +112,7 @@ mod tests {
 
     /// Two seconds of the noise that a payload describes, when the filter has settled.
     fn noise(payload: &[u8]) -> Vec<f64> {
-        let noise = Noise::new(Background::read(payload));
+        let noise = NoiseGenerator::new(NoiseParams::parse(payload));
         noise.skip(800).take(16_000).map(f64::from).collect()
     }
 
@@ -151,9 +151,9 @@ mod tests {
             payload in proptest::collection::vec(any::<u8>(), 0..20),
             next in proptest::collection::vec(any::<u8>(), 0..20),
         ) {
-            let mut noise = Noise::new(Background::read(&payload));
+            let mut noise = NoiseGenerator::new(NoiseParams::parse(&payload));
             let mut loudest = noise.by_ref().take(4_000).map(i16::unsigned_abs).max();
-            noise.change_to(Background::read(&next));
+            noise.set_params(NoiseParams::parse(&next));
             loudest = loudest.max(noise.take(4_000).map(i16::unsigned_abs).max());
             prop_assert!(loudest < Some(6_000), "{loudest:?}");
         }

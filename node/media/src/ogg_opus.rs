@@ -10,7 +10,7 @@ use ::opus::{Application, Bitrate, Channels, Decoder, Encoder};
 
 use crate::clip::SAMPLE_RATE;
 use crate::clock;
-use crate::decode::{ClipError, check_length, damaged};
+use crate::decode::{ClipError, check_length, damaged_error};
 use crate::g711::{self, Law};
 use crate::opus::PACKET_MAX;
 
@@ -63,7 +63,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
         sound.extend_from_slice(part.get(..count).unwrap_or_default());
         check_length(sound.len(), SAMPLE_RATE)?;
     }
-    let end = end / u64::from(clock::steps(CLOCK_RATE));
+    let end = end / u64::from(clock::rate_ratio(CLOCK_RATE));
     sound.truncate(usize::try_from(end).unwrap_or(usize::MAX));
     sound.drain(..before.min(sound.len()));
     if sound.is_empty() {
@@ -73,7 +73,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
 }
 
 fn fault(samples: usize, why: &str) -> ClipError {
-    damaged(samples, SAMPLE_RATE, why)
+    damaged_error(samples, SAMPLE_RATE, why)
 }
 
 /// Reads the first packet. Returns the samples that are not heard, and a decoder.
@@ -95,7 +95,8 @@ fn begin(head: &[u8]) -> Result<(usize, Decoder), ClipError> {
     if !(1..=2).contains(&byte(9)) || byte(18) != 0 {
         return Err(unsupported("channels", 9));
     }
-    let before = u32::from(u16::from_le_bytes([byte(10), byte(11)])) / clock::steps(CLOCK_RATE);
+    let before =
+        u32::from(u16::from_le_bytes([byte(10), byte(11)])) / clock::rate_ratio(CLOCK_RATE);
     let gain = i32::from(i16::from_le_bytes([byte(16), byte(17)]));
     let decoder = Decoder::new(SAMPLE_RATE, Channels::Mono).and_then(|mut decoder| {
         decoder.set_gain(gain)?;
@@ -106,7 +107,7 @@ fn begin(head: &[u8]) -> Result<(usize, Decoder), ClipError> {
 }
 
 /// A file with two channels that is being written, from sound with 8,000 samples a second.
-pub struct OpusFile {
+pub struct OpusWriter {
     encoder: Encoder,
     pages: Pages,
     /// Sound that does not fill a packet yet: a sample for each channel in turn.
@@ -129,24 +130,24 @@ struct Pages {
 impl Pages {
     /// Adds a packet that ends at this position, counted in samples of ours.
     fn add(&mut self, packet: Vec<u8>, end: PacketWriteEndInfo, samples: u64) -> io::Result<()> {
-        let position = samples * u64::from(clock::steps(CLOCK_RATE));
+        let position = samples * u64::from(clock::rate_ratio(CLOCK_RATE));
         self.writer.write_packet(packet, self.serial, end, position)
     }
 }
 
-impl OpusFile {
+impl OpusWriter {
     /// Begins a file with these comments, each a name in capital letters, `=` and a text
     /// (RFC 7845 §5.2).
     ///
     /// # Errors
     /// Without memory for an encoder.
-    pub fn begin(comments: &[String]) -> io::Result<Self> {
+    pub fn with_comments(comments: &[String]) -> io::Result<Self> {
         let (encoder, before) = encoder().map_err(io::Error::other)?;
         let mut pages = Pages {
             writer: PacketWriter::new(Vec::new()),
             serial: rand::random(),
         };
-        let skipped = u16::try_from(before * clock::steps(CLOCK_RATE)).unwrap_or(0);
+        let skipped = u16::try_from(before * clock::rate_ratio(CLOCK_RATE)).unwrap_or(0);
         let mut head = b"OpusHead\x01\x02".to_vec();
         head.extend(skipped.to_le_bytes());
         head.extend(SAMPLE_RATE.to_le_bytes());
@@ -195,8 +196,8 @@ impl OpusFile {
     /// Ends the file. Returns its last bytes.
     ///
     /// # Errors
-    /// As [`OpusFile::write`].
-    pub fn end(mut self) -> io::Result<Vec<u8>> {
+    /// As [`OpusWriter::write`].
+    pub fn finish(mut self) -> io::Result<Vec<u8>> {
         // The encoder is late by `before`: so much silence brings out the last sound.
         let behind = usize::try_from(self.before).unwrap_or(0);
         let mut rest = std::mem::take(&mut self.waiting);
@@ -225,7 +226,7 @@ impl OpusFile {
     }
 }
 
-/// Random access to a file that [`OpusFile`] wrote.
+/// Random access to a file that [`OpusWriter`] wrote.
 #[derive(Debug, PartialEq, Eq)]
 pub struct OpusReader {
     packets: Vec<Vec<u8>>,
@@ -286,13 +287,13 @@ mod tests {
 
     /// A file with these samples in both channels, written in pieces.
     fn file(sound: &[i16]) -> Vec<u8> {
-        let mut file = OpusFile::begin(&["TITLE=a call".to_owned()]).expect("memory");
+        let mut file = OpusWriter::with_comments(&["TITLE=a call".to_owned()]).expect("memory");
         let mut bytes = Vec::new();
         for piece in sound.chunks(777) {
             let pairs: Vec<i16> = piece.iter().flat_map(|one| [*one, *one]).collect();
             bytes.extend(file.write(&pairs).expect("encodes"));
         }
-        bytes.extend(file.end().expect("encodes"));
+        bytes.extend(file.finish().expect("encodes"));
         bytes
     }
 

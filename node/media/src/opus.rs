@@ -115,19 +115,19 @@ impl Decoder {
     }
 
     /// Reads a packet. The sound of a damaged one is guessed from the sound before it.
-    pub(crate) fn read(&mut self, packet: &[u8], sound: &mut Vec<i16>) {
+    pub(crate) fn decode_packet(&mut self, packet: &[u8], sound: &mut Vec<i16>) {
         self.decode(packet, false, sound);
     }
 
     /// Makes the sound of a lost packet from the one behind it: what that repeats of it or, if that
     /// repeats nothing, a guess.
-    pub(crate) fn restore(&mut self, next: &[u8], sound: &mut Vec<i16>) {
+    pub(crate) fn decode_fec(&mut self, next: &[u8], sound: &mut Vec<i16>) {
         self.decode(next, true, sound);
     }
 
     fn decode(&mut self, packet: &[u8], is_lost: bool, sound: &mut Vec<i16>) {
         sound.clear();
-        sound.resize(samples(packet), 0);
+        sound.resize(sample_count(packet), 0);
         if let Some(state) = &mut self.state
             && !sound.is_empty()
             && state.decode(packet, sound, is_lost).is_err()
@@ -139,7 +139,7 @@ impl Decoder {
 }
 
 /// Samples of a packet, as its first bytes say; 0 if it is none.
-pub(crate) fn samples(packet: &[u8]) -> usize {
+pub(crate) fn sample_count(packet: &[u8]) -> usize {
     ::opus::packet::get_nb_samples(packet, SAMPLE_RATE).unwrap_or(0)
 }
 
@@ -175,8 +175,8 @@ mod tests {
             let (sent, mut heard, mut sound) = (tone(4_800), Vec::new(), Vec::new());
             for frame in sent.chunks_exact(length) {
                 let packet = packed(&mut encoder, frame);
-                assert_eq!(samples(&packet), length);
-                decoder.read(&packet, &mut sound);
+                assert_eq!(sample_count(&packet), length);
+                decoder.decode_packet(&packet, &mut sound);
                 heard.extend_from_slice(&sound);
             }
             let heard = power(&heard[1_600..]) / power(&sent);
@@ -197,11 +197,11 @@ mod tests {
                 continue;
             }
             if n == 31 {
-                decoder.restore(packet, &mut sound);
+                decoder.decode_fec(packet, &mut sound);
                 let heard = power(&sound) / power(&sent);
                 assert!(sound.len() == 160 && heard > 0.3, "{heard}");
             }
-            decoder.read(packet, &mut sound);
+            decoder.decode_packet(packet, &mut sound);
         }
     }
 
@@ -212,8 +212,8 @@ mod tests {
         ) {
             let (mut decoder, mut sound) = (Decoder::new(), Vec::new());
             for _ in 0..2 {
-                decoder.restore(&bytes, &mut sound);
-                decoder.read(&bytes, &mut sound);
+                decoder.decode_fec(&bytes, &mut sound);
+                decoder.decode_packet(&bytes, &mut sound);
                 prop_assert!(sound.len() <= PACKET_MAX);
             }
         }

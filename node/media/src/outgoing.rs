@@ -20,7 +20,7 @@ const TIMESTAMP_JUMP_MAX: i64 = 16_000;
 
 /// Sequence and timestamp of everything sent on a leg.
 #[derive(Debug)]
-pub(crate) struct Outgoing {
+pub(crate) struct OutgoingStream {
     ssrc: u32,
     /// Highest sequence number and timestamp sent so far, and when. For a frame of our own that is the time
     /// at which it was due.
@@ -52,7 +52,7 @@ struct Relay {
     /// `sequence_offset` was chosen.
     highest: u16,
     advanced: u32,
-    /// [`Relayed::count`] of the latest packet.
+    /// [`RelayedPacket::count`] of the latest packet.
     count: u64,
     /// Packets were withheld, and their gap is not closed yet.
     has_withheld: bool,
@@ -64,7 +64,7 @@ struct Relay {
 
 /// Where a packet stands in the outgoing stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct RtpPosition {
     pub(crate) sequence: u16,
     pub(crate) timestamp: u32,
     /// First packet of its feed, or first audio after audio that was withheld.
@@ -73,7 +73,7 @@ pub(crate) struct Place {
 
 /// Fields of a relayed packet that the mapping needs.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Relayed {
+pub(crate) struct RelayedPacket {
     pub(crate) from: LegKey,
     /// Packets that the leg `from` has received so far. If it rises by more than one, packets
     /// were withheld.
@@ -86,7 +86,7 @@ pub(crate) struct Relayed {
     pub(crate) audio: bool,
 }
 
-impl Outgoing {
+impl OutgoingStream {
     pub(crate) fn new(ssrc: u32, sequence: u16, timestamp: u32) -> Self {
         Self {
             ssrc,
@@ -116,14 +116,14 @@ impl Outgoing {
     /// Notes that there is something of our own to send again. If the last frame is over, the next one begins a new feed, so
     /// that the time of the pause counts in its timestamp (RFC 3550 §5.1). Otherwise a phone would take it for one that is
     /// late by as much. There is no pause if another thread goes on with the leg.
-    pub(crate) fn ends_pause(&mut self, now: Instant) {
+    pub(crate) fn resume(&mut self, now: Instant) {
         if matches!(self.feed, Feed::Own) && self.since(now) > self.frame {
             self.feed = Feed::Nothing;
         }
     }
 
     /// Places the next frame that we originate; `samples` long, and due at this time.
-    pub(crate) fn own(&mut self, samples: u32, due: Instant) -> Place {
+    pub(crate) fn next_frame(&mut self, samples: u32, due: Instant) -> RtpPosition {
         let first = !matches!(self.feed, Feed::Own);
         let timestamp = if first {
             self.fresh(due)
@@ -136,21 +136,21 @@ impl Outgoing {
         self.at = Some(due);
         self.first.get_or_insert((timestamp, due));
         self.sequence = self.sequence.wrapping_add(1);
-        Place {
+        RtpPosition {
             sequence: self.sequence,
             timestamp,
             first,
         }
     }
 
-    /// Places a further packet of the telephone event begun with [`Outgoing::own`]: the timestamp
+    /// Places a further packet of the telephone event begun with [`OutgoingStream::next_frame`]: the timestamp
     /// stays (RFC 4733 §2.5.1.2). The event's length counts as the frame, so that audio continues
     /// after it.
-    pub(crate) fn own_again(&mut self, samples: u32, due: Instant) -> Place {
+    pub(crate) fn continue_event(&mut self, samples: u32, due: Instant) -> RtpPosition {
         self.sequence = self.sequence.wrapping_add(1);
         self.frame = samples;
         self.at = Some(due);
-        Place {
+        RtpPosition {
             sequence: self.sequence,
             timestamp: self.timestamp,
             first: false,
@@ -160,7 +160,7 @@ impl Outgoing {
     /// True if the first frame of a noise is not needed yet, because the stream is ahead of the time: somebody spoke
     /// again before the last frame of noise was over, or packets came late, behind noise that was sent in their
     /// place. Otherwise the delay would grow with each pause.
-    pub(crate) fn defers_noise(&mut self, samples: u32, now: Instant) -> bool {
+    pub(crate) fn should_defer_noise(&mut self, samples: u32, now: Instant) -> bool {
         if matches!(self.feed, Feed::Own) {
             return false;
         }
@@ -182,7 +182,7 @@ impl Outgoing {
     }
 
     /// Places a relayed packet. `None` for one that is older than its feed.
-    pub(crate) fn relay(&mut self, packet: &Relayed, now: Instant) -> Option<Place> {
+    pub(crate) fn relay(&mut self, packet: &RelayedPacket, now: Instant) -> Option<RtpPosition> {
         if let Feed::Relay(relay) = &mut self.feed
             && relay.continues(packet, now)
         {
@@ -215,7 +215,7 @@ impl Outgoing {
             }
             let leaps = timestamp != self.timestamp.wrapping_add(self.frame);
             self.note(sequence, timestamp, packet.samples, now);
-            return Some(Place {
+            return Some(RtpPosition {
                 sequence,
                 timestamp,
                 first: resumes && packet.audio && leaps,
@@ -226,7 +226,7 @@ impl Outgoing {
 
     /// Places the first packet of a relayed feed. A digit that spans a restart keeps its timestamp, so that it stays
     /// one digit.
-    fn begin_relay(&mut self, packet: &Relayed, now: Instant) -> Place {
+    fn begin_relay(&mut self, packet: &RelayedPacket, now: Instant) -> RtpPosition {
         let sequence = self.sequence.wrapping_add(1);
         let old = match &self.feed {
             Feed::Relay(old) if old.from == packet.from => Some(old),
@@ -254,7 +254,7 @@ impl Outgoing {
             event,
         });
         self.note(sequence, timestamp, packet.samples, now);
-        Place {
+        RtpPosition {
             sequence,
             timestamp,
             first,
@@ -263,14 +263,14 @@ impl Outgoing {
 
     /// The place that the packet behind this one will get, if it follows without a gap. `None` unless this one is the
     /// last that was relayed, and the highest.
-    pub(crate) fn behind(&self, packet: &Relayed) -> Option<Place> {
+    pub(crate) fn position_after(&self, packet: &RelayedPacket) -> Option<RtpPosition> {
         let Feed::Relay(relay) = &self.feed else {
             return None;
         };
         let last = (relay.from, relay.count, relay.stream, relay.highest);
         let is_last = last == (packet.from, packet.count, packet.stream, packet.sequence);
         let timestamp = packet.timestamp.wrapping_add(packet.samples);
-        (is_last && !relay.has_withheld).then_some(Place {
+        (is_last && !relay.has_withheld).then_some(RtpPosition {
             sequence: packet
                 .sequence
                 .wrapping_add(relay.sequence_offset)
@@ -303,18 +303,18 @@ impl Outgoing {
         let since = self
             .at
             .map_or(Duration::ZERO, |at| now.saturating_duration_since(at));
-        samples(since)
+        duration_to_samples(since)
     }
 }
 
 impl Relay {
     /// The outgoing timestamp for a further packet of the latest telephone event.
-    fn event_timestamp(&self, packet: &Relayed) -> Option<u32> {
+    fn event_timestamp(&self, packet: &RelayedPacket) -> Option<u32> {
         let (received, sent) = self.event?;
         (!packet.audio && packet.timestamp == received).then_some(sent)
     }
 
-    fn continues(&self, packet: &Relayed, now: Instant) -> bool {
+    fn continues(&self, packet: &RelayedPacket, now: Instant) -> bool {
         if self.from != packet.from || self.stream != packet.stream {
             return false;
         }
@@ -325,7 +325,7 @@ impl Relay {
         match self.audio {
             Some((timestamp, at)) if packet.audio && step > 0 => {
                 let sent = i64::from(packet.timestamp.wrapping_sub(timestamp) as i32);
-                let passed = i64::from(samples(now.saturating_duration_since(at)));
+                let passed = i64::from(duration_to_samples(now.saturating_duration_since(at)));
                 (sent - passed).abs() <= TIMESTAMP_JUMP_MAX
             }
             _ => true,
@@ -339,7 +339,7 @@ fn duration(samples: u32) -> Duration {
 }
 
 /// Samples at 8 kHz in this time; wraps as timestamps do.
-pub(crate) fn samples(time: Duration) -> u32 {
+pub(crate) fn duration_to_samples(time: Duration) -> u32 {
     (time.as_micros() * 8 / 1_000) as u32
 }
 
@@ -350,8 +350,8 @@ mod tests {
     const A: LegKey = LegKey(1);
     const B: LegKey = LegKey(2);
 
-    fn packet(from: LegKey, sequence: u16, timestamp: u32) -> Relayed {
-        Relayed {
+    fn packet(from: LegKey, sequence: u16, timestamp: u32) -> RelayedPacket {
+        RelayedPacket {
             from,
             count: 0,
             stream: 7,
@@ -371,9 +371,9 @@ mod tests {
         // The audio restarts within the digit, or the digit has its own SSRC.
         for last_stream in [8, 9] {
             let now = Instant::now();
-            let mut out = Outgoing::new(1, 0, 1_000);
+            let mut out = OutgoingStream::new(1, 0, 1_000);
             let mut relay = |stream: u32, sequence: u16, timestamp: u32, audio: bool| {
-                let relayed = Relayed {
+                let relayed = RelayedPacket {
                     stream,
                     audio,
                     ..packet(A, sequence, timestamp)
@@ -391,7 +391,7 @@ mod tests {
     #[test]
     fn a_relayed_source_keeps_its_gaps_and_order() {
         let now = Instant::now();
-        let mut out = Outgoing::new(1, 65_530, 1_000);
+        let mut out = OutgoingStream::new(1, 65_530, 1_000);
         let first = out.relay(&packet(A, 100, 50_000), now).expect("first");
         assert!(first.first);
         let gap = out
@@ -414,12 +414,12 @@ mod tests {
     #[test]
     fn switching_feeds_goes_on_behind_what_was_sent() {
         let now = Instant::now();
-        let mut out = Outgoing::new(1, 10, 0);
+        let mut out = OutgoingStream::new(1, 10, 0);
         let a = out.relay(&packet(A, 9_000, 77), now).expect("a");
-        let own = out.own(160, ms(now, 20));
+        let own = out.next_frame(160, ms(now, 20));
         assert_eq!((own.sequence, own.first), (a.sequence + 1, true));
         assert_eq!(own.timestamp, a.timestamp + 160);
-        let next = out.own(160, ms(now, 41));
+        let next = out.next_frame(160, ms(now, 41));
         assert_eq!((next.timestamp, next.first), (own.timestamp + 160, false));
         let b = out
             .relay(&packet(B, 5, 999_999), ms(now, 1_041))
@@ -431,17 +431,17 @@ mod tests {
     #[test]
     fn time_between_two_things_that_are_played_counts() {
         let now = Instant::now();
-        let mut out = Outgoing::new(1, 10, 0);
-        out.own(160, now);
-        out.ends_pause(ms(now, 17));
-        let first = out.own(160, ms(now, 20));
+        let mut out = OutgoingStream::new(1, 10, 0);
+        out.next_frame(160, now);
+        out.resume(ms(now, 17));
+        let first = out.next_frame(160, ms(now, 20));
         assert!(!first.first, "it follows at once");
-        out.ends_pause(ms(now, 5_017));
-        let next = out.own(160, ms(now, 5_020));
+        out.resume(ms(now, 5_017));
+        let next = out.next_frame(160, ms(now, 5_020));
         assert_eq!((next.sequence, next.first), (first.sequence + 1, true));
         assert_eq!(next.timestamp, first.timestamp + 40_000);
         let relayed = out.relay(&packet(A, 5, 0), ms(now, 5_040)).expect("a");
-        out.ends_pause(ms(now, 6_040));
+        out.resume(ms(now, 6_040));
         let goes_on = out.relay(&packet(A, 6, 160), ms(now, 6_041)).expect("a");
         assert_eq!(goes_on.sequence, relayed.sequence + 1);
         assert!(!goes_on.first, "a relayed feed has pauses of its own");
@@ -450,7 +450,7 @@ mod tests {
     #[test]
     fn a_sender_that_starts_anew_is_a_new_feed() {
         let now = Instant::now();
-        let mut out = Outgoing::new(1, 10, 0);
+        let mut out = OutgoingStream::new(1, 10, 0);
         let a = out.relay(&packet(A, 100, 0), now).expect("a");
         let jumped = out
             .relay(&packet(A, 101, 900_000), ms(now, 20))
@@ -475,7 +475,7 @@ mod tests {
         let start = Instant::now();
         // Milliseconds until a pause is noticed, and for which the network holds the next words back.
         for (unnoticed, held_back) in [(0, 0), (80, 0), (0, 120)] {
-            let mut out = Outgoing::new(1, 10, 0);
+            let mut out = OutgoingStream::new(1, 10, 0);
             let mut time: u32 = 0;
             let mut sequence = 0;
             let mut ahead = Vec::new();
@@ -492,8 +492,8 @@ mod tests {
                 time += unnoticed;
                 for _ in 0..10 {
                     let now = ms(start, time.into());
-                    if !out.defers_noise(160, now) {
-                        out.own(160, now);
+                    if !out.should_defer_noise(160, now) {
+                        out.next_frame(160, now);
                     }
                     time += 20;
                 }
@@ -510,9 +510,9 @@ mod tests {
     #[test]
     fn noise_behind_a_relayed_key_does_not_overlap_it() {
         let start = Instant::now();
-        let mut out = Outgoing::new(1, 10, 0);
+        let mut out = OutgoingStream::new(1, 10, 0);
         // All packets of a key have the timestamp of its beginning.
-        let key = |sequence: u16| Relayed {
+        let key = |sequence: u16| RelayedPacket {
             audio: false,
             ..packet(A, sequence, 5_000)
         };
@@ -522,21 +522,27 @@ mod tests {
             out.relay(&key(sequence), now).expect("it goes on");
         }
         let now = ms(start, 260);
-        assert!(!out.defers_noise(160, now));
-        assert_eq!(out.own(160, now).timestamp, first.timestamp + 260 * 8);
+        assert!(!out.should_defer_noise(160, now));
+        assert_eq!(
+            out.next_frame(160, now).timestamp,
+            first.timestamp + 260 * 8
+        );
     }
 
     #[test]
     fn an_event_keeps_its_timestamp_and_audio_follows_behind_it() {
         let now = Instant::now();
-        let mut out = Outgoing::new(1, 10, 0);
-        let start = out.own(160, now);
-        let update = out.own_again(320, ms(now, 20));
+        let mut out = OutgoingStream::new(1, 10, 0);
+        let start = out.next_frame(160, now);
+        let update = out.continue_event(320, ms(now, 20));
         assert_eq!(
             (update.sequence, update.timestamp),
             (start.sequence + 1, start.timestamp)
         );
         out.skip(160);
-        assert_eq!(out.own(160, ms(now, 60)).timestamp, start.timestamp + 480);
+        assert_eq!(
+            out.next_frame(160, ms(now, 60)).timestamp,
+            start.timestamp + 480
+        );
     }
 }

@@ -37,14 +37,14 @@ impl Player {
             let Some(room) = frame.get_mut(filled..wanted) else {
                 break;
             };
-            let count = self.playback.clip.frame(encoder, self.at, room);
+            let count = self.playback.clip.write_frame(encoder, self.at, room);
             filled += count;
             self.at += count;
             let taken = u64::try_from(count).unwrap_or(u64::MAX);
             self.left = self.left.map(|left| left.saturating_sub(taken));
         }
         if filled > 0 {
-            encoder.silence(frame.get_mut(filled..).unwrap_or_default());
+            encoder.fill_silence(frame.get_mut(filled..).unwrap_or_default());
         }
         (filled, self.more())
     }

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 
 use crate::error::OpenError;
 use crate::limits;
-use crate::types::Need;
+use crate::types::PortPriority;
 
 /// The pools of all local addresses.
 #[derive(Debug)]
@@ -72,12 +72,12 @@ impl PortPool {
     }
 
     /// Divides the pairs among these addresses. Pairs in use stay with whom they are.
-    pub(crate) fn divide(&self, addresses: Vec<IpAddr>) {
+    pub(crate) fn partition(&self, addresses: Vec<IpAddr>) {
         *self.divided.lock() = addresses;
     }
 
     /// The ports of one of `count` addresses; `None` if there are too few for it.
-    pub(crate) fn ports_of(&self, place: usize, count: usize) -> Option<RangeInclusive<u16>> {
+    pub(crate) fn port_partition(&self, place: usize, count: usize) -> Option<RangeInclusive<u16>> {
         let part = self.part(place, count);
         let port = |index: usize| {
             let offset = u16::try_from(index * 2).ok()?;
@@ -88,7 +88,7 @@ impl PortPool {
     }
 
     /// True if new legs of an address may have this port.
-    pub(crate) fn has(&self, local: IpAddr, port: u16) -> bool {
+    pub(crate) fn has_port(&self, local: IpAddr, port: u16) -> bool {
         let index = self.index_of(port);
         index.is_some_and(|index| self.part_of(local).contains(&index))
     }
@@ -113,16 +113,18 @@ impl PortPool {
     }
 
     /// The next free pair of this address. For an ordinary leg some pairs are left over.
-    pub(crate) fn take(
+    pub(crate) fn allocate(
         self: &Arc<Self>,
         local: IpAddr,
-        need: Need,
+        need: PortPriority,
     ) -> Result<PortLease, OpenError> {
         let part = self.part_of(local);
         let pairs = part.len();
         let left_over = match need {
-            Need::Ordinary => limits::PORTS_FOR_EMERGENCIES.min(self.pairs().min(pairs) / 10),
-            Need::Urgent => 0,
+            PortPriority::Ordinary => {
+                limits::PORTS_FOR_EMERGENCIES.min(self.pairs().min(pairs) / 10)
+            }
+            PortPriority::Urgent => 0,
         };
         self.with_pool(local, left_over, |pool| {
             if pool.in_use + left_over >= pairs && pool.free_in(&part) <= left_over {
@@ -150,7 +152,7 @@ impl PortPool {
     /// Keeps pairs of an address for legs that will be taken over with them, until `PORTS_KEPT`
     /// has passed. Other legs get them only when no other pair is left. Replaces the pairs kept
     /// before.
-    pub(crate) fn keep(
+    pub(crate) fn reserve(
         self: &Arc<Self>,
         local: IpAddr,
         ports: impl IntoIterator<Item = u16>,
@@ -172,7 +174,7 @@ impl PortPool {
     /// Takes exactly this pair, for a call that is taken over with its ports. The search for
     /// other pairs does not continue from here, because the next call taken over probably needs
     /// the next pair.
-    pub(crate) fn take_port(
+    pub(crate) fn allocate_port(
         self: &Arc<Self>,
         local: IpAddr,
         port: u16,
@@ -279,15 +281,15 @@ mod tests {
         let pool = PortPool::new(&(20_000..=20_099), 3).expect("50 pairs");
         let others: IpAddr = Ipv4Addr::new(127, 0, 0, 2).into();
         let mut held: Vec<_> = [LOCAL, LOCAL, others]
-            .map(|local| pool.take(local, Need::Ordinary))
+            .map(|local| pool.allocate(local, PortPriority::Ordinary))
             .into();
         assert!(held.iter().all(Result::is_ok));
         assert!(matches!(
-            pool.take(others, Need::Ordinary),
+            pool.allocate(others, PortPriority::Ordinary),
             Err(OpenError::TooManyPorts(3))
         ));
         held.pop();
-        assert!(pool.take(others, Need::Ordinary).is_ok());
+        assert!(pool.allocate(others, PortPriority::Ordinary).is_ok());
     }
 
     #[test]
@@ -295,10 +297,10 @@ mod tests {
         for in_use_max in [1_000, 40] {
             let pool = PortPool::new(&(20_000..=20_099), in_use_max).expect("50 pairs");
             let pairs = pool.pairs();
-            let ordinary = || pool.take(LOCAL, Need::Ordinary);
+            let ordinary = || pool.allocate(LOCAL, PortPriority::Ordinary);
             let held: Vec<PortLease> = std::iter::from_fn(|| ordinary().ok()).collect();
             assert_eq!(held.len(), pairs - pairs / 10);
-            let emergency = || pool.take(LOCAL, Need::Urgent);
+            let emergency = || pool.allocate(LOCAL, PortPriority::Urgent);
             let kept: Vec<PortLease> = std::iter::from_fn(|| emergency().ok()).collect();
             assert_eq!(kept.len(), pairs / 10);
         }
@@ -308,12 +310,14 @@ mod tests {
     fn pairs_are_even_and_inside_the_range() {
         let pool = PortPool::new(&(20_001..=20_006), 100).expect("two pairs");
         assert_eq!(pool.pairs(), 2);
-        let a = pool.take(LOCAL, Need::Ordinary).expect("first");
-        let b = pool.take(LOCAL, Need::Ordinary).expect("second");
+        let a = pool.allocate(LOCAL, PortPriority::Ordinary).expect("first");
+        let b = pool
+            .allocate(LOCAL, PortPriority::Ordinary)
+            .expect("second");
         let ports = BTreeSet::from([a.port(), b.port()]);
         assert_eq!(ports, BTreeSet::from([20_002, 20_004]));
         assert!(matches!(
-            pool.take(LOCAL, Need::Ordinary),
+            pool.allocate(LOCAL, PortPriority::Ordinary),
             Err(OpenError::PortsExhausted { pairs: 2, .. })
         ));
         assert!(PortPool::new(&(20_001..=20_002), 100).is_none());
@@ -327,9 +331,16 @@ mod tests {
     #[test]
     fn a_freed_pair_is_the_last_to_come_again() {
         let pool = PortPool::new(&(30_000..=30_007), 100).expect("four pairs");
-        let first = pool.take(LOCAL, Need::Ordinary).expect("free").port();
+        let first = pool
+            .allocate(LOCAL, PortPriority::Ordinary)
+            .expect("free")
+            .port();
         let mut ports: Vec<u16> = (0..4)
-            .map(|_| pool.take(LOCAL, Need::Ordinary).expect("free").port())
+            .map(|_| {
+                pool.allocate(LOCAL, PortPriority::Ordinary)
+                    .expect("free")
+                    .port()
+            })
             .collect();
         assert_eq!(ports.last(), Some(&first));
         ports.sort_unstable();
@@ -340,20 +351,20 @@ mod tests {
     #[test]
     fn each_address_has_its_own_pool_and_a_port_can_be_asked_for() {
         let pool = PortPool::new(&(30_000..=30_001), 100).expect("one pair");
-        let a = pool.take(LOCAL, Need::Ordinary).expect("free");
+        let a = pool.allocate(LOCAL, PortPriority::Ordinary).expect("free");
         let other = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2));
-        let b = pool.take_port(other, 30_000).expect("free there");
+        let b = pool.allocate_port(other, 30_000).expect("free there");
         assert_eq!((a.port(), b.port(), pool.in_use()), (30_000, 30_000, 2));
         assert!(matches!(
-            pool.take_port(other, 30_000),
+            pool.allocate_port(other, 30_000),
             Err(OpenError::PortInUse { .. })
         ));
         assert!(matches!(
-            pool.take_port(other, 30_001),
+            pool.allocate_port(other, 30_001),
             Err(OpenError::PortOutOfRange(_))
         ));
         assert!(matches!(
-            pool.take_port(other, 30_002),
+            pool.allocate_port(other, 30_002),
             Err(OpenError::PortOutOfRange(_))
         ));
         drop((a, b));
@@ -365,26 +376,30 @@ mod tests {
         let pool = PortPool::new(&(20_000..=20_100), 100).expect("50 pairs");
         let addresses = [1, 2, 3].map(|n| IpAddr::from([127, 0, 0, n]));
         let [first, second, other] = addresses;
-        let held = pool.take(second, Need::Ordinary).expect("any");
-        pool.divide(vec![first, second]);
+        let held = pool.allocate(second, PortPriority::Ordinary).expect("any");
+        pool.partition(vec![first, second]);
         for (local, part, ports) in [(first, 0, 20_000..=20_049), (second, 1, 20_050..=20_099)] {
-            assert_eq!(pool.ports_of(part, 2), Some(ports.clone()));
-            let taken = || pool.take(local, Need::Urgent).ok();
+            assert_eq!(pool.port_partition(part, 2), Some(ports.clone()));
+            let taken = || pool.allocate(local, PortPriority::Urgent).ok();
             let leases: Vec<PortLease> = std::iter::from_fn(taken).collect();
             // The pair that the second address had before may be one of its part.
             assert!((24..=25).contains(&leases.len()), "{}", leases.len());
             assert!(leases.iter().all(|lease| ports.contains(&lease.port())));
-            assert!(leases.iter().all(|lease| pool.has(local, lease.port())));
+            assert!(
+                leases
+                    .iter()
+                    .all(|lease| pool.has_port(local, lease.port()))
+            );
         }
-        assert!(!pool.has(first, 20_050) && !pool.has(second, 20_048));
-        assert!(pool.has(other, 20_048) && pool.has(other, 20_050));
+        assert!(!pool.has_port(first, 20_050) && !pool.has_port(second, 20_048));
+        assert!(pool.has_port(other, 20_048) && pool.has_port(other, 20_050));
         // A call keeps its port, wherever it is.
         let port = held.port();
         drop(held);
-        pool.take_port(second, port).expect("free");
-        assert_eq!(pool.ports_of(59, 60), None, "too many addresses");
-        pool.divide(Vec::new());
-        assert!(pool.has(first, 20_050));
+        pool.allocate_port(second, port).expect("free");
+        assert_eq!(pool.port_partition(59, 60), None, "too many addresses");
+        pool.partition(Vec::new());
+        assert!(pool.has_port(first, 20_050));
     }
 
     #[test]
@@ -393,10 +408,10 @@ mod tests {
         let other = IpAddr::from([127, 0, 0, 2]);
         let old = (20_050..20_100).step_by(2);
         let old: Vec<PortLease> = old
-            .map(|port| pool.take_port(LOCAL, port).expect("free"))
+            .map(|port| pool.allocate_port(LOCAL, port).expect("free"))
             .collect();
-        pool.divide(vec![LOCAL, other]);
-        let taken = || pool.take(LOCAL, Need::Urgent).ok();
+        pool.partition(vec![LOCAL, other]);
+        let taken = || pool.allocate(LOCAL, PortPriority::Urgent).ok();
         let new: Vec<PortLease> = std::iter::from_fn(taken).collect();
         assert_eq!((old.len(), new.len()), (25, 25));
     }
@@ -404,9 +419,9 @@ mod tests {
     #[test]
     fn few_ports_are_not_divided_among_many_addresses() {
         let pool = PortPool::new(&(20_000..=20_003), 100).expect("two pairs");
-        pool.divide([1, 2, 3].map(|n| IpAddr::from([127, 0, 0, n])).to_vec());
-        assert_eq!(pool.ports_of(0, 3), None);
-        let leases = [(); 3].map(|()| pool.take(LOCAL, Need::Urgent).ok());
+        pool.partition([1, 2, 3].map(|n| IpAddr::from([127, 0, 0, n])).to_vec());
+        assert_eq!(pool.port_partition(0, 3), None);
+        let leases = [(); 3].map(|()| pool.allocate(LOCAL, PortPriority::Urgent).ok());
         assert_eq!(leases.iter().flatten().count(), 2);
     }
 
@@ -415,20 +430,24 @@ mod tests {
         let pool = PortPool::new(&(30_000..=30_007), 100).expect("four pairs");
         let minute = Duration::from_secs(60);
         let wanted = [30_000, 30_004, 30_006, 30_001, 29_000, 40_000];
-        pool.keep(LOCAL, wanted, minute).expect("one address");
-        let new = pool.take(LOCAL, Need::Ordinary).expect("free");
+        pool.reserve(LOCAL, wanted, minute).expect("one address");
+        let new = pool.allocate(LOCAL, PortPriority::Ordinary).expect("free");
         assert_eq!(new.port(), 30_002);
-        let taken_over = pool.take_port(LOCAL, 30_004).expect("kept for it");
+        let taken_over = pool.allocate_port(LOCAL, 30_004).expect("kept for it");
         let last: Vec<PortLease> = (0..2)
-            .map(|_| pool.take(LOCAL, Need::Ordinary).expect("free"))
+            .map(|_| pool.allocate(LOCAL, PortPriority::Ordinary).expect("free"))
             .collect();
         let ports: BTreeSet<u16> = last.iter().map(PortLease::port).collect();
         assert_eq!(ports, BTreeSet::from([30_000, 30_006]), "no other is left");
         drop((new, taken_over, last));
-        pool.keep(LOCAL, [30_000, 30_002, 30_004], Duration::ZERO)
+        pool.reserve(LOCAL, [30_000, 30_002, 30_004], Duration::ZERO)
             .expect("one address");
         let ports: BTreeSet<u16> = (0..4)
-            .map(|_| pool.take(LOCAL, Need::Ordinary).expect("free").port())
+            .map(|_| {
+                pool.allocate(LOCAL, PortPriority::Ordinary)
+                    .expect("free")
+                    .port()
+            })
             .collect();
         assert_eq!(ports.len(), 4, "nothing is kept any more");
     }

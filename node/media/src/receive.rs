@@ -10,7 +10,7 @@ const JUMP_MAX: i32 = 3_000;
 
 /// Reception of one leg.
 #[derive(Debug, Default)]
-pub(crate) struct Reception {
+pub(crate) struct ReceptionStats {
     source: Option<Source>,
     lost_before: u64,
     jitter_before: u32,
@@ -30,7 +30,7 @@ struct Source {
 
 /// The figures of a reception report block (RFC 3550 §6.4.1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Report {
+pub(crate) struct ReceptionReport {
     pub(crate) ssrc: u32,
     pub(crate) fraction_lost: u8,
     pub(crate) lost: i32,
@@ -38,10 +38,10 @@ pub(crate) struct Report {
     pub(crate) jitter: u32,
 }
 
-impl Reception {
+impl ReceptionStats {
     /// Counts a packet. Only audio packets count for the jitter, because telephone events repeat
     /// their timestamp. True if the one before it has not come.
-    pub(crate) fn note(
+    pub(crate) fn record_packet(
         &mut self,
         ssrc: u32,
         seq: u16,
@@ -98,7 +98,7 @@ impl Reception {
     }
 
     /// The report about the present source; begins a new reporting interval.
-    pub(crate) fn report(&mut self) -> Option<Report> {
+    pub(crate) fn report(&mut self) -> Option<ReceptionReport> {
         let source = self.source.as_mut()?;
         let expected = source.expected();
         let (expected_before, received_before) = source.reported;
@@ -110,7 +110,7 @@ impl Reception {
         } else {
             u8::try_from((lost_now << 8) / expected_now).unwrap_or(u8::MAX)
         };
-        Some(Report {
+        Some(ReceptionReport {
             ssrc: source.ssrc,
             fraction_lost: fraction,
             // Twenty-four bits, signed (RFC 3550 §6.4.1).
@@ -157,29 +157,29 @@ mod tests {
 
     #[test]
     fn loss_is_counted_over_the_wrap_and_reported_per_interval() {
-        let mut reception = Reception::default();
+        let mut reception = ReceptionStats::default();
         let now = Instant::now();
         for seq in [65_534, 65_535, 0, 3, 2] {
-            reception.note(1, seq, 0, false, now);
+            reception.record_packet(1, seq, 0, false, now);
         }
         assert_eq!(reception.lost(), 1);
         let report = reception.report().expect("a source");
         assert_eq!((report.lost, report.highest), (1, 65_536 + 3));
         assert_eq!(report.fraction_lost, 42);
-        reception.note(1, 4, 0, false, now);
+        reception.record_packet(1, 4, 0, false, now);
         assert_eq!(reception.report().map(|r| r.fraction_lost), Some(0));
     }
 
     #[test]
     fn a_new_source_keeps_the_sum() {
-        let mut reception = Reception::default();
+        let mut reception = ReceptionStats::default();
         let now = Instant::now();
-        reception.note(1, 10, 0, true, now);
-        reception.note(1, 12, 320, true, now);
-        reception.note(2, 40_000, 0, true, now);
-        reception.note(2, 40_003, 0, true, now);
+        reception.record_packet(1, 10, 0, true, now);
+        reception.record_packet(1, 12, 320, true, now);
+        reception.record_packet(2, 40_000, 0, true, now);
+        reception.record_packet(2, 40_003, 0, true, now);
         assert_eq!(reception.lost(), 3);
-        reception.note(2, 10, 0, true, now);
+        reception.record_packet(2, 10, 0, true, now);
         assert_eq!(
             reception.lost(),
             3,
@@ -190,12 +190,12 @@ mod tests {
     #[test]
     fn even_arrival_has_no_jitter_and_uneven_has() {
         let start = Instant::now();
-        let (mut even, mut uneven) = (Reception::default(), Reception::default());
+        let (mut even, mut uneven) = (ReceptionStats::default(), ReceptionStats::default());
         for n in 0..200u16 {
             let at = start + Duration::from_millis(20 * u64::from(n));
-            even.note(1, n, 160 * u32::from(n), true, at);
+            even.record_packet(1, n, 160 * u32::from(n), true, at);
             let shift = Duration::from_millis(if n % 2 == 0 { 0 } else { 10 });
-            uneven.note(1, n, 160 * u32::from(n), true, at + shift);
+            uneven.record_packet(1, n, 160 * u32::from(n), true, at + shift);
         }
         assert_eq!(even.jitter(), 0);
         // Ten milliseconds back and forth: |D| = 80 units each time.

@@ -12,7 +12,7 @@ const NO_SOUND: usize = 160;
 
 /// A packet to be relayed. Its timestamp is in the engine's steps.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Received<'a> {
+pub(crate) enum ReceivedPacket<'a> {
     Audio(Codec, Packet<'a>),
     /// A packet of Opus that was lost. It has its place, and the payload of the one behind it.
     Lost(Packet<'a>),
@@ -28,7 +28,7 @@ pub(crate) enum Received<'a> {
     Fax(&'a [u8]),
 }
 
-impl<'a> Received<'a> {
+impl<'a> ReceivedPacket<'a> {
     /// The packet of RTP; `None` for fax.
     pub(crate) fn packet(&self) -> Option<&Packet<'a>> {
         match self {
@@ -43,12 +43,12 @@ impl<'a> Received<'a> {
     }
 
     /// Samples of its sound.
-    pub(crate) fn samples(&self) -> usize {
+    pub(crate) fn sample_count(&self) -> usize {
         match self {
             Self::Audio(codec, packet) | Self::Tone(codec, packet) | Self::Muted(codec, packet) => {
-                coder::samples(*codec, packet.payload)
+                coder::sample_count(*codec, packet.payload)
             }
-            Self::Lost(packet) => coder::samples(Codec::Opus, packet.payload),
+            Self::Lost(packet) => coder::sample_count(Codec::Opus, packet.payload),
             Self::Pause(_) | Self::Event(..) => NO_SOUND,
             Self::Fax(_) => 0,
         }
@@ -64,11 +64,11 @@ impl<'a> Received<'a> {
     }
 
     /// The packet before this one, if that was lost and this one repeats its sound.
-    pub(crate) fn lost_before(&self) -> Option<Self> {
+    pub(crate) fn fec_packet(&self) -> Option<Self> {
         let Self::Audio(Codec::Opus, packet) = self else {
             return None;
         };
-        let samples = u32::try_from(self.samples()).ok()?;
+        let samples = u32::try_from(self.sample_count()).ok()?;
         Some(Self::Lost(Packet {
             sequence: packet.sequence.wrapping_sub(1),
             timestamp: packet.timestamp.wrapping_sub(samples),

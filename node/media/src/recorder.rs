@@ -23,8 +23,8 @@ use crate::engine::Engine;
 use crate::error::MediaError;
 use crate::g711::{self, Law};
 use crate::limits;
-use crate::mix::limited;
-use crate::ring::Ring;
+use crate::mix::limit_sample;
+use crate::ring::AudioRing;
 use crate::types::LegKey;
 
 /// Samples of a channel that are read at once, and how long they last.
@@ -44,7 +44,7 @@ pub struct RecordingKey(pub u128);
 
 /// Up to 1.4 seconds of a recording.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Passage {
+pub struct RecordingChunk {
     /// The recording.
     pub key: RecordingKey,
     /// Samples of the recording before this one, those included that are missing.
@@ -53,9 +53,9 @@ pub struct Passage {
     pub sound: Vec<u8>,
 }
 
-impl Passage {
+impl RecordingChunk {
     /// The sample that a byte of the sound stands for.
-    pub fn sample(byte: u8) -> i16 {
+    pub fn decode_sample(byte: u8) -> i16 {
         g711::decode(Law::A, byte)
     }
 }
@@ -70,24 +70,24 @@ pub struct Recorder {
 
 /// The receiving end of all recordings. Blocking; give it a thread of its own.
 #[derive(Debug)]
-pub struct PassageReceiver {
-    queue: Receiver<Passage>,
+pub struct ChunkReceiver {
+    queue: Receiver<RecordingChunk>,
 }
 
-impl PassageReceiver {
+impl ChunkReceiver {
     /// The next passage; waits for it. `None` once the recorder has ended and all is read.
-    pub fn recv(&self) -> Option<Passage> {
+    pub fn recv(&self) -> Option<RecordingChunk> {
         self.queue.recv().ok()
     }
 
     /// The next passage if it comes within `wait`.
-    pub fn recv_timeout(&self, wait: Duration) -> Option<Passage> {
+    pub fn recv_timeout(&self, wait: Duration) -> Option<RecordingChunk> {
         self.queue.recv_timeout(wait).ok()
     }
 }
 
 /// The rings of both channels.
-type Sources = [Vec<Arc<Ring>>; 2];
+type Sources = [Vec<Arc<AudioRing>>; 2];
 
 enum Order {
     /// Begin a recording behind so many samples, or go on with other sources.
@@ -101,7 +101,7 @@ impl Recorder {
     ///
     /// # Errors
     /// When the system is out of threads.
-    pub fn start(engine: &Engine) -> io::Result<(Self, PassageReceiver)> {
+    pub fn start(engine: &Engine) -> io::Result<(Self, ChunkReceiver)> {
         let (recorder, passages, mut takes) = Self::assemble(engine, Instant::now());
         let run = move || strowger_supervisor::run_blocking("media-recorder", || takes.run());
         Builder::new().name("media-recorder".into()).spawn(run)?;
@@ -109,11 +109,14 @@ impl Recorder {
     }
 
     /// A recorder whose thread does not run yet, and the work of that thread.
-    pub(crate) fn assemble(engine: &Engine, start: Instant) -> (Self, PassageReceiver, Takes) {
+    pub(crate) fn assemble(
+        engine: &Engine,
+        start: Instant,
+    ) -> (Self, ChunkReceiver, RecorderWorker) {
         let (orders, inbox) = bounded(limits::COMMAND_QUEUE);
         let (passages, queue) = bounded(limits::PASSAGES_WAITING);
         let dropped = Arc::new(AtomicU64::new(0));
-        let takes = Takes {
+        let takes = RecorderWorker {
             orders: inbox,
             outlet: Outlet {
                 passages,
@@ -127,7 +130,7 @@ impl Recorder {
             orders,
             dropped,
         };
-        (recorder, PassageReceiver { queue }, takes)
+        (recorder, ChunkReceiver { queue }, takes)
     }
 
     /// Records what the far ends of these legs say, with a list for each channel. If the recording runs
@@ -168,12 +171,12 @@ impl Recorder {
 
 /// Where passages go. The thread never waits there.
 struct Outlet {
-    passages: Sender<Passage>,
+    passages: Sender<RecordingChunk>,
     dropped: Arc<AtomicU64>,
 }
 
 impl Outlet {
-    fn give(&self, passage: Passage) {
+    fn give(&self, passage: RecordingChunk) {
         if let Err(TrySendError::Full(_)) = self.passages.try_send(passage) {
             self.dropped.fetch_add(1, Ordering::Relaxed);
         }
@@ -181,7 +184,7 @@ impl Outlet {
 }
 
 /// The recordings that run.
-pub(crate) struct Takes {
+pub(crate) struct RecorderWorker {
     orders: Receiver<Order>,
     outlet: Outlet,
     running: HashMap<RecordingKey, Take>,
@@ -189,7 +192,7 @@ pub(crate) struct Takes {
     next: Instant,
 }
 
-impl Takes {
+impl RecorderWorker {
     fn run(&mut self) {
         loop {
             let order = if self.running.is_empty() {
@@ -213,7 +216,7 @@ impl Takes {
     }
 
     /// Does everything that there is to do at a simulated time. It does not wait.
-    pub(crate) fn round_at(&mut self, now: Instant) {
+    pub(crate) fn step_at(&mut self, now: Instant) {
         while let Ok(order) = self.orders.try_recv() {
             self.obey(order, now);
         }
@@ -323,7 +326,7 @@ impl Take {
         }
         let sound = std::mem::take(&mut self.sound);
         let samples = u64::try_from(sound.len() / 2).unwrap_or(0);
-        outlet.give(Passage {
+        outlet.give(RecordingChunk {
             key: self.key,
             at: self.at,
             sound,
@@ -333,12 +336,12 @@ impl Take {
 }
 
 /// The sum of these sources in the frame that ends then.
-fn frame(sources: &[Arc<Ring>], end: Instant) -> [u8; FRAME] {
+fn frame(sources: &[Arc<AudioRing>], end: Instant) -> [u8; FRAME] {
     let mut sums = [0; FRAME];
     for source in sources {
         source.add_to(&mut sums, end);
     }
-    sums.map(|sum| g711::encode(Law::A, limited(sum)))
+    sums.map(|sum| g711::encode(Law::A, limit_sample(sum)))
 }
 
 #[cfg(test)]
@@ -346,14 +349,14 @@ mod tests {
     use super::*;
 
     /// A source that has one value from `start` on, for 900 ms.
-    fn source(start: Instant, value: i16) -> Arc<Ring> {
-        let ring = Ring::new(start);
+    fn source(start: Instant, value: i16) -> Arc<AudioRing> {
+        let ring = AudioRing::new(start);
         ring.write(0, std::iter::repeat_n(value, 7_200));
-        ring.end_at(7_200);
+        ring.set_end(7_200);
         Arc::new(ring)
     }
 
-    fn outlet() -> (Outlet, Receiver<Passage>) {
+    fn outlet() -> (Outlet, Receiver<RecordingChunk>) {
         let (passages, taken) = bounded(16);
         let dropped = Arc::default();
         (Outlet { passages, dropped }, taken)

@@ -15,7 +15,7 @@ const RATE_MIN: u32 = 4_000;
 const RATE_MAX: u32 = 192_000;
 
 /// True for rates that can be converted to 8 kHz.
-pub(crate) fn supported(rate: u32) -> bool {
+pub(crate) fn is_supported(rate: u32) -> bool {
     (RATE_MIN..=RATE_MAX).contains(&rate)
         && SAMPLE_RATE / greatest_common_divisor(rate, SAMPLE_RATE) <= PHASES_MAX
 }
@@ -82,7 +82,7 @@ impl Resampler {
     }
 
     /// The whole sound with 8 kHz.
-    pub(crate) fn end(mut self) -> Vec<i16> {
+    pub(crate) fn finish(mut self) -> Vec<i16> {
         self.convert(self.before + self.latest.len());
         self.sound
     }
@@ -207,7 +207,7 @@ mod tests {
         for rate in [
             11_025, 12_000, 16_000, 22_050, 24_000, 32_000, 44_100, 48_000, 96_000,
         ] {
-            assert!(supported(rate));
+            assert!(is_supported(rate));
             let out = to_8000(&sine(rate, 440.0, 0.5), rate);
             assert!((3_999..=4_000).contains(&out.len()), "{rate}");
             let wanted = sine(8_000, 440.0, 0.5);
@@ -217,7 +217,7 @@ mod tests {
                 .fold(0.0, f32::max);
             assert!(worst < 60.0, "{rate}: off by {worst}");
         }
-        assert!(!supported(0) && !supported(44_101) && !supported(400_000));
+        assert!(!is_supported(0) && !is_supported(44_101) && !is_supported(400_000));
     }
 
     #[test]
@@ -231,7 +231,7 @@ mod tests {
                     pieces.push(piece.iter().copied());
                     assert!(pieces.latest.len() <= size + 1_000, "{rate}: it piles up");
                 }
-                assert!(pieces.end() == wanted, "{rate} by {size}");
+                assert!(pieces.finish() == wanted, "{rate} by {size}");
             }
         }
     }

@@ -17,7 +17,7 @@ const LENGTH: usize = 8_192;
 const _: () = assert!(LENGTH.is_power_of_two());
 
 /// The sound of one source.
-pub(crate) struct Ring {
+pub(crate) struct AudioRing {
     /// The time of place 0.
     start: Instant,
     samples: Box<[AtomicI16; LENGTH]>,
@@ -25,7 +25,7 @@ pub(crate) struct Ring {
     end: AtomicI64,
 }
 
-impl Ring {
+impl AudioRing {
     pub(crate) fn new(start: Instant) -> Self {
         Self {
             start,
@@ -35,14 +35,14 @@ impl Ring {
     }
 
     /// The place of the sample that is due at a time.
-    pub(crate) fn place(&self, time: Instant) -> i64 {
+    pub(crate) fn position_at(&self, time: Instant) -> i64 {
         let since = time.saturating_duration_since(self.start).as_nanos();
         i64::try_from(since * u128::from(SAMPLE_RATE) / 1_000_000_000).unwrap_or(0)
     }
 
     /// Adds to `sum` the sound of as many samples as it has, up to a time.
     pub(crate) fn add_to(&self, sum: &mut [i32], until: Instant) {
-        let until = self.place(until);
+        let until = self.position_at(until);
         let from = until - i64::try_from(sum.len()).unwrap_or(0);
         let until = until.min(self.end.load(Ordering::Acquire));
         for (place, all) in (from..until).zip(sum) {
@@ -60,7 +60,7 @@ impl Ring {
         self.end.load(Ordering::Relaxed)
     }
 
-    /// Writes samples from a place on. Those behind the end are not heard before [`Ring::end_at`].
+    /// Writes samples from a place on. Those behind the end are not heard before [`AudioRing::set_end`].
     pub(crate) fn write(&self, from: i64, samples: impl Iterator<Item = i16>) {
         for (place, sample) in (from..).zip(samples) {
             self.cell(place).store(sample, Ordering::Relaxed);
@@ -77,7 +77,7 @@ impl Ring {
     }
 
     /// Sets the end. Everything before it must have been written.
-    pub(crate) fn end_at(&self, place: i64) {
+    pub(crate) fn set_end(&self, place: i64) {
         self.end.store(place, Ordering::Release);
     }
 

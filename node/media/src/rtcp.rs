@@ -6,7 +6,7 @@
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use crate::receive::Report;
+use crate::receive::ReceptionReport;
 
 const SENDER_REPORT: u8 = 200;
 const RECEIVER_REPORT: u8 = 201;
@@ -66,7 +66,7 @@ pub(crate) struct RemoteReports {
 
 /// The sender part of our report.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Sent {
+pub(crate) struct SenderInfo {
     pub(crate) timestamp: u32,
     pub(crate) packets: u64,
     pub(crate) bytes: u64,
@@ -74,10 +74,10 @@ pub(crate) struct Sent {
 
 /// Content of one of our reports.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Parts {
+pub(crate) struct OutgoingReport {
     /// The sender part, if we sent anything since the last report.
-    pub(crate) sent: Option<Sent>,
-    pub(crate) received: Option<Report>,
+    pub(crate) sent: Option<SenderInfo>,
+    pub(crate) received: Option<ReceptionReport>,
     /// Adds a BYE, because the leg ends.
     pub(crate) bye: bool,
 }
@@ -168,11 +168,11 @@ impl RemoteReports {
         &self,
         buffer: &mut [u8],
         ours: u32,
-        parts: Parts,
+        parts: OutgoingReport,
         clock: &NtpClock,
         now: Instant,
     ) -> Option<usize> {
-        let Parts {
+        let OutgoingReport {
             sent,
             received,
             bye,
@@ -248,7 +248,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    const RECEIVED: Report = Report {
+    const RECEIVED: ReceptionReport = ReceptionReport {
         ssrc: 22,
         fraction_lost: 64,
         lost: 5,
@@ -262,14 +262,14 @@ mod tests {
         let start = Instant::now();
         let (mut a, mut b) = (RemoteReports::default(), RemoteReports::default());
         let mut buffer = [0; 256];
-        let sent = Some(Sent {
+        let sent = Some(SenderInfo {
             timestamp: 1,
             packets: 2,
             bytes: 3,
         });
-        let first = Parts {
+        let first = OutgoingReport {
             sent,
-            ..Parts::default()
+            ..OutgoingReport::default()
         };
         let length = a
             .write(&mut buffer, 22, first, &clock, start)
@@ -277,7 +277,7 @@ mod tests {
         let arrived = start + Duration::from_millis(30);
         assert!(b.read(&buffer[..length], 11, &clock, arrived));
         let answered = arrived + Duration::from_millis(500);
-        let answer = Parts {
+        let answer = OutgoingReport {
             sent: None,
             received: Some(RECEIVED),
             bye: true,
@@ -303,9 +303,9 @@ mod tests {
         let now = Instant::now();
         let mut reports = RemoteReports::default();
         let mut buffer = [0; 256];
-        let received = Parts {
+        let received = OutgoingReport {
             received: Some(RECEIVED),
-            ..Parts::default()
+            ..OutgoingReport::default()
         };
         let length = reports.write(&mut buffer, 1, received, &clock, now);
         let length = length.expect("room");
@@ -320,7 +320,7 @@ mod tests {
         );
         assert!(
             reports
-                .write(&mut [0; 20], 1, Parts::default(), &clock, now)
+                .write(&mut [0; 20], 1, OutgoingReport::default(), &clock, now)
                 .is_none()
         );
     }

@@ -61,7 +61,7 @@ pub(crate) fn header_length(bytes: &[u8]) -> Option<usize> {
 }
 
 /// Stream (SSRC) and sequence number of a packet.
-pub(crate) fn place(bytes: &[u8]) -> Option<(u32, u16)> {
+pub(crate) fn ssrc_and_sequence(bytes: &[u8]) -> Option<(u32, u16)> {
     let [_, _, s0, s1, _, _, _, _, c0, c1, c2, c3] = *bytes.first_chunk::<HEADER>()?;
     let ssrc = u32::from_be_bytes([c0, c1, c2, c3]);
     Some((ssrc, u16::from_be_bytes([s0, s1])))

@@ -16,7 +16,7 @@ const _: () = assert!(BUCKETS > limits::TICKS_LATE_MAX + 1);
 
 /// The schedule of one worker.
 #[derive(Debug)]
-pub(crate) struct Schedule {
+pub(crate) struct TimerWheel {
     start: Instant,
     /// The next tick to run.
     next: u64,
@@ -24,7 +24,7 @@ pub(crate) struct Schedule {
     entries: usize,
 }
 
-impl Schedule {
+impl TimerWheel {
     pub(crate) fn new(start: Instant) -> Self {
         let buckets = (0..BUCKETS).map(|_| Vec::new()).collect();
         Self {
@@ -36,12 +36,12 @@ impl Schedule {
     }
 
     /// The first tick after now.
-    pub(crate) fn soon(&self, now: Instant) -> u64 {
+    pub(crate) fn next_tick(&self, now: Instant) -> u64 {
         (self.tick_at(now) + 1).max(self.next)
     }
 
     /// Enters a leg for a tick that lies less than one turn of the wheel ahead.
-    pub(crate) fn enter(&mut self, slot: usize, due: u64, now: Instant) {
+    pub(crate) fn insert(&mut self, slot: usize, due: u64, now: Instant) {
         if self.entries == 0 {
             // Nothing was due meanwhile, so skip the ticks that passed. But keep the tick at
             // which this leg is due: it lies in the past when the round is late.
@@ -53,7 +53,7 @@ impl Schedule {
 
     /// Enters a leg again while its own tick is handled. No tick is skipped here, because other
     /// legs may be due before it.
-    pub(crate) fn enter_again(&mut self, slot: usize, due: u64) {
+    pub(crate) fn reinsert(&mut self, slot: usize, due: u64) {
         self.entries += 1;
         self.bucket(due).push(slot);
     }
@@ -65,7 +65,7 @@ impl Schedule {
     }
 
     /// Time until the next tick; `None` while no leg is entered.
-    pub(crate) fn wait(&self, now: Instant) -> Option<Duration> {
+    pub(crate) fn until_next_tick(&self, now: Instant) -> Option<Duration> {
         (self.entries > 0).then(|| self.time_of(self.next).saturating_duration_since(now))
     }
 
@@ -83,7 +83,7 @@ impl Schedule {
 
     /// After a stall too long to catch up with: skips the missed ticks and returns all slots, so
     /// that they can be entered again.
-    pub(crate) fn start_anew(&mut self, now: Instant) -> Option<Vec<usize>> {
+    pub(crate) fn skip_missed_ticks(&mut self, now: Instant) -> Option<Vec<usize>> {
         let present = self.tick_at(now);
         if self.entries == 0 || present <= self.next + limits::TICKS_LATE_MAX {
             return None;
@@ -121,10 +121,10 @@ mod tests {
     #[test]
     fn frames_stay_on_the_grid_however_late_the_rounds_are() {
         let start = Instant::now();
-        let mut schedule = Schedule::new(start);
-        let mut due = schedule.soon(ms(start, 7));
+        let mut schedule = TimerWheel::new(start);
+        let mut due = schedule.next_tick(ms(start, 7));
         assert_eq!(due, 2);
-        schedule.enter(3, due, ms(start, 7));
+        schedule.insert(3, due, ms(start, 7));
         let mut sent = Vec::new();
         for round in [9, 10, 31, 38, 52, 77] {
             while let Some((tick, slots)) = schedule.take_due(ms(start, round)) {
@@ -132,7 +132,7 @@ mod tests {
                     assert_eq!((slot, tick), (3, due));
                     sent.push((round, tick * 5));
                     due += 4;
-                    schedule.enter_again(3, due);
+                    schedule.reinsert(3, due);
                 }
             }
         }
@@ -142,9 +142,9 @@ mod tests {
     #[test]
     fn single_leg_stays_scheduled_when_a_round_is_late() {
         let start = Instant::now();
-        let mut schedule = Schedule::new(start);
-        let mut due = schedule.soon(start);
-        schedule.enter(3, due, start);
+        let mut schedule = TimerWheel::new(start);
+        let mut due = schedule.next_tick(start);
+        schedule.insert(3, due, start);
         // 60 ms late: three frames are overdue at once.
         let late = ms(start, 65);
         let mut sent = Vec::new();
@@ -153,23 +153,26 @@ mod tests {
                 assert_eq!((slot, tick), (3, due));
                 sent.push(tick);
                 due += 4;
-                schedule.enter_again(3, due);
+                schedule.reinsert(3, due);
             }
         }
         assert_eq!(sent, [1, 5, 9, 13]);
-        assert_eq!(schedule.wait(late), Some(Duration::from_millis(5)));
+        assert_eq!(
+            schedule.until_next_tick(late),
+            Some(Duration::from_millis(5))
+        );
     }
 
     #[test]
     fn a_leg_entered_by_a_late_round_has_its_tick() {
         for lag in 0..=limits::TICKS_LATE_MAX {
             let start = Instant::now();
-            let mut schedule = Schedule::new(start);
-            schedule.enter(0, schedule.soon(start), start);
+            let mut schedule = TimerWheel::new(start);
+            schedule.insert(0, schedule.next_tick(start), start);
             let late = ms(start, 5 * (1 + lag));
-            let due = schedule.soon(late);
-            schedule.enter(1, due, late);
-            assert_eq!(schedule.start_anew(late), None, "{lag} ticks late");
+            let due = schedule.next_tick(late);
+            schedule.insert(1, due, late);
+            assert_eq!(schedule.skip_missed_ticks(late), None, "{lag} ticks late");
             let after = ms(start, 5 * due);
             let mut taken = std::iter::from_fn(|| schedule.take_due(after));
             let own = taken.find(|(_, slots)| slots.contains(&1));
@@ -181,16 +184,16 @@ mod tests {
     fn late_rounds_keep_ticks_of_different_frame_lengths() {
         for (periods, late) in [([4, 2], 25), ([6, 4], 75), ([12, 4], 75), ([12, 2], 100)] {
             let start = Instant::now();
-            let mut schedule = Schedule::new(start);
+            let mut schedule = TimerWheel::new(start);
             let mut due = [1, 1];
-            schedule.enter(0, 1, start);
-            schedule.enter(1, 1, start);
+            schedule.insert(0, 1, start);
+            schedule.insert(1, 1, start);
             let mut sent = [0, 0];
             while let Some((tick, slots)) = schedule.take_due(ms(start, 5 + late)) {
                 for slot in slots {
                     assert_eq!(tick, due[slot], "{periods:?}");
                     due[slot] += periods[slot];
-                    schedule.enter_again(slot, due[slot]);
+                    schedule.reinsert(slot, due[slot]);
                     sent[slot] += 1;
                 }
             }
@@ -206,16 +209,19 @@ mod tests {
     #[test]
     fn an_idle_time_and_a_stall_cost_no_ticks() {
         let start = Instant::now();
-        let mut schedule = Schedule::new(start);
-        assert_eq!(schedule.wait(start), None);
+        let mut schedule = TimerWheel::new(start);
+        assert_eq!(schedule.until_next_tick(start), None);
         let late = ms(start, 60_000);
-        schedule.enter(1, schedule.soon(late), late);
+        schedule.insert(1, schedule.next_tick(late), late);
         assert_eq!(schedule.take_due(late), Some((12_000, vec![])));
-        assert_eq!(schedule.wait(late), Some(Duration::from_millis(5)));
-        assert_eq!(schedule.start_anew(ms(start, 60_050)), None);
+        assert_eq!(
+            schedule.until_next_tick(late),
+            Some(Duration::from_millis(5))
+        );
+        assert_eq!(schedule.skip_missed_ticks(ms(start, 60_050)), None);
         let after = ms(start, 61_000);
-        assert_eq!(schedule.start_anew(after), Some(vec![1]));
-        assert_eq!(schedule.soon(after), 12_201);
+        assert_eq!(schedule.skip_missed_ticks(after), Some(vec![1]));
+        assert_eq!(schedule.next_tick(after), 12_201);
         assert_eq!(schedule.take_due(after), None);
     }
 }

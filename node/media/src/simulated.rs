@@ -8,14 +8,14 @@ use std::time::Instant;
 use crate::engine::Engine;
 use crate::error::StartError;
 use crate::event::EventReceiver;
-use crate::recorder::{PassageReceiver, Recorder, Takes};
+use crate::recorder::{ChunkReceiver, Recorder, RecorderWorker};
 use crate::types::EngineConfig;
 use crate::worker::Worker;
 
-/// An engine with one worker and a recorder. Both do nothing but in [`Simulated::run`].
+/// An engine with one worker and a recorder. Both do nothing but in [`SimulatedEngine::run`].
 ///
 /// So commands that wait for the answer of a worker, such as [`Engine::stats`], get none.
-pub struct Simulated {
+pub struct SimulatedEngine {
     /// Takes commands as always. They are carried out in the next round.
     pub engine: Engine,
     /// The reports of the engine.
@@ -23,18 +23,18 @@ pub struct Simulated {
     /// Records legs of the engine.
     pub recorder: Recorder,
     /// The sound that it records.
-    pub passages: PassageReceiver,
+    pub passages: ChunkReceiver,
     worker: Worker,
-    takes: Takes,
+    takes: RecorderWorker,
 }
 
-impl std::fmt::Debug for Simulated {
+impl std::fmt::Debug for SimulatedEngine {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Simulated({:?})", self.engine)
     }
 }
 
-impl Simulated {
+impl SimulatedEngine {
     /// An engine whose time begins at `start`.
     ///
     /// # Errors
@@ -61,7 +61,7 @@ impl Simulated {
     /// Does everything that there is to do at this time, and does not wait. The time never goes
     /// back. A busy engine has a round each millisecond.
     pub fn run(&mut self, now: Instant) {
-        self.worker.round_at(now);
-        self.takes.round_at(now);
+        self.worker.step_at(now);
+        self.takes.step_at(now);
     }
 }

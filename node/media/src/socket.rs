@@ -24,7 +24,7 @@ pub(crate) const TOS_VOICE: u32 = 0xb8;
 
 /// The two sockets of a leg.
 #[derive(Debug)]
-pub(crate) struct Pair {
+pub(crate) struct RtpSockets {
     pub(crate) rtp: UdpSocket,
     pub(crate) rtcp: UdpSocket,
 }
@@ -38,7 +38,7 @@ pub(crate) struct BindFailure {
 
 impl BindFailure {
     /// True if another process has the port; the next port may be free.
-    pub(crate) fn occupied(&self) -> bool {
+    pub(crate) fn is_addr_in_use(&self) -> bool {
         self.source.kind() == io::ErrorKind::AddrInUse
     }
 }
@@ -54,7 +54,7 @@ impl From<BindFailure> for OpenError {
 
 /// Whether this machine must have the address of a socket already.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Address {
+pub(crate) enum BindMode {
     /// It must.
     Present,
     /// It may come later. Until then the socket receives nothing.
@@ -63,14 +63,14 @@ pub(crate) enum Address {
 
 /// Binds an even port and its neighbour, non-blocking and without address sharing, so that two
 /// legs can never get the same port.
-pub(crate) fn bind_pair(local: IpAddr, port: u16, is: Address) -> Result<Pair, BindFailure> {
-    Ok(Pair {
+pub(crate) fn bind_pair(local: IpAddr, port: u16, is: BindMode) -> Result<RtpSockets, BindFailure> {
+    Ok(RtpSockets {
         rtp: bind(local, port, is)?,
         rtcp: bind(local, port.saturating_add(1), is)?,
     })
 }
 
-fn bind(local: IpAddr, port: u16, is: Address) -> Result<UdpSocket, BindFailure> {
+fn bind(local: IpAddr, port: u16, is: BindMode) -> Result<UdpSocket, BindFailure> {
     let address = SocketAddr::new(local, port);
     let open = || {
         let socket = Socket::new(
@@ -85,9 +85,9 @@ fn bind(local: IpAddr, port: u16, is: Address) -> Result<UdpSocket, BindFailure>
         };
         stamp_arrivals(&socket)?;
         match (is, local) {
-            (Address::Present, _) => {}
-            (Address::Expected, IpAddr::V4(_)) => socket.set_freebind_v4(true)?,
-            (Address::Expected, IpAddr::V6(_)) => socket.set_freebind_v6(true)?,
+            (BindMode::Present, _) => {}
+            (BindMode::Expected, IpAddr::V4(_)) => socket.set_freebind_v4(true)?,
+            (BindMode::Expected, IpAddr::V6(_)) => socket.set_freebind_v6(true)?,
         }
         socket.bind(&address.into())?;
         Ok(socket.into())
@@ -228,11 +228,12 @@ impl ReceiveBatch {
         &mut self,
         count: usize,
     ) -> impl Iterator<Item = (&mut [u8], SocketAddr)> {
-        self.aged(count).map(|(bytes, source, _)| (bytes, source))
+        self.datagrams_with_age(count)
+            .map(|(bytes, source, _)| (bytes, source))
     }
 
     /// The same, with how long each datagram has waited to be read.
-    pub(crate) fn aged(
+    pub(crate) fn datagrams_with_age(
         &mut self,
         count: usize,
     ) -> impl Iterator<Item = (&mut [u8], SocketAddr, Duration)> {
@@ -420,7 +421,7 @@ impl Waker {
         // SAFETY: no pointers; the result is checked before use.
         let raw = unsafe { libc::eventfd(0, libc::EFD_NONBLOCK | libc::EFD_CLOEXEC) };
         Ok(Self {
-            descriptor: own(raw)?,
+            descriptor: owned_fd(raw)?,
             woken: AtomicBool::new(false),
             stopping: AtomicBool::new(false),
         })
@@ -444,7 +445,7 @@ impl Waker {
     }
 
     /// True after `stop` was called.
-    pub(crate) fn stopping(&self) -> bool {
+    pub(crate) fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Acquire)
     }
 
@@ -476,7 +477,7 @@ impl Poller {
         let raw = unsafe { libc::epoll_create1(libc::EPOLL_CLOEXEC) };
         let nothing = libc::epoll_event { events: 0, u64: 0 };
         Ok(Self {
-            descriptor: own(raw)?,
+            descriptor: owned_fd(raw)?,
             ready: vec![nothing; limits::POLL_EVENTS],
         })
     }
@@ -542,7 +543,7 @@ impl Poller {
 }
 
 /// Takes a descriptor that a system call has just made.
-pub(crate) fn own(raw: RawFd) -> io::Result<OwnedFd> {
+pub(crate) fn owned_fd(raw: RawFd) -> io::Result<OwnedFd> {
     if raw < 0 {
         return Err(io::Error::last_os_error());
     }
@@ -555,10 +556,10 @@ mod tests {
     use super::*;
     use std::net::{Ipv4Addr, Ipv6Addr};
 
-    fn free(local: IpAddr) -> Pair {
+    fn free(local: IpAddr) -> RtpSockets {
         (31_700..32_700)
             .step_by(2)
-            .find_map(|port| bind_pair(local, port, Address::Present).ok())
+            .find_map(|port| bind_pair(local, port, BindMode::Present).ok())
             .expect("a free pair")
     }
 
@@ -612,7 +613,10 @@ mod tests {
             pair.rtp.send_to(b"x", to).expect("sent");
             std::thread::sleep(waits);
             let count = receive.receive(&pair.rtcp);
-            let ages: Vec<Duration> = receive.aged(count).map(|(_, _, age)| age).collect();
+            let ages: Vec<Duration> = receive
+                .datagrams_with_age(count)
+                .map(|(_, _, age)| age)
+                .collect();
             assert_eq!(ages.len(), 1);
             ages[0]
         };
@@ -651,9 +655,9 @@ mod tests {
         assert_eq!(poller.token(0), Some(7));
         waker.clear();
         assert_eq!(poller.wait(Duration::ZERO), 0);
-        assert!(!waker.stopping());
+        assert!(!waker.is_stopping());
         waker.stop();
         assert_eq!(poller.wait(Duration::ZERO), 1, "the next one counts again");
-        assert!(waker.stopping());
+        assert!(waker.is_stopping());
     }
 }

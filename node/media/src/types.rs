@@ -38,7 +38,7 @@ pub struct PlayToken(pub u64);
 
 /// How much a leg needs its ports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Need {
+pub enum PortPriority {
     /// It leaves the last ports of an address to others.
     Ordinary,
     /// It belongs to an emergency call, or to a call that was up already: it gets the last ports too.
@@ -56,7 +56,7 @@ pub struct OpenLeg {
 
 /// The hosts that a leg exchanges audio with. Ports are learnt from packets, hosts never are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reach {
+pub enum AllowedHosts {
     /// The host in the phone's SDP and the host that signals the leg.
     Described,
     /// The same, but another host than the signalling one gets a few seconds of audio only, until it
@@ -71,7 +71,7 @@ pub enum Reach {
 
 /// How keys travel between the engine and a far end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Keys {
+pub enum DtmfTransport {
     /// As telephone events, where these are agreed (RFC 4733).
     #[default]
     Events,
@@ -89,7 +89,7 @@ pub struct LegMedia {
     /// The host that signals the leg. Behind a NAT it differs from the host in the SDP.
     pub signalling: Option<IpAddr>,
     /// The hosts that audio is exchanged with.
-    pub reach: Reach,
+    pub reach: AllowedHosts,
     /// True while we may send. False while the phone holds us (it sent `a=sendonly` or
     /// `inactive`).
     pub send: bool,
@@ -108,7 +108,7 @@ pub struct LegMedia {
     /// Steps a second in which events say how long they last: 8,000 or, with Opus, often 48,000.
     pub dtmf_clock_rate: u32,
     /// How keys travel.
-    pub keys: Keys,
+    pub keys: DtmfTransport,
     /// Length of the packets we originate, in milliseconds; rounded to 10…60 in steps of 5.
     pub ptime_ms: u16,
     /// True while the far end sends and takes fax in the place of sound, as datagrams of UDPTL (ITU-T
@@ -140,14 +140,14 @@ impl LegMedia {
     }
 
     /// True if the engine can send keys to the far end.
-    pub(crate) fn takes_digits(&self) -> bool {
-        self.dtmf_payload_type.is_some() || self.keys == Keys::Tones
+    pub(crate) fn can_send_dtmf(&self) -> bool {
+        self.dtmf_payload_type.is_some() || self.keys == DtmfTransport::Tones
     }
 
     /// True if the far end gets the keys that its peer sends as tones in another way, and so must
     /// not hear the tones.
-    pub(crate) fn spares_tones(&self) -> bool {
-        self.dtmf_payload_type.is_some() || self.keys == Keys::Signalled
+    pub(crate) fn suppresses_inband_dtmf(&self) -> bool {
+        self.dtmf_payload_type.is_some() || self.keys == DtmfTransport::Signalled
     }
 
     /// Media in both directions, with a phone that signals from the host of its audio: the payload
@@ -156,7 +156,7 @@ impl LegMedia {
         Self {
             remote: Some(remote),
             signalling: Some(remote.ip()),
-            reach: Reach::Described,
+            reach: AllowedHosts::Described,
             send: true,
             receive: true,
             codec,
@@ -165,7 +165,7 @@ impl LegMedia {
             dtmf_payload_type: Some(101),
             dtmf_own_type: Some(101),
             dtmf_clock_rate: codec.clock_rate(),
-            keys: Keys::Events,
+            keys: DtmfTransport::Events,
             ptime_ms: 20,
             fax: false,
             goes_on: false,

@@ -17,13 +17,13 @@ use crossbeam_channel::{Receiver, Sender, TrySendError};
 
 use crate::command::Command;
 use crate::ebpf::KernelRelay;
-use crate::event::{Event, LegStats, Totals};
-use crate::leg::{Leg, Rules, Sound};
+use crate::event::{Event, LegStats, MediaTotals};
+use crate::leg::{Leg, LegSettings, OffloadPacket};
 use crate::limits;
-use crate::load::Meter;
+use crate::load::LoadMeter;
 use crate::player::Player;
 use crate::rtcp::NtpClock;
-use crate::schedule::Schedule;
+use crate::schedule::TimerWheel;
 use crate::socket::{Poller, ReceiveBatch, SendBatch, Waker};
 use crate::types::{EngineConfig, LegKey};
 
@@ -35,7 +35,7 @@ const WAKE: u64 = u64::MAX;
 const NICE: i32 = -10;
 
 /// Everything a worker is built from.
-pub(crate) struct Parts {
+pub(crate) struct WorkerParts {
     pub(crate) number: usize,
     pub(crate) config: EngineConfig,
     pub(crate) inbox: Receiver<Command>,
@@ -70,7 +70,7 @@ pub(crate) struct WorkerTotals {
 }
 
 impl WorkerTotals {
-    fn pairs<'a>(&'a self, totals: &'a mut Totals) -> [(&'a AtomicU64, &'a mut u64); 17] {
+    fn pairs<'a>(&'a self, totals: &'a mut MediaTotals) -> [(&'a AtomicU64, &'a mut u64); 17] {
         [
             (&self.legs, &mut totals.legs),
             (&self.legs_mixed, &mut totals.legs_mixed),
@@ -100,7 +100,7 @@ impl WorkerTotals {
         }
     }
 
-    pub(crate) fn add_to(&self, sum: &mut Totals) {
+    pub(crate) fn add_to(&self, sum: &mut MediaTotals) {
         for (ours, place) in self.pairs(sum) {
             *place += ours.load(Ordering::Relaxed);
         }
@@ -108,12 +108,12 @@ impl WorkerTotals {
 
     /// True while the kernel relays packets that do not wake the worker. If it is false after a command was queued,
     /// the worker finds that command before it sleeps with an open lane.
-    pub(crate) fn has_open_lanes(&self) -> bool {
+    pub(crate) fn has_offloads(&self) -> bool {
         fence(Ordering::SeqCst);
         self.legs_in_kernel.load(Ordering::Relaxed) > 0
     }
 
-    fn publish(&self, tally: &mut Totals) {
+    fn publish(&self, tally: &mut MediaTotals) {
         for (ours, value) in self.pairs(tally) {
             ours.store(*value, Ordering::Relaxed);
         }
@@ -122,18 +122,18 @@ impl WorkerTotals {
 }
 
 /// Where a leg's events and counts go.
-pub(crate) struct Sink {
+pub(crate) struct LegEventSink {
     events: Sender<Event>,
     backlog: VecDeque<Event>,
-    pub(crate) tally: Totals,
+    pub(crate) tally: MediaTotals,
 }
 
-impl Sink {
+impl LegEventSink {
     fn new(events: Sender<Event>) -> Self {
         Self {
             events,
             backlog: VecDeque::new(),
-            tally: Totals::default(),
+            tally: MediaTotals::default(),
         }
     }
 
@@ -166,7 +166,7 @@ impl Sink {
 }
 
 /// Starts a worker's thread.
-pub(crate) fn spawn(parts: Parts) -> io::Result<JoinHandle<()>> {
+pub(crate) fn spawn(parts: WorkerParts) -> io::Result<JoinHandle<()>> {
     let poller = Poller::new()?;
     poller.add_waker(&parts.waker, WAKE)?;
     let name = format!("media-{}", parts.number);
@@ -185,7 +185,7 @@ pub(crate) fn spawn(parts: Parts) -> io::Result<JoinHandle<()>> {
 }
 
 pub(crate) struct Worker {
-    rules: Rules,
+    rules: LegSettings,
     gather: Duration,
     /// The last round has left no socket unread.
     is_calm: bool,
@@ -196,7 +196,7 @@ pub(crate) struct Worker {
     legs: Vec<Option<Box<Leg>>>,
     free: Vec<usize>,
     slots: HashMap<LegKey, usize>,
-    schedule: Schedule,
+    schedule: TimerWheel,
     /// The leg whose tick is being handled.
     ticking: Option<usize>,
     clock: NtpClock,
@@ -205,12 +205,12 @@ pub(crate) struct Worker {
     check_turn: usize,
     receive: ReceiveBatch,
     send: SendBatch,
-    sink: Sink,
+    sink: LegEventSink,
 }
 
 impl Worker {
     /// A worker without a thread, whose time begins at `start`.
-    pub(crate) fn simulated(parts: Parts, start: Instant) -> io::Result<Self> {
+    pub(crate) fn simulated(parts: WorkerParts, start: Instant) -> io::Result<Self> {
         let poller = Poller::new()?;
         poller.add_waker(&parts.waker, WAKE)?;
         let mut worker = Self::new(parts, poller, start);
@@ -219,14 +219,14 @@ impl Worker {
     }
 
     /// A round at a simulated time. It does not wait.
-    pub(crate) fn round_at(&mut self, now: Instant) {
+    pub(crate) fn step_at(&mut self, now: Instant) {
         let ready = self.poller.wait(Duration::ZERO);
         self.serve(ready, now);
         self.totals.publish(&mut self.sink.tally);
     }
 
-    fn new(parts: Parts, poller: Poller, now: Instant) -> Self {
-        let Parts {
+    fn new(parts: WorkerParts, poller: Poller, now: Instant) -> Self {
+        let WorkerParts {
             config,
             inbox,
             waker,
@@ -236,7 +236,7 @@ impl Worker {
             kernel,
             ..
         } = parts;
-        let rules = Rules {
+        let rules = LegSettings {
             latch_packets: config.latch_packets,
             no_audio_after: config.no_audio_after,
             in_doubt,
@@ -253,21 +253,21 @@ impl Worker {
             legs: Vec::new(),
             free: Vec::new(),
             slots: HashMap::new(),
-            schedule: Schedule::new(now),
+            schedule: TimerWheel::new(now),
             ticking: None,
             clock: NtpClock::new(),
             next_slow: now + limits::SLOW_ROUND,
             check_turn: 0,
             receive: ReceiveBatch::new(),
             send: SendBatch::new(),
-            sink: Sink::new(events),
+            sink: LegEventSink::new(events),
         }
     }
 
     fn run(mut self) {
         let mut crashes = strowger_supervisor::Crashes::default();
-        let mut meter = Meter::start(Instant::now());
-        while !self.waker.stopping() {
+        let mut meter = LoadMeter::start(Instant::now());
+        while !self.waker.is_stopping() {
             let round = AssertUnwindSafe(|| self.round());
             if catch_unwind(round).is_err() {
                 self.sink.tally.panics += 1;
@@ -309,7 +309,7 @@ impl Worker {
     /// tick. Phones send at multiples of that, so all packets of a phone wait equally long.
     fn gathers_until(&self, now: Instant) -> Instant {
         if self.slots.len() >= limits::CROWDED_LEGS && !self.gather.is_zero() && self.is_calm {
-            self.schedule.time_of(self.schedule.soon(now))
+            self.schedule.time_of(self.schedule.next_tick(now))
         } else {
             now + self.gather
         }
@@ -340,10 +340,10 @@ impl Worker {
         self.run_ticks(now);
         if now >= self.next_slow {
             self.next_slow = now + limits::SLOW_ROUND;
-            self.watch_lanes(now);
+            self.check_offloads(now);
             let mut mixed = 0;
             for leg in self.legs.iter_mut().flatten() {
-                leg.slow(now, &self.rules, &self.clock, &mut self.sink);
+                leg.housekeep(now, &self.rules, &self.clock, &mut self.sink);
                 mixed += u64::from(leg.mix.is_some());
             }
             self.sink.tally.legs_mixed = mixed;
@@ -359,11 +359,11 @@ impl Worker {
             let Some(Some(leg)) = self.legs.get_mut(slot) else {
                 continue;
             };
-            let (background, peer) = (leg.pause(now), leg.peer);
+            let (background, peer) = (leg.poll_dtx(now), leg.peer);
             if let Some(peer) = peer
                 && let Ok([Some(leg), Some(other)]) = self.legs.get_disjoint_mut([slot, peer])
             {
-                other.hear_pause(leg, background);
+                other.set_comfort_noise(leg, background);
                 other.update_ringback(leg, now);
                 self.schedule_slot(peer, now);
             }
@@ -382,7 +382,9 @@ impl Worker {
         } else {
             self.next_slow.saturating_duration_since(now)
         };
-        self.schedule.wait(now).map_or(slow, |tick| tick.min(slow))
+        self.schedule
+            .until_next_tick(now)
+            .map_or(slow, |tick| tick.min(slow))
     }
 
     fn read(&mut self, token: u64, now: Instant) {
@@ -394,7 +396,7 @@ impl Worker {
             return;
         }
         for _ in 0..limits::BATCHES_PER_ROUND {
-            self.close_lane(slot);
+            self.stop_offload(slot);
             let Some(Some(leg)) = self.legs.get(slot) else {
                 return;
             };
@@ -424,13 +426,13 @@ impl Worker {
             .get(slot)
             .and_then(Option::as_ref)
             .and_then(|leg| leg.peer);
-        let datagrams = receive.aged(count);
+        let datagrams = receive.datagrams_with_age(count);
         // The wait for this round is no jitter of the network.
         let came = |age: Duration| now.checked_sub(age.min(limits::TICK)).unwrap_or(now);
         if let Some(peer) = peer
             && let Ok([Some(leg), Some(other)]) = legs.get_disjoint_mut([slot, peer])
         {
-            let (phone, mut last) = (leg.phone(), None);
+            let (phone, mut last) = (leg.latched_source(), None);
             for (bytes, source, age) in datagrams {
                 let Some(received) = leg.receive(bytes, source, came(age), rules, clock, sink)
                 else {
@@ -441,21 +443,21 @@ impl Worker {
                     leg.stale_dropped += 1;
                     sink.tally.stale_dropped += 1;
                 } else {
-                    for one in leg.lost_before(&received).iter().chain([&received]) {
-                        leg.mix_in(one, age, now);
+                    for one in leg.fec_packet(&received).iter().chain([&received]) {
+                        leg.feed_mixes(one, age, now);
                         other.send(leg, one, now, rules, send, sink);
                     }
-                    last = Sound::of(&received);
+                    last = OffloadPacket::from_received(&received);
                 }
             }
-            if leg.phone() != phone {
-                other.close_lane(leg, now, sink);
+            if leg.latched_source() != phone {
+                other.stop_offload(leg, now, sink);
             }
             // A packet that the firewall has refused must not be followed by others that go past it.
             if other.flush(send, sink)
                 && let Some(last) = last
             {
-                leg.open_lane(other, last, now, rules, sink);
+                leg.start_offload(other, last, now, rules, sink);
             }
         } else if let Some(Some(leg)) = legs.get_mut(slot) {
             for (bytes, source, age) in datagrams {
@@ -466,8 +468,8 @@ impl Worker {
                 if let Some(received) = received
                     && !received.is_stale(age)
                 {
-                    for one in leg.lost_before(&received).iter().chain([&received]) {
-                        leg.mix_in(one, age, now);
+                    for one in leg.fec_packet(&received).iter().chain([&received]) {
+                        leg.feed_mixes(one, age, now);
                     }
                 }
             }
@@ -475,17 +477,17 @@ impl Worker {
     }
 
     fn read_reports(&mut self, slot: usize, now: Instant) {
-        self.note_lanes(slot);
+        self.sync_offloads(slot);
         let Some(Some(leg)) = self.legs.get_mut(slot) else {
             return;
         };
         let count = self.receive.receive(&leg.sockets.rtcp);
-        if leg.has_browser() {
+        if leg.is_webrtc() {
             return;
         }
         for (bytes, source) in self.receive.datagrams(count) {
-            if let Some(bytes) = leg.open(bytes, source, now, &mut self.sink) {
-                leg.receive_report(bytes, source, now, &self.clock, &mut self.sink);
+            if let Some(bytes) = leg.unprotect_rtp(bytes, source, now, &mut self.sink) {
+                leg.receive_rtcp(bytes, source, now, &self.clock, &mut self.sink);
             }
         }
     }
@@ -497,7 +499,7 @@ impl Worker {
             Command::Configure(key, media) => {
                 self.on(key, |leg, sink| leg.configure(media, now, sink));
             }
-            Command::Browser(key, agreed) => self.on(key, |leg, _| leg.connect_browser(&agreed)),
+            Command::Browser(key, agreed) => self.on(key, |leg, _| leg.connect_webrtc(&agreed)),
             Command::Bridge(a, b) => self.bridge(a, b),
             Command::Unbridge(key) => {
                 if let Some(slot) = self.slot(key) {
@@ -513,10 +515,14 @@ impl Worker {
                 self.schedule_leg(key, now);
             }
             Command::Protect(key, protection) => {
-                self.on(key, |leg, _| leg.protect(protection));
+                self.on(key, |leg, _| leg.set_srtp(protection));
             }
-            Command::Recall(key, rollovers) => self.on(key, |leg, _| leg.recall(rollovers)),
-            Command::KeepAudio(key, jitter) => self.on(key, |leg, _| leg.keep_audio(jitter)),
+            Command::Recall(key, rollovers) => {
+                self.on(key, |leg, _| leg.restore_rollovers(rollovers))
+            }
+            Command::KeepAudio(key, jitter) => {
+                self.on(key, |leg, _| leg.attach_jitter_buffer(jitter))
+            }
             Command::Play(key, playback) => {
                 self.on(key, |leg, sink| leg.play(Player::new(playback), sink));
                 self.schedule_leg(key, now);
@@ -536,7 +542,9 @@ impl Worker {
                 self.schedule_leg(key, now);
             }
             Command::Amd(key, phase) => self.on(key, |leg, _| leg.start_amd(phase, now)),
-            Command::HoldCodes(key, is_on) => self.on(key, |leg, _| leg.hold_codes(is_on)),
+            Command::HoldCodes(key, is_on) => {
+                self.on(key, |leg, _| leg.intercept_feature_codes(is_on))
+            }
             Command::Close(key) => {
                 if let Some(slot) = self.slot(key) {
                     self.close(slot, now);
@@ -550,7 +558,7 @@ impl Worker {
         let Some(slot) = self.slot(key) else {
             return;
         };
-        self.note_lanes(slot);
+        self.sync_offloads(slot);
         if let Some(Some(leg)) = self.legs.get(slot) {
             // If the caller stopped waiting, nobody needs the answer.
             let _ = reply.try_send(leg.stats());
@@ -561,11 +569,11 @@ impl Worker {
         self.slots.get(&key).copied()
     }
 
-    fn on(&mut self, key: LegKey, act: impl FnOnce(&mut Leg, &mut Sink)) {
+    fn on(&mut self, key: LegKey, act: impl FnOnce(&mut Leg, &mut LegEventSink)) {
         let Some(slot) = self.slot(key) else {
             return;
         };
-        self.close_lanes(slot);
+        self.stop_offloads(slot);
         if let Some(Some(leg)) = self.legs.get_mut(slot) {
             act(leg, &mut self.sink);
         }
@@ -621,7 +629,7 @@ impl Worker {
         let Some(mut leg) = self.take(slot) else {
             return;
         };
-        leg.report(true, now, &self.clock);
+        leg.send_rtcp(true, now, &self.clock);
         let (key, stats) = (leg.key, leg.stats());
         // Close the sockets and free the ports before `Closed` is reported.
         drop(leg);
@@ -654,11 +662,11 @@ impl Worker {
     }
 
     fn end_relay_to(&mut self, slot: usize) {
-        self.close_lanes(slot);
+        self.stop_offloads(slot);
         let Some(Some(leg)) = self.legs.get_mut(slot) else {
             return;
         };
-        leg.ends_hearing();
+        leg.on_unbridge();
         if let Some(from) = leg.relayed_from.take()
             && let Some(Some(other)) = self.legs.get_mut(from)
         {
@@ -678,26 +686,26 @@ impl Worker {
             && leg.due.is_none()
             && leg.has_frames()
         {
-            leg.ends_pause(now);
-            let due = self.schedule.soon(now);
+            leg.resume_output(now);
+            let due = self.schedule.next_tick(now);
             leg.due = Some(due);
-            self.schedule.enter(slot, due, now);
+            self.schedule.insert(slot, due, now);
         }
     }
 
     fn run_ticks(&mut self, now: Instant) {
-        if let Some(slots) = self.schedule.start_anew(now) {
-            let due = self.schedule.soon(now);
+        if let Some(slots) = self.schedule.skip_missed_ticks(now) {
+            let due = self.schedule.next_tick(now);
             for slot in slots {
                 if let Some(Some(leg)) = self.legs.get_mut(slot)
                     && let Some(before) = leg.due
                 {
                     if before < due {
-                        leg.stalled();
+                        leg.on_stall();
                     }
                     let due = before.max(due);
                     leg.due = Some(due);
-                    self.schedule.enter(slot, due, now);
+                    self.schedule.insert(slot, due, now);
                 }
             }
         }
@@ -720,9 +728,9 @@ impl Worker {
         leg.tick(due, now, &self.rules, &mut self.send, &mut self.sink);
         leg.flush(&mut self.send, &mut self.sink);
         self.ticking = None;
-        leg.due = leg.has_frames().then(|| tick + leg.period());
+        leg.due = leg.has_frames().then(|| tick + leg.frame_ticks());
         if let Some(due) = leg.due {
-            self.schedule.enter_again(slot, due);
+            self.schedule.reinsert(slot, due);
         }
     }
 
@@ -734,17 +742,17 @@ impl Worker {
         if let Some(slot) = self.ticking.take()
             && let Some(Some(leg)) = self.legs.get_mut(slot)
         {
-            leg.abandon(&mut self.sink);
+            leg.abort_output(&mut self.sink);
         }
         self.schedule.clear();
-        let soon = self.schedule.soon(now);
+        let soon = self.schedule.next_tick(now);
         for (slot, leg) in self.legs.iter_mut().enumerate() {
             let Some(leg) = leg else { continue };
             leg.due = leg
                 .has_frames()
                 .then(|| leg.due.map_or(soon, |due| due.max(soon)));
             if let Some(due) = leg.due {
-                self.schedule.enter(slot, due, now);
+                self.schedule.insert(slot, due, now);
             }
         }
     }
@@ -758,7 +766,7 @@ mod tests {
     #[test]
     fn events_wait_in_order_and_the_overflow_is_counted() {
         let (sender, receiver) = bounded(2);
-        let mut sink = Sink::new(sender);
+        let mut sink = LegEventSink::new(sender);
         let event = |n: u128| Event::AudioBack { leg: LegKey(n) };
         let room = 2 + u128::try_from(limits::EVENT_BACKLOG).expect("small");
         for n in 0..room + 3 {

@@ -7,15 +7,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strowger_api::Alarm;
-use strowger_delivery::email::{Letter, Way};
+use strowger_delivery::email::{OutboundEmail, SmtpSender};
 use strowger_platform::alarms::Severity;
-use strowger_platform::config::Mail;
+use strowger_platform::config::MailConfig;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
 
 use crate::limits;
-use crate::voicemail::rest;
+use crate::voicemail::retry_delay;
 
 /// The key of the alarm that notifications cannot be sent.
 const FAILURE: &str = "alarm mail";
@@ -24,9 +24,10 @@ const FAILURE: &str = "alarm mail";
 type Alarms = BTreeMap<(String, String, String), Alarm>;
 
 /// Sends one message for all alarms that were raised or cleared since the last one.
-pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
+pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
     let mail = mail.filter(|mail| !mail.alarms_to.is_empty());
-    let Some((way, mail)) = mail.and_then(|mail| Some((Way::of(&mail)?, mail))) else {
+    let Some((way, mail)) = mail.and_then(|mail| Some((SmtpSender::from_config(&mail)?, mail)))
+    else {
         return;
     };
     let (mut reported, mut failures) = (Alarms::new(), 0);
@@ -42,13 +43,13 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
         let active = context.alarms(&AccessScope::Everything).into_iter();
         let mut active: Alarms = active.map(|alarm| (key(&alarm), alarm)).collect();
         active.retain(|key, alarm| alarm.acknowledged_by.is_none() || reported.contains_key(key));
-        if context.cluster.leader() != Some(context.cluster.node()) && !context.is_cut_off() {
+        if context.cluster.leader() != Some(context.cluster.node()) && !context.is_partitioned() {
             // A follower only reports the end of what it has reported itself.
             active.retain(|key, _| reported.contains_key(key));
         }
         if let Some((summary, text)) = describe_changes(&reported, &active) {
             let (name, node) = (context.cluster.name(), context.cluster.node());
-            let letter = Letter {
+            let letter = OutboundEmail {
                 to: &mail.alarms_to,
                 id: format!("alarm.{node}.{}", context.now().0),
                 subject: format!("[{name}, node {node}] {summary}"),
@@ -64,7 +65,7 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
                     what,
                     next,
                 );
-                tokio::time::sleep(rest(failures)).await;
+                tokio::time::sleep(retry_delay(failures)).await;
                 failures += 1;
                 continue;
             }

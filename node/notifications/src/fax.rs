@@ -8,25 +8,25 @@ use strowger_core::fax::{FaxChange, FaxMailRow};
 use strowger_core::operations::restore_hold::HeldWork;
 use strowger_core::state::State;
 use strowger_core::state::command::Command;
-use strowger_delivery::email::{Enclosed, Letter, Way};
+use strowger_delivery::email::{EmailAttachment, OutboundEmail, SmtpSender};
 use strowger_platform::alarms::Severity;
-use strowger_platform::config::Mail;
+use strowger_platform::config::MailConfig;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
-use strowger_service::crm::customers::reading;
+use strowger_service::crm::customers::read_blocking;
 use tokio::time::Instant;
 
 use crate::limits;
-use crate::voicemail::rest;
+use crate::voicemail::retry_delay;
 
 const ALARM: &str = "fax";
 
 /// Mails received faxes while this node leads.
-pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
-    let way = mail.as_ref().and_then(Way::of);
+pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
+    let way = mail.as_ref().and_then(SmtpSender::from_config);
     // Failures and next attempt, by fax.
     let mut backoff = BTreeMap::<u64, (u32, Instant)>::new();
-    let leads = || context.cluster.leads_up_to_date() && context.cluster.lease_valid();
+    let leads = || context.cluster.is_caught_up_leader() && context.cluster.lease_valid();
     loop {
         backoff.retain(|id, _| leads() && context.state.read().fax_mail.contains_key(id));
         if backoff.is_empty() {
@@ -55,7 +55,10 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
                 context
                     .conditions
                     .raise(code::FAX_MAIL, ALARM, Severity::Warning, what, remedy);
-                backoff.insert(fax.id.0, (failures + 1, Instant::now() + rest(failures)));
+                backoff.insert(
+                    fax.id.0,
+                    (failures + 1, Instant::now() + retry_delay(failures)),
+                );
             }
         }
     }
@@ -71,7 +74,11 @@ fn due(state: &State) -> impl Iterator<Item = &FaxMailRow> {
 }
 
 /// A deleted fax, or one whose line has no `email` any more, is just taken off the list.
-async fn deliver(context: &NodeContext, way: Option<&Way>, fax: &FaxMailRow) -> Result<(), String> {
+async fn deliver(
+    context: &NodeContext,
+    way: Option<&SmtpSender>,
+    fax: &FaxMailRow,
+) -> Result<(), String> {
     let (id, index) = (fax.id, context.state.read().meta.index);
     let to = context
         .state
@@ -81,7 +88,7 @@ async fn deliver(context: &NodeContext, way: Option<&Way>, fax: &FaxMailRow) -> 
         .unwrap_or_default();
     // Stored rows lag behind the state in memory.
     context.cluster.wait_applied(index).await;
-    let stored = reading(context, move |rows| {
+    let stored = read_blocking(context, move |rows| {
         let content = read::message(
             rows,
             MessageId {
@@ -106,13 +113,13 @@ async fn deliver(context: &NodeContext, way: Option<&Way>, fax: &FaxMailRow) -> 
         } else {
             row.party.address.as_str()
         };
-        let letter = Letter {
+        let letter = OutboundEmail {
             to: &to,
             id: format!("{id}.{}", row.started_at.0),
             subject: format!("{}, from {sender}", row.subject),
             text: format!("New fax for {} from {sender}.\n{warning}\n", fax.line),
         };
-        let pdf = Enclosed {
+        let pdf = EmailAttachment {
             name: format!("{id}.pdf"),
             kind: "application/pdf",
             bytes,
@@ -124,7 +131,7 @@ async fn deliver(context: &NodeContext, way: Option<&Way>, fax: &FaxMailRow) -> 
     let mailed = Command::Fax(fax.tenant.clone(), FaxChange::Mailed(id));
     context
         .commands
-        .propose_twice(&mailed, limits::COMMIT_DEADLINE)
+        .propose_with_retry(&mailed, limits::COMMIT_DEADLINE)
         .await
         .map(drop)
         .map_err(|error| error.to_string())

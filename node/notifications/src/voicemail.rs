@@ -18,12 +18,12 @@ use lettre::message::{Attachment, Mailbox, MultiPart, SinglePart};
 use lettre::{Address, Message};
 use strowger_core::ids::RecordingId;
 use strowger_core::ivr::speech::Language;
-use strowger_core::state::command::{Command, MessageChange};
-use strowger_core::voicemail::mailbox::{MessageKey, MessageRow};
-use strowger_delivery::email::way;
+use strowger_core::state::command::{Command, VoicemailChange};
+use strowger_core::voicemail::mailbox::{VoicemailKey, VoicemailRow};
+use strowger_delivery::email::smtp_settings;
 use strowger_media::Clip;
 use strowger_platform::alarms::Severity;
-use strowger_platform::config::Mail;
+use strowger_platform::config::MailConfig;
 use strowger_platform::fault::code;
 use strowger_platform::mail_server::Server;
 use strowger_recording::layout::Layout;
@@ -38,7 +38,7 @@ const ALARM: &str = "mail";
 /// A message that is to be sent.
 #[derive(Clone, Debug)]
 struct Due {
-    row: MessageRow,
+    row: VoicemailRow,
     to: String,
     /// The language of the mailbox.
     language: Language,
@@ -55,12 +55,12 @@ struct Tried {
     is_sent: bool,
 }
 
-type AllTried = BTreeMap<MessageKey, Tried>;
+type AllTried = BTreeMap<VoicemailKey, Tried>;
 
 /// Sends messages for ever, as long as this node leads. Without a mail server it raises the alarm if there are
 /// some to be sent.
-pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
-    let way = mail.as_ref().and_then(way);
+pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
+    let way = mail.as_ref().and_then(smtp_settings);
     context.without_mail.store(way.is_none(), Ordering::Relaxed);
     let post = Post { context, way };
     let mut tried = AllTried::new();
@@ -69,7 +69,7 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
     loop {
         if tried.is_empty() {
             post.context
-                .until(|state| state.messages_to_mail().next().is_some())
+                .until(|state| state.voicemails_to_email().next().is_some())
                 .await;
         }
         every.tick().await;
@@ -97,7 +97,7 @@ impl Post {
     /// leaders have sent.
     fn next_due(&self, tried: &mut AllTried) -> Option<Due> {
         let cluster = &self.context.cluster;
-        if !cluster.leads_up_to_date() {
+        if !cluster.is_caught_up_leader() {
             tried.clear();
             return None;
         }
@@ -107,16 +107,16 @@ impl Post {
         let (now, clock) = (self.context.now(), Instant::now());
         let state = self.context.state.read();
         let ages = limits::MAIL_AGE_MIN_MS..limits::MAIL_AGE_MAX_MS;
-        let is_ripe = |row: &MessageRow| {
+        let is_ripe = |row: &VoicemailRow| {
             let age = row.ended_at.map(|end| now.since(end));
             row.is_to_mail && age.is_some_and(|age| ages.contains(&age))
         };
         tried.retain(|key, _| state.messages.get(key).is_some_and(is_ripe));
-        let rests = |row: &MessageRow| {
+        let rests = |row: &VoicemailRow| {
             let before = tried.get(&row.key());
             before.is_some_and(|before| before.next > clock)
         };
-        let mut due = state.messages_to_mail();
+        let mut due = state.voicemails_to_email();
         let (row, to) = due.find(|(row, _)| is_ripe(row) && !rests(row))?;
         let mailbox = (row.tenant.clone(), row.mailbox.clone());
         Some(Due {
@@ -141,7 +141,7 @@ impl Post {
             Ok(()) => (0, limits::MAIL_LOOK),
             Err(why) => {
                 self.tell(due, why);
-                (failed.saturating_add(1), rest(failed))
+                (failed.saturating_add(1), retry_delay(failed))
             }
         };
         let one = Tried {
@@ -173,16 +173,16 @@ impl Post {
         if layout.parts.is_empty() {
             return Err("no reachable node has the audio".to_owned());
         }
-        let sound = layout.mixed(&catalog, id, &(0..layout.samples)).await;
+        let sound = layout.mono_audio(&catalog, id, &(0..layout.samples)).await;
         Ok(Clip::from_pcm(sound).to_wav())
     }
 
     /// Notes for all nodes that a message was sent. False if that cannot be committed now.
-    async fn note_sent(&self, row: &MessageRow) -> bool {
+    async fn note_sent(&self, row: &VoicemailRow) -> bool {
         let command = Command::Message {
             tenant: row.tenant.clone(),
             message: row.id,
-            change: MessageChange::Mailed(row.mailbox.clone()),
+            change: VoicemailChange::Mailed(row.mailbox.clone()),
         };
         let noting = self
             .context
@@ -206,7 +206,7 @@ impl Post {
 }
 
 /// The pause before a message is sent again that could not be sent so often before.
-pub(crate) fn rest(failed: u32) -> Duration {
+pub(crate) fn retry_delay(failed: u32) -> Duration {
     let times = 2u32.saturating_pow(failed);
     limits::MAIL_REST
         .saturating_mul(times)
@@ -274,7 +274,7 @@ mod tests {
     use super::*;
 
     fn due() -> Due {
-        let row = MessageRow {
+        let row = VoicemailRow {
             id: RecordingId(77),
             tenant: "t".into(),
             mailbox: "1001".into(),
@@ -332,13 +332,13 @@ mod tests {
     #[tokio::test]
     async fn mail_server_gets_the_message_with_its_sound() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let mail = Mail {
+        let mail = MailConfig {
             server: format!("smtp://{}", listener.local_addr().expect("bound")),
             from: "exchange@example.com".to_owned(),
-            ..Mail::default()
+            ..MailConfig::default()
         };
         let taking = tokio::spawn(take(listener));
-        let (server, from) = way(&mail).expect("valid");
+        let (server, from) = smtp_settings(&mail).expect("valid");
         let letter = letter(&due(), &from, b"RIFF".to_vec()).expect("valid");
         server.send(&letter).await.expect("taken");
         let lines = taking.await.expect("ended");
@@ -371,7 +371,7 @@ mod tests {
 
     #[test]
     fn pauses_grow_up_to_an_hour() {
-        let pauses = [0, 1, 2, 40].map(|failed| rest(failed).as_secs());
+        let pauses = [0, 1, 2, 40].map(|failed| retry_delay(failed).as_secs());
         assert_eq!(pauses, [30, 60, 120, 3_600]);
     }
 }

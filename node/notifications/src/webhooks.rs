@@ -10,20 +10,20 @@ use std::time::Duration;
 use strowger_core::ids::{CallId, NodeId, TenantId, WebhookName};
 use strowger_core::operations::dead_letter::{DeadLetterChange, Delivery};
 use strowger_core::operations::event::{EventRow, event_key, event_position};
-use strowger_core::operations::progress::{Duty, ProgressRow};
+use strowger_core::operations::progress::{ClusterJob, JobCursor};
 use strowger_core::ports::Table;
 use strowger_core::site::WebhookSpec;
 use strowger_core::state::command::Command;
 use strowger_core::state::decode_row;
 use strowger_delivery::dead_letters;
-use strowger_delivery::http_post::{Answer, Message, Post};
+use strowger_delivery::http_post::{WebhookClient, WebhookMessage, WebhookResponse};
 use strowger_platform::alarms::Severity;
 use strowger_platform::egress::signing_key;
 use strowger_platform::fault::code;
-use strowger_platform::http_client::authorities;
+use strowger_platform::http_client::parse_ca_certificates;
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search;
-use strowger_service::security::access_scope::{AccessScope, Watch, event_id};
+use strowger_service::security::access_scope::{AccessScope, EventScopeFilter, event_id};
 use strowger_service::{NodeContext, view};
 use tokio::time::{Instant, MissedTickBehavior, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
@@ -80,7 +80,7 @@ pub async fn run(context: Arc<NodeContext>) {
 /// leaders have come.
 fn hooks(context: &NodeContext) -> Vec<Hook> {
     let cluster = &context.cluster;
-    if !cluster.leads_up_to_date() || !cluster.lease_valid() {
+    if !cluster.is_caught_up_leader() || !cluster.lease_valid() {
         return Vec::new();
     }
     let mut hooks = Vec::new();
@@ -140,7 +140,7 @@ impl Drop for Sender {
 
 impl Sender {
     async fn run(self) {
-        let duty = Duty::Webhook(self.hook.name.clone());
+        let duty = ClusterJob::Webhook(self.hook.name.clone());
         let key = (self.hook.tenant.clone(), duty);
         let begin = {
             let state = self.context.state.read();
@@ -163,7 +163,8 @@ impl Sender {
             has_sent: false,
         };
         let client = self.hook.spec.client.as_ref();
-        let mut watch = client.map(|_| Watch::new(AccessScope::Everything, String::new(), true));
+        let mut watch =
+            client.map(|_| EventScopeFilter::new(AccessScope::Everything, String::new(), true));
         let mut applied = self.context.cluster.applied();
         let mut resent_at = Instant::now();
         loop {
@@ -187,26 +188,29 @@ impl Sender {
         }
     }
 
-    fn post(&self) -> Result<Post, String> {
+    fn post(&self) -> Result<WebhookClient, String> {
         let spec = &self.hook.spec;
         let key = self.hook.secret.as_deref().and_then(signing_key);
         let key = key.ok_or("secret missing; reapply the site file with its secret files")?;
-        let authorities = authorities(spec.authorities.as_deref().unwrap_or_default())?;
+        let authorities = parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default())?;
         let credential = self
             .context
             .credential(&self.hook.tenant, format!("webhook:{}", self.hook.name));
-        Ok(Post::new(&spec.url, key, spec.inside, &authorities).with_credential(credential))
+        Ok(
+            WebhookClient::new(&spec.url, key, spec.inside, &authorities)
+                .with_credential(credential),
+        )
     }
 
     /// Sends the next events. True when there may be more.
     async fn portion(
         &self,
-        post: &Arc<Post>,
+        post: &Arc<WebhookClient>,
         place: &mut Place,
-        watch: &mut Option<Watch>,
+        watch: &mut Option<EventScopeFilter>,
     ) -> bool {
         if let (Some(watch), Some(client)) = (watch.as_mut(), &self.hook.spec.client) {
-            watch.renew(AccessScope::of_client(&self.context.state.read(), client));
+            watch.set_scope(AccessScope::for_client(&self.context.state.read(), client));
         }
         let rows = self.context.cluster.rows();
         let page = rows.scan(Table::Event, &[], Some(&place.at), limits::EVENTS_PER_READ);
@@ -234,20 +238,27 @@ impl Sender {
     }
 
     /// True if this webhook subscribes to the event, and its client may see it.
-    fn is_wanted(&self, key: &[u8], event: &EventRow, watch: Option<&mut Watch>) -> bool {
+    fn is_wanted(
+        &self,
+        key: &[u8],
+        event: &EventRow,
+        watch: Option<&mut EventScopeFilter>,
+    ) -> bool {
         // The watch follows every event, subscribed or not.
         let is_visible = watch.is_none_or(|watch| {
-            let call = ended_call(event).or_else(|| watch.call_of(event));
-            match call.and_then(|call| cdr_search::of_call(&*self.context.cluster.rows(), call)) {
-                Some((_, row)) => watch.sees_by(&row, event),
+            let call = ended_call(event).or_else(|| watch.call_needing_cdr(event));
+            match call
+                .and_then(|call| cdr_search::find_by_call(&*self.context.cluster.rows(), call))
+            {
+                Some((_, row)) => watch.sees_with_cdr(&row, event),
                 None => watch.sees(&self.context.state.read(), event_id(key), event),
             }
         });
-        is_visible && self.hook.spec.wants(&event.kind)
+        is_visible && self.hook.spec.subscribes_to(&event.kind)
     }
 
     /// Sends the dead letters that an operator has queued.
-    async fn resend(&self, post: &Arc<Post>, place: &mut Place) {
+    async fn resend(&self, post: &Arc<WebhookClient>, place: &mut Place) {
         loop {
             let next = {
                 let state = self.context.state.read();
@@ -272,7 +283,7 @@ impl Sender {
             };
             let key = event_key(position.0, position.1);
             match self.deliver(post, &key, event, place).await {
-                Some(Answer::Taken) => {
+                Some(WebhookResponse::Taken) => {
                     let command = Command::DeadLetters(DeadLetterChange::Remove(vec![id]));
                     if self
                         .context
@@ -284,15 +295,15 @@ impl Sender {
                         return;
                     }
                 }
-                Some(Answer::Rejected(_)) => {}
+                Some(WebhookResponse::Rejected(_)) => {}
                 None => return,
             }
         }
     }
 
-    fn message(&self, key: &[u8], event: EventRow) -> Option<Message> {
+    fn message(&self, key: &[u8], event: EventRow) -> Option<WebhookMessage> {
         let record = ended_call(&event)
-            .and_then(|call| cdr_search::of_call(&*self.context.cluster.rows(), call));
+            .and_then(|call| cdr_search::find_by_call(&*self.context.cluster.rows(), call));
         let (index, part) = event_position(key)?;
         // A cluster that was founded from a backup counts its events anew.
         let id = format!("{index}-{part}-{}", event.at.0);
@@ -303,18 +314,18 @@ impl Sender {
         }
         let site = self.context.state.read().site(&self.hook.tenant).cloned();
         let mask = Mask::new(self.hook.spec.shows, site);
-        let body = mask.json(serde_json::to_string(&event).ok()?);
-        Some(Message { id, body })
+        let body = mask.redact_json(serde_json::to_string(&event).ok()?);
+        Some(WebhookMessage { id, body })
     }
 
     /// Sends an event with exponential backoff, until it is accepted or on the dead-letter list.
     async fn deliver(
         &self,
-        post: &Arc<Post>,
+        post: &Arc<WebhookClient>,
         key: &[u8],
         event: EventRow,
         place: &mut Place,
-    ) -> Option<Answer> {
+    ) -> Option<WebhookResponse> {
         let (at, message) = (event.at, self.message(key, event.clone())?);
         let delivery = Delivery::Event {
             webhook: self.hook.name.clone(),
@@ -328,8 +339,8 @@ impl Sender {
             let (post, own) = (Arc::clone(post), message.clone());
             let sent = tokio::task::spawn_blocking(move || post.send(&own)).await;
             let why = match sent.unwrap_or_else(|why| Err(why.to_string())) {
-                Ok(Answer::Taken) => return Some(Answer::Taken),
-                Ok(Answer::Rejected(reason)) => match dead_letters::add(
+                Ok(WebhookResponse::Taken) => return Some(WebhookResponse::Taken),
+                Ok(WebhookResponse::Rejected(reason)) => match dead_letters::add(
                     &self.context,
                     &self.hook.tenant,
                     delivery.clone(),
@@ -337,7 +348,7 @@ impl Sender {
                 )
                 .await
                 {
-                    Ok(()) => return Some(Answer::Rejected(reason)),
+                    Ok(()) => return Some(WebhookResponse::Rejected(reason)),
                     Err(why) => why,
                 },
                 Err(why) => why,
@@ -361,9 +372,9 @@ impl Sender {
         let Some((done, part)) = event_position(&place.at) else {
             return;
         };
-        let command = Command::Progress(ProgressRow {
+        let command = Command::Progress(JobCursor {
             tenant: self.hook.tenant.clone(),
-            duty: Duty::Webhook(self.hook.name.clone()),
+            duty: ClusterJob::Webhook(self.hook.name.clone()),
             done,
             part,
             node: NodeId(self.context.cluster.node()),

@@ -8,9 +8,9 @@ use strowger_core::ids::CampaignName;
 use strowger_core::outbound::task::keys;
 use strowger_core::ports::Table;
 use strowger_core::site::Site;
-use strowger_core::state::command::{Refusal, Reply, TaskChange};
+use strowger_core::state::command::{Rejection, Reply, TaskChange};
 use strowger_service::NodeContext;
-use strowger_service::cluster::quorum::leads;
+use strowger_service::cluster::quorum::is_active_leader;
 use strowger_service::outbound::dnc_repair;
 use tokio::time::{Instant, MissedTickBehavior};
 
@@ -35,7 +35,7 @@ pub(super) async fn run(context: &NodeContext) {
             })
             .await;
         rounds.tick().await;
-        if !leads(context) || dnc_repair::until_checked(context).await.is_err() {
+        if !is_active_leader(context) || dnc_repair::until_checked(context).await.is_err() {
             continue;
         }
         backoff.retain(|_, until| *until > Instant::now());
@@ -45,7 +45,7 @@ pub(super) async fn run(context: &NodeContext) {
             for name in campaigns {
                 let reply =
                     propose(context, &site.tenant, TaskChange::Agentless(name.clone())).await;
-                if let Some(Reply::Refused(Refusal::Conflict(_))) = reply {
+                if let Some(Reply::Refused(Rejection::Conflict(_))) = reply {
                     backoff.insert(name, Instant::now() + BACKOFF);
                 }
             }

@@ -12,14 +12,14 @@ use std::sync::Arc;
 use strowger_core::crm::last_import;
 use strowger_core::ids::{CampaignName, TenantId};
 use strowger_core::limits::TASKS_PER_COMMAND;
-use strowger_core::outbound::campaign::{CampaignRow, Round};
+use strowger_core::outbound::campaign::{CampaignRow, ListScan};
 use strowger_core::outbound::task::NewTask;
 use strowger_core::site::{CampaignSpec, Site};
 use strowger_core::state::command::{Command, CrmChange, Reply, TaskBatch, TaskChange};
 use strowger_core::time::TimeMs;
 use strowger_service::NodeContext;
-use strowger_service::cluster::quorum::leads;
-use strowger_service::outbound::campaign_rule::{Look, Most, Portion};
+use strowger_service::cluster::quorum::is_active_leader;
+use strowger_service::outbound::campaign_rule::{CampaignScan, CandidateBatch, ScanLimits};
 use tokio::time::MissedTickBehavior;
 
 /// While this node leads, fills call lists, runs agentless campaigns and raises alarms about stalled campaigns.
@@ -63,7 +63,7 @@ async fn following(context: &NodeContext) {
             })
             .await;
         every.tick().await;
-        if leads(context) {
+        if is_active_leader(context) {
             for site in sites(context) {
                 follow(context, &site).await;
             }
@@ -93,7 +93,7 @@ async fn follow(context: &NodeContext, site: &Arc<Site>) {
             let key = (site.tenant.clone(), name.clone());
             let row = state.campaigns.get(&key);
             let round = round_due(site, (spec, row), now, imported_at)?;
-            let open = row.map_or(0, |row| row.counts.left());
+            let open = row.map_or(0, |row| row.counts.remaining());
             let room = u64::from(spec.open_max).saturating_sub(open);
             let room = usize::try_from(room).unwrap_or(usize::MAX);
             (room > 0).then(|| (name.clone(), round, room.min(TASKS_PER_COMMAND)))
@@ -106,15 +106,15 @@ async fn follow(context: &NodeContext, site: &Arc<Site>) {
     let (rows, own, campaign) = (context.cluster.rows(), Arc::clone(site), name.clone());
     let after = round.after.clone();
     let looking = tokio::task::spawn_blocking(move || {
-        let look = Look::new(&own, &campaign, now)?;
-        let most = Most {
+        let look = CampaignScan::new(&own, &campaign, now)?;
+        let most = ScanLimits {
             customers: limits::CUSTOMERS_LOOKED_AT,
             tasks: room,
             time: limits::CUSTOMERS_LOOK_TIME,
             named: room,
             is_trial: false,
         };
-        Some(look.portion(&*rows, after.as_ref(), &most))
+        Some(look.next_batch(&*rows, after.as_ref(), &most))
     });
     let Ok(Some(portion)) = looking.await else {
         return;
@@ -131,7 +131,7 @@ fn round_due(
     (spec, row): (&CampaignSpec, Option<&CampaignRow>),
     now: TimeMs,
     imported_at: Option<TimeMs>,
-) -> Option<Round> {
+) -> Option<ListScan> {
     let rule = spec.when.as_ref().filter(|_| spec.is_valid_at(now))?;
     if row.is_some_and(|row| row.is_paused) {
         return None;
@@ -139,22 +139,27 @@ fn round_due(
     let day = |at| site.tariff.periods(at).day;
     let known = row.and_then(|row| row.round.as_ref());
     // A look that began together with the end of an import may not have seen its last rows.
-    let has_seen = |known: &Round| {
+    let has_seen = |known: &ListScan| {
         imported_at.is_none_or(|at| at.plus(limits::IMPORT_SEEN_MS) < known.begun_at)
     };
     match known.filter(|known| known.rule == rule.text()) {
         Some(known) if known.ended_at.is_none() => Some(known.clone()),
         Some(known) if day(known.begun_at) == day(now) && has_seen(known) => None,
-        _ => Some(Round {
+        _ => Some(ListScan {
             begun_at: now,
             rule: rule.text().to_owned(),
-            ..Round::default()
+            ..ListScan::default()
         }),
     }
 }
 
 /// The command that puts the customers of a portion on the list.
-fn batch(campaign: CampaignName, round: Round, portion: Portion, now: TimeMs) -> TaskBatch {
+fn batch(
+    campaign: CampaignName,
+    round: ListScan,
+    portion: CandidateBatch,
+    now: TimeMs,
+) -> TaskBatch {
     let looked_at = round.looked_at + portion.looked_at;
     let tasks = portion.found.into_iter().map(|one| NewTask {
         campaign: campaign.clone(),
@@ -168,7 +173,7 @@ fn batch(campaign: CampaignName, round: Round, portion: Portion, now: TimeMs) ->
     });
     TaskBatch {
         tasks: tasks.collect(),
-        round: Some(Round {
+        round: Some(ListScan {
             ended_at: portion.is_last.then_some(now),
             after: portion.after.or(round.after),
             looked_at,
@@ -202,7 +207,7 @@ mod tests {
             round_due(&site, (&spec, Some(&row)), now.plus(9), None),
             Some(first.clone())
         );
-        row.round = Some(Round {
+        row.round = Some(ListScan {
             ended_at: Some(now.plus(5)),
             ..first
         });

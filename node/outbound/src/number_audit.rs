@@ -20,9 +20,9 @@ use strowger_dialplan::phone;
 use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
-use strowger_service::cluster::quorum::leads;
-use strowger_service::crm::customers::{propose, reading};
-use strowger_service::error::Refused;
+use strowger_service::cluster::quorum::is_active_leader;
+use strowger_service::crm::customers::{propose, read_blocking};
+use strowger_service::error::ApiError;
 use strowger_service::outbound::dnc_repair;
 use tokio::time::{sleep, timeout};
 
@@ -109,7 +109,7 @@ pub async fn run(context: Arc<NodeContext>) {
 async fn audit_if_leader(context: &NodeContext) -> Duration {
     let audit = match context.cluster.leader() == Some(context.cluster.node()) {
         false => Some(Audit::default()),
-        true if leads(context) => Audit::of(context).await.ok(),
+        true if is_active_leader(context) => Audit::of(context).await.ok(),
         true => None,
     };
     let Some(audit) = audit else {
@@ -123,7 +123,7 @@ async fn audit_if_leader(context: &NodeContext) -> Duration {
 }
 
 impl Audit {
-    async fn of(context: &NodeContext) -> Result<Self, Refused> {
+    async fn of(context: &NodeContext) -> Result<Self, ApiError> {
         let mut audit = Self::default();
         for site in sites(context) {
             audit.check_dnc(context, &site).await?;
@@ -132,11 +132,11 @@ impl Audit {
         Ok(audit)
     }
 
-    async fn check_dnc(&mut self, context: &NodeContext, site: &Arc<Site>) -> Result<(), Refused> {
+    async fn check_dnc(&mut self, context: &NodeContext, site: &Arc<Site>) -> Result<(), ApiError> {
         let mut cursor = Some(keys::opt_outs(&site.tenant));
         while let Some(after) = cursor {
             let own = Arc::clone(site);
-            let (page, missing) = reading(context, move |rows| {
+            let (page, missing) = read_blocking(context, move |rows| {
                 let page = Page::read(rows, Table::OptOut, &keys::opt_outs(&own.tenant), &after);
                 let missing: Vec<NewOptOut> = page
                     .impossible
@@ -161,11 +161,15 @@ impl Audit {
         Ok(())
     }
 
-    async fn check_customers(&mut self, context: &NodeContext, site: &Site) -> Result<(), Refused> {
+    async fn check_customers(
+        &mut self,
+        context: &NodeContext,
+        site: &Site,
+    ) -> Result<(), ApiError> {
         let mut cursor = Some(customer_keys::customers(&site.tenant));
         while let Some(after) = cursor {
             let prefix = customer_keys::customers(&site.tenant);
-            let page = reading(context, move |rows| {
+            let page = read_blocking(context, move |rows| {
                 Page::read(rows, Table::CustomerByNumber, &prefix, &after)
             })
             .await?;

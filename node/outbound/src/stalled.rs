@@ -13,8 +13,8 @@ use strowger_core::time::TimeMs;
 use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
-use strowger_service::cluster::quorum::leads;
-use strowger_service::view::outbound::stalled_campaign::{HeldUp, held_up};
+use strowger_service::cluster::quorum::is_active_leader;
+use strowger_service::view::outbound::stalled_campaign::{StallReason, stall_reason};
 use tokio::time::MissedTickBehavior;
 
 use super::sites;
@@ -27,7 +27,7 @@ struct Idle {
     /// Calls that were begun today.
     calls: u32,
     /// `None` if an agent could call.
-    why: Option<HeldUp>,
+    why: Option<StallReason>,
     /// Those of its hours that are open.
     hours: Vec<HoursName>,
 }
@@ -68,7 +68,7 @@ pub(super) async fn watch(context: &NodeContext) {
         }
         every.tick().await;
         let mut idle = Vec::new();
-        if leads(context) {
+        if is_active_leader(context) {
             for site in sites(context) {
                 idle.extend(idle_now(context, &site).await);
             }
@@ -92,7 +92,7 @@ fn tell(context: &NodeContext, idle: &Idle) {
         .find_map(|site| context.state.read().campaign_blocked_by(site, &idle.name));
     let why = match (blocked.as_deref(), idle.why) {
         (Some(limit), _) => limit,
-        (None, Some(why)) => why.words(),
+        (None, Some(why)) => why.description(),
         (None, None) => "agents are Ready but are not requesting tasks",
     };
     let what = format!(
@@ -113,13 +113,13 @@ async fn idle_now(context: &NodeContext, site: &Arc<Site>) -> Vec<Idle> {
         let campaigns = site.records.campaigns.iter();
         let idle = campaigns.filter_map(|(name, spec)| {
             let row = state.campaigns.get(&(site.tenant.clone(), name.clone()))?;
-            let waits = row.counts.dialling == 0 && row.counts.left() > 0;
+            let waits = row.counts.dialling == 0 && row.counts.remaining() > 0;
             let open = spec.all_hours();
             let open = open.filter(|hours| state.is_open(&site.tenant, hours));
-            (waits && state.is_calling(site, name, spec)).then(|| Idle {
+            (waits && state.is_campaign_active(site, name, spec)).then(|| Idle {
                 name: name.clone(),
                 calls: row.calls_on(today),
-                why: held_up(&state, site, (name, spec)),
+                why: stall_reason(&state, site, (name, spec)),
                 hours: open.cloned().collect(),
             })
         });
@@ -148,9 +148,13 @@ fn has_due(rows: &dyn RowsRead, site: &Site, idle: &Idle, now: TimeMs) -> bool {
     let due = waiting.iter().take_while(|(key, _)| is_due(key));
     let mut tasks = due.filter_map(|(key, _)| read_task(rows, &site.tenant, keys::id_of(key)?));
     tasks.any(|task| {
-        let is_local = spec.dialer.local_hours && spec.hours_abroad(task.number).is_none();
+        let is_local = spec.dialer.local_hours && spec.international_hours(task.number).is_none();
         let hours = site.hours.get(&spec.hours).filter(|_| is_local);
-        match hours.and_then(|hours| site.records.callee_zones.opening(hours, task.number, now)) {
+        match hours.and_then(|hours| {
+            site.records
+                .callee_zones
+                .next_opening(hours, task.number, now)
+        }) {
             Some(opens) => opens == now,
             None => idle.hours.contains(spec.hours_of(task.number)),
         }
@@ -179,7 +183,7 @@ mod tests {
         }
 
         fn scan(&self, _: Table, list: &[u8], _: Option<&[u8]>, _: usize) -> Vec<Row> {
-            let key = keys::at(list.to_vec(), TimeMs(self.0), TaskId(1));
+            let key = keys::by_time(list.to_vec(), TimeMs(self.0), TaskId(1));
             vec![(key, Vec::new())]
         }
     }

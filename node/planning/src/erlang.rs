@@ -42,8 +42,8 @@ impl Load {
     }
 
     /// The service of the fewest agents that reach the service level `goal`; `None` beyond [`SERVERS_MAX`].
-    pub fn needed(self, goal: f64) -> Option<Service> {
-        fewest(|agents| self.service(agents).service_level >= goal)
+    pub fn required_service(self, goal: f64) -> Option<Service> {
+        min_servers(|agents| self.service(agents).service_level >= goal)
             .map(|agents| self.service(agents))
     }
 
@@ -144,7 +144,7 @@ pub fn blocking(channels: u32, erlangs: f64) -> f64 {
 }
 
 /// The fewest servers that suffice, given that more never hurt; `None` beyond [`SERVERS_MAX`].
-pub fn fewest(suffices: impl Fn(u32) -> bool) -> Option<u32> {
+pub fn min_servers(suffices: impl Fn(u32) -> bool) -> Option<u32> {
     let (mut low, mut high) = (0, 1);
     while !suffices(high) {
         if high == SERVERS_MAX {

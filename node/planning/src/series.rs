@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use strowger_table::cell::{excerpt, is_placeholder};
-use strowger_table::{Error, Field, Form, Schema, Table};
+use strowger_table::{CellFormat, Error, Field, Schema, Table};
 
 use crate::local_time::{self, DAY_MIN, at_minute, minute_of, time_of_day};
 use crate::{each_row, grid_cells, limits};
@@ -24,16 +24,16 @@ pub fn schema() -> Schema {
             }
         }),
         ..Schema::new([
-            Field::new("start", "intervalstart starttime from_at timestamp datetime time interval beginn zeit uhrzeit 开始时间 时间 时段").of_form(Form::Date),
+            Field::new("start", "intervalstart starttime from_at timestamp datetime time interval beginn zeit uhrzeit 开始时间 时间 时段").with_format(CellFormat::Date),
             date_field(),
-            Field::new("calls", "offered callsoffered offeredcalls callvolume volume contacts count anrufe 呼入 呼入量 话务量").of_form(Form::Number),
-            Field::new(GRID, "").of_form(Form::Number).repeated(),
+            Field::new("calls", "offered callsoffered offeredcalls callvolume volume contacts count anrufe 呼入 呼入量 话务量").with_format(CellFormat::Number),
+            Field::new(GRID, "").with_format(CellFormat::Number).repeated(),
         ])
     }
 }
 
 pub(crate) fn date_field() -> Field {
-    Field::new("date", "day datum tag 日期").of_form(Form::Date)
+    Field::new("date", "day datum tag 日期").with_format(CellFormat::Date)
 }
 
 /// Calls per interval of local time.

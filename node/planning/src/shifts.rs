@@ -5,7 +5,7 @@ use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use strowger_table::cell::excerpt;
 use strowger_table::date::{self, DateOrder};
-use strowger_table::{Error, Field, Form, Row, Schema, Table, fold};
+use strowger_table::{CellFormat, Error, Field, Row, Schema, Table, fold};
 
 use crate::local_time::{self, time_of_day};
 use crate::series::date_field;
@@ -99,12 +99,12 @@ pub fn schema() -> Schema {
                 "start",
                 "starttime shiftstart from begin beginn von 开始 开始时间 上班时间",
             )
-            .of_form(Form::Date),
+            .with_format(CellFormat::Date),
             Field::new(
                 "end",
                 "endtime shiftend to until finish ende bis 结束 结束时间 下班时间",
             )
-            .of_form(Form::Date),
+            .with_format(CellFormat::Date),
             Field::new("shift", "hours time schicht 班次 时间"),
             Field::new("activity", "tätigkeit aktivität 活动"),
             Field {

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use strowger_actors::command_client::CommandClient;
 use strowger_core::ids::NodeId;
 use strowger_core::limits::CONDITIONS_MAX;
-use strowger_core::operations::condition::Condition;
+use strowger_core::operations::condition::NodeAlarm;
 pub use strowger_core::operations::condition::Severity;
 use strowger_core::state::SharedState;
 use strowger_core::state::command::Command;
@@ -35,11 +35,11 @@ const PROPOSE: Duration = Duration::from_secs(2);
 /// Conditions stored at once; further ones are dropped.
 const HELD_MAX: usize = 1_024;
 
-type Held = BTreeMap<(&'static str, String), Condition>;
+type Held = BTreeMap<(&'static str, String), NodeAlarm>;
 
 /// The conditions of this node. Cheap to clone; every clone shows the same.
 #[derive(Clone, Default)]
-pub struct Conditions(Arc<Inner>);
+pub struct NodeAlarms(Arc<Inner>);
 
 #[derive(Default)]
 struct Inner {
@@ -47,7 +47,7 @@ struct Inner {
     changed: Notify,
 }
 
-impl Conditions {
+impl NodeAlarms {
     /// Raises a condition: `code` has a page in `docs/errors`, `key` says what it concerns (an
     /// address, a file, an extension). If it is raised again under the same code and key, there is
     /// still one condition, with the latest text and the first time.
@@ -60,7 +60,7 @@ impl Conditions {
         next: impl Into<String>,
     ) {
         let key = key.into();
-        let mut condition = Condition {
+        let mut condition = NodeAlarm {
             code: code.to_owned(),
             key: key.clone(),
             severity,
@@ -68,7 +68,7 @@ impl Conditions {
             next: next.into(),
             since: wall(),
         }
-        .bounded();
+        .truncated();
         let mut held = self.0.held.lock();
         let place = (code, key);
         match held.get(&place) {
@@ -101,8 +101,8 @@ impl Conditions {
     }
 
     /// The conditions now, the worst first, at most as many as a node may report.
-    pub fn list(&self) -> Vec<Condition> {
-        let mut list: Vec<Condition> = self.0.held.lock().values().cloned().collect();
+    pub fn list(&self) -> Vec<NodeAlarm> {
+        let mut list: Vec<NodeAlarm> = self.0.held.lock().values().cloned().collect();
         list.sort_by_key(|one| (std::cmp::Reverse(one.severity), one.since));
         list.truncate(CONDITIONS_MAX);
         list
@@ -110,7 +110,7 @@ impl Conditions {
 }
 
 /// Keeps an alarm raised for each task or actor that has crashed recently.
-pub async fn report_crashes(conditions: Conditions) {
+pub async fn report_crashes(conditions: NodeAlarms) {
     loop {
         let mut recoveries = Vec::new();
         for (name, status) in strowger_supervisor::tasks() {
@@ -149,16 +149,16 @@ enum Difference {
 }
 
 /// Compares two lists, except for the times.
-fn difference(ours: &[Condition], told: &[Condition]) -> Difference {
-    let timeless = |one: &Condition| Condition {
+fn difference(ours: &[NodeAlarm], told: &[NodeAlarm]) -> Difference {
+    let timeless = |one: &NodeAlarm| NodeAlarm {
         since: TimeMs(0),
         ..one.clone()
     };
-    let all = |is: &dyn Fn(&Condition, &Condition) -> bool| {
+    let all = |is: &dyn Fn(&NodeAlarm, &NodeAlarm) -> bool| {
         let mut ours = ours.iter();
         ours.all(|one| told.iter().any(|it| is(one, it)))
     };
-    if ours.len() != told.len() || !all(&Condition::is_same) {
+    if ours.len() != told.len() || !all(&NodeAlarm::has_same_key) {
         Difference::Things
     } else if all(&|one, it| timeless(one) == timeless(it)) {
         Difference::None
@@ -169,7 +169,7 @@ fn difference(ours: &[Condition], told: &[Condition]) -> Difference {
 
 /// Reports the conditions of this node to the others, for ever.
 pub async fn run(
-    conditions: Conditions,
+    conditions: NodeAlarms,
     commands: CommandClient,
     state: SharedState,
     (node, incarnation): (NodeId, u64),
@@ -210,7 +210,7 @@ mod tests {
 
     #[test]
     fn a_condition_stands_once_with_its_latest_words_and_first_time() {
-        let conditions = Conditions::default();
+        let conditions = NodeAlarms::default();
         let raise = |key: &str, severity, what: &str| {
             conditions.raise("SW0107", key, severity, what, "look");
         };
@@ -229,7 +229,7 @@ mod tests {
 
     #[test]
     fn texts_and_number_are_bounded() {
-        let conditions = Conditions::default();
+        let conditions = NodeAlarms::default();
         for n in 0..2 * HELD_MAX {
             let key = format!("{n}");
             conditions.raise("SW0107", key, Severity::Warning, "ü".repeat(1_000), "look");
@@ -242,12 +242,12 @@ mod tests {
 
     #[test]
     fn reported_conditions_are_not_reported_again() {
-        let conditions = Conditions::default();
+        let conditions = NodeAlarms::default();
         conditions.raise("SW0107", "a", Severity::Warning, "x", "y");
-        let told: Vec<Condition> = conditions
+        let told: Vec<NodeAlarm> = conditions
             .list()
             .into_iter()
-            .map(|one| Condition {
+            .map(|one| NodeAlarm {
                 since: TimeMs(5),
                 ..one
             })

@@ -7,10 +7,10 @@ use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use strowger_core::cluster::host::{Backups, FailedBackup, KeptBackup};
+use strowger_core::cluster::host::{BackupStatus, FailedBackup, RetainedBackup};
 
 use crate::alarms::wall;
-use crate::fault::Fault;
+use crate::fault::OperatorError;
 
 /// The file, in the data folder.
 const FILE: &str = "backups.json";
@@ -19,19 +19,19 @@ const BYTES_MAX: u64 = 256 << 10;
 
 /// Notes how an attempt has ended: with these backups, of which the newest is new, or with a fault. A node that has
 /// never run has nothing to tell, and its folder stays as it is.
-pub fn leave(data: &Path, ended: Result<Vec<KeptBackup>, &Fault>) {
+pub fn record_attempt(data: &Path, ended: Result<Vec<RetainedBackup>, &OperatorError>) {
     if !data.join("identity/incarnations").exists() {
         return;
     }
     let before = read(data);
     let note = match ended {
-        Ok(kept) => Backups {
+        Ok(kept) => BackupStatus {
             taken_at: Some(wall()),
             failed: None,
             kept: with_others(kept, before.kept),
             key_saved: before.key_saved,
         },
-        Err(fault) => Backups {
+        Err(fault) => BackupStatus {
             taken_at: before.taken_at,
             failed: Some(FailedBackup {
                 at: wall(),
@@ -45,26 +45,26 @@ pub fn leave(data: &Path, ended: Result<Vec<KeptBackup>, &Fault>) {
 }
 
 /// Notes that somebody has saved the key of the exchange.
-pub fn key_saved(data: &Path) {
+pub fn record_key_saved(data: &Path) {
     if !data.join("identity/incarnations").exists() {
         return;
     }
-    let note = Backups {
+    let note = BackupStatus {
         key_saved: true,
         ..read(data)
     };
     replace(data, note);
 }
 
-fn replace(data: &Path, note: Backups) {
+fn replace(data: &Path, note: BackupStatus) {
     // A longer one could not be read again.
-    if let Err(why) = write(data, &note.bounded()) {
+    if let Err(why) = write(data, &note.truncated()) {
         eprintln!("cannot record the backup status: {why}");
     }
 }
 
 /// These backups, and those from before that are still there. A folder that cannot be reached now may have its own.
-fn with_others(new: Vec<KeptBackup>, mut before: Vec<KeptBackup>) -> Vec<KeptBackup> {
+fn with_others(new: Vec<RetainedBackup>, mut before: Vec<RetainedBackup>) -> Vec<RetainedBackup> {
     before.retain(|one| {
         let place = Path::new(&one.place);
         let is_removed = !place.exists() && place.parent().is_some_and(Path::exists);
@@ -76,7 +76,7 @@ fn with_others(new: Vec<KeptBackup>, mut before: Vec<KeptBackup>) -> Vec<KeptBac
 }
 
 /// Replaces the file. The daemon can read it, also if root has written it.
-fn write(data: &Path, note: &Backups) -> std::io::Result<()> {
+fn write(data: &Path, note: &BackupStatus) -> std::io::Result<()> {
     let draft = data.join(format!("{FILE}.new"));
     // It may be left from an attempt that was broken off. A link is not followed.
     let _ = std::fs::remove_file(&draft);
@@ -88,7 +88,7 @@ fn write(data: &Path, note: &Backups) -> std::io::Result<()> {
 }
 
 /// The note in a data folder. Without one, no backup is known.
-pub fn read(data: &Path) -> Backups {
+pub fn read(data: &Path) -> BackupStatus {
     use std::io::Read;
     let read = File::open(data.join(FILE)).and_then(|file| {
         let mut text = String::new();
@@ -110,41 +110,45 @@ mod tests {
     fn failed_attempt_leaves_the_time_of_the_last_backup() {
         let folder = tempfile::tempdir().expect("a folder");
         let data = folder.path();
-        leave(data, Ok(Vec::new()));
-        assert_eq!(read(data), Backups::default(), "the node has never run");
+        record_attempt(data, Ok(Vec::new()));
+        assert_eq!(
+            read(data),
+            BackupStatus::default(),
+            "the node has never run"
+        );
         std::fs::create_dir_all(data.join("identity/incarnations")).expect("writable");
-        leave(data, Ok(Vec::new()));
+        record_attempt(data, Ok(Vec::new()));
         let taken = read(data);
         assert!(taken.taken_at.is_some() && taken.failed.is_none());
         assert!(!taken.key_saved);
-        key_saved(data);
-        let fault = Fault::new(code::BACKUP_FAILED, "no room", "make some");
-        leave(data, Err(&fault));
+        record_key_saved(data);
+        let fault = OperatorError::new(code::BACKUP_FAILED, "no room", "make some");
+        record_attempt(data, Err(&fault));
         let failed = read(data);
         assert_eq!(failed.taken_at, taken.taken_at);
         assert!(failed.key_saved, "a later attempt does not change that");
         assert_eq!(failed.failed.expect("noted").why, "no room");
-        let long = Fault::new(code::BACKUP_FAILED, "no room ".repeat(1_000), "make some");
-        leave(data, Err(&long));
+        let long = OperatorError::new(code::BACKUP_FAILED, "no room ".repeat(1_000), "make some");
+        record_attempt(data, Err(&long));
         assert_eq!(read(data).taken_at, taken.taken_at);
         std::fs::write(data.join(FILE), "{").expect("writable");
-        assert_eq!(read(data), Backups::default());
+        assert_eq!(read(data), BackupStatus::default());
     }
 
     #[test]
     fn backup_by_hand_is_told_however_many_follow() {
-        let backup = |at, keep| KeptBackup {
+        let backup = |at, keep| RetainedBackup {
             at: TimeMs(at),
             place: String::new(),
             keep,
         };
         let most = strowger_core::limits::BACKUPS_TOLD;
         let nightly = (2..).take(most).map(|at| backup(at, 60));
-        let all = Backups {
+        let all = BackupStatus {
             kept: std::iter::once(backup(1, 0)).chain(nightly).collect(),
-            ..Backups::default()
+            ..BackupStatus::default()
         };
-        let told = all.bounded().kept;
+        let told = all.truncated().kept;
         assert_eq!(told.len(), most);
         assert_eq!((told[0].at, told[1].at), (TimeMs(1), TimeMs(3)));
     }
@@ -157,18 +161,18 @@ mod tests {
         let taken = |name: &str, at: u64| {
             let place = data.join(name);
             std::fs::create_dir(&place).expect("new");
-            KeptBackup {
+            RetainedBackup {
                 at: TimeMs(at),
                 place: place.display().to_string(),
                 keep: 0,
             }
         };
         let (first, second) = (taken("first", 1), taken("second", 2));
-        leave(data, Ok(vec![second.clone()]));
-        leave(data, Ok(vec![first.clone()]));
+        record_attempt(data, Ok(vec![second.clone()]));
+        record_attempt(data, Ok(vec![first.clone()]));
         assert_eq!(read(data).kept, [first.clone(), second]);
         std::fs::remove_dir(data.join("second")).expect("removed");
-        leave(data, Ok(vec![first.clone()]));
+        record_attempt(data, Ok(vec![first.clone()]));
         assert_eq!(read(data).kept, [first]);
     }
 }

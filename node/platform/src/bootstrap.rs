@@ -9,18 +9,18 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use sha2::{Digest, Sha256};
-use strowger_cluster::identity::{self, Identity, Joined};
+use strowger_cluster::identity::{self, Identity, JoinedNode};
 use strowger_cluster::{IdentityError, JoinError};
 
 use crate::config::NodeConfig;
-use crate::fault::{Fault, code};
+use crate::fault::{OperatorError, code};
 use crate::secrets::Vault;
 
 /// Founds a cluster that has only this node.
 ///
 /// # Errors
 /// If the data folder cannot be written, or has an identity already.
-pub fn init(config: &NodeConfig, name: &str) -> Result<Identity, Fault> {
+pub fn init(config: &NodeConfig, name: &str) -> Result<Identity, OperatorError> {
     prepare(config)?;
     let made = identity::init(&config.data, name, config.id, cluster_address(config));
     let identity = made.map_err(|error| of_identity(&error))?;
@@ -33,7 +33,11 @@ pub fn init(config: &NodeConfig, name: &str) -> Result<Identity, Fault> {
 ///
 /// # Errors
 /// Each reason has its own code. A join that failed leaves nothing behind.
-pub fn join(config: &NodeConfig, token: &str, number: Option<u64>) -> Result<Joined, Fault> {
+pub fn join(
+    config: &NodeConfig,
+    token: &str,
+    number: Option<u64>,
+) -> Result<JoinedNode, OperatorError> {
     prepare(config)?;
     let joined = identity::join_as(&config.data, token.trim(), number, cluster_address(config));
     let joined = joined.map_err(|error| {
@@ -43,7 +47,7 @@ pub fn join(config: &NodeConfig, token: &str, number: Option<u64>) -> Result<Joi
             }
             _ => "create a new token with `strowger node invite`; tokens are single-use and expire",
         };
-        Fault::of(code::START, &error, next)
+        OperatorError::from_error(code::START, &error, next)
     })?;
     write_access_files(&config.data, &joined.identity)?;
     Ok(joined)
@@ -54,7 +58,7 @@ pub fn join(config: &NodeConfig, token: &str, number: Option<u64>) -> Result<Joi
 ///
 /// # Errors
 /// If there is no identity, or it belongs to another node.
-pub fn load(config: &NodeConfig) -> Result<(Identity, Vault), Fault> {
+pub fn load(config: &NodeConfig) -> Result<(Identity, Vault), OperatorError> {
     let identity = Identity::load(&config.data).map_err(|error| of_identity(&error))?;
     if identity.node != config.id {
         let what = format!(
@@ -63,7 +67,7 @@ pub fn load(config: &NodeConfig) -> Result<(Identity, Vault), Fault> {
         );
         let next = "correct [node] id or data";
         let place = config.file.display().to_string();
-        return Err(Fault::new(code::NODE_FILE_VALUE, what, next).at(place));
+        return Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(place));
     }
     // The admin token may have been renewed. That is known once the node runs; then it writes the
     // right one.
@@ -94,34 +98,34 @@ pub fn ca_file(data: &Path) -> PathBuf {
 ///
 /// # Errors
 /// The directory is not writable.
-pub fn write_access_files(data: &Path, identity: &Identity) -> Result<(), Fault> {
+pub fn write_access_files(data: &Path, identity: &Identity) -> Result<(), OperatorError> {
     write_first_token(data, identity)?;
     write_authority(data, identity)
 }
 
-fn prepare(config: &NodeConfig) -> Result<(), Fault> {
+fn prepare(config: &NodeConfig) -> Result<(), OperatorError> {
     std::fs::create_dir_all(&config.data).map_err(|error| of_data(&config.data, &error))
 }
 
-fn of_data(path: &Path, error: &std::io::Error) -> Fault {
+fn of_data(path: &Path, error: &std::io::Error) -> OperatorError {
     let next = "make the directory writable, or correct [node] data";
-    Fault::new(code::DATA_FOLDER, error.to_string(), next).at(path.display().to_string())
+    OperatorError::new(code::DATA_FOLDER, error.to_string(), next).at(path.display().to_string())
 }
 
-fn of_identity(error: &IdentityError) -> Fault {
+fn of_identity(error: &IdentityError) -> OperatorError {
     let next = match error {
         IdentityError::Missing(_) => "run `strowgerd init` or `strowgerd join` first",
         IdentityError::Exists(_) => "start the existing node, or specify another data directory",
         _ => "run `strowger explain` with this code",
     };
-    Fault::of(code::DATA_FOLDER, error, next)
+    OperatorError::from_error(code::DATA_FOLDER, error, next)
 }
 
 /// The admin token that the file holds.
 ///
 /// # Errors
 /// If the file cannot be read.
-pub fn read_token(data: &Path) -> Result<String, Fault> {
+pub fn read_token(data: &Path) -> Result<String, OperatorError> {
     let path = token_file(data);
     let text = std::fs::read_to_string(&path).map_err(|error| of_data(&path, &error))?;
     Ok(text.trim().to_owned())
@@ -131,18 +135,18 @@ pub fn read_token(data: &Path) -> Result<String, Fault> {
 ///
 /// # Errors
 /// If the file cannot be written.
-pub fn write_token(data: &Path, token: &str) -> Result<(), Fault> {
+pub fn write_token(data: &Path, token: &str) -> Result<(), OperatorError> {
     write_unless_there(&token_file(data), &format!("{token}\n"), 0o600)
 }
 
-fn write_first_token(data: &Path, identity: &Identity) -> Result<(), Fault> {
+fn write_first_token(data: &Path, identity: &Identity) -> Result<(), OperatorError> {
     let vault = Vault::new(|context| identity.derive_key(context));
     write_token(data, &vault.admin_token(0))
 }
 
 /// Writes the certificate of the cluster's authority.
-fn write_authority(data: &Path, identity: &Identity) -> Result<(), Fault> {
-    let certificate = pem(identity.authority_certificate());
+fn write_authority(data: &Path, identity: &Identity) -> Result<(), OperatorError> {
+    let certificate = pem(identity.ca_certificate());
     write_unless_there(&ca_file(data), &certificate, 0o644)
 }
 
@@ -150,7 +154,7 @@ fn write_authority(data: &Path, identity: &Identity) -> Result<(), Fault> {
 ///
 /// # Errors
 /// The data folder cannot be written.
-pub fn write_nodes(data: &Path, urls: &[String]) -> Result<(), Fault> {
+pub fn write_nodes(data: &Path, urls: &[String]) -> Result<(), OperatorError> {
     let text = format!("{}\n", urls.join("\n"));
     write_unless_there(
         &token_file(data).with_extension("token.nodes"),
@@ -159,7 +163,7 @@ pub fn write_nodes(data: &Path, urls: &[String]) -> Result<(), Fault> {
     )
 }
 
-fn write_unless_there(path: &Path, text: &str, mode: u32) -> Result<(), Fault> {
+fn write_unless_there(path: &Path, text: &str, mode: u32) -> Result<(), OperatorError> {
     if std::fs::read_to_string(path).is_ok_and(|known| known == text) {
         return Ok(());
     }

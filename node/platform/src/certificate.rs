@@ -26,12 +26,12 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
-use strowger_cluster::identity::{Addresses, Identity};
+use strowger_cluster::identity::{Identity, SanFormat};
 use strowger_core::time::TimeMs;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-use crate::alarms::{Conditions, Severity, wall};
-use crate::config::Tls;
+use crate::alarms::{NodeAlarms, Severity, wall};
+use crate::config::TlsFiles;
 use crate::fault::code;
 use crate::limits;
 
@@ -79,7 +79,7 @@ struct Served {
 
 impl fmt::Debug for Certificate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Certificate {{ ends: {:?} }}", self.ends())
+        write!(f, "Certificate {{ ends: {:?} }}", self.expires_at())
     }
 }
 
@@ -122,13 +122,13 @@ impl Certificate {
     ///
     /// # Errors
     /// It cannot be made; the text says why.
-    pub fn of(identity: Identity, addresses: &[IpAddr]) -> Result<Arc<Self>, String> {
+    pub fn for_https(identity: Identity, addresses: &[IpAddr]) -> Result<Arc<Self>, String> {
         let names: Vec<String> = addresses.iter().map(ToString::to_string).collect();
         let names = names.join(" ");
         let source = Source {
             protocol: "HTTPS",
             now: Box::new(move || names.clone()),
-            make: by_cluster(identity, Addresses::Usual),
+            make: by_cluster(identity, SanFormat::Usual),
             is_private: true,
             next: "restart this node when it has no calls",
         };
@@ -144,13 +144,13 @@ impl Certificate {
     pub fn for_sip(
         identity: Identity,
         names: impl Fn() -> String + Send + Sync + 'static,
-        tls: Option<Tls>,
+        tls: Option<TlsFiles>,
     ) -> Result<Arc<Self>, String> {
         const PROTOCOL: &str = "SIP over TLS";
         let ours = Source {
             protocol: PROTOCOL,
             now: Box::new(names),
-            make: by_cluster(identity, Addresses::AlsoAsNames),
+            make: by_cluster(identity, SanFormat::AlsoAsNames),
             is_private: true,
             next: "restart this node when it has no calls",
         };
@@ -195,19 +195,19 @@ impl Certificate {
     }
 
     /// The end of its validity.
-    pub fn ends(&self) -> TimeMs {
+    pub fn expires_at(&self) -> TimeMs {
         self.served.lock().ends
     }
 
     /// Replaces it in time, for ever. If that fails, it is an alarm and tried again.
-    pub async fn keep(self: Arc<Self>, conditions: Conditions) {
+    pub async fn run_renewal(self: Arc<Self>, conditions: NodeAlarms) {
         loop {
             tokio::time::sleep(limits::CERTIFICATE_LOOK).await;
             self.look(wall(), &conditions);
         }
     }
 
-    fn look(&self, now: TimeMs, conditions: &Conditions) {
+    fn look(&self, now: TimeMs, conditions: &NodeAlarms) {
         let protocol = self.source.protocol;
         if let Err(why) = self.renew(now) {
             let action = if self.source.is_private {
@@ -217,7 +217,7 @@ impl Certificate {
             };
             return self.tell(now, conditions, &format!("cannot be {action}: {why}"));
         }
-        if self.ends().since(now) < limits::CERTIFICATE_ENDS_MS {
+        if self.expires_at().since(now) < limits::CERTIFICATE_ENDS_MS {
             self.tell(now, conditions, "has not been renewed yet");
         } else {
             conditions.clear(code::CERTIFICATE, protocol);
@@ -253,8 +253,8 @@ impl Certificate {
         is_old || was_set_back || served.made_of != made_of
     }
 
-    fn tell(&self, now: TimeMs, conditions: &Conditions, why: &str) {
-        let (ends, protocol) = (self.ends(), self.source.protocol);
+    fn tell(&self, now: TimeMs, conditions: &NodeAlarms, why: &str) {
+        let (ends, protocol) = (self.expires_at(), self.source.protocol);
         let severity = if ends.since(now) < limits::CERTIFICATE_RENEWAL_MS {
             Severity::Critical
         } else {
@@ -297,20 +297,20 @@ fn end_of(key: &CertifiedKey) -> Result<TimeMs, String> {
 }
 
 /// Certificates of the cluster's CA, for names separated by spaces.
-fn by_cluster(identity: Identity, addresses: Addresses) -> Box<Make> {
+fn by_cluster(identity: Identity, addresses: SanFormat) -> Box<Make> {
     Box::new(move |names, valid| {
         let names: Vec<String> = names.split(' ').map(ToOwned::to_owned).collect();
         let names: Vec<String> = names.into_iter().filter(|name| !name.is_empty()).collect();
-        let made = identity.certificate_at(&names, addresses, valid);
+        let made = identity.issue_server_certificate(&names, addresses, valid);
         let (certificate, key) = made.map_err(|error| error.to_string())?;
-        let chain = [certificate, identity.authority_certificate().to_vec()];
+        let chain = [certificate, identity.ca_certificate().to_vec()];
         let key = PrivatePkcs8KeyDer::from(key).into();
         certified(chain.map(Into::into).to_vec(), key)
     })
 }
 
 /// The certificate in these files.
-fn read(files: &Tls) -> Result<CertifiedKey, String> {
+fn read(files: &TlsFiles) -> Result<CertifiedKey, String> {
     let named = |file: &std::path::Path, why: String| format!("{}: {why}", file.display());
     let text = |file: &std::path::Path| {
         let length = std::fs::metadata(file).map(|about| about.len());
@@ -334,7 +334,7 @@ fn read(files: &Tls) -> Result<CertifiedKey, String> {
 }
 
 /// A text that changes with these files.
-fn state_of(files: &Tls) -> String {
+fn state_of(files: &TlsFiles) -> String {
     let times = [&files.certificate, &files.key].map(|file| {
         let about = std::fs::metadata(file);
         about.map(|about| (about.len(), about.modified().ok())).ok()
@@ -369,7 +369,7 @@ mod tests {
     fn certificate() -> (Certificate, Arc<AtomicBool>) {
         let address = ([127, 0, 0, 1], 7_400).into();
         let identity = identity::new("lab", 1, address).expect("made");
-        let made = by_cluster(identity, Addresses::Usual);
+        let made = by_cluster(identity, SanFormat::Usual);
         let fails = Arc::new(AtomicBool::new(false));
         let is_failing = Arc::clone(&fails);
         let make = move |names: &str, valid: &Range<u64>| {
@@ -396,7 +396,7 @@ mod tests {
     #[test]
     fn replaced_monthly_and_when_the_clock_was_set_back() {
         let (certificate, _) = certificate();
-        let conditions = Conditions::default();
+        let conditions = NodeAlarms::default();
         let first = key(&certificate);
         certificate.look(TimeMs(1_029 * DAY_MS), &conditions);
         certificate.look(TimeMs(1_000 * DAY_MS - 3_600_000), &conditions);
@@ -404,16 +404,16 @@ mod tests {
         certificate.look(TimeMs(1_030 * DAY_MS), &conditions);
         let second = key(&certificate);
         assert!(!Arc::ptr_eq(&first, &second));
-        assert_eq!(certificate.ends(), TimeMs((1_030 + 365) * DAY_MS));
+        assert_eq!(certificate.expires_at(), TimeMs((1_030 + 365) * DAY_MS));
         certificate.look(TimeMs(900 * DAY_MS), &conditions);
-        assert_eq!(certificate.ends(), TimeMs((900 + 365) * DAY_MS));
+        assert_eq!(certificate.expires_at(), TimeMs((900 + 365) * DAY_MS));
         assert!(conditions.list().is_empty());
     }
 
     #[test]
     fn failed_renewal_is_an_alarm_long_before_the_end() {
         let (certificate, fails) = certificate();
-        let conditions = Conditions::default();
+        let conditions = NodeAlarms::default();
         let severity = || conditions.list().first().map(|one| one.severity);
         fails.store(true, Ordering::Relaxed);
         certificate.look(TimeMs(1_030 * DAY_MS), &conditions);
@@ -445,7 +445,7 @@ mod tests {
         let certificate = certificate.expect("made");
         assert!(!names(&certificate).contains("pbx.example"));
         known.lock().push_str(" pbx.example");
-        certificate.look(wall(), &Conditions::default());
+        certificate.look(wall(), &NodeAlarms::default());
         assert!(names(&certificate).contains("pbx.example"));
     }
 
@@ -464,7 +464,8 @@ mod tests {
             assert!(is_proved(&ours, &phones, server), "{server}");
         }
         assert!(!is_proved(&ours, &phones, "192.0.2.11"));
-        let programs = Certificate::of(ours, &[IpAddr::from([192, 0, 2, 10])]).expect("made");
+        let programs =
+            Certificate::for_https(ours, &[IpAddr::from([192, 0, 2, 10])]).expect("made");
         assert_eq!(host_names(&programs), [&*host]);
     }
 
@@ -484,7 +485,7 @@ mod tests {
     /// True if a program of ours that trusts this authority takes the certificate for that of `server`.
     fn is_proved(authority: &Identity, certificate: &Certificate, server: &str) -> bool {
         let mut roots = RootCertStore::empty();
-        let authority = authority.authority_certificate().to_vec();
+        let authority = authority.ca_certificate().to_vec();
         roots.add(authority.into()).expect("an authority");
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let judge = WebPkiServerVerifier::builder_with_provider(roots.into(), provider);
@@ -505,7 +506,7 @@ mod tests {
     #[test]
     fn a_connection_need_not_wait_for_a_new_name() {
         let ours = identity();
-        let authority = ours.authority_certificate().to_vec();
+        let authority = ours.ca_certificate().to_vec();
         let (_, authority) = X509Certificate::from_der(&authority).expect("a certificate");
         let known = Arc::new(Mutex::new(String::new()));
         let read = Arc::clone(&known);
@@ -521,7 +522,7 @@ mod tests {
     #[test]
     fn own_authority_is_shown_only_to_those_who_know_it() {
         let ours = identity();
-        let authority = ours.authority_certificate().to_vec();
+        let authority = ours.ca_certificate().to_vec();
         let (_, authority) = X509Certificate::from_der(&authority).expect("a certificate");
         let certificate = Certificate::for_sip(ours, String::new, None).expect("made");
         let shown = |authorities: &[&[u8]]| {
@@ -534,14 +535,14 @@ mod tests {
     #[test]
     fn an_operators_certificate_is_served_once_its_files_are_right() {
         let folder = tempfile::tempdir().expect("a folder");
-        let tls = Tls {
+        let tls = TlsFiles {
             certificate: folder.path().join("sip.pem"),
             key: folder.path().join("sip.key"),
         };
         let write = |name: &str, cluster: &Identity| {
             let valid = 0..wall().0 / 1_000 + 90 * 86_400;
             let (own, key) = cluster
-                .certificate_at(&[name.to_owned()], Addresses::Usual, &valid)
+                .issue_server_certificate(&[name.to_owned()], SanFormat::Usual, &valid)
                 .expect("made");
             std::fs::write(&tls.certificate, crate::bootstrap::pem(&own)).expect("written");
             let key = crate::bootstrap::pem(&key).replace("CERTIFICATE", "PRIVATE KEY");
@@ -550,7 +551,7 @@ mod tests {
         let ours = || "192.0.2.10".to_owned();
         let certificate = Certificate::for_sip(identity(), ours, Some(tls.clone()));
         let certificate = certificate.expect("one of the cluster until then");
-        let conditions = Conditions::default();
+        let conditions = NodeAlarms::default();
         certificate.look(wall(), &conditions);
         let told = conditions.list();
         assert!(told[0].what.contains("sip.pem"), "{told:?}");

@@ -8,7 +8,7 @@ use strowger_cluster::{Cluster, beat};
 use strowger_core::ids::NodeId;
 use strowger_core::time::TimeMs;
 
-use crate::alarms::{Conditions, Severity};
+use crate::alarms::{NodeAlarms, Severity};
 use crate::fault::code;
 use crate::{clock_offset, limits};
 
@@ -39,8 +39,8 @@ pub fn system() -> TimeMs {
 }
 
 /// Reports a system clock that differs from cluster time. As a condition, the alarm reaches every node.
-pub async fn watch_skew(node: NodeId, conditions: Conditions) {
-    let mut every = beat::every(limits::CHECK_INTERVAL);
+pub async fn watch_skew(node: NodeId, conditions: NodeAlarms) {
+    let mut every = beat::aligned_interval(limits::CHECK_INTERVAL);
     let (key, mut checks) = (node.to_string(), 0_u32);
     loop {
         every.tick().await;
@@ -52,7 +52,7 @@ pub async fn watch_skew(node: NodeId, conditions: Conditions) {
         } else if checks >= SKEW_CHECKS {
             let what = format!(
                 "the system clock is {} cluster time",
-                clock_offset::off(offset_ms)
+                clock_offset::describe_offset(offset_ms)
             );
             let next = "compare `strowger clock show` with the real time; correct the wrong clocks and enable NTP";
             conditions.raise(code::CLOCK_OFFSET, &key, Severity::Critical, what, next);

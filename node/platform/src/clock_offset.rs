@@ -1,7 +1,7 @@
 //! Words for clocks that are off.
 
 /// How far a clock is off, such as `2 h ahead of`; negative offsets are behind.
-pub fn off(offset_ms: i64) -> String {
+pub fn describe_offset(offset_ms: i64) -> String {
     const UNITS: [(u64, &str); 4] = [
         (86_400_000, "days"),
         (3_600_000, "h"),
@@ -23,9 +23,9 @@ mod tests {
 
     #[test]
     fn offsets_are_told_in_the_largest_fitting_unit() {
-        assert_eq!(off(-700), "700 ms behind");
-        assert_eq!(off(7_200_000), "2 h ahead of");
-        assert_eq!(off(-3_600_000), "60 min behind");
-        assert_eq!(off(400 * 86_400_000), "400 days ahead of");
+        assert_eq!(describe_offset(-700), "700 ms behind");
+        assert_eq!(describe_offset(7_200_000), "2 h ahead of");
+        assert_eq!(describe_offset(-3_600_000), "60 min behind");
+        assert_eq!(describe_offset(400 * 86_400_000), "400 days ahead of");
     }
 }

@@ -13,8 +13,8 @@ use parking_lot::Mutex;
 use rustix::io::{DupFlags, dup3, fcntl_dupfd_cloexec};
 use strowger_sip::limits::CONNECTIONS_MAX as SIP_CONNECTIONS_MAX;
 
-use crate::alarms::{Conditions, Severity};
-use crate::fault::{Fault, code};
+use crate::alarms::{NodeAlarms, Severity};
+use crate::fault::{OperatorError, code};
 use crate::limits;
 
 /// With fewer, no part could work.
@@ -37,7 +37,7 @@ const CLOSED_LAST: usize = 2;
 
 /// How many descriptors each part may take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Shares {
+pub struct FdBudget {
     /// All descriptors of the process.
     pub limit: usize,
     /// Files the store keeps open for reading.
@@ -56,9 +56,9 @@ pub struct Shares {
     pub rtp_pairs: usize,
 }
 
-impl Shares {
+impl FdBudget {
     /// The shares of this many descriptors.
-    pub fn of(limit: usize) -> Self {
+    pub fn from_limit(limit: usize) -> Self {
         let store_files = (limit / 8).min(512);
         let http = (limit / 20).min(limits::CONNECTIONS_MAX);
         let phone_files = (limit / 40).min(limits::PHONE_FILE_CONNECTIONS);
@@ -83,21 +83,24 @@ impl Shares {
     }
 }
 
-static SHARES: OnceLock<Shares> = OnceLock::new();
-/// Files that only keep low numbers free for [`closed_last`].
+static SHARES: OnceLock<FdBudget> = OnceLock::new();
+/// Files that only keep low numbers free for [`move_to_low_fd`].
 static LOW: Mutex<Vec<OwnedFd>> = Mutex::new(Vec::new());
 
 /// The shares of this process; before [`raise`] was called, those of an ample limit.
-pub fn shares() -> Shares {
-    SHARES.get().copied().unwrap_or_else(|| Shares::of(AMPLE))
+pub fn fd_budget() -> FdBudget {
+    SHARES
+        .get()
+        .copied()
+        .unwrap_or_else(|| FdBudget::from_limit(AMPLE))
 }
 
 /// Raises the limit of this process as far as the system allows, and divides it.
 ///
 /// # Errors
 /// `SW0320` if the system allows too few.
-pub fn raise() -> Result<Shares, Fault> {
-    let few = |what: String| Fault::new(code::DESCRIPTORS, what, NEXT);
+pub fn raise_limit() -> Result<FdBudget, OperatorError> {
+    let few = |what: String| OperatorError::new(code::DESCRIPTORS, what, NEXT);
     let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE)
         .map_err(|error| few(format!("cannot read the open file limit: {error}")))?;
     let raised = setrlimit(Resource::RLIMIT_NOFILE, hard, hard);
@@ -111,8 +114,8 @@ pub fn raise() -> Result<Shares, Fault> {
     let low = (0..CLOSED_LAST).filter_map(|_| File::open("/").ok());
     *LOW.lock() = low.map(OwnedFd::from).collect();
     make_room(limit.min(AMPLE));
-    let shares = *SHARES.get_or_init(|| Shares::of(limit));
-    let Shares { sip, rtp_pairs, .. } = shares;
+    let shares = *SHARES.get_or_init(|| FdBudget::from_limit(limit));
+    let FdBudget { sip, rtp_pairs, .. } = shares;
     tracing::info!(limit, sip, rtp_pairs, "file descriptor budget");
     Ok(shares)
 }
@@ -129,7 +132,7 @@ fn make_room(count: usize) {
 /// Gives a descriptor a number below those of the cluster's sockets, if one is left. When a process dies,
 /// the kernel closes its descriptors from the highest number down, and a packet socket takes it more than
 /// 10 ms. The other nodes learn of the death by the end of their connections, which must not wait for that.
-pub fn closed_last(descriptor: OwnedFd) -> OwnedFd {
+pub fn move_to_low_fd(descriptor: OwnedFd) -> OwnedFd {
     let Some(mut low) = LOW.lock().pop() else {
         return descriptor;
     };
@@ -140,13 +143,13 @@ pub fn closed_last(descriptor: OwnedFd) -> OwnedFd {
 }
 
 /// Raises an alarm if this process may open few files.
-pub fn tell(conditions: &Conditions) {
-    let Shares {
+pub fn alarm_if_low(conditions: &NodeAlarms) {
+    let FdBudget {
         limit,
         sip,
         rtp_pairs,
         ..
-    } = shares();
+    } = fd_budget();
     if limit < FEW {
         let what = format!(
             "the open file limit of {limit} allows only {sip} TCP connections and {rtp_pairs} \
@@ -165,7 +168,7 @@ mod tests {
     #[test]
     fn shares_never_add_up_to_more_than_there_is() {
         for limit in [LEAST, 1_024, 4_096, 20_000, AMPLE, 1 << 20, 1 << 30] {
-            let shares = Shares::of(limit);
+            let shares = FdBudget::from_limit(limit);
             let web = 2 * (shares.http + limits::CONNECTIONS_KEPT) + shares.phone_files;
             let outsiders = web + shares.sip + shares.cti + shares.chat;
             let taken = outsiders + 2 * shares.rtp_pairs + shares.store_files + STORE_WRITES;
@@ -175,13 +178,16 @@ mod tests {
                 "{limit}: {shares:?}"
             );
         }
-        assert_eq!(Shares::of(AMPLE).http, limits::CONNECTIONS_MAX);
-        assert!(Shares::of(1_024).rtp_pairs >= 180, "some ninety calls");
+        assert_eq!(FdBudget::from_limit(AMPLE).http, limits::CONNECTIONS_MAX);
+        assert!(
+            FdBudget::from_limit(1_024).rtp_pairs >= 180,
+            "some ninety calls"
+        );
     }
 
     #[test]
     fn the_limit_is_raised_as_far_as_it_goes() {
-        raise().expect("enough descriptors for tests");
+        raise_limit().expect("enough descriptors for tests");
         let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).expect("readable");
         assert_eq!(soft, hard);
         let status = std::fs::read_to_string("/proc/self/status").expect("Linux has it");
@@ -190,7 +196,7 @@ mod tests {
         assert!(size >= hard.min(FEW as u64), "the table holds only {size}");
         let any = File::open("/").expect("readable");
         let high = fcntl_dupfd_cloexec(any, 400).expect("a descriptor");
-        let low = closed_last(high);
+        let low = move_to_low_fd(high);
         assert!(std::os::fd::AsRawFd::as_raw_fd(&low) < 400, "{low:?}");
     }
 }

@@ -15,7 +15,7 @@ use std::time::Duration;
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::sys::statvfs::statvfs;
 use parking_lot::Mutex;
-use strowger_core::cluster::host::Disk;
+use strowger_core::cluster::host::DiskStatus;
 
 use crate::fault::code;
 
@@ -36,19 +36,19 @@ const SAY_AGAIN: u32 = 60;
 
 /// The size of a file system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Room {
+pub struct DiskSpace {
     /// Bytes that a node may still write.
     pub free: u64,
     /// All bytes.
     pub size: u64,
 }
 
-impl Room {
+impl DiskSpace {
     /// The room where `folder` is.
     ///
     /// # Errors
     /// If the system does not say.
-    pub fn of(folder: &Path) -> io::Result<Self> {
+    pub fn measure(folder: &Path) -> io::Result<Self> {
         let told = statvfs(folder)?;
         let bytes = |blocks: u64| blocks.saturating_mul(told.fragment_size());
         Ok(Self {
@@ -79,14 +79,14 @@ impl Room {
 
     /// The state of the disk, if it was `before`. Leaving a state needs some more room than
     /// entering it, so that it does not keep changing.
-    pub fn judge(self, before: Disk) -> Disk {
+    pub fn classify(self, before: DiskStatus) -> DiskStatus {
         let more = |mark: u64, passed: bool| if passed { mark + mark / 4 } else { mark };
-        if self.free < more(self.full_mark(), before == Disk::Full) {
-            Disk::Full
-        } else if self.free < more(self.low_mark(), before != Disk::Fine) {
-            Disk::Low
+        if self.free < more(self.full_mark(), before == DiskStatus::Full) {
+            DiskStatus::Full
+        } else if self.free < more(self.low_mark(), before != DiskStatus::Fine) {
+            DiskStatus::Low
         } else {
-            Disk::Fine
+            DiskStatus::Fine
         }
     }
 }
@@ -95,7 +95,7 @@ impl Room {
 #[derive(Debug)]
 pub struct DiskWatch {
     folder: PathBuf,
-    seen: Mutex<(Disk, Option<Room>)>,
+    seen: Mutex<(DiskStatus, Option<DiskSpace>)>,
 }
 
 impl DiskWatch {
@@ -103,32 +103,32 @@ impl DiskWatch {
     pub fn new(folder: &Path) -> Self {
         Self {
             folder: folder.to_owned(),
-            seen: Mutex::new((Disk::Fine, None)),
+            seen: Mutex::new((DiskStatus::Fine, None)),
         }
     }
 
     /// The folder.
-    pub fn folder(&self) -> &Path {
+    pub fn dir(&self) -> &Path {
         &self.folder
     }
 
     /// The result of the last check.
-    pub fn state(&self) -> Disk {
+    pub fn state(&self) -> DiskStatus {
         self.seen.lock().0
     }
 
     /// Free bytes at the last check.
-    pub fn free(&self) -> Option<u64> {
+    pub fn free_bytes(&self) -> Option<u64> {
         self.seen.lock().1.map(|room| room.free)
     }
 
     /// Checks the disk, and deletes or renews the reserve. May block as long as the disk does.
-    pub fn look(&self) -> Disk {
-        let Ok(room) = Room::of(&self.folder) else {
+    pub fn check(&self) -> DiskStatus {
+        let Ok(room) = DiskSpace::measure(&self.folder) else {
             return self.state();
         };
         let before = self.state();
-        let now = room.judge(before);
+        let now = room.classify(before);
         *self.seen.lock() = (now, Some(room));
         let free_mb = room.free / MIB;
         let reserve = self.folder.join(RESERVE);
@@ -136,7 +136,7 @@ impl DiskWatch {
             if std::fs::remove_file(&reserve).is_ok() {
                 tracing::warn!(free_mb, "reserved disk space released");
             }
-        } else if now == Disk::Fine && !reserve.exists() {
+        } else if now == DiskStatus::Fine && !reserve.exists() {
             // If this fails, the node merely has no reserve.
             let _ = keep_back(&reserve, room.reserve());
         }
@@ -168,8 +168,8 @@ fn write_only(path: &Path) -> io::Result<File> {
 ///
 /// # Errors
 /// The reason, as a text for an operator.
-pub fn takes_writes(folder: &Path) -> Result<(), String> {
-    let Ok(room) = Room::of(folder) else {
+pub fn check_writable(folder: &Path) -> Result<(), String> {
+    let Ok(room) = DiskSpace::measure(folder) else {
         return Ok(());
     };
     let reserve = folder.join(RESERVE);
@@ -179,7 +179,7 @@ pub fn takes_writes(folder: &Path) -> Result<(), String> {
         // Perhaps the reserve takes up the room that is missing. It is made again when there is room.
         let _ = std::fs::remove_file(&reserve);
     }
-    let room = Room::of(folder).unwrap_or(room);
+    let room = DiskSpace::measure(folder).unwrap_or(room);
     if room.free < room.start_mark() {
         return Err(format!(
             "{}: {} MB of disk space free, {} MB required",
@@ -211,11 +211,11 @@ fn is_of_disk(error: &io::Error) -> bool {
 
 /// Waits until the disk takes writes. If the process ended instead, it would be restarted again
 /// and again, and report the error each time.
-pub async fn wait_for_room(folder: &Path) {
+pub async fn wait_until_writable(folder: &Path) {
     let mut looked = 0;
     loop {
         let path = folder.to_owned();
-        let found = tokio::task::spawn_blocking(move || takes_writes(&path)).await;
+        let found = tokio::task::spawn_blocking(move || check_writable(&path)).await;
         let Ok(Err(why)) = found else {
             if looked > 0 {
                 tracing::info!("disk is writable again");
@@ -231,7 +231,7 @@ pub async fn wait_for_room(folder: &Path) {
                 "waiting for a writable disk"
             );
             let said = format!("{} {why}; {next}", code::DISK_WAIT);
-            crate::systemd::status(&said);
+            crate::systemd::notify_status(&said);
             eprintln!("{said}");
         }
         looked += 1;
@@ -243,8 +243,8 @@ pub async fn wait_for_room(folder: &Path) {
 mod tests {
     use super::*;
 
-    const fn room(free_mb: u64, size_mb: u64) -> Room {
-        Room {
+    const fn room(free_mb: u64, size_mb: u64) -> DiskSpace {
+        DiskSpace {
             free: free_mb * MIB,
             size: size_mb * MIB,
         }
@@ -253,33 +253,33 @@ mod tests {
     #[test]
     fn marks_fit_small_disks_and_large_ones() {
         let table = [
-            (room(300, 700), Disk::Fine),
-            (room(170, 700), Disk::Low),
-            (room(80, 700), Disk::Full),
-            (room(3_000, 500_000), Disk::Fine),
-            (room(2_000, 500_000), Disk::Low),
-            (room(255, 500_000), Disk::Full),
-            (room(20, 24), Disk::Fine),
+            (room(300, 700), DiskStatus::Fine),
+            (room(170, 700), DiskStatus::Low),
+            (room(80, 700), DiskStatus::Full),
+            (room(3_000, 500_000), DiskStatus::Fine),
+            (room(2_000, 500_000), DiskStatus::Low),
+            (room(255, 500_000), DiskStatus::Full),
+            (room(20, 24), DiskStatus::Fine),
         ];
         for (room, disk) in table {
-            assert_eq!(room.judge(Disk::Fine), disk, "{room:?}");
+            assert_eq!(room.classify(DiskStatus::Fine), disk, "{room:?}");
         }
     }
 
     #[test]
     fn a_mark_is_left_with_some_more_room() {
-        assert_eq!(room(90, 700).judge(Disk::Full), Disk::Full);
-        assert_eq!(room(120, 700).judge(Disk::Full), Disk::Low);
-        assert_eq!(room(180, 700).judge(Disk::Low), Disk::Low);
-        assert_eq!(room(230, 700).judge(Disk::Low), Disk::Fine);
+        assert_eq!(room(90, 700).classify(DiskStatus::Full), DiskStatus::Full);
+        assert_eq!(room(120, 700).classify(DiskStatus::Full), DiskStatus::Low);
+        assert_eq!(room(180, 700).classify(DiskStatus::Low), DiskStatus::Low);
+        assert_eq!(room(230, 700).classify(DiskStatus::Low), DiskStatus::Fine);
     }
 
     #[test]
     fn folder_is_tested_and_missing_one_is_no_disk_fault() {
         let folder = tempfile::tempdir().expect("a folder");
-        assert_eq!(takes_writes(folder.path()), Ok(()));
+        assert_eq!(check_writable(folder.path()), Ok(()));
         assert!(!folder.path().join(TRIAL).exists());
-        assert_eq!(takes_writes(&folder.path().join("gone")), Ok(()));
+        assert_eq!(check_writable(&folder.path().join("gone")), Ok(()));
         let full = io::Error::from_raw_os_error(libc::ENOSPC);
         assert!(is_of_disk(&full) && is_of_disk(&io::Error::from_raw_os_error(libc::EIO)));
         assert!(!is_of_disk(&io::Error::from_raw_os_error(libc::EACCES)));
@@ -293,7 +293,7 @@ mod tests {
         for (mib, stays) in [(1, true), (65, false)] {
             let file = File::create(&reserve).expect("a writable folder");
             file.set_len(mib * MIB).expect("a file may have holes");
-            assert_eq!(takes_writes(folder.path()), Ok(()));
+            assert_eq!(check_writable(folder.path()), Ok(()));
             assert_eq!(reserve.exists(), stays, "{mib} MiB");
         }
     }

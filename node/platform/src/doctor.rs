@@ -7,12 +7,12 @@
 use std::path::Path;
 
 use serde_json::{Value, json};
-use strowger_cluster::offline::{self, Survey, TableSize};
+use strowger_cluster::offline::{self, StoreInspection, TableSize};
 use strowger_core::state::engine::store::is_readable;
 use strowger_core::state::{ExchangeMachine, FEATURE_LEVEL, SharedState, Wake, WakeSink};
 
 use crate::blobs::BlobStore;
-use crate::fault::{Fault, code, printable};
+use crate::fault::{OperatorError, code, printable};
 
 /// The remedy for damaged rows and log entries.
 const REJOIN: &str = "keep a copy of the data directory for analysis, remove the node from the cluster, delete its \
@@ -29,9 +29,9 @@ pub enum Output {
 }
 
 /// Wake-ups go nowhere: the node does not run.
-pub struct Idle;
+pub struct NoopWakeSink;
 
-impl WakeSink for Idle {
+impl WakeSink for NoopWakeSink {
     fn wake(&mut self, _wakes: Vec<Wake>) {}
 }
 
@@ -47,12 +47,12 @@ struct BlobsFound {
 /// # Errors
 /// [`code::DATA_UNWELL`] if anything is wrong; other codes if a daemon uses the folder, or
 /// there is nothing to examine.
-pub fn run(data: &Path, output: Output) -> Result<(), Fault> {
+pub fn run(data: &Path, output: Output) -> Result<(), OperatorError> {
     let state = SharedState::default();
-    let mut machine = ExchangeMachine::new(state.clone(), Box::new(Idle));
-    let surveyed = offline::survey(data, &mut machine, is_readable);
+    let mut machine = ExchangeMachine::new(state.clone(), Box::new(NoopWakeSink));
+    let surveyed = offline::inspect_store(data, &mut machine, is_readable);
     let mut survey = surveyed.map_err(|error| {
-        Fault::of(code::DATA_FOLDER, &error, REJOIN).at(data.display().to_string())
+        OperatorError::from_error(code::DATA_FOLDER, &error, REJOIN).at(data.display().to_string())
     })?;
     let blobs = examine_state(&mut survey, &state, data);
     let text = match output {
@@ -65,24 +65,24 @@ pub fn run(data: &Path, output: Output) -> Result<(), Fault> {
         0 => Ok(()),
         wrong => {
             let what = format!("problems found in the data directory: {wrong}");
-            Err(Fault::new(code::DATA_UNWELL, what, REJOIN).at(data.display().to_string()))
+            Err(OperatorError::new(code::DATA_UNWELL, what, REJOIN).at(data.display().to_string()))
         }
     }
 }
 
 /// Checks the invariants of the state, and the sound files that its sites name.
-fn examine_state(survey: &mut Survey, state: &SharedState, data: &Path) -> BlobsFound {
+fn examine_state(survey: &mut StoreInspection, state: &SharedState, data: &Path) -> BlobsFound {
     let state = state.read();
     if survey.restored {
-        for broken in state.check() {
-            survey.note("state", broken);
+        for broken in state.check_invariants() {
+            survey.add_finding("state", broken);
         }
         if state.meta.feature_level > FEATURE_LEVEL {
             let what = format!(
                 "the data is at feature level {}, but this version supports up to {FEATURE_LEVEL}",
                 state.meta.feature_level
             );
-            survey.note("state", what);
+            survey.add_finding("state", what);
         }
         if let Some(applied) = survey.applied
             && state.meta.index > applied
@@ -91,19 +91,19 @@ fn examine_state(survey: &mut Survey, state: &SharedState, data: &Path) -> Blobs
                 "the state is at entry {}, ahead of applied index {applied}",
                 state.meta.index
             );
-            survey.note("state", what);
+            survey.add_finding("state", what);
         }
     }
     let mut found = BlobsFound::default();
     let store = BlobStore::new(data.join("blobs"));
-    match store.examine() {
-        Err(error) => survey.note("blobs", error.to_string()),
+    match store.verify_all() {
+        Err(error) => survey.add_finding("blobs", error.to_string()),
         Ok(files) => {
             for file in files {
                 found.files += 1;
                 match file.content {
                     Ok(bytes) => found.bytes += bytes,
-                    Err(why) => survey.note(file.path.display().to_string(), why),
+                    Err(why) => survey.add_finding(file.path.display().to_string(), why),
                 }
             }
         }
@@ -111,7 +111,7 @@ fn examine_state(survey: &mut Survey, state: &SharedState, data: &Path) -> Blobs
     for id in &state.needed_blobs() {
         if !store.path(*id).exists() {
             let what = "a configured audio file is missing; the node fetches it once started";
-            survey.note(format!("blob {id}"), what);
+            survey.add_finding(format!("blob {id}"), what);
         }
     }
     found
@@ -125,7 +125,7 @@ fn or_none(index: Option<u64>) -> String {
     index.map_or_else(|| "none".to_owned(), |index| index.to_string())
 }
 
-fn table(survey: &Survey, state: &SharedState, blobs: &BlobsFound) -> String {
+fn table(survey: &StoreInspection, state: &SharedState, blobs: &BlobsFound) -> String {
     let mut lines = vec![
         format!(
             "node {} cluster {} incarnation {}",
@@ -176,7 +176,7 @@ fn table(survey: &Survey, state: &SharedState, blobs: &BlobsFound) -> String {
     lines.join("\n") + "\n"
 }
 
-fn as_json(survey: &Survey, state: &SharedState, blobs: &BlobsFound) -> Value {
+fn as_json(survey: &StoreInspection, state: &SharedState, blobs: &BlobsFound) -> Value {
     let tables = survey.tables.iter().map(|(name, size)| {
         let of = json!({
             "rows": size.rows, "key_bytes": size.key_bytes, "value_bytes": size.value_bytes,

@@ -18,7 +18,7 @@ pub fn signing_key(secret: &str) -> Option<Vec<u8>> {
 
 /// True for addresses of the machine itself, of its link and of private networks, and for those that are
 /// no host's.
-pub fn is_inside(address: IpAddr) -> bool {
+pub fn is_internal(address: IpAddr) -> bool {
     match address.to_canonical() {
         IpAddr::V4(one) => is_inside_v4(one),
         IpAddr::V6(one) => {

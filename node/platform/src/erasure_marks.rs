@@ -7,8 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use strowger_core::crm::person::without_numbers;
-use strowger_core::crm::{ErasureRow, Mark};
+use strowger_core::crm::person::redact_numbers;
+use strowger_core::crm::{ErasureRow, Tombstone};
 use strowger_core::ids::{ClientName, CustomerId, TenantId};
 use strowger_core::number::E164;
 use strowger_core::ports::RowsRead;
@@ -19,17 +19,17 @@ use crate::secrets::Vault;
 
 /// The key of a tenant's marks.
 #[derive(Clone)]
-pub struct MarksKey(pub [u8; 32]);
+pub struct TombstoneKey(pub [u8; 32]);
 
-impl MarksKey {
+impl TombstoneKey {
     /// A new one.
     pub fn draw() -> Self {
         Self(rand::random())
     }
 
-    fn mark(&self, kind: &str, text: &str) -> Mark {
+    fn mark(&self, kind: &str, text: &str) -> Tombstone {
         let hash = blake3::keyed_hash(&self.0, format!("{kind} {text}").as_bytes());
-        let mut mark = Mark::default();
+        let mut mark = Tombstone::default();
         for (to, from) in mark.iter_mut().zip(hash.as_bytes()) {
             *to = *from;
         }
@@ -37,53 +37,53 @@ impl MarksKey {
     }
 
     /// The mark of a customer.
-    pub fn of_customer(&self, id: &CustomerId) -> Mark {
+    pub fn hash_customer(&self, id: &CustomerId) -> Tombstone {
         self.mark("customer", id.as_str())
     }
 
     /// The mark of an e-mail address.
-    pub fn of_email(&self, address: &str) -> Mark {
+    pub fn hash_email(&self, address: &str) -> Tombstone {
         self.mark("email", &address.to_lowercase())
     }
 
     /// The mark of a number (E.164) or e-mail address whose unlinked rows were erased, in one client or in all.
     /// A customer still has the address, so logs and reports keep it.
-    pub fn of_unlinked(&self, address: &str, client: Option<&ClientName>) -> Mark {
+    pub fn hash_unlinked(&self, address: &str, client: Option<&ClientName>) -> Tombstone {
         let client = client.map_or("", ClientName::as_str);
         self.mark("unlinked", &format!("{client}\0{}", address.to_lowercase()))
     }
 
     /// The mark of a number.
-    pub fn of_number(&self, number: E164) -> Mark {
+    pub fn hash_number(&self, number: E164) -> Tombstone {
         self.mark("number", &number.to_string())
     }
 }
 
 /// The people of some erasures, as far as their marks tell.
-pub struct Erased {
+pub struct ErasedSubjects {
     tenants: Vec<Known>,
 }
 
 struct Known {
-    key: MarksKey,
+    key: TombstoneKey,
     site: Arc<Site>,
-    marks: BTreeSet<Mark>,
+    marks: BTreeSet<Tombstone>,
 }
 
-impl Erased {
+impl ErasedSubjects {
     /// The people of these erasures. Tenants without a site or a key are left out: nobody can know their people.
-    pub fn of<'a>(
+    pub fn from_erasures<'a>(
         erasures: impl Iterator<Item = &'a ErasureRow>,
         (rows, vault): (&dyn RowsRead, &Vault),
         site: impl Fn(&TenantId) -> Option<Arc<Site>>,
     ) -> Self {
-        let mut marks: BTreeMap<&TenantId, BTreeSet<Mark>> = BTreeMap::new();
+        let mut marks: BTreeMap<&TenantId, BTreeSet<Tombstone>> = BTreeMap::new();
         for row in erasures {
             marks.entry(&row.tenant).or_default().extend(&row.marks);
         }
         let known = marks.into_iter().filter_map(|(tenant, marks)| {
             Some(Known {
-                key: vault.marks_key(rows, tenant)?,
+                key: vault.tombstone_key(rows, tenant)?,
                 site: site(tenant)?,
                 marks,
             })
@@ -94,38 +94,38 @@ impl Erased {
     }
 
     /// True for a number of one of them, as people write or dial it.
-    pub fn has(&self, number: &str) -> bool {
+    pub fn has_number(&self, number: &str) -> bool {
         let digits = number.trim_start_matches('+');
         self.tenants.iter().any(|known| {
             let written = numbering::e164(&known.site.numbering, number);
             let mut meant = written.into_iter().chain(E164::from_digits(digits));
-            meant.any(|one| known.marks.contains(&known.key.of_number(one)))
+            meant.any(|one| known.marks.contains(&known.key.hash_number(one)))
         })
     }
 
     /// True for a text in which such a number is written.
-    pub fn is_in(&self, text: &str) -> bool {
-        without_numbers(text, |number| self.has(number)).is_some()
+    pub fn appears_in(&self, text: &str) -> bool {
+        redact_numbers(text, |number| self.has_number(number)).is_some()
     }
 
     /// True for the id of a customer who is one of them.
-    pub fn is_customer(&self, id: &str) -> bool {
+    pub fn has_customer(&self, id: &str) -> bool {
         let id = CustomerId::from(id);
         let mut tenants = self.tenants.iter();
-        tenants.any(|known| known.marks.contains(&known.key.of_customer(&id)))
+        tenants.any(|known| known.marks.contains(&known.key.hash_customer(&id)))
     }
 }
 
-impl Erased {
+impl ErasedSubjects {
     /// A single person in China, for tests.
     #[doc(hidden)]
     pub fn for_test(id: &str, number: &str) -> Self {
-        let key = MarksKey([7; 32]);
+        let key = TombstoneKey([7; 32]);
         let number: E164 = number.parse().expect("a number");
         let mut site = Site::default();
         site.numbering.country = "86".to_owned();
         let known = Known {
-            marks: [key.of_customer(&id.into()), key.of_number(number)].into(),
+            marks: [key.hash_customer(&id.into()), key.hash_number(number)].into(),
             key,
             site: Arc::new(site),
         };
@@ -141,11 +141,11 @@ mod tests {
 
     #[test]
     fn a_person_is_known_by_marks_however_the_number_is_written() {
-        let erased = Erased::for_test("C-7", "+8613912345678");
+        let erased = ErasedSubjects::for_test("C-7", "+8613912345678");
         for number in ["+8613912345678", "8613912345678", "13912345678"] {
-            assert!(erased.has(number), "{number}");
+            assert!(erased.has_number(number), "{number}");
         }
-        assert!(!erased.has("+8613912345679") && !erased.has("C-7"));
-        assert!(erased.is_customer("C-7") && !erased.is_customer("+8613912345678"));
+        assert!(!erased.has_number("+8613912345679") && !erased.has_number("C-7"));
+        assert!(erased.has_customer("C-7") && !erased.has_customer("+8613912345678"));
     }
 }

@@ -364,7 +364,7 @@ pub enum Exit {
 
 /// An error as an operator sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fault {
+pub struct OperatorError {
     /// Stable code, see [`code`].
     pub code: Cow<'static, str>,
     /// The fault and its reason.
@@ -377,7 +377,7 @@ pub struct Fault {
     pub exit: Exit,
 }
 
-impl Fault {
+impl OperatorError {
     /// A fault without a place; the exit code follows from the code.
     pub fn new(code: &'static str, what: impl Into<String>, next: impl Into<String>) -> Self {
         let exit = exit_of(code);
@@ -392,7 +392,11 @@ impl Fault {
 
     /// A fault from an error of another crate: `SW0123: what` keeps its own code, anything else
     /// gets `code`.
-    pub fn of(code: &'static str, error: &dyn fmt::Display, next: impl Into<String>) -> Self {
+    pub fn from_error(
+        code: &'static str,
+        error: &dyn fmt::Display,
+        next: impl Into<String>,
+    ) -> Self {
         let message = error.to_string();
         let own = message.split_once(": ").filter(|(code, _)| {
             code.len() == 6
@@ -421,7 +425,7 @@ impl Fault {
 
     /// The same with the folders of this node in the commands. Remedies name those of the package's service.
     #[must_use]
-    pub fn of_node(mut self, file: &Path, data: &Path) -> Self {
+    pub fn with_node_paths(mut self, file: &Path, data: &Path) -> Self {
         if [file, data] == [NodeConfig::OF_SERVICE, NodeConfig::SERVICE_DATA].map(Path::new) {
             return self;
         }
@@ -441,7 +445,7 @@ impl Fault {
     }
 
     /// As an object of the HTTP interface.
-    pub fn problem(&self) -> Problem {
+    pub fn to_problem(&self) -> Problem {
         Problem {
             code: self.code.clone().into_owned(),
             what: self.what.clone(),
@@ -451,9 +455,9 @@ impl Fault {
     }
 
     /// The body of an error answer.
-    pub fn body(&self) -> ErrorBody {
+    pub fn to_body(&self) -> ErrorBody {
         ErrorBody {
-            error: self.problem(),
+            error: self.to_problem(),
         }
     }
 }
@@ -533,7 +537,7 @@ fn exit_of(code: &str) -> Exit {
     }
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for OperatorError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "{} ", self.code)?;
         if let Some(place) = &self.place {
@@ -543,7 +547,7 @@ impl fmt::Display for Fault {
     }
 }
 
-impl std::error::Error for Fault {}
+impl std::error::Error for OperatorError {}
 
 /// Escapes control characters, so that text from files or peers cannot control the terminal.
 pub fn printable(text: &str) -> String {
@@ -563,13 +567,14 @@ mod tests {
 
     #[test]
     fn a_fault_says_code_place_what_and_next() {
-        let fault = Fault::new(code::SITE_VALUE, "ring_s is -1", "use 1 to 600").at("site.toml:4");
+        let fault =
+            OperatorError::new(code::SITE_VALUE, "ring_s is -1", "use 1 to 600").at("site.toml:4");
         assert_eq!(
             fault.to_string(),
             "SW0203 site.toml:4: ring_s is -1; use 1 to 600"
         );
         assert_eq!(fault.exit, Exit::InvalidFile);
-        assert_eq!(fault.body().error.place.as_deref(), Some("site.toml:4"));
+        assert_eq!(fault.to_body().error.place.as_deref(), Some("site.toml:4"));
     }
 
     #[test]
@@ -582,32 +587,39 @@ mod tests {
             (code::BIND, Exit::Refused),
         ];
         for (code, exit) in table {
-            assert_eq!(Fault::new(code, "", "").exit, exit, "{code}");
+            assert_eq!(OperatorError::new(code, "", "").exit, exit, "{code}");
         }
     }
 
     #[test]
     fn a_message_with_a_code_keeps_it() {
-        let fault = Fault::of(code::START, &"SW0436: nobody answers: x", "look");
+        let fault = OperatorError::from_error(code::START, &"SW0436: nobody answers: x", "look");
         assert_eq!((&*fault.code, fault.exit), ("SW0436", Exit::Unreachable));
         assert_eq!(fault.what, "nobody answers: x");
-        assert_eq!(Fault::of(code::START, &"odd: x", "look").code, code::START);
-        let running = Fault::of(code::START, &"SW0420: another daemon", "look");
+        assert_eq!(
+            OperatorError::from_error(code::START, &"odd: x", "look").code,
+            code::START
+        );
+        let running = OperatorError::from_error(code::START, &"SW0420: another daemon", "look");
         assert!(
             running.next.starts_with("stop the other daemon"),
             "{running}"
         );
-        let elsewhere = Fault::of(code::START, &"SW0423: the port cannot be bound", "look");
+        let elsewhere =
+            OperatorError::from_error(code::START, &"SW0423: the port cannot be bound", "look");
         assert!(elsewhere.next.contains("strowgerd move"), "{elsewhere}");
     }
 
     #[test]
     fn commands_name_the_folders_of_the_node() {
-        let removed = Fault::of(code::START, &"SW0404: this node was removed", "look");
+        let removed =
+            OperatorError::from_error(code::START, &"SW0404: this node was removed", "look");
         let [file, data] = [NodeConfig::OF_SERVICE, NodeConfig::SERVICE_DATA].map(Path::new);
-        assert_eq!(removed.clone().of_node(file, data), removed);
+        assert_eq!(removed.clone().with_node_paths(file, data), removed);
         assert!(removed.next.contains("rm -r /var/lib/strowger/data /etc/"));
-        let moved = removed.clone().of_node(file, Path::new("/srv/a node"));
+        let moved = removed
+            .clone()
+            .with_node_paths(file, Path::new("/srv/a node"));
         assert!(moved.next.contains("systemctl stop strowgerd"), "{moved}");
         assert!(
             moved
@@ -615,7 +627,8 @@ mod tests {
                 .contains("rm -r '/srv/a node' /etc/strowger/node.toml`"),
             "{moved}"
         );
-        let own = removed.of_node(Path::new("/opt/sw/node.toml"), Path::new("/opt/sw/data"));
+        let own =
+            removed.with_node_paths(Path::new("/opt/sw/node.toml"), Path::new("/opt/sw/data"));
         assert!(
             own.next.contains("`rm -r /opt/sw/data /opt/sw/node.toml`"),
             "{own}"

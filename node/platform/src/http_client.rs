@@ -20,7 +20,7 @@ use ureq::unversioned::transport::{DefaultConnector, NextTimeout};
 use ureq::{Agent, AsSendBody, SendBody};
 
 pub use self::credential::Credential;
-use crate::egress::is_inside;
+use crate::egress::is_internal;
 use crate::limits;
 
 /// The error text of a timeout.
@@ -133,7 +133,7 @@ impl Client {
                 None => self.run(request.body(()), timeout),
             };
             maybe_sent.set(response.as_ref().is_err_and(may_have_arrived));
-            response.map_err(|why| words(&why))
+            response.map_err(|why| describe_error(&why))
         };
         let response = match &self.credential {
             Some(credential) => credential.authorize(url, send),
@@ -223,7 +223,7 @@ impl Middleware for ProxyRouting {
                 } else {
                     io::ErrorKind::Other
                 };
-                io::Error::new(kind, format!("{} (via the proxy)", words(&why))).into()
+                io::Error::new(kind, format!("{} (via the proxy)", describe_error(&why))).into()
             }
             other => other,
         })
@@ -248,7 +248,7 @@ impl Resolver for Destinations {
 }
 
 fn refuse_private(mut addresses: impl Iterator<Item = IpAddr>) -> io::Result<()> {
-    if addresses.any(is_inside) {
+    if addresses.any(is_internal) {
         let what = "the host resolves to a loopback or private address, which the site configuration does not allow";
         return Err(io::Error::other(what));
     }
@@ -320,7 +320,7 @@ pub fn parse_json(body: &[u8]) -> Result<serde_json::Value, String> {
 }
 
 /// An error in words that name neither address nor key.
-pub fn words(why: &ureq::Error) -> String {
+pub fn describe_error(why: &ureq::Error) -> String {
     match why {
         ureq::Error::Timeout(_) => LATE.to_owned(),
         ureq::Error::HostNotFound => "cannot resolve the hostname".to_owned(),
@@ -335,7 +335,7 @@ pub fn words(why: &ureq::Error) -> String {
 ///
 /// # Errors
 /// Why it cannot be read.
-pub fn authorities(pem: &str) -> Result<Vec<CertificateDer<'static>>, String> {
+pub fn parse_ca_certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, String> {
     let certificates = CertificateDer::pem_slice_iter(pem.as_bytes());
     let certificates = certificates.collect::<Result<Vec<_>, _>>();
     certificates.map_err(|why| why.to_string())

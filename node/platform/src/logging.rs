@@ -10,26 +10,27 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use strowger_core::crm::person::{TAKEN_OUT, without_numbers};
-use strowger_core::site::Shows;
+use strowger_core::crm::person::{TAKEN_OUT, redact_numbers};
+use strowger_core::site::PrivacyLevel;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-use crate::config::{Level, Log};
-use crate::fault::{Fault, code};
+use crate::config::{LogConfig, LogLevel};
+use crate::fault::{OperatorError, code};
 use crate::masking::Mask;
 
 /// Opens the log and takes over panics. Call it once.
 ///
 /// # Errors
 /// `SW0108` when the file cannot be opened.
-pub fn start(log: &Log) -> Result<(), Fault> {
+pub fn start(log: &LogConfig) -> Result<(), OperatorError> {
     let file = log.file.as_ref().map(|path| {
         LogFile::new(log, path).map_err(|error| {
             let next = "correct [log] file, or make the directory writable";
-            Fault::new(code::LOG_FILE, error.to_string(), next).at(path.display().to_string())
+            OperatorError::new(code::LOG_FILE, error.to_string(), next)
+                .at(path.display().to_string())
         })
     });
     let file = file.transpose()?;
@@ -39,8 +40,8 @@ pub fn start(log: &Log) -> Result<(), Fault> {
     }
     let by_hand = std::io::stderr().is_terminal() || file.is_none();
     let shows = match log.numbers {
-        true => Shows::Full,
-        false => Shows::LastFour,
+        true => PrivacyLevel::Full,
+        false => PrivacyLevel::LastFour,
     };
     let to_file = file.map(|file| {
         let writer = Discreet::new(file, shows);
@@ -51,11 +52,11 @@ pub fn start(log: &Log) -> Result<(), Fault> {
         tracing_subscriber::fmt::layer().json().with_writer(writer)
     });
     let level = match log.level {
-        Level::Error => LevelFilter::ERROR,
-        Level::Warn => LevelFilter::WARN,
-        Level::Info => LevelFilter::INFO,
-        Level::Debug => LevelFilter::DEBUG,
-        Level::Trace => LevelFilter::TRACE,
+        LogLevel::Error => LevelFilter::ERROR,
+        LogLevel::Warn => LevelFilter::WARN,
+        LogLevel::Info => LevelFilter::INFO,
+        LogLevel::Debug => LevelFilter::DEBUG,
+        LogLevel::Trace => LevelFilter::TRACE,
     };
     let subscriber = tracing_subscriber::registry()
         .with(targets(level))
@@ -108,7 +109,7 @@ struct Discreet<W> {
 }
 
 impl<W> Discreet<W> {
-    fn new(inner: W, shows: Shows) -> Self {
+    fn new(inner: W, shows: PrivacyLevel) -> Self {
         // The log is older than the site, so numbers of the house are cut as well.
         let mask = Mask::new(shows, None);
         Self { inner, mask }
@@ -118,11 +119,12 @@ impl<W> Discreet<W> {
 impl<W: Write> Write for Discreet<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         // A line comes in one piece, and goes on in one: two threads may write at once.
-        if self.mask.is_open() {
+        if self.mask.shows_numbers() {
             self.inner.write_all(bytes)?;
         } else {
             let line = String::from_utf8_lossy(bytes).into_owned();
-            self.inner.write_all(self.mask.json(line).as_bytes())?;
+            self.inner
+                .write_all(self.mask.redact_json(line).as_bytes())?;
         }
         Ok(bytes.len())
     }
@@ -176,7 +178,7 @@ pub fn reopen() {
 ///
 /// # Errors
 /// When a file cannot be read or written.
-pub fn take_out(is_meant: impl Fn(&str) -> bool) -> io::Result<()> {
+pub fn redact_log_numbers(is_meant: impl Fn(&str) -> bool) -> io::Result<()> {
     let Some(log) = CURRENT.get() else {
         return Ok(());
     };
@@ -199,7 +201,7 @@ pub fn take_out(is_meant: impl Fn(&str) -> bool) -> io::Result<()> {
 /// A line of the log without these numbers, and as long as before. `None` if it has none of them.
 fn without(line: &[u8], is_meant: impl Fn(&str) -> bool) -> Option<Vec<u8>> {
     let text = std::str::from_utf8(line).ok()?.trim_end();
-    let mut changed = without_numbers(text, is_meant)?;
+    let mut changed = redact_numbers(text, is_meant)?;
     let length = line.len() - 1;
     if changed.len() > length {
         // The number was shorter than these words.
@@ -253,7 +255,7 @@ impl Open {
 }
 
 impl LogFile {
-    fn new(log: &Log, path: &Path) -> io::Result<Self> {
+    fn new(log: &LogConfig, path: &Path) -> io::Result<Self> {
         let file = open(path)?;
         Ok(Self(Arc::new(Mutex::new(Open {
             path: path.to_owned(),
@@ -314,12 +316,12 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
-    use crate::config::Level;
+    use crate::config::LogLevel;
 
     fn log(path: &Path, keep: u32) -> LogFile {
-        let log = Log {
+        let log = LogConfig {
             file: Some(path.to_owned()),
-            level: Level::Info,
+            level: LogLevel::Info,
             size_mb: 1,
             keep,
             ladder: true,
@@ -389,7 +391,10 @@ mod tests {
     fn numbers_are_logged_by_their_last_digits() {
         let line = "{\"timestamp\":\"2026-11-22T09:14:02.113456Z\",\"level\":\"INFO\",\"fields\":\
                     {\"what\":\"no sound came from +8613800138000\",\"index\":12345678}}\n";
-        for (shows, wanted) in [(Shows::LastFour, "from ****8000"), (Shows::Full, line)] {
+        for (shows, wanted) in [
+            (PrivacyLevel::LastFour, "from ****8000"),
+            (PrivacyLevel::Full, line),
+        ] {
             let mut log = Discreet::new(Vec::<u8>::new(), shows);
             log.write_all(line.as_bytes()).expect("written");
             let written = String::from_utf8(log.inner).expect("text");

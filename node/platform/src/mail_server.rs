@@ -11,13 +11,13 @@ use lettre::transport::smtp::extension::ClientId;
 use lettre::transport::smtp::{Error, SMTP_PORT, SUBMISSION_PORT, SUBMISSIONS_PORT};
 use lettre::{Address, Message};
 
-use crate::config::Mail;
+use crate::config::MailConfig;
 use crate::http_client::oauth::OAuth;
 use crate::http_client::roots;
 use crate::limits;
 
 /// True for a mail server such as `smtps://mail.example`.
-pub fn is_server(url: &str) -> bool {
+pub fn is_server_url(url: &str) -> bool {
     Server::parse(url).is_some()
 }
 
@@ -26,7 +26,7 @@ pub(crate) fn uses_tls(url: &str) -> bool {
 }
 
 /// True if a password can be sent to this mail server: the way there is encrypted, or stays on this machine.
-pub fn may_have_password(url: &str) -> bool {
+pub fn can_send_password(url: &str) -> bool {
     Server::parse(url).is_some_and(|server| server.endpoint.is_confidential())
 }
 
@@ -91,12 +91,12 @@ impl Endpoint {
 /// An SMTP server.
 pub struct Server {
     endpoint: Endpoint,
-    settings: Mail,
+    settings: MailConfig,
 }
 
 impl Server {
     /// The server of a node file.
-    pub fn new(settings: &Mail) -> Option<Self> {
+    pub fn new(settings: &MailConfig) -> Option<Self> {
         Some(Self {
             settings: settings.clone(),
             ..Self::parse(&settings.server)?
@@ -107,7 +107,7 @@ impl Server {
     pub fn parse(url: &str) -> Option<Self> {
         Some(Self {
             endpoint: Endpoint::parse(url, "smtp", [SUBMISSIONS_PORT, SUBMISSION_PORT, SMTP_PORT])?,
-            settings: Mail::default(),
+            settings: MailConfig::default(),
         })
     }
 
@@ -208,7 +208,7 @@ mod tests {
         ] {
             let server = Server::parse(url).expect(url);
             assert_eq!(server.endpoint.port, port, "{url}");
-            assert_eq!(may_have_password(url), is_secret, "{url}");
+            assert_eq!(can_send_password(url), is_secret, "{url}");
         }
         for url in [
             "mail.example",
@@ -218,7 +218,7 @@ mod tests {
             "smtps://mail.example:99999",
             "smtps://",
         ] {
-            assert!(!is_server(url), "{url}");
+            assert!(!is_server_url(url), "{url}");
         }
     }
 }

@@ -3,10 +3,10 @@
 //!
 //! Texts are looked through for everything that can be a telephone number, whatever field they stand in. So
 //! a field that is added later is covered too. Numbers and agents of the site stay, and so do ids, by which
-//! requests name things, and answers that are marked as [`Impersonal`]. Names are hidden where they are read
+//! requests name things, and answers that are marked as [`MaskExempt`]. Names are hidden where they are read
 //! from the rows of customers.
 //!
-//! Invariant: whatever somebody sends back as it was shown changes nothing ([`Mask::restored`]).
+//! Invariant: whatever somebody sends back as it was shown changes nothing ([`Mask::restore_masked`]).
 
 use std::borrow::Cow;
 use std::fmt;
@@ -21,9 +21,9 @@ use strowger_core::call::{CallRow, LegRole};
 use strowger_core::ids::{AgentId, Extension, QueueName};
 use strowger_core::number::DIGITS_MIN;
 use strowger_core::security::access::Role;
-use strowger_core::site::{Shows, Site};
+use strowger_core::site::{PrivacyLevel, Site};
 use strowger_core::state::State;
-use strowger_dialplan::directory::called;
+use strowger_dialplan::directory::called_e164;
 
 /// Stands for what is hidden. Nobody can dial it, and no code begins with it.
 pub const HIDDEN: &str = "****";
@@ -64,12 +64,12 @@ const CONTENT: [&str; 3] = ["customer", "note", "keys"];
 
 /// Marks an answer that has nothing of people outside, but amounts of money that look like their numbers.
 #[derive(Clone, Copy, Debug)]
-pub struct Impersonal;
+pub struct MaskExempt;
 
 /// The things that somebody is not to see.
 #[derive(Clone, Default)]
 pub struct Mask {
-    shows: Shows,
+    shows: PrivacyLevel,
     /// Its numbers, extensions, agents and queues are no people outside.
     site: Option<Arc<Site>>,
     /// Customer ids, agents' notes and IVR digits are hidden too.
@@ -90,7 +90,7 @@ struct Found {
 
 impl Mask {
     /// A mask that shows so much of people outside the site.
-    pub fn new(shows: Shows, site: Option<Arc<Site>>) -> Self {
+    pub fn new(shows: PrivacyLevel, site: Option<Arc<Site>>) -> Self {
         Self {
             shows,
             site,
@@ -99,21 +99,21 @@ impl Mask {
     }
 
     /// The mask of a role, as the site says.
-    pub fn of_role(state: &State, role: Role) -> Self {
+    pub fn for_role(state: &State, role: Role) -> Self {
         let site = state.sites.values().next().map(|row| Arc::clone(&row.site));
         let shows = match &site {
-            Some(site) => site.privacy.of(role),
-            None => Shows::Full,
+            Some(site) => site.privacy.for_role(role),
+            None => PrivacyLevel::Full,
         };
         Self::new(shows, site)
     }
 
     /// The mask of the phone at a leg. That of an agent shows no more of a caller than the screen: when a queue
     /// rings it, when it calls the last caller again, and when it calls for a campaign.
-    pub fn of_phone(state: &State, call: &CallRow, role: &LegRole) -> Self {
-        let mask = Self::of_role(state, Role::Agent);
+    pub fn for_phone(state: &State, call: &CallRow, role: &LegRole) -> Self {
+        let mask = Self::for_role(state, Role::Agent);
         let is_agents = match role {
-            _ if mask.is_open() => false,
+            _ if mask.shows_numbers() => false,
             LegRole::Agent(_) => true,
             LegRole::Caller | LegRole::Extension(_) => {
                 let is_shown = call.task.is_some() || call.case.is_some();
@@ -128,7 +128,7 @@ impl Mask {
     }
 
     /// The same for somebody who wants to be shown no more than this.
-    pub fn at_most(mut self, shows: Shows) -> Self {
+    pub fn at_most(mut self, shows: PrivacyLevel) -> Self {
         self.shows = self.shows.max(shows);
         self
     }
@@ -145,18 +145,18 @@ impl Mask {
     }
 
     /// True if no number is hidden.
-    pub fn is_open(&self) -> bool {
-        self.shows == Shows::Full
+    pub fn shows_numbers(&self) -> bool {
+        self.shows == PrivacyLevel::Full
     }
 
     /// True if names of people outside are hidden as well.
     pub fn hides_names(&self) -> bool {
-        self.shows == Shows::Nothing
+        self.shows == PrivacyLevel::Nothing
     }
 
     /// A text without the numbers in it.
-    pub fn text<'t>(&self, text: &'t str) -> Cow<'t, str> {
-        if self.is_open() {
+    pub fn redact_text<'t>(&self, text: &'t str) -> Cow<'t, str> {
+        if self.shows_numbers() {
             return text.into();
         }
         let mut out = String::with_capacity(text.len());
@@ -165,8 +165,8 @@ impl Mask {
     }
 
     /// The same for a text in JSON. Names of fields, ids and numbers without quotation marks stay.
-    pub fn json(&self, text: String) -> String {
-        if self.is_open() && !self.hides_content {
+    pub fn redact_json(&self, text: String) -> String {
+        if self.shows_numbers() && !self.hides_content {
             return text;
         }
         let mut out = String::with_capacity(text.len());
@@ -204,7 +204,7 @@ impl Mask {
     }
 
     /// A customer without the name and the fields, if names are hidden.
-    pub fn customer(&self, mut customer: api::Customer) -> api::Customer {
+    pub fn redact_customer(&self, mut customer: api::Customer) -> api::Customer {
         if self.hides_names() {
             let fields = customer.fields.values_mut();
             for text in fields.chain([&mut customer.name]) {
@@ -215,7 +215,7 @@ impl Mask {
     }
 
     /// The standing of a customer without the values, if names are hidden: they may be texts of the customer.
-    pub fn standing(&self, standing: &mut api::CustomerStanding) {
+    pub fn redact_profile(&self, standing: &mut api::ComputedProfile) {
         if self.hides_names() {
             let values = standing.values.iter_mut().map(|one| &mut one.value);
             let known = standing.unconfirmed.iter_mut();
@@ -225,7 +225,7 @@ impl Mask {
     }
 
     /// A record without its values, if names are hidden and it belongs to a customer.
-    pub fn record(&self, mut record: api::Record) -> api::Record {
+    pub fn redact_record(&self, mut record: api::Record) -> api::Record {
         if self.hides_names() && record.customer.is_some() {
             let values = record.fields.values_mut();
             values.for_each(|text| HIDDEN.clone_into(text));
@@ -234,7 +234,7 @@ impl Mask {
     }
 
     /// A case without the customer's name and all that people have written, if names are hidden.
-    pub fn case(&self, mut case: api::Case) -> api::Case {
+    pub fn redact_case(&self, mut case: api::Case) -> api::Case {
         if self.hides_names() {
             let notes = case.notes.iter_mut().map(|note| &mut note.text);
             let texts = case.fields.values_mut().chain(notes).chain(&mut case.name);
@@ -247,7 +247,7 @@ impl Mask {
 
     /// A task without the customer's name and all that people have written about it, if names are hidden. It may be
     /// the subject of a case.
-    pub fn task(&self, mut task: api::Task) -> api::Task {
+    pub fn redact_task(&self, mut task: api::Task) -> api::Task {
         if self.hides_names() {
             let texts = [&mut task.why, &mut task.note].into_iter();
             let texts = texts
@@ -262,7 +262,7 @@ impl Mask {
     }
 
     /// A version of a customer, record or case without its texts, if names are hidden.
-    pub fn version(&self, mut version: api::PastVersion) -> api::PastVersion {
+    pub fn redact_version(&self, mut version: api::PastVersion) -> api::PastVersion {
         if self.hides_names() {
             let changed = version.changes.iter_mut();
             let changed = changed.flat_map(|one| [&mut one.before, &mut one.since]);
@@ -274,12 +274,12 @@ impl Mask {
 
     /// A text as it was meant that somebody has changed: where it has something hidden, the same of the text
     /// before is put back.
-    pub fn restored(&self, written: &str, before: &str) -> String {
-        if self.is_open() || !written.contains(HIDDEN) {
+    pub fn restore_masked(&self, written: &str, before: &str) -> String {
+        if self.shows_numbers() || !written.contains(HIDDEN) {
             return written.to_owned();
         }
         let is_hidden_name = written == HIDDEN && self.hides_names();
-        if is_hidden_name || written == before || written == self.text(before) {
+        if is_hidden_name || written == before || written == self.redact_text(before) {
             return before.to_owned();
         }
         let (mut out, mut rest) = (String::with_capacity(before.len()), written);
@@ -312,11 +312,11 @@ impl Mask {
     }
 
     /// An answer without what its reader is not to see.
-    pub async fn answer(&self, response: Response) -> Response {
+    pub async fn mask_response(&self, response: Response) -> Response {
         let kind = response.headers().get(header::CONTENT_TYPE);
         let kind = kind.and_then(|kind| kind.to_str().ok()).unwrap_or_default();
-        let is_impersonal = response.extensions().get::<Impersonal>().is_some();
-        if self.is_open() && !self.hides_content
+        let is_impersonal = response.extensions().get::<MaskExempt>().is_some();
+        if self.shows_numbers() && !self.hides_content
             || is_impersonal
             || !kind.starts_with("application/json")
         {
@@ -340,7 +340,8 @@ impl Mask {
     }
 
     fn bytes(&self, json: &[u8]) -> Bytes {
-        self.json(String::from_utf8_lossy(json).into_owned()).into()
+        self.redact_json(String::from_utf8_lossy(json).into_owned())
+            .into()
     }
 
     /// A number as it is shown.
@@ -348,9 +349,9 @@ impl Mask {
         let digits = number.chars().filter(char::is_ascii_digit);
         let digits: Vec<char> = digits.collect();
         let last = match self.shows {
-            Shows::Full => return number.to_owned(),
-            Shows::LastFour => digits.len().saturating_sub(SHOWN_DIGITS),
-            Shows::Nothing => digits.len(),
+            PrivacyLevel::Full => return number.to_owned(),
+            PrivacyLevel::LastFour => digits.len().saturating_sub(SHOWN_DIGITS),
+            PrivacyLevel::Nothing => digits.len(),
         };
         let last = digits.iter().skip(last);
         HIDDEN.chars().chain(last.copied()).collect()
@@ -455,7 +456,7 @@ fn is_called_again(state: &State, call: &CallRow) -> bool {
     };
     let station = (call.tenant.clone(), extension.clone());
     state.last_caller(&station).is_some_and(|last| {
-        let number = called(site, &call.from, &call.to);
+        let number = called_e164(site, &call.from, &call.to);
         last == call.to || number.is_some_and(|number| number.to_string() == last)
     })
 }
@@ -513,7 +514,7 @@ fn next_group(bytes: &[u8], from: usize) -> Option<(usize, usize)> {
 mod tests {
     use super::*;
 
-    fn mask(shows: Shows) -> Mask {
+    fn mask(shows: PrivacyLevel) -> Mask {
         let mut site = Site::default();
         site.agents.insert("10023456".into(), Default::default());
         Mask::new(shows, Some(Arc::new(site)))
@@ -528,14 +529,16 @@ mod tests {
         };
         let plain = json(["C1", "1234", "leaks [again]"]);
         assert_eq!(
-            mask(Shows::Full).hiding_content(true).json(plain),
+            mask(PrivacyLevel::Full)
+                .hiding_content(true)
+                .redact_json(plain),
             json([HIDDEN; 3])
         );
     }
 
     #[test]
     fn numbers_are_hidden_however_people_write_them() {
-        let mask = mask(Shows::LastFour);
+        let mask = mask(PrivacyLevel::LastFour);
         for (text, wanted) in [
             ("+8613800138000", "****8000"),
             ("13800138000", "****8000"),
@@ -554,13 +557,13 @@ mod tests {
             (r"wants\n13800138000", r"wants\n****8000"),
             ("4111 1111 1111 1111", "****1111"),
         ] {
-            assert_eq!(mask.text(text), wanted, "{text}");
+            assert_eq!(mask.redact_text(text), wanted, "{text}");
         }
     }
 
     #[test]
     fn what_is_no_number_outside_stays() {
-        let mask = mask(Shows::LastFour);
+        let mask = mask(PrivacyLevel::LastFour);
         for text in [
             "4008",
             "1001 1002",
@@ -572,9 +575,12 @@ mod tests {
             "ab12345678cd",
             "0123456789012345678901234567890123456789",
         ] {
-            assert_eq!(mask.text(text), text);
+            assert_eq!(mask.redact_text(text), text);
         }
-        assert_eq!(Mask::default().text("+8613800138000"), "+8613800138000");
+        assert_eq!(
+            Mask::default().redact_text("+8613800138000"),
+            "+8613800138000"
+        );
     }
 
     #[test]
@@ -583,25 +589,31 @@ mod tests {
             ["+8613800138000"],"note":"say \"1380013800\"","1380013800" : 1}"#;
         let wanted = r#"{"id":"1380013800","n":1380013800,"next":"00000000019a2000","numbers":
             ["****"],"note":"say \"****\"","1380013800" : 1}"#;
-        assert_eq!(mask(Shows::Nothing).json(text.to_owned()), wanted);
+        assert_eq!(
+            mask(PrivacyLevel::Nothing).redact_json(text.to_owned()),
+            wanted
+        );
     }
 
     #[test]
     fn what_is_sent_back_as_shown_changes_nothing() {
         let before = "call 13800138000, or 138 0013 8001";
-        for shows in Shows::ALL {
+        for shows in PrivacyLevel::ALL {
             let mask = mask(shows);
-            let written = format!("{}!", mask.text(before));
-            assert_eq!(mask.restored(&written, before), format!("{before}!"));
+            let written = format!("{}!", mask.redact_text(before));
+            assert_eq!(mask.restore_masked(&written, before), format!("{before}!"));
         }
-        let mask = mask(Shows::LastFour);
-        assert_eq!(mask.restored("or ****8001", before), "or 138 0013 8001");
-        assert_eq!(mask.restored("****9999", before), "****9999");
+        let mask = mask(PrivacyLevel::LastFour);
+        assert_eq!(
+            mask.restore_masked("or ****8001", before),
+            "or 138 0013 8001"
+        );
+        assert_eq!(mask.restore_masked("****9999", before), "****9999");
     }
 
     #[test]
     fn nothing_written_around_a_hidden_number_reveals_it() {
-        let (mask, before) = (mask(Shows::LastFour), "13800138000");
+        let (mask, before) = (mask(PrivacyLevel::LastFour), "13800138000");
         for (written, wanted) in [
             ("****8000x", "13800138000 x"),
             ("****80001", "13800138000 1"),
@@ -609,9 +621,9 @@ mod tests {
             ("telephone****8000", "telephone****8000"),
             ("x_****8000", "x_****8000"),
         ] {
-            let restored = mask.restored(written, before);
+            let restored = mask.restore_masked(written, before);
             assert_eq!(restored, wanted);
-            assert!(!mask.text(&restored).contains("138001"), "{written}");
+            assert!(!mask.redact_text(&restored).contains("138001"), "{written}");
         }
     }
 
@@ -620,9 +632,14 @@ mod tests {
         let json = r#"[{"call_data":{"id":"a}","name":"Ann"},"state":"up"},{"call_data":{},"state":"up"}]"#;
         let hidden = json.replace("a}", HIDDEN).replace("Ann", HIDDEN);
         assert_eq!(
-            mask(Shows::Full).hiding_content(true).json(json.to_owned()),
+            mask(PrivacyLevel::Full)
+                .hiding_content(true)
+                .redact_json(json.to_owned()),
             hidden
         );
-        assert_eq!(mask(Shows::Nothing).json(json.to_owned()), hidden);
+        assert_eq!(
+            mask(PrivacyLevel::Nothing).redact_json(json.to_owned()),
+            hidden
+        );
     }
 }

@@ -35,7 +35,7 @@ pub fn network_of(interface: &InterfaceAddress) -> Option<IpNet> {
 
 /// True when this process may put addresses on interfaces and announce them: it has the
 /// capabilities CAP_NET_ADMIN and CAP_NET_RAW, or nobody can say.
-pub fn may_move_addresses() -> bool {
+pub fn can_move_addresses() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let effective = status.lines().find_map(|line| line.strip_prefix("CapEff:"));
     let effective = effective.and_then(|bits| u64::from_str_radix(bits.trim(), 16).ok());

@@ -87,7 +87,7 @@ impl S3 {
         body: &[u8],
         limit: u64,
     ) -> io::Result<Vec<u8>> {
-        let failed = |why: ureq::Error| io::Error::other(crate::http_client::words(&why));
+        let failed = |why: ureq::Error| io::Error::other(crate::http_client::describe_error(&why));
         let request = Request::builder()
             .method(method)
             .uri(action.sign(TRANSFER_TIMEOUT).as_str());

@@ -6,7 +6,7 @@ use std::os::unix::fs::lchown;
 use std::path::Path;
 
 use crate::config::NodeConfig;
-use crate::fault::{Fault, code};
+use crate::fault::{OperatorError, code};
 
 /// The list of users of the system (passwd(5)).
 const USERS: &str = "/etc/passwd";
@@ -27,10 +27,13 @@ impl Owner {
     ///
     /// # Errors
     /// If there is no user with the given name.
-    pub fn of_daemon(config: &NodeConfig, named: Option<&str>) -> Result<Option<Self>, Fault> {
+    pub fn for_daemon(
+        config: &NodeConfig,
+        named: Option<&str>,
+    ) -> Result<Option<Self>, OperatorError> {
         match named {
-            Some(name) => Self::named(name).map(Some),
-            None if config.is_of_service() => Ok(Self::named(OF_SERVICE).ok()),
+            Some(name) => Self::from_name(name).map(Some),
+            None if config.is_packaged_service() => Ok(Self::from_name(OF_SERVICE).ok()),
             None => Ok(None),
         }
     }
@@ -39,12 +42,12 @@ impl Owner {
     ///
     /// # Errors
     /// If there is no such user.
-    pub fn named(name: &str) -> Result<Self, Fault> {
+    pub fn from_name(name: &str) -> Result<Self, OperatorError> {
         let users = std::fs::read_to_string(USERS).unwrap_or_default();
         Self::find(name, &users).ok_or_else(|| {
             let what = format!("user \"{name}\" not found in {USERS}");
             let next = "create the user first, or specify UID:GID, such as 1001:1001";
-            Fault::new(code::USAGE, what, next)
+            OperatorError::new(code::USAGE, what, next)
         })
     }
 
@@ -74,10 +77,11 @@ impl Owner {
     ///
     /// # Errors
     /// If this process may not do that.
-    pub fn give(self, config: &NodeConfig) -> Result<(), Fault> {
+    pub fn chown_files(self, config: &NodeConfig) -> Result<(), OperatorError> {
         let failed = |path: &Path, error: &io::Error| {
             let next = "run this command as root";
-            Fault::new(code::DATA_FOLDER, error.to_string(), next).at(path.display().to_string())
+            OperatorError::new(code::DATA_FOLDER, error.to_string(), next)
+                .at(path.display().to_string())
         };
         self.give_all(&config.data)
             .map_err(|error| failed(&config.data, &error))?;
@@ -92,7 +96,7 @@ impl Owner {
     ///
     /// # Errors
     /// The system's error.
-    pub fn copy(from: &Path, to: &Path) -> io::Result<()> {
+    pub fn copy_permissions(from: &Path, to: &Path) -> io::Result<()> {
         use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
         let source = from.metadata()?;
@@ -109,7 +113,7 @@ impl Owner {
     ///
     /// # Errors
     /// The directory is missing, or the system refuses.
-    pub fn assume(directory: &Path) -> Result<(), Fault> {
+    pub fn switch_to_owner(directory: &Path) -> Result<(), OperatorError> {
         use rustix::process::{Gid, Uid, geteuid};
         use std::os::unix::fs::MetadataExt;
 
@@ -122,7 +126,7 @@ impl Owner {
         });
         assumed.map_err(|error| {
             let next = "run this command as the owner of the data directory";
-            Fault::new(code::DATA_FOLDER, error.to_string(), next)
+            OperatorError::new(code::DATA_FOLDER, error.to_string(), next)
                 .at(directory.display().to_string())
         })
     }

@@ -7,12 +7,12 @@
 use serde::{Deserialize, Serialize};
 use strowger_actors::host::ActorHost;
 use strowger_actors::placement::ActorId;
-use strowger_cluster::{Cluster, Lane};
+use strowger_cluster::{Cluster, RequestPriority};
 use strowger_core::encoding;
 use strowger_core::ids::{BlobId, RecordingId, SpeechId};
 use strowger_core::ports::NodeNumber;
 use strowger_core::time::TimeMs;
-use strowger_sip::ladder::Carried;
+use strowger_sip::ladder::TracedMessage;
 
 use crate::certificate::{Certificate, Certificates};
 
@@ -49,7 +49,13 @@ impl ActorRequest {
     ) -> Option<Vec<(ActorId, u32)>> {
         let mut frame = vec![ACTORS];
         encoding::encode_into(self, &mut frame);
-        encoding::decode(&cluster.call(node, Lane::Bulk, frame, timeout).await.ok()?).ok()
+        encoding::decode(
+            &cluster
+                .call(node, RequestPriority::Bulk, frame, timeout)
+                .await
+                .ok()?,
+        )
+        .ok()
     }
 }
 
@@ -60,30 +66,31 @@ pub enum PeerRequest {
     Status,
     /// The bytes of a blob from an offset, at most a piece. Answered with [`Piece`].
     Piece(BlobId, u64),
-    /// Fetch these blobs from me unless you hold them. Answered with [`Held`].
+    /// Fetch these blobs from me unless you hold them. Answered with [`BlobsPresent`].
     Hold(Vec<BlobId>),
-    /// Keep these passages of recordings. Answered with [`Held`].
-    Record(Vec<Recorded>),
+    /// Keep these passages of recordings. Answered with [`BlobsPresent`].
+    Record(Vec<ReplicatedChunk>),
     /// The passages of a recording. Answered with `Passages`.
     Passages(RecordingId),
     /// The passage of a recording with this number. Answered with [`Piece`].
     Passage(RecordingId, u64),
-    /// Keep the sound of a text that was spoken during a call. Answered with [`Held`].
-    Spoken(Spoken),
+    /// Keep the sound of a text that was spoken during a call. Answered with [`BlobsPresent`].
+    Spoken(TtsCacheEntry),
     /// The SIP messages of these legs. Answered with [`SipMessages`].
     Ladder(Vec<String>),
 }
 
 /// SIP messages that a node has sent and received, oldest first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SipMessages(pub Vec<Carried>);
+pub struct SipMessages(pub Vec<TracedMessage>);
 
 /// A passage of a recording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Recorded {
+#[serde(rename = "Recorded")]
+pub struct ReplicatedChunk {
     /// The recording.
     pub recording: RecordingId,
-    /// The passage, as it is written (`recordings::passage`).
+    /// The passage, as it is written (`recordings::read_chunk`).
     #[serde(with = "encoding::bytes")]
     pub passage: Vec<u8>,
 }
@@ -117,28 +124,30 @@ pub struct PeerStatus {
 
 /// A piece of a blob; `None` if the node does not have it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Piece(pub Option<Vec<u8>>);
+#[serde(rename = "Piece")]
+pub struct BlobChunk(pub Option<Vec<u8>>);
 
 /// Whether the node has all the blobs asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Held(pub bool);
+#[serde(rename = "Held")]
+pub struct BlobsPresent(pub bool);
 
 /// Asks the daemon of `node`. `None` if it does not answer in time, or not as expected.
-pub async fn ask<T: serde::de::DeserializeOwned>(
+pub async fn send_request<T: serde::de::DeserializeOwned>(
     cluster: &Cluster,
     node: NodeNumber,
     request: &PeerRequest,
     deadline: std::time::Duration,
 ) -> Option<T> {
     let lane = match request {
-        PeerRequest::Status => Lane::Control,
+        PeerRequest::Status => RequestPriority::Control,
         PeerRequest::Piece(..)
         | PeerRequest::Hold(_)
         | PeerRequest::Record(_)
         | PeerRequest::Passages(_)
         | PeerRequest::Passage(..)
         | PeerRequest::Spoken(_)
-        | PeerRequest::Ladder(_) => Lane::Bulk,
+        | PeerRequest::Ladder(_) => RequestPriority::Bulk,
     };
     let mut frame = vec![EDGE];
     encoding::encode_into(request, &mut frame);
@@ -153,24 +162,25 @@ pub async fn status(
     blobs: &crate::blobs::Blobs,
 ) -> PeerStatus {
     let hash = cluster.state_hash().await;
-    let figures = cluster.figures();
+    let figures = cluster.stats();
     PeerStatus {
         term: figures.term,
         // The index of the hash, so that hashes of several nodes can be compared.
         applied: hash.map_or(figures.applied, |(index, _)| index),
         version: cluster.build().version.clone(),
         state_hash: hash.map(|(_, hash)| hash),
-        usage: crate::usage::measure(blobs.store().room()),
+        usage: crate::usage::measure(blobs.store().disk_space()),
         scrubbed_at: cluster.scrubbed_ms().map(TimeMs),
-        aside: cluster.fenced_off().is_some(),
-        certificate_ends: certificates.https.as_deref().map(Certificate::ends),
-        sip_certificate_ends: certificates.sip.as_deref().map(Certificate::ends),
+        aside: cluster.fence_reason().is_some(),
+        certificate_ends: certificates.https.as_deref().map(Certificate::expires_at),
+        sip_certificate_ends: certificates.sip.as_deref().map(Certificate::expires_at),
     }
 }
 
 /// A text that a node has spoken, for the others.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Spoken {
+#[serde(rename = "Spoken")]
+pub struct TtsCacheEntry {
     /// The text.
     pub speech: SpeechId,
     /// Its sound, as a WAV file.

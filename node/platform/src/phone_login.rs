@@ -3,14 +3,14 @@
 use strowger_core::ids::Mac;
 
 /// The name by which a phone logs in.
-pub fn login(phone: Mac) -> String {
+pub fn login_name(phone: Mac) -> String {
     format!("{LOGIN}{phone}")
 }
 
 /// The phone that logs in by this name.
-pub fn phone_of(login: &str) -> Option<Mac> {
+pub fn parse_login(login: &str) -> Option<Mac> {
     let phone = login.strip_prefix(LOGIN)?.parse().ok()?;
-    (self::login(phone) == login).then_some(phone)
+    (self::login_name(phone) == login).then_some(phone)
 }
 
 /// The beginning of such a name.
@@ -24,15 +24,15 @@ mod tests {
 
     #[test]
     fn a_login_names_its_phone() {
-        assert_eq!(login(PHONE), "phone-001565000001");
-        assert_eq!(phone_of("phone-001565000001"), Some(PHONE));
+        assert_eq!(login_name(PHONE), "phone-001565000001");
+        assert_eq!(parse_login("phone-001565000001"), Some(PHONE));
         for other in [
             "1001",
             "phone-",
             "phone-00:15:65:00:00:01",
             "phone-001565ABCDEF",
         ] {
-            assert_eq!(phone_of(other), None, "{other}");
+            assert_eq!(parse_login(other), None, "{other}");
         }
     }
 }

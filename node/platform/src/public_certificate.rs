@@ -11,7 +11,7 @@ use strowger_api::{CertificateUpload, InstalledCertificate};
 use strowger_core::time::TimeMs;
 use x509_parser::prelude::{ASN1Time, FromDer, GeneralName, X509Certificate};
 
-use crate::http_client::authorities;
+use crate::http_client::parse_ca_certificates;
 
 /// A certificate chain with its matching key.
 pub struct PublicCertificate {
@@ -29,7 +29,7 @@ impl PublicCertificate {
     /// # Errors
     /// Which of them is unusable, without quoting the key.
     pub fn parse(upload: &CertificateUpload) -> Result<Self, String> {
-        let chain = authorities(&upload.certificate).unwrap_or_default();
+        let chain = parse_ca_certificates(&upload.certificate).unwrap_or_default();
         let der = chain.first().ok_or("no PEM certificate found")?.clone();
         let (_, leaf) =
             X509Certificate::from_der(&der).map_err(|why| format!("invalid certificate: {why}"))?;
@@ -83,7 +83,7 @@ impl PublicCertificate {
     }
 
     /// Why a browser would reject it for `name` at the time `now`, apart from its issuer.
-    pub fn defect(&self, name: &str, now: TimeMs) -> Option<String> {
+    pub fn rejection_reason(&self, name: &str, now: TimeMs) -> Option<String> {
         // A CA's clock may be slightly ahead.
         const SKEW_MS: u64 = 300_000;
         if !self.covers(name) {

@@ -40,7 +40,7 @@ impl<K: Eq + Hash> Buckets<K> {
     }
 
     /// True while a bucket holds less than `limit`.
-    pub fn has_room(&self, key: &K, limit: u32, now: Instant) -> bool {
+    pub fn has_capacity(&self, key: &K, limit: u32, now: Instant) -> bool {
         let level = self.levels.get(key);
         // There must be room for a whole one: a part of one that has leaked out is not enough.
         level.is_none_or(|level| level.now(now, self.every) + 1.0 <= f64::from(limit))
@@ -68,8 +68,8 @@ impl<K: Eq + Hash> Buckets<K> {
 
     /// Adds one to a bucket if there is room for it. When there is no place for another bucket,
     /// nothing is counted, and there is room.
-    pub fn take(&mut self, key: K, limit: u32, now: Instant) -> bool {
-        let has_room = self.has_room(&key, limit, now);
+    pub fn try_acquire(&mut self, key: K, limit: u32, now: Instant) -> bool {
+        let has_room = self.has_capacity(&key, limit, now);
         if has_room {
             self.add(key, limit, now);
         }
@@ -77,12 +77,12 @@ impl<K: Eq + Hash> Buckets<K> {
     }
 
     /// Empties a bucket.
-    pub fn forget(&mut self, key: &K) {
+    pub fn reset(&mut self, key: &K) {
         self.levels.remove(key);
     }
 
     /// Empties all of them.
-    pub fn forget_all(&mut self) {
+    pub fn clear(&mut self) {
         self.levels.clear();
     }
 }
@@ -94,7 +94,7 @@ pub struct Bucket(Option<Level>);
 impl Bucket {
     /// Adds one if the bucket then holds `limit` at most. It loses one each time `every` has
     /// passed.
-    pub fn take(&mut self, limit: u32, every: Duration, now: Instant) -> bool {
+    pub fn try_acquire(&mut self, limit: u32, every: Duration, now: Instant) -> bool {
         let height = self.0.map_or(0.0, |level| level.now(now, every)) + 1.0;
         let has_room = height <= f64::from(limit);
         if has_room {
@@ -115,7 +115,7 @@ mod tests {
         let mut taken = |after_s: u64| {
             let now = start + Duration::from_secs(after_s);
             let room = (0..100).take_while(|_| {
-                let room = buckets.has_room(&1, 5, now);
+                let room = buckets.has_capacity(&1, 5, now);
                 room && buckets.add(1, 5, now)
             });
             room.count()

@@ -6,11 +6,11 @@ use std::thread::available_parallelism;
 use strowger_core::encoding::strict;
 use tokio::runtime::{Builder, Handle, Runtime};
 
-use crate::fault::{Fault, code};
+use crate::fault::{OperatorError, code};
 
 /// Runs `work` on a runtime of its own. Tasks that still block at its end are left behind: the
 /// process ends anyway.
-pub fn run(work: impl Future<Output = Result<(), Fault>>) -> Result<(), Fault> {
+pub fn run(work: impl Future<Output = Result<(), OperatorError>>) -> Result<(), OperatorError> {
     // The log, the state and the sound have threads of their own, so tasks get one thread for two
     // processors. With more threads, most tasks would wake one that finds nothing to do.
     let runtime = build(Builder::new_multi_thread().worker_threads(one_for(2)))?;
@@ -30,8 +30,8 @@ impl SideRuntime {
     /// A runtime with threads of this name, one for four processors.
     ///
     /// # Errors
-    /// A [`Fault`] if the system refuses it.
-    pub fn new(name: &str) -> Result<Self, Fault> {
+    /// A [`OperatorError`] if the system refuses it.
+    pub fn new(name: &str) -> Result<Self, OperatorError> {
         Self::with(&mut Builder::new_multi_thread(), name)
     }
 
@@ -39,14 +39,14 @@ impl SideRuntime {
     ///
     /// # Errors
     /// As [`SideRuntime::new`].
-    pub fn strict(name: &str) -> Result<Self, Fault> {
+    pub fn strict(name: &str) -> Result<Self, OperatorError> {
         Self::with(
             Builder::new_multi_thread().on_thread_start(strict::enable),
             name,
         )
     }
 
-    fn with(builder: &mut Builder, name: &str) -> Result<Self, Fault> {
+    fn with(builder: &mut Builder, name: &str) -> Result<Self, OperatorError> {
         let runtime = build(builder.thread_name(name).worker_threads(one_for(4)))?;
         Ok(Self {
             handle: runtime.handle().clone(),
@@ -71,7 +71,7 @@ impl Drop for SideRuntime {
 
 /// The number of threads for sound. Each is woken up to a thousand times a second, so a large machine has no more
 /// than the ports of its addresses can keep busy.
-pub fn sound_threads() -> usize {
+pub fn media_threads() -> usize {
     const THREADS_MAX: usize = 16;
     one_for(2).min(THREADS_MAX)
 }
@@ -82,9 +82,9 @@ fn one_for(processors: usize) -> usize {
     all.div_ceil(processors)
 }
 
-fn build(builder: &mut Builder) -> Result<Runtime, Fault> {
+fn build(builder: &mut Builder) -> Result<Runtime, OperatorError> {
     let built = builder.enable_all().build();
-    built.map_err(|error| Fault::of(code::START, &error, "free some memory"))
+    built.map_err(|error| OperatorError::from_error(code::START, &error, "free some memory"))
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@
 //! because a phone gets its password again if the answer was lost.
 //!
 //! Each recording has a random key for its sound. It is sealed like a secret, and goes with the row of the
-//! recording ([`SoundKey`]).
+//! recording ([`AudioKey`]).
 //!
 //! Sealed form: a version byte, a nonce of 24 bytes, and the value encrypted with
 //! XChaCha20-Poly1305. Tenant and name are authenticated with it, so that no row can be
@@ -28,15 +28,15 @@ use strowger_core::ids::{
     Extension, LookUpName, Mac, RecordingId, TenantId, TrunkName, WebhookName,
 };
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{AnswersFrom, DigestAlgorithm};
-use strowger_core::state::Of;
+use strowger_core::site::{DigestAlgorithm, LookupSource};
+use strowger_core::state::TenantKey;
 use strowger_core::state::engine::store::{
-    account_secret, earlier_secrets, look_up_secret, marks_secret, phone_secret, secret_key,
-    webhook_secret,
+    account_secret, lookup_secret, phone_secret, secret_key, tombstone_secret,
+    versioned_secret_prefix, webhook_secret,
 };
 use subtle::ConstantTimeEq;
 
-use crate::erasure_marks::MarksKey;
+use crate::erasure_marks::TombstoneKey;
 use crate::limits;
 
 const VERSION: u8 = 1;
@@ -60,13 +60,14 @@ pub struct Credentials {
 
 /// The same, as it is sealed: hashes as bytes, since a site has thousands of them.
 #[derive(Serialize, Deserialize)]
-pub struct Hashes {
+#[serde(rename = "Hashes")]
+pub struct DigestHashes {
     realm: String,
     md5: [u8; 16],
     sha256: [u8; 32],
 }
 
-impl Hashes {
+impl DigestHashes {
     fn of(user: &str, realm: &str, password: &str) -> Self {
         let text = format!("{user}:{realm}:{password}");
         Self {
@@ -77,8 +78,8 @@ impl Hashes {
     }
 }
 
-impl From<Hashes> for Credentials {
-    fn from(hashes: Hashes) -> Self {
+impl From<DigestHashes> for Credentials {
+    fn from(hashes: DigestHashes) -> Self {
         let ha1 = BTreeMap::from([
             (DigestAlgorithm::Md5, hex::encode(hashes.md5)),
             (DigestAlgorithm::Sha256, hex::encode(hashes.sha256)),
@@ -92,8 +93,8 @@ impl From<Hashes> for Credentials {
 
 impl Credentials {
     /// Makes the hashes for every known algorithm, so that a site may change its list.
-    pub fn of(user: &str, realm: &str, password: &str) -> Self {
-        Hashes::of(user, realm, password).into()
+    pub fn from_password(user: &str, realm: &str, password: &str) -> Self {
+        DigestHashes::of(user, realm, password).into()
     }
 }
 
@@ -134,9 +135,9 @@ impl SealKey {
 }
 
 /// The key of the sound of one recording.
-pub struct SoundKey(XChaCha20Poly1305);
+pub struct AudioKey(XChaCha20Poly1305);
 
-impl SoundKey {
+impl AudioKey {
     /// Bytes that a sealed value has more than the value itself: version, nonce and authentication code.
     pub const MORE: usize = 1 + NONCE_BYTES + 16;
 
@@ -172,7 +173,7 @@ pub struct Vault {
 struct Opened {
     /// See [`RowsRead::secrets_version`].
     version: u64,
-    credentials: BTreeMap<Of<Extension>, Arc<Credentials>>,
+    credentials: BTreeMap<TenantKey<Extension>, Arc<Credentials>>,
 }
 
 impl Vault {
@@ -186,12 +187,12 @@ impl Vault {
             renewed: derive(RENEWED_CONTEXT),
             sip: derive(SIP_CONTEXT),
             opened: RwLock::default(),
-            nobody: Arc::new(Credentials::of("", "", &password())),
+            nobody: Arc::new(Credentials::from_password("", "", &generate_password())),
         }
     }
 
     /// Credentials that match no password. They are compared when an account does not exist.
-    pub fn nobody(&self) -> Arc<Credentials> {
+    pub fn dummy_credentials(&self) -> Arc<Credentials> {
         Arc::clone(&self.nobody)
     }
 
@@ -248,20 +249,20 @@ impl Vault {
     }
 
     /// Draws a key for the sound of a recording, and seals it for the log.
-    pub fn new_sound_key(&self, recording: RecordingId) -> Vec<u8> {
+    pub fn new_audio_key(&self, recording: RecordingId) -> Vec<u8> {
         let key: [u8; 32] = rand::random();
         seal_with(&self.seal, recording.to_string().as_bytes(), &key)
     }
 
     /// Opens the key of a recording, as its row has it.
-    pub fn sound_key(&self, recording: RecordingId, sealed: &[u8]) -> Option<SoundKey> {
+    pub fn open_audio_key(&self, recording: RecordingId, sealed: &[u8]) -> Option<AudioKey> {
         let key = open_with(&self.seal, recording.to_string().as_bytes(), sealed)?;
         let key: [u8; 32] = key.try_into().ok()?;
-        Some(SoundKey(XChaCha20Poly1305::new(&key.into())))
+        Some(AudioKey(XChaCha20Poly1305::new(&key.into())))
     }
 
     /// Seals the key of a recording again that was sealed under `old`; `None` if it cannot be opened.
-    pub fn reseal_sound_key(
+    pub fn reseal_audio_key(
         &self,
         old: &SealKey,
         recording: RecordingId,
@@ -283,7 +284,7 @@ impl Vault {
     /// Compares `presented` with the admin token after so many renewals, in constant time.
     pub fn is_admin(&self, presented: &str, renewals: u64) -> bool {
         let ours = blake3::hash(self.admin_token(renewals).as_bytes());
-        is_secret(presented, ours.as_bytes())
+        verify_secret(presented, ours.as_bytes())
     }
 
     /// Key of the authentication codes in SIP tags, Call-IDs and branches.
@@ -293,7 +294,7 @@ impl Vault {
 
     /// A name made for one purpose: the same on every node of the cluster, and not to be guessed by
     /// anybody else.
-    pub fn alias(&self, purpose: &str) -> String {
+    pub fn derive_name(&self, purpose: &str) -> String {
         let hash = blake3::keyed_hash(&self.sip, purpose.as_bytes());
         let bytes = hash.as_bytes().get(..limits::PASSWORD_LETTERS);
         letters(bytes.unwrap_or_default())
@@ -337,7 +338,7 @@ impl Vault {
         realm: &str,
     ) -> Option<Credentials> {
         let password = self.phone_password(rows, tenant, phone)?;
-        Some(Credentials::of(login, realm, &password))
+        Some(Credentials::from_password(login, realm, &password))
     }
 
     /// The committed password of a trunk's account at its carrier.
@@ -377,32 +378,32 @@ impl Vault {
     ) -> Option<String> {
         let sealed = rows.get(
             Table::Secret,
-            &secret_key(&site.tenant, &look_up_secret(name)),
+            &secret_key(&site.tenant, &lookup_secret(name)),
         )?;
-        self.open_look_up(&site.tenant, (name, &site.host_of(name)?), &sealed)
+        self.open_lookup(&site.tenant, (name, &site.host_of(name)?), &sealed)
     }
 
     /// Seals the secret of a place where flows look something up, together with its address.
-    pub fn seal_look_up(
+    pub fn seal_lookup(
         &self,
         tenant: &TenantId,
-        (look_up, from): (&LookUpName, &AnswersFrom),
+        (look_up, from): (&LookUpName, &LookupSource),
         secret: &str,
     ) -> Vec<u8> {
-        let name = secret_key(tenant, &look_up_secret(look_up));
+        let name = secret_key(tenant, &lookup_secret(look_up));
         let plain = format!("{}\n{secret}", from.address());
         seal_with(&self.seal, &name, plain.as_bytes())
     }
 
     /// Opens such a sealed secret. `None` also if it was sealed for another address: a site that returns
     /// must not send it to a host of the past.
-    pub fn open_look_up(
+    pub fn open_lookup(
         &self,
         tenant: &TenantId,
-        (look_up, from): (&LookUpName, &AnswersFrom),
+        (look_up, from): (&LookUpName, &LookupSource),
         sealed: &[u8],
     ) -> Option<String> {
-        let name = secret_key(tenant, &look_up_secret(look_up));
+        let name = secret_key(tenant, &lookup_secret(look_up));
         let plain = String::from_utf8(open_with(&self.seal, &name, sealed)?).ok()?;
         let secret = plain.strip_prefix(from.address())?.strip_prefix('\n')?;
         Some(secret.to_owned())
@@ -434,25 +435,25 @@ impl Vault {
     }
 
     /// Seals the key with which the marks of a tenant's erased people are made.
-    pub fn seal_marks_key(&self, tenant: &TenantId, key: &MarksKey) -> Vec<u8> {
-        let name = secret_key(tenant, &marks_secret());
+    pub fn seal_tombstone_key(&self, tenant: &TenantId, key: &TombstoneKey) -> Vec<u8> {
+        let name = secret_key(tenant, &tombstone_secret());
         seal_with(&self.seal, &name, &key.0)
     }
 
     /// Opens such a sealed key.
-    pub fn open_marks_key(&self, tenant: &TenantId, sealed: &[u8]) -> Option<MarksKey> {
-        let key = open_with(&self.seal, &secret_key(tenant, &marks_secret()), sealed)?;
-        Some(MarksKey(key.try_into().ok()?))
+    pub fn open_tombstone_key(&self, tenant: &TenantId, sealed: &[u8]) -> Option<TombstoneKey> {
+        let key = open_with(&self.seal, &secret_key(tenant, &tombstone_secret()), sealed)?;
+        Some(TombstoneKey(key.try_into().ok()?))
     }
 
     /// The committed key of a tenant's marks; `None` if nobody was erased there yet.
-    pub fn marks_key(&self, rows: &dyn RowsRead, tenant: &TenantId) -> Option<MarksKey> {
-        let sealed = rows.get(Table::Secret, &secret_key(tenant, &marks_secret()))?;
-        self.open_marks_key(tenant, &sealed)
+    pub fn tombstone_key(&self, rows: &dyn RowsRead, tenant: &TenantId) -> Option<TombstoneKey> {
+        let sealed = rows.get(Table::Secret, &secret_key(tenant, &tombstone_secret()))?;
+        self.open_tombstone_key(tenant, &sealed)
     }
 
     /// Makes the credentials of an extension and seals them for the log.
-    pub fn seal(
+    pub fn seal_credentials(
         &self,
         tenant: &TenantId,
         extension: &Extension,
@@ -460,19 +461,19 @@ impl Vault {
         password: &str,
     ) -> Vec<u8> {
         let name = secret_key(tenant, extension);
-        let plain = encoding::encode(&Hashes::of(extension.as_str(), realm, password));
+        let plain = encoding::encode(&DigestHashes::of(extension.as_str(), realm, password));
         seal_with(&self.seal, &name, &plain)
     }
 
     /// Opens sealed credentials. `None` if they were sealed by another cluster, or are damaged.
-    pub fn open(
+    pub fn open_credentials(
         &self,
         tenant: &TenantId,
         extension: &Extension,
         sealed: &[u8],
     ) -> Option<Credentials> {
         let plain = open_with(&self.seal, &secret_key(tenant, extension), sealed)?;
-        let hashes: Hashes = encoding::decode(&plain).ok()?;
+        let hashes: DigestHashes = encoding::decode(&plain).ok()?;
         Some(Credentials::from(hashes))
     }
 
@@ -495,7 +496,7 @@ impl Vault {
             }
         }
         let sealed = rows.get(Table::Secret, &secret_key(tenant, extension))?;
-        let credentials = Arc::new(self.open(tenant, extension, &sealed)?);
+        let credentials = Arc::new(self.open_credentials(tenant, extension, &sealed)?);
         let mut opened = self.opened.write();
         if let Some(version) = version.filter(|version| *version >= opened.version) {
             if version > opened.version || opened.credentials.len() >= limits::EXTENSIONS_MAX {
@@ -515,11 +516,11 @@ impl Vault {
         tenant: &TenantId,
         extension: &Extension,
     ) -> Vec<Credentials> {
-        let names = secret_key(tenant, &earlier_secrets(extension));
+        let names = secret_key(tenant, &versioned_secret_prefix(extension));
         let kept = rows.scan(Table::Secret, &names, None, limits::FORMER_PASSWORDS);
         let opened = kept.iter().filter_map(|(name, sealed)| {
             let plain = open_with(&self.seal, name, sealed)?;
-            let hashes: Hashes = encoding::decode(&plain).ok()?;
+            let hashes: DigestHashes = encoding::decode(&plain).ok()?;
             Some(Credentials::from(hashes))
         });
         opened.collect()
@@ -527,7 +528,7 @@ impl Vault {
 }
 
 /// The secret of an access token.
-pub fn token_secret() -> String {
+pub fn generate_token_secret() -> String {
     letters(&rand::random::<[u8; limits::TOKEN_LETTERS]>())
 }
 
@@ -537,7 +538,7 @@ pub fn secret_hash(secret: &str) -> [u8; 32] {
 }
 
 /// Compares `presented` with the secret that has this hash, in constant time.
-pub fn is_secret(presented: &str, hash: &[u8; 32]) -> bool {
+pub fn verify_secret(presented: &str, hash: &[u8; 32]) -> bool {
     secret_hash(presented).ct_eq(hash).into()
 }
 
@@ -568,7 +569,7 @@ fn open_with(cipher: &XChaCha20Poly1305, name: &[u8], sealed: &[u8]) -> Option<V
 }
 
 /// A password of 100 random bits, in letters that are not easily confused.
-pub fn password() -> String {
+pub fn generate_password() -> String {
     letters(&rand::random::<[u8; limits::PASSWORD_LETTERS]>())
 }
 
@@ -585,7 +586,7 @@ fn letters(bytes: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use strowger_core::ports::Row;
-    use strowger_core::state::engine::store::earlier_secret;
+    use strowger_core::state::engine::store::versioned_secret;
 
     use super::*;
 
@@ -595,7 +596,7 @@ mod tests {
 
     #[test]
     fn ha1_is_the_hash_of_user_realm_password() {
-        let made = Credentials::of("Mufasa", "http-auth@example.org", "Circle of Life");
+        let made = Credentials::from_password("Mufasa", "http-auth@example.org", "Circle of Life");
         // RFC 7616 §3.9.1 has the final answers; these are the HA1 values behind them.
         let md5 = made.ha1.get(&DigestAlgorithm::Md5).map(String::as_str);
         assert_eq!(md5, Some("3d78807defe7de2157e2b0b6573a855f"));
@@ -609,13 +610,17 @@ mod tests {
     #[test]
     fn sealed_secret_opens_only_under_its_name_and_key() {
         let (tenant, extension) = (TenantId::from("t"), Extension::from("1001"));
-        let secret = Credentials::of("1001", "r", "p");
-        let sealed = vault(1).seal(&tenant, &extension, "r", "p");
-        assert!(vault(1).open(&tenant, &extension, &sealed) == Some(secret));
-        assert!(vault(2).open(&tenant, &extension, &sealed).is_none());
+        let secret = Credentials::from_password("1001", "r", "p");
+        let sealed = vault(1).seal_credentials(&tenant, &extension, "r", "p");
+        assert!(vault(1).open_credentials(&tenant, &extension, &sealed) == Some(secret));
+        assert!(
+            vault(2)
+                .open_credentials(&tenant, &extension, &sealed)
+                .is_none()
+        );
         assert!(
             vault(1)
-                .open(&tenant, &Extension::from("1002"), &sealed)
+                .open_credentials(&tenant, &Extension::from("1002"), &sealed)
                 .is_none()
         );
         for place in 0..sealed.len() {
@@ -624,7 +629,9 @@ mod tests {
                 *byte ^= 1;
             }
             assert!(
-                vault(1).open(&tenant, &extension, &broken).is_none(),
+                vault(1)
+                    .open_credentials(&tenant, &extension, &broken)
+                    .is_none(),
                 "byte {place}"
             );
         }
@@ -662,10 +669,12 @@ mod tests {
             (Some("uncounted"), None, Some("uncounted")),
             (None, Some(2), None),
         ] {
-            let sealed = stored.map(|password| vault.seal(&tenant, &own, "r", password));
+            let sealed =
+                stored.map(|password| vault.seal_credentials(&tenant, &own, "r", password));
             let row = sealed.map(|sealed| (secret_key(&tenant, &own), sealed));
             let rows = Rows(row.into_iter().collect(), version);
-            let wanted = found.map(|password| Arc::new(Credentials::of("1001", "r", password)));
+            let wanted =
+                found.map(|password| Arc::new(Credentials::from_password("1001", "r", password)));
             assert!(
                 vault.credentials(&rows, &tenant, &own) == wanted,
                 "{stored:?} {version:?}"
@@ -678,14 +687,14 @@ mod tests {
         let (vault, tenant) = (vault(1), TenantId::from("t"));
         let [own, other] = ["1001", "10012"].map(Extension::from);
         let row = |name: &Extension, version, password| {
-            let sealed = vault.seal(&tenant, name, "r", password);
-            let aside = earlier_secret(name, version);
+            let sealed = vault.seal_credentials(&tenant, name, "r", password);
+            let aside = versioned_secret(name, version);
             let sealed = vault.rename(&tenant, (name, &aside), &sealed);
             (secret_key(&tenant, &aside), sealed.expect("it opens"))
         };
         let present = (
             secret_key(&tenant, &own),
-            vault.seal(&tenant, &own, "r", "new"),
+            vault.seal_credentials(&tenant, &own, "r", "new"),
         );
         let rows = [
             row(&own, 1, "first"),
@@ -694,19 +703,20 @@ mod tests {
             present,
         ];
         let known = vault.former_credentials(&Rows(rows.into(), None), &tenant, &own);
-        let wanted = ["first", "second"].map(|password| Credentials::of("1001", "r", password));
+        let wanted =
+            ["first", "second"].map(|password| Credentials::from_password("1001", "r", password));
         assert!(known == wanted);
     }
 
     #[test]
     fn secret_is_resealed_only_with_key_of_its_cluster() {
         let (tenant, extension) = (TenantId::from("t"), Extension::from("1001"));
-        let sealed = vault(1).seal(&tenant, &extension, "r", "p");
+        let sealed = vault(1).seal_credentials(&tenant, &extension, "r", "p");
         let key = SealKey::parse(&vault(1).export_key()).expect("a key");
         let anew = vault(2).reseal(&key, &tenant, &extension, &sealed);
         let anew = anew.expect("opened");
-        let opened = vault(2).open(&tenant, &extension, &anew);
-        assert!(opened == Some(Credentials::of("1001", "r", "p")));
+        let opened = vault(2).open_credentials(&tenant, &extension, &anew);
+        assert!(opened == Some(Credentials::from_password("1001", "r", "p")));
         let wrong = SealKey::parse(&vault(3).export_key()).expect("a key");
         let name = secret_key(&tenant, &extension);
         assert!(key.opens_secret(&name, &sealed) && !wrong.opens_secret(&name, &sealed));
@@ -732,34 +742,34 @@ mod tests {
     #[test]
     fn secret_of_a_look_up_opens_only_for_its_host() {
         let (tenant, look_up) = (TenantId::from("t"), LookUpName::from("orders"));
-        let url = |host: &str| AnswersFrom::Url(format!("https://{host}/{{key}}"));
-        let sealed = vault(1).seal_look_up(&tenant, (&look_up, &url("crm.example")), "p");
-        let open = |from: &AnswersFrom| vault(1).open_look_up(&tenant, (&look_up, from), &sealed);
+        let url = |host: &str| LookupSource::Url(format!("https://{host}/{{key}}"));
+        let sealed = vault(1).seal_lookup(&tenant, (&look_up, &url("crm.example")), "p");
+        let open = |from: &LookupSource| vault(1).open_lookup(&tenant, (&look_up, from), &sealed);
         assert_eq!(open(&url("crm.example")).as_deref(), Some("p"));
         assert_eq!(open(&url("old.example")), None);
-        assert_eq!(open(&AnswersFrom::Customers), None);
+        assert_eq!(open(&LookupSource::Customers), None);
     }
 
     #[test]
     fn sound_opens_only_with_the_key_of_its_recording() {
         let (own, other) = (RecordingId(7), RecordingId(8));
-        let sealed_key = vault(1).new_sound_key(own);
-        let key = |seed, id| vault(seed).sound_key(id, &sealed_key);
+        let sealed_key = vault(1).new_audio_key(own);
+        let key = |seed, id| vault(seed).open_audio_key(id, &sealed_key);
         assert!(key(2, own).is_none() && key(1, other).is_none());
         let key = key(1, own).expect("every node of the cluster opens it");
         let [sealed, again] = [0, 1].map(|_| key.seal(b"place", b"sound"));
         assert_ne!(sealed, again, "no nonce comes twice");
-        assert_eq!(sealed.len(), b"sound".len() + SoundKey::MORE);
+        assert_eq!(sealed.len(), b"sound".len() + AudioKey::MORE);
         assert_eq!(key.open(b"place", &sealed).as_deref(), Some(&b"sound"[..]));
         assert_eq!(key.open(b"elsewhere", &sealed), None);
-        let new_key = vault(1).new_sound_key(own);
-        let new_key = vault(1).sound_key(own, &new_key).expect("a key");
+        let new_key = vault(1).new_audio_key(own);
+        let new_key = vault(1).open_audio_key(own, &new_key).expect("a key");
         assert_eq!(new_key.open(b"place", &sealed), None);
 
         let old = SealKey::parse(&vault(1).export_key()).expect("a key");
-        let resealed = vault(2).reseal_sound_key(&old, own, &sealed_key);
+        let resealed = vault(2).reseal_audio_key(&old, own, &sealed_key);
         let resealed = resealed.expect("the old key opens it");
-        let restored = vault(2).sound_key(own, &resealed).expect("a key");
+        let restored = vault(2).open_audio_key(own, &resealed).expect("a key");
         assert_eq!(
             restored.open(b"place", &sealed).as_deref(),
             Some(&b"sound"[..])
@@ -768,11 +778,11 @@ mod tests {
 
     #[test]
     fn an_alias_is_the_same_on_every_node_of_a_cluster() {
-        let alias = vault(1).alias("line telco");
+        let alias = vault(1).derive_name("line telco");
         assert_eq!(alias.len(), limits::PASSWORD_LETTERS);
-        assert_eq!(vault(1).alias("line telco"), alias);
-        assert_ne!(vault(1).alias("line other"), alias);
-        assert_ne!(vault(2).alias("line telco"), alias);
+        assert_eq!(vault(1).derive_name("line telco"), alias);
+        assert_ne!(vault(1).derive_name("line other"), alias);
+        assert_ne!(vault(2).derive_name("line telco"), alias);
     }
 
     #[test]
@@ -789,15 +799,15 @@ mod tests {
 
     #[test]
     fn secrets_of_tokens_are_compared_by_hash() {
-        let (one, other) = (token_secret(), token_secret());
+        let (one, other) = (generate_token_secret(), generate_token_secret());
         assert_eq!(one.len(), limits::TOKEN_LETTERS);
         let hash = secret_hash(&one);
-        assert!(is_secret(&one, &hash) && !is_secret(&other, &hash));
+        assert!(verify_secret(&one, &hash) && !verify_secret(&other, &hash));
     }
 
     #[test]
     fn passwords_differ_and_have_their_length() {
-        assert_eq!(password().len(), limits::PASSWORD_LETTERS);
-        assert_ne!(password(), password());
+        assert_eq!(generate_password().len(), limits::PASSWORD_LETTERS);
+        assert_ne!(generate_password(), generate_password());
     }
 }

@@ -25,7 +25,7 @@ const PATIENCE: Duration = Duration::from_secs(1);
 
 /// A duty of the node whose loop never ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Duty {
+pub enum WatchdogCheck {
     /// Being a member of the cluster.
     Cluster,
     /// Holding the service addresses.
@@ -40,21 +40,21 @@ const DUTIES: usize = 3;
 static MANAGER: LazyLock<Option<Manager>> = LazyLock::new(|| Manager::named_by(std::env::var_os));
 
 /// Reports that the loop of a duty has turned once more.
-pub fn turned(duty: Duty) {
+pub fn report_alive(duty: WatchdogCheck) {
     if let Some(manager) = &*MANAGER {
         manager.turned(duty, Instant::now());
     }
 }
 
 /// Shows what the process does, in one line.
-pub fn status(text: &str) {
+pub fn notify_status(text: &str) {
     if let Some(manager) = &*MANAGER {
         manager.status(text);
     }
 }
 
 /// Reports that the node serves.
-pub fn ready() {
+pub fn notify_ready() {
     if let Some(manager) = &*MANAGER {
         manager.said.lock().is_ready = true;
         manager.send("READY=1");
@@ -70,7 +70,7 @@ pub fn reload(work: impl FnOnce()) {
 }
 
 /// Reports that the node ends.
-pub fn ending() {
+pub fn notify_stopping() {
     if let Some(manager) = &*MANAGER {
         manager.send("STOPPING=1");
     }
@@ -118,7 +118,7 @@ impl Manager {
         })
     }
 
-    fn turned(&self, duty: Duty, now: Instant) {
+    fn turned(&self, duty: WatchdogCheck, now: Instant) {
         let Some(pause) = self.pause else { return };
         let lives = {
             let mut said = self.said.lock();
@@ -198,13 +198,17 @@ mod tests {
         let began = Instant::now();
         for second in 0..9 {
             let now = began + Duration::from_secs(second);
-            manager.turned(Duty::Cluster, now);
-            manager.turned(Duty::Lease, now);
+            manager.turned(WatchdogCheck::Cluster, now);
+            manager.turned(WatchdogCheck::Lease, now);
         }
         assert_eq!(next(&heard), None, "the addresses are not looked after");
-        manager.turned(Duty::Addresses, began);
+        manager.turned(WatchdogCheck::Addresses, began);
         assert_eq!(next(&heard).as_deref(), Some("WATCHDOG=1"));
-        for duty in [Duty::Cluster, Duty::Lease, Duty::Addresses] {
+        for duty in [
+            WatchdogCheck::Cluster,
+            WatchdogCheck::Lease,
+            WatchdogCheck::Addresses,
+        ] {
             manager.turned(duty, began + Duration::from_millis(500));
         }
         assert_eq!(next(&heard), None, "the last sign is young");
@@ -214,7 +218,7 @@ mod tests {
     fn reload_is_reported_once_the_node_serves() {
         let name = format!("@strowger-test-{}", std::process::id());
         let (heard, manager) = pair(&name, "");
-        manager.turned(Duty::Cluster, Instant::now());
+        manager.turned(WatchdogCheck::Cluster, Instant::now());
         manager.reload(|| {});
         assert_eq!(next(&heard), None, "it is not ready yet");
         manager.said.lock().is_ready = true;

@@ -13,11 +13,11 @@ pub use strowger_core::nearest::nearest;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::fault::Fault;
+use crate::fault::OperatorError;
 
 /// The codes a kind of document uses for its errors.
 #[derive(Clone, Copy, Debug)]
-pub struct Codes {
+pub struct TomlErrorCodes {
     /// Not TOML.
     pub syntax: &'static str,
     /// Unknown section or key.
@@ -31,10 +31,10 @@ pub struct Codes {
 
 /// A text with its file name for messages, and the values that override it.
 #[derive(Debug)]
-pub struct Source<'t> {
+pub struct TomlSource<'t> {
     file: &'t str,
     text: &'t str,
-    codes: Codes,
+    codes: TomlErrorCodes,
     /// Byte offset at which each line begins.
     lines: Vec<usize>,
     overrides: &'t [Override<'t>],
@@ -56,20 +56,25 @@ pub struct Override<'t> {
 }
 
 /// A name and its text, each with its position.
-pub type NamedText = (At<String>, At<String>);
+pub type NamedText = (Located<String>, Located<String>);
 
 /// A value and its position.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct At<T> {
+pub struct Located<T> {
     /// The value.
     pub value: T,
     /// `file:line`.
     pub place: String,
 }
 
-impl<'t> Source<'t> {
+impl<'t> TomlSource<'t> {
     /// A text with its file name and the values that override it.
-    pub fn new(file: &'t str, text: &'t str, codes: Codes, overrides: &'t [Override<'t>]) -> Self {
+    pub fn new(
+        file: &'t str,
+        text: &'t str,
+        codes: TomlErrorCodes,
+        overrides: &'t [Override<'t>],
+    ) -> Self {
         let breaks = text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n');
         let lines = std::iter::once(0)
             .chain(breaks.map(|(offset, _)| offset + 1))
@@ -85,7 +90,7 @@ impl<'t> Source<'t> {
     }
 
     /// `file:line` of a byte offset.
-    pub fn place(&self, offset: usize) -> String {
+    pub fn location(&self, offset: usize) -> String {
         let line = self.lines.partition_point(|start| *start <= offset).max(1);
         format!("{}:{line}", self.file)
     }
@@ -93,21 +98,21 @@ impl<'t> Source<'t> {
     /// Parses the text into its root section's entries.
     ///
     /// # Errors
-    /// A [`Fault`] with the syntax code and the line.
-    pub fn parse(&self) -> Result<Spanned<DeTable<'t>>, Fault> {
+    /// A [`OperatorError`] with the syntax code and the line.
+    pub fn parse(&self) -> Result<Spanned<DeTable<'t>>, OperatorError> {
         DeTable::parse(self.text).map_err(|error| {
             let offset = error.span().map(|span: Range<usize>| span.start);
-            let what = misread::told(self.text, offset, error.message());
-            let place = self.place(offset.unwrap_or(0));
-            Fault::new(self.codes.syntax, what, "correct the TOML syntax").at(place)
+            let what = misread::explain_toml_error(self.text, offset, error.message());
+            let place = self.location(offset.unwrap_or(0));
+            OperatorError::new(self.codes.syntax, what, "correct the TOML syntax").at(place)
         })
     }
 
     /// Refuses overrides whose key was never read.
     ///
     /// # Errors
-    /// A [`Fault`] that names the variable and the nearest known name.
-    pub fn finish(&self) -> Result<(), Fault> {
+    /// A [`OperatorError`] that names the variable and the nearest known name.
+    pub fn finish(&self) -> Result<(), OperatorError> {
         let Some(unused) = self.overrides.iter().find(|one| !one.used.get()) else {
             return Ok(());
         };
@@ -129,7 +134,7 @@ struct Found<'d, 't> {
 /// the keys that were never read.
 #[derive(Debug)]
 pub struct Section<'d, 't> {
-    source: &'d Source<'t>,
+    source: &'d TomlSource<'t>,
     name: String,
     entries: Option<&'d DeTable<'t>>,
     offset: usize,
@@ -139,7 +144,7 @@ pub struct Section<'d, 't> {
 impl<'d, 't> Section<'d, 't> {
     /// The section `name` with these entries, which begins at byte `offset`.
     pub fn new(
-        source: &'d Source<'t>,
+        source: &'d TomlSource<'t>,
         name: impl Into<String>,
         entries: Option<&'d DeTable<'t>>,
         offset: usize,
@@ -159,9 +164,9 @@ impl<'d, 't> Section<'d, 't> {
     }
 
     /// `file:line` of a key; `None` when it is not written.
-    pub fn written(&self, key: &str) -> Option<String> {
+    pub fn key_location(&self, key: &str) -> Option<String> {
         let value = self.entries?.get(key)?;
-        Some(self.source.place(value.span().start))
+        Some(self.source.location(value.span().start))
     }
 
     /// The text of a key, without reading the key.
@@ -173,8 +178,8 @@ impl<'d, 't> Section<'d, 't> {
     }
 
     /// `file:line` of the section's beginning.
-    pub fn place(&self) -> String {
-        self.source.place(self.offset)
+    pub fn location(&self) -> String {
+        self.source.location(self.offset)
     }
 
     fn entry(&mut self, key: &'static str) -> Option<Found<'d, 't>> {
@@ -203,15 +208,15 @@ impl<'d, 't> Section<'d, 't> {
     fn place_of(&self, found: Found<'_, '_>) -> String {
         match found.variable {
             Some(variable) => variable.to_owned(),
-            None => self.source.place(found.value.span().start),
+            None => self.source.location(found.value.span().start),
         }
     }
 
-    fn wrong(&self, found: Found<'_, '_>, what: String, next: String) -> Fault {
-        Fault::new(self.source.codes.value, what, next).at(self.place_of(found))
+    fn wrong(&self, found: Found<'_, '_>, what: String, next: String) -> OperatorError {
+        OperatorError::new(self.source.codes.value, what, next).at(self.place_of(found))
     }
 
-    fn wrong_type(&self, key: &str, wanted: &str, found: Found<'_, '_>) -> Fault {
+    fn wrong_type(&self, key: &str, wanted: &str, found: Found<'_, '_>) -> OperatorError {
         let kind = found.value.get_ref().type_str();
         let what = format!("`{key}` in {} has the wrong type ({kind})", self.name);
         self.wrong(found, what, format!("use {wanted}"))
@@ -221,7 +226,7 @@ impl<'d, 't> Section<'d, 't> {
     ///
     /// # Errors
     /// When the key is not a table.
-    pub fn section(&mut self, key: &'static str) -> Result<Option<Section<'d, 't>>, Fault> {
+    pub fn section(&mut self, key: &'static str) -> Result<Option<Section<'d, 't>>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(None);
         };
@@ -241,7 +246,7 @@ impl<'d, 't> Section<'d, 't> {
     ///
     /// # Errors
     /// When the key is something else.
-    pub fn sections(&mut self, key: &'static str) -> Result<Vec<Section<'d, 't>>, Fault> {
+    pub fn sections(&mut self, key: &'static str) -> Result<Vec<Section<'d, 't>>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(Vec::new());
         };
@@ -273,7 +278,7 @@ impl<'d, 't> Section<'d, 't> {
     ///
     /// # Errors
     /// When the value is something else.
-    pub fn text(&mut self, key: &'static str) -> Result<Option<At<String>>, Fault> {
+    pub fn text(&mut self, key: &'static str) -> Result<Option<Located<String>>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(None);
         };
@@ -287,14 +292,14 @@ impl<'d, 't> Section<'d, 't> {
     ///
     /// # Errors
     /// When it is missing or of another type.
-    pub fn required(&mut self, key: &'static str) -> Result<At<String>, Fault> {
+    pub fn required(&mut self, key: &'static str) -> Result<Located<String>, OperatorError> {
         self.text(key)?.ok_or_else(|| {
-            Fault::new(
+            OperatorError::new(
                 self.source.codes.value,
                 format!("{} is missing `{key}`", self.name),
                 format!("add {key} = \"…\""),
             )
-            .at(self.place())
+            .at(self.location())
         })
     }
 
@@ -306,7 +311,7 @@ impl<'d, 't> Section<'d, 't> {
         &mut self,
         key: &'static str,
         range: std::ops::RangeInclusive<u64>,
-    ) -> Result<Option<At<u64>>, Fault> {
+    ) -> Result<Option<Located<u64>>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(None);
         };
@@ -332,7 +337,7 @@ impl<'d, 't> Section<'d, 't> {
     ///
     /// # Errors
     /// When it is of another type or out of range.
-    pub fn permille(&mut self, key: &'static str) -> Result<Option<u64>, Fault> {
+    pub fn permille(&mut self, key: &'static str) -> Result<Option<u64>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(None);
         };
@@ -361,7 +366,7 @@ impl<'d, 't> Section<'d, 't> {
         &mut self,
         key: &'static str,
         range: std::ops::RangeInclusive<u64>,
-    ) -> Result<Vec<(At<String>, u64)>, Fault> {
+    ) -> Result<Vec<(Located<String>, u64)>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(Vec::new());
         };
@@ -371,9 +376,9 @@ impl<'d, 't> Section<'d, 't> {
         };
         let mut levels = Vec::with_capacity(entries.len());
         for (name, value) in entries.iter() {
-            let name = At {
+            let name = Located {
                 value: name.get_ref().to_string(),
-                place: self.source.place(name.span().start),
+                place: self.source.location(name.span().start),
             };
             let found = Found {
                 value,
@@ -401,7 +406,7 @@ impl<'d, 't> Section<'d, 't> {
     ///
     /// # Errors
     /// When it is something else.
-    pub fn named_texts(&mut self, key: &'static str) -> Result<Vec<NamedText>, Fault> {
+    pub fn named_texts(&mut self, key: &'static str) -> Result<Vec<NamedText>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(Vec::new());
         };
@@ -411,9 +416,9 @@ impl<'d, 't> Section<'d, 't> {
         };
         let mut texts = Vec::with_capacity(entries.len());
         for (name, value) in entries.iter() {
-            let name = At {
+            let name = Located {
                 value: name.get_ref().to_string(),
-                place: self.source.place(name.span().start),
+                place: self.source.location(name.span().start),
             };
             let found = Found {
                 value,
@@ -431,7 +436,7 @@ impl<'d, 't> Section<'d, 't> {
     ///
     /// # Errors
     /// When the value is something else.
-    pub fn flag(&mut self, key: &'static str) -> Result<Option<bool>, Fault> {
+    pub fn flag(&mut self, key: &'static str) -> Result<Option<bool>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(None);
         };
@@ -445,7 +450,10 @@ impl<'d, 't> Section<'d, 't> {
     ///
     /// # Errors
     /// When the value or an item is something else.
-    pub fn texts(&mut self, key: &'static str) -> Result<Option<Vec<At<String>>>, Fault> {
+    pub fn texts(
+        &mut self,
+        key: &'static str,
+    ) -> Result<Option<Vec<Located<String>>>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(None);
         };
@@ -471,7 +479,7 @@ impl<'d, 't> Section<'d, 't> {
     ///
     /// # Errors
     /// When the list is empty, or the value or an item is something else.
-    pub fn dates(&mut self, key: &'static str) -> Result<Vec<At<String>>, Fault> {
+    pub fn dates(&mut self, key: &'static str) -> Result<Vec<Located<String>>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(Vec::new());
         };
@@ -495,22 +503,31 @@ impl<'d, 't> Section<'d, 't> {
     /// Refuses the keys that were never read.
     ///
     /// # Errors
-    /// A [`Fault`] that names the first unknown key and the nearest known one.
-    pub fn finish(mut self) -> Result<(), Fault> {
-        self.only([])
+    /// A [`OperatorError`] that names the first unknown key and the nearest known one.
+    pub fn finish(mut self) -> Result<(), OperatorError> {
+        self.allow_only([])
     }
 
     /// Refuses the keys that were not read so far and are none of `names`.
     ///
     /// # Errors
     /// As for [`Section::finish`].
-    pub fn only(&mut self, names: impl IntoIterator<Item = &'static str>) -> Result<(), Fault> {
-        self.unknown(names).into_iter().next().map_or(Ok(()), Err)
+    pub fn allow_only(
+        &mut self,
+        names: impl IntoIterator<Item = &'static str>,
+    ) -> Result<(), OperatorError> {
+        self.unknown_keys(names)
+            .into_iter()
+            .next()
+            .map_or(Ok(()), Err)
     }
 
-    /// A [`Fault`] for each key that was not read so far and is none of `names`, in the order of the
+    /// A [`OperatorError`] for each key that was not read so far and is none of `names`, in the order of the
     /// text.
-    pub fn unknown(&mut self, names: impl IntoIterator<Item = &'static str>) -> Vec<Fault> {
+    pub fn unknown_keys(
+        &mut self,
+        names: impl IntoIterator<Item = &'static str>,
+    ) -> Vec<OperatorError> {
         self.asked.extend(names);
         let entries = self.entries.into_iter().flat_map(|entries| entries.iter());
         let keys = entries.map(|(key, _)| key);
@@ -525,13 +542,13 @@ impl<'d, 't> Section<'d, 't> {
             if let Some(ours) = (codes.foreign)(&self.name, name) {
                 ours.clone_into(&mut fault.next);
             }
-            fault.at(self.source.place(key.span().start))
+            fault.at(self.source.location(key.span().start))
         };
         unknown.into_iter().map(fault).collect()
     }
 
-    fn at<T>(&self, found: Found<'_, '_>, value: T) -> At<T> {
-        At {
+    fn at<T>(&self, found: Found<'_, '_>, value: T) -> Located<T> {
+        Located {
             value,
             place: self.place_of(found),
         }
@@ -544,27 +561,27 @@ pub fn unknown_key<'k>(
     key: &str,
     section: &str,
     known: impl Iterator<Item = &'k str> + Clone,
-) -> Fault {
+) -> OperatorError {
     let next = match nearest(key, known.clone()) {
         Some(near) => format!("did you mean `{near}`?"),
         None => format!("valid keys: {}", known.collect::<Vec<_>>().join(", ")),
     };
-    Fault::new(code, format!("unknown key `{key}` in {section}"), next)
+    OperatorError::new(code, format!("unknown key `{key}` in {section}"), next)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const CODES: Codes = Codes {
+    const CODES: TomlErrorCodes = TomlErrorCodes {
         syntax: "SW0201",
         unknown: "SW0202",
         value: "SW0203",
         foreign: |_, key| (key == "colour").then_some("write `color`"),
     };
 
-    fn source(text: &str) -> Source<'_> {
-        Source::new("f.toml", text, CODES, &[])
+    fn source(text: &str) -> TomlSource<'_> {
+        TomlSource::new("f.toml", text, CODES, &[])
     }
 
     #[test]

@@ -6,7 +6,7 @@ use nix::time::{ClockId, clock_gettime};
 use parking_lot::Mutex;
 use strowger_api::NodeUsage;
 
-use crate::disk::Room;
+use crate::disk::DiskSpace;
 
 /// CPU usage is averaged since the previous sample. A shorter window is too noisy.
 const WINDOW_MIN: Duration = Duration::from_secs(1);
@@ -23,7 +23,7 @@ struct Sample {
 static LAST: Mutex<Option<Sample>> = Mutex::new(None);
 
 /// Measures this process. `disk` is the file system of its data directory.
-pub fn measure(disk: Option<Room>) -> NodeUsage {
+pub fn measure(disk: Option<DiskSpace>) -> NodeUsage {
     NodeUsage {
         cpu_permille: cpu_permille(),
         memory_bytes: resident_bytes(),

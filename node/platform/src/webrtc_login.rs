@@ -23,18 +23,18 @@ pub const LASTS_MS: u64 = 600_000;
 
 /// The login of one page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PageLogin {
+pub struct SoftphoneLogin {
     token: TokenId,
     ends_at: TimeMs,
 }
 
-impl fmt::Display for PageLogin {
+impl fmt::Display for SoftphoneLogin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{PREFIX}{}-{}", self.token, self.ends_at.0)
     }
 }
 
-impl PageLogin {
+impl SoftphoneLogin {
     /// A login for the bearer of an access token, from now on.
     pub fn new(token: TokenId, now: TimeMs) -> Self {
         let ends_at = now.plus(LASTS_MS);
@@ -42,7 +42,7 @@ impl PageLogin {
     }
 
     /// Reads the name of a login; `None` if it is not that of a page.
-    pub fn read(name: &str) -> Option<Self> {
+    pub fn parse(name: &str) -> Option<Self> {
         let (token, ends_at) = name.strip_prefix(PREFIX)?.rsplit_once('-')?;
         let login = Self {
             token: token.parse().ok()?,
@@ -57,18 +57,18 @@ impl PageLogin {
     }
 
     /// When it ends.
-    pub fn ends_at(&self) -> TimeMs {
+    pub fn expires_at(&self) -> TimeMs {
         self.ends_at
     }
 
     /// The password to it.
     pub fn password(&self, vault: &Vault) -> String {
-        vault.alias(&format!("password of {self}"))
+        vault.derive_name(&format!("password of {self}"))
     }
 
     /// The extension that the page may be a phone of: that of the agent whose token it has. `None` once the
     /// login or the token has ended, and for an agent without an extension where phones can register.
-    pub fn line(&self, state: &State, site: &Site) -> Option<Extension> {
+    pub fn extension(&self, state: &State, site: &Site) -> Option<Extension> {
         let row = state.tokens.get(&self.token)?;
         self.line_of(row, site, state.meta.now.max(wall()))
     }
@@ -93,19 +93,19 @@ mod tests {
 
     #[test]
     fn name_of_a_login_reads_back_and_others_do_not() {
-        let login = PageLogin::new(TokenId(77), TimeMs(1_000));
+        let login = SoftphoneLogin::new(TokenId(77), TimeMs(1_000));
         let name = login.to_string();
-        assert_eq!(PageLogin::read(&name), Some(login));
+        assert_eq!(SoftphoneLogin::parse(&name), Some(login));
         let longer = name.replace("601000", "0601000");
         for other in ["1001", "page-", "page-x-1", "phone-001565abcdef", &longer] {
-            assert_eq!(PageLogin::read(other), None, "{other}");
+            assert_eq!(SoftphoneLogin::parse(other), None, "{other}");
         }
     }
 
     #[test]
     fn password_is_the_same_on_all_nodes_and_of_one_login() {
         let vault = |seed: u8| Vault::new(move |context| blake3::derive_key(context, &[seed; 32]));
-        let [one, later] = [1, 2].map(|now| PageLogin::new(TokenId(77), TimeMs(now)));
+        let [one, later] = [1, 2].map(|now| SoftphoneLogin::new(TokenId(77), TimeMs(now)));
         assert_eq!(one.password(&vault(1)), one.password(&vault(1)));
         assert_ne!(one.password(&vault(1)), one.password(&vault(2)));
         assert_ne!(one.password(&vault(1)), later.password(&vault(1)));
@@ -142,7 +142,7 @@ mod tests {
             created_by: String::new(),
             ends_at: Some(TimeMs(ends_at)),
         };
-        let login = PageLogin::new(TokenId(77), TimeMs(1_000));
+        let login = SoftphoneLogin::new(TokenId(77), TimeMs(1_000));
         let at = |site: &Site, ends_at, now| login.line_of(&token(ends_at), site, TimeMs(now));
         assert_eq!(at(&site, 500_000, 2_000), Some("1001".into()));
         assert_eq!(at(&site, 500_000, 500_000), None, "the token has ended");

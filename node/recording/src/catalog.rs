@@ -10,12 +10,12 @@ use strowger_actors::command_client::CommandClient;
 use strowger_cluster::Cluster;
 use strowger_core::ids::{NodeId, RecordingId};
 use strowger_core::ports::{NodeNumber, RowsRead, Table};
-use strowger_core::recording::{RecordingRow, SealedKey, SoundCopy};
+use strowger_core::recording::{AudioReplica, RecordingRow, SealedKey};
 use strowger_core::state::command::Command;
 use strowger_core::state::decode_row;
 use strowger_media::OpusReader;
 use strowger_platform::object_store::Archive;
-use strowger_platform::secrets::{SoundKey, Vault};
+use strowger_platform::secrets::{AudioKey, Vault};
 
 use super::layout::Layout;
 use crate::limits;
@@ -23,7 +23,7 @@ use crate::limits;
 /// The key of a recording, as a node finds it when sound is to be sealed.
 pub enum KeyState {
     /// It is there.
-    Known(SoundKey),
+    Known(AudioKey),
     /// The recording has none yet, or its row cannot be read at the moment.
     Awaited,
     /// The recording was deleted, or its caller did not want it.
@@ -41,7 +41,7 @@ pub struct Catalog {
 }
 
 /// True while a recording has its row.
-pub fn is_kept(rows: &dyn RowsRead, id: RecordingId) -> bool {
+pub fn row_exists(rows: &dyn RowsRead, id: RecordingId) -> bool {
     rows.get(Table::Recording, &id.0.to_be_bytes()).is_some()
 }
 
@@ -51,10 +51,10 @@ pub(super) fn read_row(rows: &dyn RowsRead, id: RecordingId) -> Option<Recording
 
 /// The number of snapshots that were installed here, if the rows are complete: while one is being
 /// installed, or the store fails, rows may be missing.
-pub fn complete_rows(cluster: &Cluster) -> Option<u64> {
-    let figures = cluster.figures();
+pub fn snapshot_generation(cluster: &Cluster) -> Option<u64> {
+    let figures = cluster.stats();
     let is_whole = figures.snapshots_begun == figures.snapshots_installed;
-    (is_whole && cluster.fenced_off().is_none()).then_some(figures.snapshots_installed)
+    (is_whole && cluster.fence_reason().is_none()).then_some(figures.snapshots_installed)
 }
 
 impl Catalog {
@@ -93,7 +93,7 @@ impl Catalog {
                     tokio::task::spawn_blocking(move || OpusReader::new(&content)).await??;
                 Ok(Layout {
                     archived: Some(Arc::new(reader)),
-                    ..Layout::of_object(object)
+                    ..Layout::from_archive(object)
                 })
             }
             Err(why) => {
@@ -111,19 +111,19 @@ impl Catalog {
     }
 
     /// The key that opens the sound of a recording; `None` if that was deleted, or has no sound.
-    pub fn key(&self, id: RecordingId) -> Option<SoundKey> {
-        self.vault.sound_key(id, &self.row(id)?.key)
+    pub fn key(&self, id: RecordingId) -> Option<AudioKey> {
+        self.vault.open_audio_key(id, &self.row(id)?.key)
     }
 
     /// The key with which sound of a recording is to be sealed.
     pub fn key_to_write(&self, id: RecordingId) -> KeyState {
         match self.row(id) {
             Some(row) if row.key.is_empty() => KeyState::Awaited,
-            Some(row) => match self.vault.sound_key(id, &row.key) {
+            Some(row) => match self.vault.open_audio_key(id, &row.key) {
                 Some(key) => KeyState::Known(key),
                 None => KeyState::Gone,
             },
-            None if complete_rows(&self.cluster).is_none() => KeyState::Awaited,
+            None if snapshot_generation(&self.cluster).is_none() => KeyState::Awaited,
             None => KeyState::Gone,
         }
     }
@@ -135,7 +135,7 @@ impl Catalog {
         let without = recordings.into_iter().filter(is_without);
         let keys = without.map(|recording| SealedKey {
             recording,
-            key: self.vault.new_sound_key(recording),
+            key: self.vault.new_audio_key(recording),
         });
         let keys: Vec<SealedKey> = keys.collect();
         if !keys.is_empty() {
@@ -144,7 +144,7 @@ impl Catalog {
     }
 
     /// Notes in the rows which recordings a node has, or has no more.
-    pub async fn note_copies(&self, node: NodeNumber, copies: Vec<SoundCopy>) {
+    pub async fn commit_replicas(&self, node: NodeNumber, copies: Vec<AudioReplica>) {
         let node = NodeId(node);
         if !copies.is_empty() {
             let command = Command::RecordingCopies { node, copies };
@@ -153,14 +153,14 @@ impl Catalog {
     }
 
     /// Notes that the copy of a recording that a node has is damaged. That node then repairs it.
-    pub async fn note_damage(&self, id: RecordingId, node: NodeNumber) {
+    pub async fn report_damage(&self, id: RecordingId, node: NodeNumber) {
         let row = self.row(id);
         if row.is_some_and(|row| row.copies.contains(&NodeId(node))) {
-            let copy = SoundCopy {
+            let copy = AudioReplica {
                 recording: id,
                 samples: None,
             };
-            self.note_copies(node, vec![copy]).await;
+            self.commit_replicas(node, vec![copy]).await;
         }
     }
 

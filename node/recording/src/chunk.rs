@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 use strowger_core::ids::RecordingId;
 use strowger_media::PASSAGE_BYTES;
-use strowger_platform::secrets::SoundKey;
+use strowger_platform::secrets::AudioKey;
 
 /// The first bytes of a passage.
 const MAGIC: [u8; 4] = *b"SWR1";
@@ -19,11 +19,12 @@ pub const HEAD: usize = PLACE + 2 * SUM;
 /// The byte of a silent sample.
 pub const SILENCE: u8 = 0xd5;
 /// Bytes that a passage takes up at most.
-pub const BYTES: usize = HEAD + PASSAGE_BYTES + SoundKey::MORE;
+pub const BYTES: usize = HEAD + PASSAGE_BYTES + AudioKey::MORE;
 
 /// The place of a passage in its recording.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Place {
+#[serde(rename = "Place")]
+pub struct ChunkHeader {
     /// The epoch of the call under which it was recorded: each owner has its own.
     pub epoch: u32,
     /// Samples since the recording began.
@@ -32,7 +33,7 @@ pub struct Place {
     pub samples: u32,
 }
 
-impl Place {
+impl ChunkHeader {
     fn bytes(self) -> Vec<u8> {
         let epoch = self.epoch.to_be_bytes();
         let (at, samples) = (self.at.to_be_bytes(), self.samples.to_be_bytes());
@@ -40,7 +41,7 @@ impl Place {
     }
 
     /// The place that stands in a header; `None` if it is damaged, or none of this recording.
-    pub fn read(recording: RecordingId, head: &[u8]) -> Option<Self> {
+    pub fn parse(recording: RecordingId, head: &[u8]) -> Option<Self> {
         let (place, rest) = head.split_at_checked(PLACE)?;
         if *rest.first_chunk::<SUM>()? != sum(recording, place, &[]) {
             return None;
@@ -82,8 +83,8 @@ fn name(recording: RecordingId, place: &[u8]) -> Vec<u8> {
 }
 
 /// Seals a passage and writes it: a byte of sound for the first channel, one for the second, and so on.
-pub fn write(key: &SoundKey, recording: RecordingId, epoch: u32, at: u64, sound: &[u8]) -> Vec<u8> {
-    let place = Place {
+pub fn seal(key: &AudioKey, recording: RecordingId, epoch: u32, at: u64, sound: &[u8]) -> Vec<u8> {
+    let place = ChunkHeader {
         epoch,
         at,
         samples: u32::try_from(sound.len() / 2).unwrap_or(0),
@@ -98,9 +99,9 @@ pub fn write(key: &SoundKey, recording: RecordingId, epoch: u32, at: u64, sound:
 }
 
 /// The bytes of a passage without those that follow it; `None` if it is damaged, or none of this recording.
-pub fn whole(recording: RecordingId, bytes: &[u8]) -> Option<&[u8]> {
-    let place = Place::read(recording, bytes)?;
-    let sealed_bytes = place.bytes_of_sound().saturating_add(SoundKey::MORE);
+pub fn verified_bytes(recording: RecordingId, bytes: &[u8]) -> Option<&[u8]> {
+    let place = ChunkHeader::parse(recording, bytes)?;
+    let sealed_bytes = place.bytes_of_sound().saturating_add(AudioKey::MORE);
     let passage = bytes.get(..HEAD.saturating_add(sealed_bytes))?;
     let (head, sealed) = passage.split_at_checked(HEAD)?;
     let is_whole = head.ends_with(&sum(recording, &place.bytes(), sealed));
@@ -108,14 +109,15 @@ pub fn whole(recording: RecordingId, bytes: &[u8]) -> Option<&[u8]> {
 }
 
 /// The sound of a passage; `None` if it is damaged, or none of this recording, or sealed with another key.
-pub fn open(key: &SoundKey, recording: RecordingId, bytes: &[u8]) -> Option<Vec<u8>> {
-    let (head, sealed) = whole(recording, bytes)?.split_at_checked(HEAD)?;
+pub fn open(key: &AudioKey, recording: RecordingId, bytes: &[u8]) -> Option<Vec<u8>> {
+    let (head, sealed) = verified_bytes(recording, bytes)?.split_at_checked(HEAD)?;
     key.open(&name(recording, head.get(..PLACE)?), sealed)
 }
 
 /// The passages of a recording that a node has, each with its number there.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Passages(pub Vec<(u64, Place)>);
+#[serde(rename = "Passages")]
+pub struct ChunkIndex(pub Vec<(u64, ChunkHeader)>);
 
 #[cfg(test)]
 mod tests {
@@ -123,50 +125,50 @@ mod tests {
     use strowger_platform::secrets::Vault;
 
     /// A key that each call makes anew.
-    fn key(recording: RecordingId) -> SoundKey {
+    fn key(recording: RecordingId) -> AudioKey {
         let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
-        let sealed = vault.new_sound_key(recording);
-        vault.sound_key(recording, &sealed).expect("its own")
+        let sealed = vault.new_audio_key(recording);
+        vault.open_audio_key(recording, &sealed).expect("its own")
     }
 
     #[test]
     fn a_damaged_or_foreign_passage_is_noticed() {
         let own = RecordingId(7);
         let (key, other_key) = (key(own), key(own));
-        let mut bytes = write(&key, own, 3, 12_800, &[1, 2, 3, 4]);
-        assert_eq!(bytes.len(), HEAD + 4 + SoundKey::MORE);
-        let place = Place {
+        let mut bytes = seal(&key, own, 3, 12_800, &[1, 2, 3, 4]);
+        assert_eq!(bytes.len(), HEAD + 4 + AudioKey::MORE);
+        let place = ChunkHeader {
             epoch: 3,
             at: 12_800,
             samples: 2,
         };
-        assert_eq!(Place::read(own, &bytes), Some(place));
+        assert_eq!(ChunkHeader::parse(own, &bytes), Some(place));
         assert!(!bytes.windows(4).any(|part| part == [1, 2, 3, 4]), "sealed");
         // A file goes on behind a short passage.
         let passage = bytes.clone();
         bytes.extend([0; 9]);
-        assert_eq!(whole(own, &bytes), Some(&passage[..]));
+        assert_eq!(verified_bytes(own, &bytes), Some(&passage[..]));
         assert_eq!(open(&key, own, &bytes), Some(vec![1, 2, 3, 4]));
         assert_eq!(open(&other_key, own, &bytes), None);
-        assert_eq!(whole(RecordingId(8), &bytes), None);
-        assert_eq!(whole(own, &bytes[..HEAD + 2]), None);
+        assert_eq!(verified_bytes(RecordingId(8), &bytes), None);
+        assert_eq!(verified_bytes(own, &bytes[..HEAD + 2]), None);
         bytes[HEAD + 1] ^= 1;
-        assert_eq!(whole(own, &bytes), None);
-        assert_eq!(Place::read(own, &[0; HEAD]), None);
+        assert_eq!(verified_bytes(own, &bytes), None);
+        assert_eq!(ChunkHeader::parse(own, &[0; HEAD]), None);
     }
 
     #[test]
     fn a_damaged_header_says_nothing() {
         let own = RecordingId(7);
         let key = key(own);
-        let whole = write(&key, own, 3, 12_800, &[1, 2, 3, 4]);
-        assert!(Place::read(own, &whole).is_some());
+        let whole = seal(&key, own, 3, 12_800, &[1, 2, 3, 4]);
+        assert!(ChunkHeader::parse(own, &whole).is_some());
         for byte in 0..PLACE + SUM {
             let mut bytes = whole.clone();
             bytes[byte] ^= 0x80;
-            assert_eq!(Place::read(own, &bytes), None, "byte {byte}");
+            assert_eq!(ChunkHeader::parse(own, &bytes), None, "byte {byte}");
         }
-        let too_long = write(&key, own, 3, 0, &[0; PASSAGE_BYTES + 2]);
-        assert_eq!(Place::read(own, &too_long), None);
+        let too_long = seal(&key, own, 3, 0, &[0; PASSAGE_BYTES + 2]);
+        assert_eq!(ChunkHeader::parse(own, &too_long), None);
     }
 }

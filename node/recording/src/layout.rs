@@ -12,11 +12,11 @@ use strowger_cluster::{Cluster, Liveness};
 use strowger_core::ids::RecordingId;
 use strowger_core::ports::NodeNumber;
 use strowger_core::recording::archive::ArchiveObject;
-use strowger_media::{OpusReader, Passage};
-use strowger_platform::peer::{PeerRequest, Piece, ask};
+use strowger_media::{OpusReader, RecordingChunk};
+use strowger_platform::peer::{BlobChunk, PeerRequest, send_request};
 
 use super::catalog::{self, Catalog};
-use crate::chunk::{self, Passages, Place};
+use crate::chunk::{self, ChunkHeader, ChunkIndex};
 use crate::limits;
 
 /// Samples of a second.
@@ -31,7 +31,7 @@ const DECODED: u64 = 2 * RATE;
 
 /// The reason why sound is missing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Missing {
+pub enum GapReason {
     /// Another node took the call over.
     Takeover,
     /// Somebody had paused the recording, or nobody talked.
@@ -40,7 +40,7 @@ pub enum Missing {
     Damage,
 }
 
-impl Missing {
+impl GapReason {
     /// The word in the interface.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -59,12 +59,12 @@ pub struct Gap {
     /// Samples that are missing; the silence may be shorter.
     pub samples: u64,
     /// Why.
-    pub why: Missing,
+    pub why: GapReason,
 }
 
 impl Gap {
     /// The words that a listener reads at its mark.
-    pub fn words(&self) -> String {
+    pub fn label(&self) -> String {
         let seconds = self.samples.div_ceil(RATE);
         format!("{seconds} s are missing: {}", self.why.as_str())
     }
@@ -72,7 +72,7 @@ impl Gap {
 
 /// A passage in the whole. Between two there may be silence.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub struct LayoutChunk {
     /// Samples of the whole before it.
     pub begins: u64,
     /// Its own samples.
@@ -81,14 +81,14 @@ pub struct Part {
     pub copies: Vec<(NodeNumber, u64)>,
 }
 
-/// A passage's samples, and its copies as in [`Part`].
+/// A passage's samples, and its copies as in [`LayoutChunk`].
 type Kept = (u64, Vec<(NodeNumber, u64)>);
 
 /// The order of a recording.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Layout {
     /// The passages, in order.
-    pub parts: Vec<Part>,
+    pub parts: Vec<LayoutChunk>,
     /// The gaps, in order.
     pub gaps: Vec<Gap>,
     /// Samples of the whole.
@@ -99,7 +99,9 @@ pub struct Layout {
 
 impl Layout {
     /// Puts together what the nodes have.
-    pub fn of(found: impl IntoIterator<Item = (NodeNumber, Vec<(u64, Place)>)>) -> Self {
+    pub fn from_chunks(
+        found: impl IntoIterator<Item = (NodeNumber, Vec<(u64, ChunkHeader)>)>,
+    ) -> Self {
         let mut known: BTreeMap<(u32, u64), Kept> = BTreeMap::new();
         let mut begun: BTreeMap<u32, u64> = BTreeMap::new();
         for (node, passages) in found {
@@ -125,7 +127,7 @@ impl Layout {
                 layout.leave_out(at.saturating_sub(end), before != epoch);
             }
             last = Some((epoch, at + samples));
-            layout.parts.push(Part {
+            layout.parts.push(LayoutChunk {
                 begins: layout.samples,
                 samples,
                 copies,
@@ -136,9 +138,9 @@ impl Layout {
     }
 
     /// The length and gaps of an archived recording, without its audio.
-    pub fn of_object(object: &ArchiveObject) -> Self {
+    pub fn from_archive(object: &ArchiveObject) -> Self {
         let starts = (0..object.samples.div_ceil(DECODED)).map(|index| index * DECODED);
-        let parts = starts.map(|begins| Part {
+        let parts = starts.map(|begins| LayoutChunk {
             begins,
             samples: DECODED.min(object.samples - begins),
             copies: Vec::new(),
@@ -147,9 +149,9 @@ impl Layout {
             begins: gap.begins,
             samples: gap.samples,
             why: if gap.is_failover {
-                Missing::Takeover
+                GapReason::Takeover
             } else {
-                Missing::Pause
+                GapReason::Pause
             },
         });
         Self {
@@ -161,7 +163,12 @@ impl Layout {
     }
 
     /// The audio of a part, interleaved. `None` if no intact copy is reachable, or the recording was deleted.
-    pub async fn audio(&self, part: &Part, catalog: &Catalog, id: RecordingId) -> Option<Vec<u8>> {
+    pub async fn audio(
+        &self,
+        part: &LayoutChunk,
+        catalog: &Catalog,
+        id: RecordingId,
+    ) -> Option<Vec<u8>> {
         let Some(reader) = self.archived.clone() else {
             return part.audio(catalog, id).await;
         };
@@ -183,7 +190,7 @@ impl Layout {
                 self.gaps.push(Gap {
                     begins: part.begins,
                     samples: part.samples,
-                    why: Missing::Damage,
+                    why: GapReason::Damage,
                 });
             }
         }
@@ -192,7 +199,7 @@ impl Layout {
 
     /// The total length of the damage found so far.
     pub fn damaged_ms(&self) -> u64 {
-        let damage = self.gaps.iter().filter(|gap| gap.why == Missing::Damage);
+        let damage = self.gaps.iter().filter(|gap| gap.why == GapReason::Damage);
         (damage.map(|gap| gap.samples).sum::<u64>() * 1_000).div_ceil(RATE)
     }
 
@@ -203,13 +210,16 @@ impl Layout {
         if samples == 0 || self.parts.is_empty() {
             return;
         }
-        let mut pauses = self.gaps.iter_mut().filter(|gap| gap.why == Missing::Pause);
+        let mut pauses = self
+            .gaps
+            .iter_mut()
+            .filter(|gap| gap.why == GapReason::Pause);
         match pauses.find(|gap| gap.samples.abs_diff(samples) <= TOLERATED) {
-            Some(gap) => gap.why = Missing::Damage,
+            Some(gap) => gap.why = GapReason::Damage,
             None => self.gaps.push(Gap {
                 begins: self.samples,
                 samples,
-                why: Missing::Damage,
+                why: GapReason::Damage,
             }),
         }
     }
@@ -222,23 +232,28 @@ impl Layout {
             begins: self.samples,
             samples,
             why: if is_other_owner {
-                Missing::Takeover
+                GapReason::Takeover
             } else {
-                Missing::Pause
+                GapReason::Pause
             },
         });
         self.samples += samples.min(SILENCE);
     }
 
     /// True if every member answers that it has no audio of a recording. One that is down may have some.
-    pub async fn is_nowhere(cluster: &Cluster, id: RecordingId) -> bool {
+    pub async fn is_missing_everywhere(cluster: &Cluster, id: RecordingId) -> bool {
         for member in cluster.members() {
             if member.node != cluster.node() && !matches!(member.liveness, Liveness::Alive { .. }) {
                 return false;
             }
             let request = PeerRequest::Passages(id);
-            let found =
-                ask::<Passages>(cluster, member.node, &request, limits::RECORDED_DEADLINE).await;
+            let found = send_request::<ChunkIndex>(
+                cluster,
+                member.node,
+                &request,
+                limits::RECORDED_DEADLINE,
+            )
+            .await;
             if !found.is_some_and(|found| found.0.is_empty()) {
                 return false;
             }
@@ -264,14 +279,15 @@ impl Layout {
                 asking.spawn(async move {
                     let request = PeerRequest::Passages(id);
                     let deadline = limits::RECORDED_DEADLINE;
-                    let found = ask::<Passages>(&cluster, member.node, &request, deadline).await;
+                    let found =
+                        send_request::<ChunkIndex>(&cluster, member.node, &request, deadline).await;
                     (member.node, found.map_or_else(Vec::new, |found| found.0))
                 });
             }
         }
         let mut found = asking.join_all().await;
         found.sort_by_key(|(node, _)| (*node != own, *node));
-        let mut layout = Self::of(found);
+        let mut layout = Self::from_chunks(found);
         layout.mark_shortfall(row.samples);
         layout
     }
@@ -280,7 +296,7 @@ impl Layout {
 impl Layout {
     /// The nodes that have every passage, as far as they say. Whether the sound is undamaged is not checked.
     pub fn holders(&self) -> BTreeSet<NodeNumber> {
-        let nodes = |part: &Part| -> BTreeSet<NodeNumber> {
+        let nodes = |part: &LayoutChunk| -> BTreeSet<NodeNumber> {
             let copies = part.copies.iter();
             copies.map(|(node, _)| *node).collect()
         };
@@ -290,7 +306,7 @@ impl Layout {
     }
 
     /// The next stretch to be played from this sample on. It has few passages, so that it is fetched soon.
-    pub fn stretch(&self, from: u64) -> Range<u64> {
+    pub fn playback_range(&self, from: u64) -> Range<u64> {
         let ends = self.parts.iter().map(|part| part.begins + part.samples);
         let mut ends = ends.filter(|end| *end > from);
         let end = ends.nth(limits::REPLAYED_AT_ONCE - 1);
@@ -298,14 +314,14 @@ impl Layout {
     }
 
     /// The passages that a stretch needs.
-    fn parts_of(&self, stretch: &Range<u64>) -> impl Iterator<Item = &Part> {
+    fn parts_of(&self, stretch: &Range<u64>) -> impl Iterator<Item = &LayoutChunk> {
         let (first, end) = (stretch.start, stretch.end);
         let parts = self.parts.iter();
         parts.filter(move |part| part.begins < end && part.begins + part.samples > first)
     }
 
     /// The sound of a stretch, with both channels in one.
-    pub async fn mixed(
+    pub async fn mono_audio(
         &self,
         catalog: &Catalog,
         id: RecordingId,
@@ -316,7 +332,9 @@ impl Layout {
         let mut mixed = vec![0; count(stretch.end.saturating_sub(first))];
         for part in self.parts_of(stretch) {
             let sound = self.audio(part, catalog, id).await.unwrap_or_default();
-            let samples = sound.iter().map(|byte| Passage::sample(*byte));
+            let samples = sound
+                .iter()
+                .map(|byte| RecordingChunk::decode_sample(*byte));
             let one = samples.clone().step_by(2);
             let both = one.zip(samples.skip(1).step_by(2));
             let both = both.skip(count(first.saturating_sub(part.begins)));
@@ -331,7 +349,7 @@ impl Layout {
 
 /// A passage, as the nodes have given it.
 #[derive(Debug, Default)]
-pub struct Fetched {
+pub struct FetchedChunk {
     /// The passage, sealed; `None` if no node that answers has it undamaged.
     pub passage: Option<Vec<u8>>,
     /// Nodes whose copies turned out damaged, or cannot be read.
@@ -340,16 +358,16 @@ pub struct Fetched {
     pub is_awaited: bool,
 }
 
-impl Fetched {
+impl FetchedChunk {
     /// Takes in the answer of a node that has the passage; `None` if it gave none. True if its copy is undamaged:
     /// then no other node need be asked.
-    fn take_in(&mut self, id: RecordingId, node: NodeNumber, answer: Option<Piece>) -> bool {
-        let Some(Piece(bytes)) = answer else {
+    fn take_in(&mut self, id: RecordingId, node: NodeNumber, answer: Option<BlobChunk>) -> bool {
+        let Some(BlobChunk(bytes)) = answer else {
             self.is_awaited = true;
             return false;
         };
         let whole = bytes.as_deref();
-        let whole = whole.and_then(|bytes| chunk::whole(id, bytes));
+        let whole = whole.and_then(|bytes| chunk::verified_bytes(id, bytes));
         if let Some(passage) = whole {
             self.passage = Some(passage.to_vec());
             return true;
@@ -360,13 +378,15 @@ impl Fetched {
     }
 }
 
-impl Part {
+impl LayoutChunk {
     /// Gets the passage from the first node that has it undamaged.
-    pub async fn fetch(&self, cluster: &Cluster, id: RecordingId) -> Fetched {
-        let mut fetched = Fetched::default();
+    pub async fn fetch(&self, cluster: &Cluster, id: RecordingId) -> FetchedChunk {
+        let mut fetched = FetchedChunk::default();
         for (node, number) in &self.copies {
             let request = PeerRequest::Passage(id, *number);
-            let answer = ask::<Piece>(cluster, *node, &request, limits::RECORDED_DEADLINE).await;
+            let answer =
+                send_request::<BlobChunk>(cluster, *node, &request, limits::RECORDED_DEADLINE)
+                    .await;
             if fetched.take_in(id, *node, answer) {
                 break;
             }
@@ -380,7 +400,7 @@ impl Part {
         for node in fetched.damaged {
             // It can be repaired: the passage is here.
             let catalog = catalog.clone();
-            tokio::spawn(async move { catalog.note_damage(id, node).await });
+            tokio::spawn(async move { catalog.report_damage(id, node).await });
         }
         chunk::open(&catalog.key(id)?, id, &passage)
     }
@@ -397,15 +417,15 @@ mod tests {
     use strowger_platform::secrets::Vault;
 
     /// A passage of 1.6 seconds that begins after so many tenths of a second.
-    fn place(epoch: u32, tenths: u64) -> Place {
-        Place {
+    fn place(epoch: u32, tenths: u64) -> ChunkHeader {
+        ChunkHeader {
             epoch,
             at: tenths * 800,
             samples: 12_800,
         }
     }
 
-    fn numbered(places: &[(u32, u64)]) -> Vec<(u64, Place)> {
+    fn numbered(places: &[(u32, u64)]) -> Vec<(u64, ChunkHeader)> {
         let places = places.iter().map(|(epoch, tenths)| place(*epoch, *tenths));
         (0..).zip(places).collect()
     }
@@ -415,7 +435,7 @@ mod tests {
         // The first node has come back; the second has the copies, and went on after 3 s.
         let first = numbered(&[(1, 0), (1, 16), (1, 32)]);
         let second = numbered(&[(1, 0), (1, 16), (2, 62), (2, 78)]);
-        let layout = Layout::of([(2, second), (1, first)]);
+        let layout = Layout::from_chunks([(2, second), (1, first)]);
         let begins: Vec<u64> = layout.parts.iter().map(|part| part.begins / 800).collect();
         assert_eq!(begins, [0, 16, 32, 62, 78]);
         let copies: Vec<usize> = layout.parts.iter().map(|part| part.copies.len()).collect();
@@ -424,7 +444,7 @@ mod tests {
         let gap = Gap {
             begins: 48 * 800,
             samples: 14 * 800,
-            why: Missing::Takeover,
+            why: GapReason::Takeover,
         };
         assert_eq!((layout.gaps, layout.samples), (vec![gap], 94 * 800));
     }
@@ -432,12 +452,12 @@ mod tests {
     #[test]
     fn a_long_pause_is_short_and_a_short_one_is_none() {
         let passages = numbered(&[(1, 0), (1, 17), (1, 1_033)]);
-        let layout = Layout::of([(1, passages)]);
+        let layout = Layout::from_chunks([(1, passages)]);
         let begins: Vec<u64> = layout.parts.iter().map(|part| part.begins / 800).collect();
         assert_eq!(begins, [0, 16, 52]);
         let gap = layout.gaps.first().expect("one gap");
         assert_eq!((gap.begins, gap.samples), (32 * 800, 1_000 * 800));
-        assert_eq!((layout.gaps.len(), gap.why), (1, Missing::Pause));
+        assert_eq!((layout.gaps.len(), gap.why), (1, GapReason::Pause));
     }
 
     #[test]
@@ -447,7 +467,7 @@ mod tests {
             (&[(1, 0), (1, 32)], Some(16), 1_600),
             (&[(1, 0), (1, 16)], Some(32), 1_600),
         ] {
-            let mut layout = Layout::of([(1, numbered(listed))]);
+            let mut layout = Layout::from_chunks([(1, numbered(listed))]);
             layout.mark_shortfall(3 * 12_800);
             assert_eq!(layout.gaps.first().map(|gap| gap.begins / 800), marked_at);
             assert_eq!(layout.damaged_ms(), damaged_ms);
@@ -457,12 +477,12 @@ mod tests {
     #[test]
     fn a_long_recording_is_played_in_short_stretches() {
         let hour: Vec<(u32, u64)> = (0..2_250).map(|n| (1, n * 16)).collect();
-        let layout = Layout::of([(1, numbered(&hour))]);
+        let layout = Layout::from_chunks([(1, numbered(&hour))]);
         // Somebody begins in the middle of a passage.
         let begun = 1_000_000;
         let (mut at, mut fetched) = (begun, 0);
         while at < layout.samples {
-            let stretch = layout.stretch(at);
+            let stretch = layout.playback_range(at);
             let parts = layout.parts_of(&stretch).count();
             assert!(
                 (1..=limits::REPLAYED_AT_ONCE).contains(&parts),
@@ -473,23 +493,23 @@ mod tests {
         }
         let wanted = layout.parts_of(&(begun..layout.samples)).count();
         assert_eq!((at, fetched), (layout.samples, wanted), "each one once");
-        assert_eq!(layout.stretch(at), at..at);
+        assert_eq!(layout.playback_range(at), at..at);
     }
 
     #[test]
     fn a_damaged_copy_is_noticed_and_the_next_one_is_used() {
         let id = RecordingId(7);
         let vault = Vault::new(|_| [7; 32]);
-        let key = vault.sound_key(id, &vault.new_sound_key(id));
-        let sound = chunk::write(&key.expect("its own"), id, 1, 0, &[1, 2, 3, 4]);
+        let key = vault.open_audio_key(id, &vault.new_audio_key(id));
+        let sound = chunk::seal(&key.expect("its own"), id, 1, 0, &[1, 2, 3, 4]);
         let mut damaged = sound.clone();
         *damaged.last_mut().expect("it has sound") ^= 1;
-        let mut fetched = Fetched::default();
+        let mut fetched = FetchedChunk::default();
         for (node, answer, is_whole) in [
             (1, None, false),
-            (2, Some(Piece(Some(damaged))), false),
-            (3, Some(Piece(None)), false),
-            (4, Some(Piece(Some(sound.clone()))), true),
+            (2, Some(BlobChunk(Some(damaged))), false),
+            (3, Some(BlobChunk(None)), false),
+            (4, Some(BlobChunk(Some(sound.clone()))), true),
         ] {
             assert_eq!(fetched.take_in(id, node, answer), is_whole, "node {node}");
         }
@@ -505,7 +525,7 @@ mod tests {
             (2, numbered(&all[..2])),
             (3, numbered(&all)),
         ];
-        assert_eq!(Layout::of(found).holders(), BTreeSet::from([1, 3]));
+        assert_eq!(Layout::from_chunks(found).holders(), BTreeSet::from([1, 3]));
         assert_eq!(Layout::default().holders(), BTreeSet::new());
     }
 
@@ -513,7 +533,7 @@ mod tests {
     fn an_owner_that_was_cut_off_adds_nothing() {
         let old = numbered(&[(1, 0), (1, 16), (1, 32), (1, 48)]);
         let new = numbered(&[(2, 30), (2, 46)]);
-        let layout = Layout::of([(1, old), (2, new)]);
+        let layout = Layout::from_chunks([(1, old), (2, new)]);
         let places = layout.parts.iter().map(|part| part.copies[0].0);
         assert_eq!(places.collect::<Vec<_>>(), [1, 1, 2, 2]);
         assert!(layout.gaps.is_empty());

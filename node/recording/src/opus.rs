@@ -6,15 +6,15 @@ use std::io;
 
 use axum::body::Bytes;
 use strowger_core::ids::RecordingId;
-use strowger_media::{OpusFile, Passage};
+use strowger_media::{OpusWriter, RecordingChunk};
 use tokio::sync::mpsc;
 
 use super::catalog::Catalog;
-use super::layout::{Gap, Layout, Part, RATE};
+use super::layout::{Gap, Layout, LayoutChunk, RATE};
 
 /// Where the bytes of a file go. An error breaks the answer off, so that nobody takes it for the whole
 /// file.
-pub type Reader = mpsc::Sender<io::Result<Bytes>>;
+pub type OpusBodySender = mpsc::Sender<io::Result<Bytes>>;
 
 /// The gaps as comments that players show as chapters.
 fn chapters(gaps: &[Gap]) -> Vec<String> {
@@ -24,14 +24,14 @@ fn chapters(gaps: &[Gap]) -> Vec<String> {
         let place = format!("{hours:02}:{minutes:02}:{seconds:02}.{:03}", ms % 1_000);
         [
             format!("CHAPTER{number:03}={place}"),
-            format!("CHAPTER{number:03}NAME={}", gap.words()),
+            format!("CHAPTER{number:03}NAME={}", gap.label()),
         ]
     };
     (1..).zip(gaps).flat_map(chapter).collect()
 }
 
 /// Sends the whole file to a reader, as fast as it takes it.
-pub async fn send(catalog: Catalog, id: RecordingId, layout: Layout, reader: Reader) {
+pub async fn send(catalog: Catalog, id: RecordingId, layout: Layout, reader: OpusBodySender) {
     if let Err(why) = encode(&catalog, id, &layout, &reader, |part| Ok(part.silence())).await {
         tracing::error!(%id, %why, "cannot encode recording");
         // The reader may have gone as well.
@@ -43,10 +43,14 @@ pub async fn send(catalog: Catalog, id: RecordingId, layout: Layout, reader: Rea
 ///
 /// # Errors
 /// Some audio cannot be read. Unlike playback, this never substitutes silence.
-pub async fn complete(catalog: &Catalog, id: RecordingId, layout: &Layout) -> io::Result<Vec<u8>> {
+pub async fn encode_file(
+    catalog: &Catalog,
+    id: RecordingId,
+    layout: &Layout,
+) -> io::Result<Vec<u8>> {
     // Room for every chunk, so that the encoder never waits.
     let (reader, mut chunks) = mpsc::channel(layout.parts.len() + 1);
-    let unreadable = |_: &Part| {
+    let unreadable = |_: &LayoutChunk| {
         Err(io::Error::new(
             io::ErrorKind::InvalidData,
             "some of its audio is unreadable",
@@ -64,10 +68,10 @@ async fn encode(
     catalog: &Catalog,
     id: RecordingId,
     layout: &Layout,
-    reader: &Reader,
-    unreadable: fn(&Part) -> io::Result<Vec<u8>>,
+    reader: &OpusBodySender,
+    unreadable: fn(&LayoutChunk) -> io::Result<Vec<u8>>,
 ) -> io::Result<()> {
-    let mut file = OpusFile::begin(&chapters(&layout.gaps))?;
+    let mut file = OpusWriter::with_comments(&chapters(&layout.gaps))?;
     // Samples of the whole before the next ones.
     let mut next = 0;
     for part in &layout.parts {
@@ -78,7 +82,11 @@ async fn encode(
             .await
             .map_or_else(|| unreadable(part), Ok)?;
         let mut samples = vec![0; silent];
-        samples.extend(sound.iter().map(|byte| Passage::sample(*byte)));
+        samples.extend(
+            sound
+                .iter()
+                .map(|byte| RecordingChunk::decode_sample(*byte)),
+        );
         // This takes milliseconds, too long for a thread that serves others as well.
         let encoding = tokio::task::spawn_blocking(move || {
             let bytes = file.write(&samples);
@@ -90,7 +98,7 @@ async fn encode(
             return Ok(());
         }
     }
-    let end = file.end()?;
+    let end = file.finish()?;
     // If the reader has gone, nobody needs the end.
     let _ = reader.send(Ok(end.into())).await;
     Ok(())
@@ -99,14 +107,14 @@ async fn encode(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::layout::Missing;
+    use crate::layout::GapReason;
 
     #[test]
     fn gaps_are_chapters() {
         let gap = Gap {
             begins: 3_725 * RATE + 4,
             samples: 2 * RATE,
-            why: Missing::Pause,
+            why: GapReason::Pause,
         };
         let wanted = [
             "CHAPTER001=01:02:05.000",

@@ -3,7 +3,7 @@
 //! Each node looks at a recording when there is a reason (see [`crate::schedule`]). When a call is over, each node
 //! that has some of its sound gets what it lacks, and notes in the row that it has all. If a row names fewer
 //! nodes of the cluster than it should, the state says which other node is to make a copy
-//! (`State::next_copier`). That happens when a node was removed from the cluster, or has found that its copy
+//! (`State::next_replica_node`). That happens when a node was removed from the cluster, or has found that its copy
 //! is damaged or missing. A node that is only off keeps its place.
 //!
 //! Invariants: a copy is noted only after all of it is on the disk, each passage checked; a recording is left
@@ -19,17 +19,17 @@ use strowger_cluster::Cluster;
 use strowger_core::ids::{NodeId, RecordingId};
 use strowger_core::limits::RECORDING_COPIES;
 use strowger_core::ports::{NodeNumber, Table};
-use strowger_core::recording::{RecordingRow, SoundCopy};
+use strowger_core::recording::{AudioReplica, RecordingRow};
 use strowger_core::state::{SharedState, Wake, decode_row};
 use strowger_core::time::TimeMs;
-use strowger_platform::alarms::{Conditions, Severity};
+use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::fault::code;
 use strowger_supervisor::Inbox;
 
 use super::catalog::{self, Catalog};
-use super::layout::{Layout, Part};
+use super::layout::{Layout, LayoutChunk};
 use crate::limits;
-use crate::schedule::{Agenda, Found, Look, Nodes};
+use crate::schedule::{ReplicaScan, ReplicaStatus, ReplicaTargets, ReplicationSchedule};
 use crate::writer::Recordings;
 
 /// The recordings that are compared. Each kind has a task of its own, so that the many new copies after the
@@ -75,7 +75,7 @@ fn duty(row: &RecordingRow, bytes: Option<u64>, (own, next): (NodeId, Option<Nod
 /// sound was found later.
 fn short_of(row: &RecordingRow, layout: &Layout) -> Vec<NodeNumber> {
     let is_short = |node: &NodeNumber| {
-        let has = |part: &&Part| part.copies.iter().any(|(one, _)| one == node);
+        let has = |part: &&LayoutChunk| part.copies.iter().any(|(one, _)| one == node);
         let parts = layout.parts.iter().filter(has);
         let samples: u64 = parts.map(|part| part.samples).sum();
         // A node without any does not answer, or reports that itself.
@@ -111,7 +111,7 @@ enum Compared {
 /// The result of a look at some recordings.
 #[derive(Debug, Default)]
 struct Seen {
-    found: BTreeMap<RecordingId, Found>,
+    found: BTreeMap<RecordingId, ReplicaStatus>,
     /// Recordings of which some sound is here, to be compared.
     present: Vec<RecordingId>,
     /// Recordings of which this node is to make a copy.
@@ -119,7 +119,7 @@ struct Seen {
     /// Recordings whose audio may never have reached a disk.
     unstored: Vec<RecordingRow>,
     /// Copies that are missing.
-    missing: Vec<SoundCopy>,
+    missing: Vec<AudioReplica>,
     /// Where the next step of the walk begins; `None` at the end.
     after: Option<Vec<u8>>,
 }
@@ -130,7 +130,7 @@ struct Copier {
     catalog: Catalog,
     recordings: Arc<Recordings>,
     state: SharedState,
-    conditions: Conditions,
+    conditions: NodeAlarms,
     /// Recordings that are being compared: both tasks may come to the same one.
     busy: Mutex<BTreeSet<RecordingId>>,
     /// Recordings of which this node is to make a copy.
@@ -138,11 +138,11 @@ struct Copier {
 }
 
 /// Looks after the copies of all recordings, for ever. The wake-ups say which rows have changed.
-pub fn begin(
+pub fn start(
     catalog: Catalog,
     recordings: Arc<Recordings>,
     state: SharedState,
-    conditions: &Conditions,
+    conditions: &NodeAlarms,
     wakes: WakeReader,
 ) {
     let own = Arc::new(Copier {
@@ -163,7 +163,7 @@ impl Copier {
     /// Looks at recordings while there is a reason to.
     async fn keep(self: Arc<Self>, wakes: Inbox<WakeReader>) {
         let mut told = Instant::now();
-        let mut agenda = Agenda::new(told);
+        let mut agenda = ReplicationSchedule::new(told);
         // The node does not answer for its own recordings yet.
         tokio::time::sleep(limits::RECORDINGS_LOOKED).await;
         loop {
@@ -171,13 +171,13 @@ impl Copier {
             if woken.contains(&Wake::All) {
                 self.recordings.forget_all_lost();
             }
-            agenda.take_in(&woken, self.nodes(), Instant::now());
+            agenda.update(&woken, self.nodes(), Instant::now());
             // After the loss of a node there is something to look at for hours.
             if told.elapsed() >= limits::RECORDINGS_LOOKED {
-                self.tell(agenda.single());
+                self.tell(agenda.under_replicated());
                 told = Instant::now();
             }
-            if let Some(look) = agenda.next(Instant::now()) {
+            if let Some(look) = agenda.next_scan(Instant::now()) {
                 self.look(&mut agenda, look).await;
             } else {
                 tokio::time::sleep(limits::RECORDINGS_LOOKED).await;
@@ -186,35 +186,39 @@ impl Copier {
     }
 
     /// The nodes, each with whether it can make new copies.
-    fn nodes(&self) -> Nodes {
+    fn nodes(&self) -> ReplicaTargets {
         let state = self.state.read();
         let nodes = state.nodes.values();
-        nodes.map(|node| (node.id, node.takes_copies())).collect()
+        nodes
+            .map(|node| (node.id, node.accepts_replicas()))
+            .collect()
     }
 
     /// Looks at some recordings, does what this node has to do for them, and rests.
-    async fn look(self: &Arc<Self>, agenda: &mut Agenda, look: Look) {
+    async fn look(self: &Arc<Self>, agenda: &mut ReplicationSchedule, look: ReplicaScan) {
         let began = Instant::now();
-        let is_walk = matches!(look, Look::After(_));
+        let is_walk = matches!(look, ReplicaScan::After(_));
         let own = Arc::clone(self);
         let seen = tokio::task::spawn_blocking(move || own.see(look)).await;
         let Ok(seen) = seen else {
             return tokio::time::sleep(limits::RECORDINGS_LOOKED).await;
         };
         let took = began.elapsed();
-        agenda.note(&seen.found, Instant::now());
+        agenda.record_results(&seen.found, Instant::now());
         if is_walk {
-            agenda.go_on(seen.after, took, Instant::now());
+            agenda.advance_sweep(seen.after, took, Instant::now());
         }
-        self.catalog.note_copies(self.node, seen.missing).await;
+        self.catalog.commit_replicas(self.node, seen.missing).await;
         self.absent.lock().extend(seen.absent);
         for row in &seen.unstored {
-            self.recordings
-                .note_lost(row, Layout::is_nowhere(&self.cluster, row.id).await);
+            self.recordings.set_lost(
+                row,
+                Layout::is_missing_everywhere(&self.cluster, row.id).await,
+            );
         }
         let elsewhere = self.compare(Care::Present, seen.present).await;
-        let done = elsewhere.into_iter().map(|id| (id, Found::Done));
-        agenda.note(&done.collect(), Instant::now());
+        let done = elsewhere.into_iter().map(|id| (id, ReplicaStatus::Done));
+        agenda.record_results(&done.collect(), Instant::now());
         // The machine may have stood still meanwhile.
         let rest = took.saturating_mul(limits::RECORDINGS_REST);
         tokio::time::sleep(rest.min(limits::RECORDINGS_LOOKED)).await;
@@ -231,7 +235,7 @@ impl Copier {
             // Others may have made the copy while this one waited for its turn. That may be so for many.
             tokio::task::yield_now().await;
             let row = self.catalog.row(id);
-            let copier = row.and_then(|row| self.state.read().next_copier(&row));
+            let copier = row.and_then(|row| self.state.read().next_replica_node(&row));
             if copier == Some(NodeId(self.node)) {
                 self.compare(Care::Absent, vec![id]).await;
             }
@@ -239,10 +243,10 @@ impl Copier {
     }
 
     /// Reads the rows of a look. Those that are gone count as done.
-    fn rows(&self, look: Look, seen: &mut Seen) -> Vec<RecordingRow> {
+    fn rows(&self, look: ReplicaScan, seen: &mut Seen) -> Vec<RecordingRow> {
         match look {
-            Look::At(ids) => {
-                let done = ids.iter().map(|id| (*id, Found::Done));
+            ReplicaScan::At(ids) => {
+                let done = ids.iter().map(|id| (*id, ReplicaStatus::Done));
                 seen.found.extend(done);
                 let (mut rows, mut gone) = (Vec::new(), Vec::new());
                 for id in ids {
@@ -254,7 +258,7 @@ impl Copier {
                 self.recordings.forget_lost(gone);
                 rows
             }
-            Look::After(after) => {
+            ReplicaScan::After(after) => {
                 let most = limits::RECORDINGS_PER_STEP;
                 let rows = self.cluster.rows();
                 let page = rows.scan(Table::Recording, &[], after.as_deref(), most);
@@ -269,7 +273,7 @@ impl Copier {
     }
 
     /// Looks at some recordings. Blocks.
-    fn see(&self, look: Look) -> Seen {
+    fn see(&self, look: ReplicaScan) -> Seen {
         let mut seen = Seen::default();
         let rows = self.rows(look, &mut seen);
         let clock = TimeMs(self.cluster.clock_ms());
@@ -278,11 +282,15 @@ impl Copier {
         let judged: Vec<(bool, usize, Option<NodeId>)> = {
             let state = self.state.read();
             let judge = |row: &RecordingRow| {
-                let holders = state.holders_of(row).len();
+                let holders = state.replica_nodes(row).len();
                 if !is_unstored(row, now) {
-                    self.recordings.note_lost(row, state.has_lost_sound(row));
+                    self.recordings.set_lost(row, state.has_lost_audio(row));
                 }
-                (state.lacks_copies(row), holders, state.next_copier(row))
+                (
+                    state.is_under_replicated(row),
+                    holders,
+                    state.next_replica_node(row),
+                )
             };
             rows.iter().map(judge).collect()
         };
@@ -290,8 +298,8 @@ impl Copier {
             let since_end = row.ended_at.map(|end| now.distance(end));
             let found = match since_end {
                 // The end of its call changes the row.
-                None => Found::Done,
-                Some(ms) if ms < limits::RECORDING_SETTLED_MS => Found::Early,
+                None => ReplicaStatus::Done,
+                Some(ms) if ms < limits::RECORDING_SETTLED_MS => ReplicaStatus::Early,
                 Some(ms) => {
                     let is_old = ms >= limits::RECORDING_SINGLE_MS;
                     let has_work = self.assign(row, next, &mut seen);
@@ -299,9 +307,9 @@ impl Copier {
                     let is_awaited = lacks_copies && (holders > 0 || !is_old);
                     if has_work || is_awaited {
                         let is_single = lacks_copies && holders == 1 && is_old;
-                        Found::Open { is_single }
+                        ReplicaStatus::Open { is_single }
                     } else {
-                        Found::Done
+                        ReplicaStatus::Done
                     }
                 }
             };
@@ -316,13 +324,13 @@ impl Copier {
     /// Adds a recording to the work of this node. False if there is nothing to do for it here. The node `next`
     /// is to make a copy.
     fn assign(&self, row: &RecordingRow, next: Option<NodeId>, seen: &mut Seen) -> bool {
-        let bytes = self.recordings.store().bytes(row.id);
+        let bytes = self.recordings.store().file_size(row.id);
         let duty = duty(row, bytes, (NodeId(self.node), next));
         match duty {
             Duty::Rest => {}
             Duty::Compare(Care::Present) => seen.present.push(row.id),
             Duty::Compare(Care::Absent) => seen.absent.push(row.id),
-            Duty::Report => seen.missing.push(SoundCopy {
+            Duty::Report => seen.missing.push(AudioReplica {
                 recording: row.id,
                 samples: None,
             }),
@@ -342,7 +350,7 @@ impl Copier {
             let compared = self.complete(care, recording).await;
             self.busy.lock().remove(&recording);
             match compared {
-                Some(Compared::Whole(samples)) => copies.push(SoundCopy {
+                Some(Compared::Whole(samples)) => copies.push(AudioReplica {
                     recording,
                     samples: Some(samples),
                 }),
@@ -350,7 +358,7 @@ impl Copier {
                 None => {}
             }
         }
-        self.catalog.note_copies(self.node, copies).await;
+        self.catalog.commit_replicas(self.node, copies).await;
         elsewhere
     }
 
@@ -359,12 +367,12 @@ impl Copier {
         let mut others = layout.holders();
         others.remove(&self.node);
         let state = self.state.read();
-        let noted = state.holders_of(row);
+        let noted = state.replica_nodes(row);
         // If enough nodes have noted that they have all, one of them may be off: any other tells whether
         // this node has something that they lack.
         let is_noted = others.iter().any(|node| noted.contains(&NodeId(*node)));
         let will_be_noted = care == Care::Absent && others.len() >= RECORDING_COPIES;
-        will_be_noted || (is_noted && !state.lacks_copies(row))
+        will_be_noted || (is_noted && !state.is_under_replicated(row))
     }
 
     /// Gets the sound of a recording that this node lacks. `None` if that is noted already, or not possible
@@ -376,7 +384,7 @@ impl Copier {
         }
         let layout = Layout::find(&self.cluster, id).await;
         for node in short_of(&row, &layout) {
-            self.catalog.note_damage(id, node).await;
+            self.catalog.report_damage(id, node).await;
         }
         if layout.parts.is_empty() {
             return None;
@@ -385,10 +393,12 @@ impl Copier {
             return Some(Compared::Elsewhere);
         }
         let is_whole = layout.holders().contains(&self.node);
-        if !is_whole && !self.recordings.has_room() {
+        if !is_whole && !self.recordings.has_disk_space() {
             return None;
         }
-        let damaged = self.on_disk(move |own| own.store().damaged(id)).await?;
+        let damaged = self
+            .on_disk(move |own| own.store().damaged_chunks(id))
+            .await?;
         let mut samples = 0;
         for part in &layout.parts {
             let own = part.copies.iter().filter(|(node, _)| *node == self.node);
@@ -401,7 +411,7 @@ impl Copier {
         }
         let synced = self.on_disk(move |own| own.store().sync(id)).await?;
         let row = self.catalog.row(id)?;
-        let holders = self.state.read().holders_of(&row);
+        let holders = self.state.read().replica_nodes(&row);
         let is_noted = synced.is_ok() && samples > 0 && is_news(&row, &holders, samples);
         is_noted.then_some(Compared::Whole(samples))
     }
@@ -409,15 +419,20 @@ impl Copier {
     /// Gets a passage from another node, and writes it over the damaged one with this number, if there is one.
     /// Returns whether it is here then; `None` if the whole recording is to be left alone: it was deleted, the
     /// disk takes nothing, or a node that has the passage does not answer.
-    async fn fetch(&self, id: RecordingId, part: &Part, number: Option<u64>) -> Option<bool> {
+    async fn fetch(
+        &self,
+        id: RecordingId,
+        part: &LayoutChunk,
+        number: Option<u64>,
+    ) -> Option<bool> {
         tokio::time::sleep(limits::RECORDING_COPY_PAUSE).await;
-        if !self.recordings.has_room() || !catalog::is_kept(&*self.cluster.rows(), id) {
+        if !self.recordings.has_disk_space() || !catalog::row_exists(&*self.cluster.rows(), id) {
             return None;
         }
         let fetched = part.fetch(&self.cluster, id).await;
         for node in fetched.damaged {
             if node != self.node {
-                self.catalog.note_damage(id, node).await;
+                self.catalog.report_damage(id, node).await;
             }
         }
         let Some(passage) = fetched.passage else {
@@ -460,7 +475,7 @@ mod tests {
     use strowger_core::ids::{CallId, TenantId};
 
     use super::*;
-    use crate::chunk::Place;
+    use crate::chunk::ChunkHeader;
 
     /// A recording of 100 samples, with the nodes that have noted all of it.
     fn row(copies: &[u64]) -> RecordingRow {
@@ -510,8 +525,8 @@ mod tests {
 
     #[test]
     fn a_copy_that_has_become_shorter_is_found() {
-        let passages = |places: &[u64]| -> Vec<(u64, Place)> {
-            let place = |at: &u64| Place {
+        let passages = |places: &[u64]| -> Vec<(u64, ChunkHeader)> {
+            let place = |at: &u64| ChunkHeader {
                 epoch: 1,
                 at: *at,
                 samples: 50,
@@ -523,7 +538,7 @@ mod tests {
             (2, passages(&[0])),
             (3, passages(&[50])),
         ];
-        let layout = Layout::of(found);
+        let layout = Layout::from_chunks(found);
         // The third has noted nothing, and the fourth does not answer.
         assert_eq!(short_of(&row(&[1, 2, 4]), &layout), [2]);
     }

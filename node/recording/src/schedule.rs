@@ -21,11 +21,11 @@ use crate::limits;
 const SETTLED: Duration = Duration::from_millis(limits::RECORDING_SETTLED_MS);
 
 /// The nodes of the cluster, each with whether it can make new copies now.
-pub type Nodes = BTreeMap<NodeId, bool>;
+pub type ReplicaTargets = BTreeMap<NodeId, bool>;
 
 /// The recordings of one look.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Look {
+pub enum ReplicaScan {
     /// These.
     At(Vec<RecordingId>),
     /// The next ones of a walk, after this key; from the first one on if there is none.
@@ -34,7 +34,7 @@ pub enum Look {
 
 /// The result of a look at a recording.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Found {
+pub enum ReplicaStatus {
     /// Nothing is left to do until its row changes.
     Done,
     /// Its call has ended only now.
@@ -77,27 +77,27 @@ struct Walk {
 
 /// The recordings that a node has to look at. While many lack a copy, each takes some 70 bytes here.
 #[derive(Debug)]
-pub struct Agenda {
+pub struct ReplicationSchedule {
     open: BTreeMap<RecordingId, Turn>,
     walk: Option<Walk>,
     /// When the last walk began.
     walked_at: Instant,
-    nodes: Nodes,
+    nodes: ReplicaTargets,
 }
 
-impl Agenda {
+impl ReplicationSchedule {
     /// An empty agenda. The first nodes that it is told of are a reason for a walk.
     pub fn new(now: Instant) -> Self {
         Self {
             open: BTreeMap::new(),
             walk: None,
             walked_at: now,
-            nodes: Nodes::new(),
+            nodes: ReplicaTargets::new(),
         }
     }
 
     /// Takes in the reasons to look at recordings: rows that have changed, and the nodes as they are now.
-    pub fn take_in(&mut self, woken: &BTreeSet<Wake>, nodes: Nodes, now: Instant) {
+    pub fn update(&mut self, woken: &BTreeSet<Wake>, nodes: ReplicaTargets, now: Instant) {
         let is_urgent = woken.contains(&Wake::All) || !nodes.keys().eq(self.nodes.keys());
         let since = now.duration_since(self.walked_at);
         let is_due = self.walk.is_none() && since >= limits::RECORDINGS_CHECKED;
@@ -127,10 +127,10 @@ impl Agenda {
 
     /// The look that is due now, if there is one. The newest recordings come first, and the walk last. But it
     /// does not wait for long: if very many recordings lack a copy, some are always due.
-    pub fn next(&self, now: Instant) -> Option<Look> {
+    pub fn next_scan(&self, now: Instant) -> Option<ReplicaScan> {
         let walk = self.walk.as_ref().filter(|walk| walk.at <= now);
         let waits = walk.map(|walk| now.duration_since(walk.at));
-        let step = walk.map(|walk| Look::After(walk.after.clone()));
+        let step = walk.map(|walk| ReplicaScan::After(walk.after.clone()));
         if waits >= Some(limits::RECORDINGS_LOOKED) {
             return step;
         }
@@ -140,21 +140,21 @@ impl Agenda {
         if due.is_empty() {
             step
         } else {
-            Some(Look::At(due))
+            Some(ReplicaScan::At(due))
         }
     }
 
     /// Notes what a look has found. A recording that stays open is left alone for twice as long each time.
-    pub fn note(&mut self, found: &BTreeMap<RecordingId, Found>, now: Instant) {
+    pub fn record_results(&mut self, found: &BTreeMap<RecordingId, ReplicaStatus>, now: Instant) {
         for (id, found) in found {
             match *found {
-                Found::Done => {
+                ReplicaStatus::Done => {
                     self.open.remove(id);
                 }
-                Found::Early => {
+                ReplicaStatus::Early => {
                     self.open.insert(*id, Turn::new(now + SETTLED));
                 }
-                Found::Open { is_single } => {
+                ReplicaStatus::Open { is_single } => {
                     let turn = self.open.entry(*id).or_insert_with(|| Turn::new(now));
                     turn.at = now + turn.rest;
                     turn.rest = turn.rest.saturating_mul(2).min(limits::RECORDING_LACKED);
@@ -165,7 +165,7 @@ impl Agenda {
     }
 
     /// Notes a step of the walk: the last key that was read, or `None` at the end, and how long that took.
-    pub fn go_on(&mut self, after: Option<Vec<u8>>, took: Duration, now: Instant) {
+    pub fn advance_sweep(&mut self, after: Option<Vec<u8>>, took: Duration, now: Instant) {
         if after.is_none() {
             self.walk = None;
         }
@@ -179,7 +179,7 @@ impl Agenda {
     }
 
     /// Recordings that have had only one copy for a while.
-    pub fn single(&self) -> usize {
+    pub fn under_replicated(&self) -> usize {
         self.open.values().filter(|turn| turn.is_single).count()
     }
 }
@@ -195,18 +195,25 @@ mod tests {
     }
 
     /// Two nodes, of which the second can make copies or not.
-    fn nodes(is_fit: bool) -> Nodes {
-        Nodes::from([(NodeId(1), true), (NodeId(2), is_fit)])
+    fn nodes(is_fit: bool) -> ReplicaTargets {
+        ReplicaTargets::from([(NodeId(1), true), (NodeId(2), is_fit)])
     }
 
     /// An agenda whose first walk is over.
-    fn at_rest(now: Instant) -> Agenda {
-        let mut agenda = Agenda::new(now);
-        agenda.take_in(&BTreeSet::new(), nodes(true), now);
-        assert_eq!(agenda.next(now), Some(Look::After(None)), "it has started");
-        agenda.go_on(Some(vec![1]), seconds(1), now);
-        assert_eq!(agenda.next(now), Some(Look::After(Some(vec![1]))));
-        agenda.go_on(None, seconds(1), now);
+    fn at_rest(now: Instant) -> ReplicationSchedule {
+        let mut agenda = ReplicationSchedule::new(now);
+        agenda.update(&BTreeSet::new(), nodes(true), now);
+        assert_eq!(
+            agenda.next_scan(now),
+            Some(ReplicaScan::After(None)),
+            "it has started"
+        );
+        agenda.advance_sweep(Some(vec![1]), seconds(1), now);
+        assert_eq!(
+            agenda.next_scan(now),
+            Some(ReplicaScan::After(Some(vec![1])))
+        );
+        agenda.advance_sweep(None, seconds(1), now);
         agenda
     }
 
@@ -216,46 +223,53 @@ mod tests {
         let mut agenda = at_rest(start);
         let day = limits::RECORDINGS_CHECKED;
         for later in [seconds(2), seconds(3_600), day - seconds(1)] {
-            agenda.take_in(&BTreeSet::new(), nodes(true), start + later);
-            assert_eq!(agenda.next(start + later), None, "{later:?}");
+            agenda.update(&BTreeSet::new(), nodes(true), start + later);
+            assert_eq!(agenda.next_scan(start + later), None, "{later:?}");
         }
         let now = start + day;
-        agenda.take_in(&BTreeSet::new(), nodes(true), now);
-        assert_eq!(agenda.next(now), Some(Look::After(None)));
+        agenda.update(&BTreeSet::new(), nodes(true), now);
+        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::After(None)));
         // A thousandth of a core is the most that the check may cost.
         let took = Duration::from_millis(3);
-        agenda.go_on(Some(vec![1]), took, now);
-        assert_eq!(agenda.next(now + took * 1_000), None);
+        agenda.advance_sweep(Some(vec![1]), took, now);
+        assert_eq!(agenda.next_scan(now + took * 1_000), None);
         let later = now + limits::RECORDINGS_CHECK_REST_MAX;
-        assert_eq!(agenda.next(later), Some(Look::After(Some(vec![1]))));
+        assert_eq!(
+            agenda.next_scan(later),
+            Some(ReplicaScan::After(Some(vec![1])))
+        );
     }
 
     #[test]
     fn a_walk_begins_when_nodes_leave_or_rows_are_replaced() {
         let now = Instant::now();
         let mut agenda = at_rest(now);
-        agenda.take_in(&BTreeSet::new(), nodes(false), now);
-        assert_eq!(agenda.next(now), None, "a node is only off");
-        let left = Nodes::from([(NodeId(1), true)]);
-        agenda.take_in(&BTreeSet::new(), left.clone(), now);
-        assert_eq!(agenda.next(now), Some(Look::After(None)));
-        agenda.go_on(None, seconds(1), now);
-        agenda.take_in(&BTreeSet::from([Wake::All]), left, now);
-        assert_eq!(agenda.next(now), Some(Look::After(None)));
+        agenda.update(&BTreeSet::new(), nodes(false), now);
+        assert_eq!(agenda.next_scan(now), None, "a node is only off");
+        let left = ReplicaTargets::from([(NodeId(1), true)]);
+        agenda.update(&BTreeSet::new(), left.clone(), now);
+        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::After(None)));
+        agenda.advance_sweep(None, seconds(1), now);
+        agenda.update(&BTreeSet::from([Wake::All]), left, now);
+        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::After(None)));
     }
 
     #[test]
     fn a_walk_goes_on_while_recordings_are_always_due() {
         let start = Instant::now();
         let mut agenda = at_rest(start);
-        agenda.take_in(&BTreeSet::from([Wake::Recording(ID)]), nodes(true), start);
+        agenda.update(&BTreeSet::from([Wake::Recording(ID)]), nodes(true), start);
         let now = start + SETTLED;
-        agenda.take_in(&BTreeSet::from([Wake::All]), nodes(true), now);
-        assert_eq!(agenda.next(now), Some(Look::At(vec![ID])));
+        agenda.update(&BTreeSet::from([Wake::All]), nodes(true), now);
+        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::At(vec![ID])));
         let later = now + limits::RECORDINGS_LOOKED;
-        assert_eq!(agenda.next(later), Some(Look::After(None)));
-        agenda.go_on(Some(vec![1]), seconds(1), later);
-        assert_eq!(agenda.next(later), Some(Look::At(vec![ID])), "its turn");
+        assert_eq!(agenda.next_scan(later), Some(ReplicaScan::After(None)));
+        agenda.advance_sweep(Some(vec![1]), seconds(1), later);
+        assert_eq!(
+            agenda.next_scan(later),
+            Some(ReplicaScan::At(vec![ID])),
+            "its turn"
+        );
     }
 
     #[test]
@@ -263,21 +277,31 @@ mod tests {
         let mut now = Instant::now();
         let mut agenda = at_rest(now);
         let woken = BTreeSet::from([Wake::Recording(ID)]);
-        agenda.take_in(&woken, nodes(false), now);
-        assert_eq!(agenda.next(now), None, "its call has just ended");
+        agenda.update(&woken, nodes(false), now);
+        assert_eq!(agenda.next_scan(now), None, "its call has just ended");
         now += SETTLED;
-        let open = BTreeMap::from([(ID, Found::Open { is_single: true })]);
+        let open = BTreeMap::from([(ID, ReplicaStatus::Open { is_single: true })]);
         for _ in 0..20 {
-            assert_eq!(agenda.next(now), Some(Look::At(vec![ID])));
-            agenda.note(&open, now);
-            assert_eq!((agenda.next(now), agenda.single()), (None, 1));
+            assert_eq!(agenda.next_scan(now), Some(ReplicaScan::At(vec![ID])));
+            agenda.record_results(&open, now);
+            assert_eq!(
+                (agenda.next_scan(now), agenda.under_replicated()),
+                (None, 1)
+            );
             now += limits::RECORDING_LACKED;
         }
-        agenda.note(&open, now);
-        agenda.take_in(&BTreeSet::new(), nodes(true), now);
-        assert_eq!(agenda.next(now), Some(Look::At(vec![ID])), "there is room");
-        agenda.note(&BTreeMap::from([(ID, Found::Done)]), now);
+        agenda.record_results(&open, now);
+        agenda.update(&BTreeSet::new(), nodes(true), now);
+        assert_eq!(
+            agenda.next_scan(now),
+            Some(ReplicaScan::At(vec![ID])),
+            "there is room"
+        );
+        agenda.record_results(&BTreeMap::from([(ID, ReplicaStatus::Done)]), now);
         now += limits::RECORDING_LACKED;
-        assert_eq!((agenda.next(now), agenda.single()), (None, 0));
+        assert_eq!(
+            (agenda.next_scan(now), agenda.under_replicated()),
+            (None, 0)
+        );
     }
 }

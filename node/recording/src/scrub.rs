@@ -10,7 +10,7 @@ use strowger_core::ids::{NodeId, RecordingId};
 use strowger_supervisor::blocking;
 
 use crate::catalog::Catalog;
-use crate::layout::{Layout, Part};
+use crate::layout::{Layout, LayoutChunk};
 use crate::writer::Recordings;
 use crate::{chunk, limits};
 
@@ -41,7 +41,7 @@ pub async fn verify(catalog: &Catalog, recordings: &Arc<Recordings>, id: Recordi
             continue;
         }
         tokio::time::sleep(limits::RECORDING_COPY_PAUSE).await;
-        let elsewhere = Part { copies, ..part };
+        let elsewhere = LayoutChunk { copies, ..part };
         let Some(chunk) = elsewhere.fetch(&catalog.cluster, id).await.passage else {
             continue;
         };
@@ -51,7 +51,7 @@ pub async fn verify(catalog: &Catalog, recordings: &Arc<Recordings>, id: Recordi
             match own.first() {
                 Some((_, number)) => store.replace(id, *number, &chunk)?,
                 // Its header is damaged too.
-                None if recordings.has_room() => store.add(id, &chunk)?,
+                None if recordings.has_disk_space() => store.add(id, &chunk)?,
                 None => return Err(std::io::ErrorKind::StorageFull.into()),
             }
             store.sync(id)
@@ -67,7 +67,7 @@ pub async fn verify(catalog: &Catalog, recordings: &Arc<Recordings>, id: Recordi
 }
 
 /// Paces the scrub, after a step that started at `began`.
-pub async fn pause(began: Instant) {
+pub async fn throttle(began: Instant) {
     let rest = began.elapsed().saturating_mul(limits::SCRUB_REST);
     tokio::time::sleep(rest.clamp(limits::SCRUB_PAUSE, limits::SCRUB_PAUSE_MAX)).await;
 }
@@ -75,22 +75,22 @@ pub async fn pause(began: Instant) {
 /// The numbers of the intact local chunks, and the samples that they cover.
 async fn read(recordings: &Arc<Recordings>, id: RecordingId) -> (BTreeSet<u64>, u64) {
     let own = Arc::clone(recordings);
-    let all = blocking(move || own.store().passages(id)).await;
+    let all = blocking(move || own.store().chunks(id)).await;
     let mut intact = BTreeSet::new();
     for step in all.chunks(limits::SCRUB_CHUNKS) {
         let (own, mut step, began) = (Arc::clone(recordings), step.to_vec(), Instant::now());
         let checked = blocking(move || {
             step.retain(|(number, _)| {
                 own.store()
-                    .passage(id, *number)
-                    .is_some_and(|bytes| chunk::whole(id, &bytes).is_some())
+                    .read_chunk(id, *number)
+                    .is_some_and(|bytes| chunk::verified_bytes(id, &bytes).is_some())
             });
             step
         });
         intact.extend(checked.await.into_iter().map(|(number, _)| number));
-        pause(began).await;
+        throttle(began).await;
     }
-    let mut parts = Layout::of([(0, all)]).parts;
+    let mut parts = Layout::from_chunks([(0, all)]).parts;
     parts.retain(|part| {
         part.copies
             .iter()

@@ -12,9 +12,9 @@ use std::path::{Path, PathBuf};
 use parking_lot::Mutex;
 use strowger_core::ids::RecordingId;
 use strowger_media::PASSAGE_BYTES;
-use strowger_platform::secrets::SoundKey;
+use strowger_platform::secrets::AudioKey;
 
-use crate::chunk::{self, Place};
+use crate::chunk::{self, ChunkHeader};
 
 /// Bits of a log index by which recordings share a folder: some days of a busy exchange.
 const FOLDER_BITS: u32 = 20;
@@ -62,10 +62,10 @@ impl Store {
     ///
     /// # Errors
     /// The disk's.
-    pub fn import(&self, id: RecordingId, key: &SoundKey, audio: &[u8]) -> io::Result<u64> {
+    pub fn import(&self, id: RecordingId, key: &AudioKey, audio: &[u8]) -> io::Result<u64> {
         let mut at = 0;
         for passage in audio.chunks(PASSAGE_BYTES) {
-            self.add(id, &chunk::write(key, id, 0, at, passage))?;
+            self.add(id, &chunk::seal(key, id, 0, at, passage))?;
             at += passage.len() as u64 / 2;
         }
         self.sync(id).map(|()| at)
@@ -102,24 +102,24 @@ impl Store {
     }
 
     /// Bytes of the file of a recording; `None` if there is none.
-    pub fn bytes(&self, id: RecordingId) -> Option<u64> {
+    pub fn file_size(&self, id: RecordingId) -> Option<u64> {
         let file = std::fs::metadata(self.path(id)).ok()?;
         Some(file.len())
     }
 
     /// The numbers of the passages whose sound is damaged. Reads the whole file.
-    pub fn damaged(&self, id: RecordingId) -> BTreeSet<u64> {
+    pub fn damaged_chunks(&self, id: RecordingId) -> BTreeSet<u64> {
         let is_whole = |number: u64| {
-            let passage = self.passage(id, number);
-            passage.is_some_and(|passage| chunk::whole(id, &passage).is_some())
+            let passage = self.read_chunk(id, number);
+            passage.is_some_and(|passage| chunk::verified_bytes(id, &passage).is_some())
         };
-        let numbers = self.passages(id).into_iter().map(|(number, _)| number);
+        let numbers = self.chunks(id).into_iter().map(|(number, _)| number);
         numbers.filter(|number| !is_whole(*number)).collect()
     }
 
     /// The passages of a recording that are here, in the order in which they came. The number of each is
     /// its place in this list of the file, damaged ones counted as well.
-    pub fn passages(&self, id: RecordingId) -> Vec<(u64, Place)> {
+    pub fn chunks(&self, id: RecordingId) -> Vec<(u64, ChunkHeader)> {
         let Ok(file) = File::open(self.path(id)) else {
             return Vec::new();
         };
@@ -127,13 +127,13 @@ impl Store {
         let place = |number: u64| {
             let mut head = [0; chunk::HEAD];
             file.read_exact_at(&mut head, number * STEP).ok()?;
-            Some((number, Place::read(id, &head)?))
+            Some((number, ChunkHeader::parse(id, &head)?))
         };
         (0..length.div_ceil(STEP)).filter_map(place).collect()
     }
 
     /// The passage with this number, not checked; `None` if it is not here.
-    pub fn passage(&self, id: RecordingId, number: u64) -> Option<Vec<u8>> {
+    pub fn read_chunk(&self, id: RecordingId, number: u64) -> Option<Vec<u8>> {
         let file = File::open(self.path(id)).ok()?;
         let length = file.metadata().ok()?.len();
         let from = number.checked_mul(STEP)?;
@@ -144,13 +144,13 @@ impl Store {
     }
 
     /// The folders in which recordings are.
-    pub fn folders(&self) -> Vec<PathBuf> {
+    pub fn dirs(&self) -> Vec<PathBuf> {
         let folders = std::fs::read_dir(&self.folder).into_iter().flatten();
         folders.flatten().map(|folder| folder.path()).collect()
     }
 
     /// The recordings of which something is in one of these folders.
-    pub fn in_folder(folder: &Path) -> Vec<RecordingId> {
+    pub fn list_dir(folder: &Path) -> Vec<RecordingId> {
         let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
         files
             .filter_map(|file| file.file_name().to_str()?.parse().ok())
@@ -172,12 +172,12 @@ impl Store {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use strowger_platform::secrets::{SoundKey, Vault};
+    use strowger_platform::secrets::{AudioKey, Vault};
 
-    fn key(id: RecordingId) -> SoundKey {
+    fn key(id: RecordingId) -> AudioKey {
         let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
-        let sealed = vault.new_sound_key(id);
-        vault.sound_key(id, &sealed).expect("its own")
+        let sealed = vault.new_audio_key(id);
+        vault.open_audio_key(id, &sealed).expect("its own")
     }
 
     #[test]
@@ -186,21 +186,21 @@ mod tests {
         let store = Store::new(folder.path());
         let id = RecordingId(9);
         let key = key(id);
-        let passages = [0, 300, 600].map(|at| chunk::write(&key, id, 1, at, &[7; 600]));
+        let passages = [0, 300, 600].map(|at| chunk::seal(&key, id, 1, at, &[7; 600]));
         for passage in &passages {
             store.add(id, passage).expect("written");
         }
-        assert_eq!(store.damaged(id), BTreeSet::new());
+        assert_eq!(store.damaged_chunks(id), BTreeSet::new());
         let mut damaged = passages[1].clone();
         damaged[chunk::HEAD + 99] ^= 1;
         store.replace(id, 1, &damaged).expect("written");
-        assert_eq!(store.damaged(id), BTreeSet::from([1]));
-        assert_eq!(store.passages(id).len(), 3, "its header is sound");
+        assert_eq!(store.damaged_chunks(id), BTreeSet::from([1]));
+        assert_eq!(store.chunks(id).len(), 3, "its header is sound");
         store.replace(id, 1, &passages[1]).expect("written");
         store.sync(id).expect("a disk");
-        assert_eq!(store.damaged(id), BTreeSet::new());
+        assert_eq!(store.damaged_chunks(id), BTreeSet::new());
         assert_eq!(
-            (store.passages(id).len(), store.bytes(RecordingId(5))),
+            (store.chunks(id).len(), store.file_size(RecordingId(5))),
             (3, None)
         );
     }
@@ -213,37 +213,37 @@ mod tests {
         let key = key(id);
         let sound = vec![7; 600];
         for at in [0, 300] {
-            let passage = chunk::write(&key, id, 1, at, &sound);
+            let passage = chunk::seal(&key, id, 1, at, &sound);
             store.add(id, &passage).expect("written");
         }
-        let torn = chunk::write(&key, id, 1, 600, &sound);
+        let torn = chunk::seal(&key, id, 1, 600, &sound);
         store.add(id, &torn[..100]).expect("written");
-        let last = chunk::write(&key, id, 2, 900, &sound);
+        let last = chunk::seal(&key, id, 2, 900, &sound);
         store.add(id, &last).expect("written");
         let read = |number| {
-            let passage = store.passage(id, number).expect("it is here");
+            let passage = store.read_chunk(id, number).expect("it is here");
             chunk::open(&key, id, &passage).map(|sound| sound.len())
         };
         assert_eq!(
             [0, 1, 2, 3].map(read),
             [Some(600), Some(600), None, Some(600)]
         );
-        let places = store.passages(id).into_iter();
+        let places = store.chunks(id).into_iter();
         let places: Vec<_> = places
             .map(|(n, place)| (n, place.epoch, place.at))
             .collect();
         assert_eq!(places, [(0, 1, 0), (1, 1, 300), (2, 1, 600), (3, 2, 900)]);
-        assert_eq!(store.passage(id, 4), None);
+        assert_eq!(store.read_chunk(id, 4), None);
         store.add(other, &last).expect("written");
         let all = || -> BTreeSet<RecordingId> {
-            let folders = store.folders().into_iter();
+            let folders = store.dirs().into_iter();
             folders
-                .flat_map(|folder| Store::in_folder(&folder))
+                .flat_map(|folder| Store::list_dir(&folder))
                 .collect()
         };
         assert_eq!(all(), BTreeSet::from([other, id]));
         store.remove(id);
         assert_eq!(all(), BTreeSet::from([other]));
-        assert!(store.passages(id).is_empty());
+        assert!(store.chunks(id).is_empty());
     }
 }

@@ -7,7 +7,7 @@ use std::convert::Infallible;
 
 use axum::body::Bytes;
 use strowger_core::ids::RecordingId;
-use strowger_media::{Clip, Passage};
+use strowger_media::{Clip, RecordingChunk};
 use tokio::sync::mpsc;
 
 use super::catalog::Catalog;
@@ -20,7 +20,7 @@ const HEAD: u64 = 44;
 const FRAME: u64 = 4;
 
 /// Where the bytes of a file go.
-pub type Reader = mpsc::Sender<Result<Bytes, Infallible>>;
+pub type WavBodySender = mpsc::Sender<Result<Bytes, Infallible>>;
 
 /// A recording that can be read.
 pub struct Wav {
@@ -74,7 +74,7 @@ fn tail(gaps: &[Gap]) -> Vec<u8> {
         marks.extend(b"data");
         marks.extend([[0; 4], [0; 4], place].concat());
         let mut label = number(name).to_vec();
-        label.extend(gap.words().bytes().chain([0]));
+        label.extend(gap.label().bytes().chain([0]));
         labels.extend(chunk(b"labl", &label));
     }
     [chunk(b"cue ", &marks), chunk(b"LIST", &labels)].concat()
@@ -82,7 +82,9 @@ fn tail(gaps: &[Gap]) -> Vec<u8> {
 
 /// The samples of a passage as a file has them.
 fn pcm(sound: &[u8]) -> Vec<u8> {
-    let samples = sound.iter().map(|byte| Passage::sample(*byte));
+    let samples = sound
+        .iter()
+        .map(|byte| RecordingChunk::decode_sample(*byte));
     samples.flat_map(i16::to_le_bytes).collect()
 }
 
@@ -92,7 +94,7 @@ struct Cut {
     at: u64,
     from: u64,
     to: u64,
-    reader: Reader,
+    reader: WavBodySender,
 }
 
 impl Cut {
@@ -123,19 +125,19 @@ impl Wav {
     }
 
     /// Bytes of the whole file.
-    pub fn bytes(&self) -> u64 {
+    pub fn file_size(&self) -> u64 {
         HEAD + self.layout.samples * FRAME + tail(&self.layout.gaps).len() as u64
     }
 
     /// The whole file with one channel: somebody has spoken alone, and not for long.
     pub async fn mono(self) -> Vec<u8> {
         let all = 0..self.layout.samples;
-        let sound = self.layout.mixed(&self.catalog, self.id, &all).await;
+        let sound = self.layout.mono_audio(&self.catalog, self.id, &all).await;
         Clip::from_pcm(sound).to_wav()
     }
 
     /// Sends the bytes of the file in this range to a reader, as fast as it takes them.
-    pub async fn send(self, (from, to): (u64, u64), reader: Reader) {
+    pub async fn send(self, (from, to): (u64, u64), reader: WavBodySender) {
         let end = tail(&self.layout.gaps);
         let mut cut = Cut {
             at: 0,
@@ -179,7 +181,7 @@ impl Wav {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::layout::Missing;
+    use crate::layout::GapReason;
 
     #[tokio::test]
     async fn a_stretch_has_its_bytes_and_no_others() {
@@ -215,7 +217,7 @@ mod tests {
         let gap = Gap {
             begins: 800,
             samples: 20_000,
-            why: Missing::Takeover,
+            why: GapReason::Takeover,
         };
         let tail = tail(&[gap, gap]);
         let head = head(8_000, &tail);

@@ -15,16 +15,16 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use strowger_actors::wake::WakeReader;
 use strowger_cluster::{Cluster, Liveness};
-use strowger_core::cluster::host::Disk;
+use strowger_core::cluster::host::DiskStatus;
 use strowger_core::ids::RecordingId;
 use strowger_core::ports::NodeNumber;
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::Wake;
-use strowger_media::{Engine, Passage, PassageReceiver, Recorder, RecordingKey};
-use strowger_platform::alarms::{Conditions, Severity};
+use strowger_media::{ChunkReceiver, Engine, Recorder, RecordingChunk, RecordingKey};
+use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::disk::DiskWatch;
 use strowger_platform::fault::code;
-use strowger_platform::peer::{Held, PeerRequest, Recorded, ask};
+use strowger_platform::peer::{BlobsPresent, PeerRequest, ReplicatedChunk, send_request};
 use strowger_supervisor::Inbox;
 use tokio::sync::mpsc;
 
@@ -53,7 +53,7 @@ pub fn has_voice(sound: &[i16]) -> bool {
 }
 
 /// The key under which the media engine records a call for its present owner.
-pub fn key_of(recording: RecordingId, epoch: u32) -> RecordingKey {
+pub fn recording_key(recording: RecordingId, epoch: u32) -> RecordingKey {
     RecordingKey((u128::from(recording.0) << 32) | u128::from(epoch))
 }
 
@@ -86,7 +86,7 @@ pub struct Recordings {
 impl Recordings {
     /// The recordings in the data folder that is watched.
     pub fn new(disk: Arc<DiskWatch>, is_witness: bool) -> Arc<Self> {
-        let store = Store::new(disk.folder());
+        let store = Store::new(disk.dir());
         Arc::new(Self {
             store,
             disk,
@@ -97,7 +97,7 @@ impl Recordings {
     }
 
     /// Notes whether a recording has lost its sound, or a message.
-    pub fn note_lost(&self, row: &RecordingRow, is_lost: bool) {
+    pub fn set_lost(&self, row: &RecordingRow, is_lost: bool) {
         let mut lost = self.lost.lock();
         let same = if row.is_message {
             &mut lost.messages
@@ -142,27 +142,27 @@ impl Recordings {
     }
 
     /// True while the disk takes recordings: down to the critical level, at which new calls are refused too.
-    pub fn has_room(&self) -> bool {
-        !self.is_witness && self.disk.state() != Disk::Full
+    pub fn has_disk_space(&self) -> bool {
+        !self.is_witness && self.disk.state() != DiskStatus::Full
     }
 
     /// Notes from now on how long a recording has had only silence. False if that is noted already.
-    pub fn heed(&self, id: RecordingId) -> bool {
+    pub fn track_silence(&self, id: RecordingId) -> bool {
         self.quiet.lock().insert(id, Duration::ZERO).is_none()
     }
 
     /// Notes that no more.
-    pub fn heed_no_more(&self, id: RecordingId) {
+    pub fn untrack_silence(&self, id: RecordingId) {
         self.quiet.lock().remove(&id);
     }
 
     /// How long a recording has had only silence up to now; `None` if that is not noted.
-    pub fn quiet(&self, id: RecordingId) -> Option<Duration> {
+    pub fn silence_duration(&self, id: RecordingId) -> Option<Duration> {
         self.quiet.lock().get(&id).copied()
     }
 
     /// Takes in the next passage of a recording.
-    fn hear(&self, passage: &Passage) {
+    fn hear(&self, passage: &RecordingChunk) {
         let (id, _) = read_key(passage.key);
         if let Some(quiet) = self.quiet.lock().get_mut(&id) {
             *quiet = silence_behind(*quiet, &passage.sound);
@@ -170,8 +170,8 @@ impl Recordings {
     }
 
     /// Writes passages. False if one of them is not on the disk. Blocks.
-    pub fn take_in(&self, passages: &[Recorded]) -> bool {
-        self.has_room()
+    pub fn write_chunks(&self, passages: &[ReplicatedChunk]) -> bool {
+        self.has_disk_space()
             && passages.iter().all(|one| {
                 let added = self.store.add(one.recording, &one.passage);
                 if let Err(why) = &added {
@@ -189,7 +189,7 @@ fn silence_behind(before: Duration, sound: &[u8]) -> Duration {
     let loudness = |channel: usize| -> u64 {
         let bytes = sound.iter().skip(channel).step_by(2);
         bytes
-            .map(|byte| u64::from(Passage::sample(*byte).unsigned_abs()))
+            .map(|byte| u64::from(RecordingChunk::decode_sample(*byte).unsigned_abs()))
             .sum()
     };
     if loudness(0).max(loudness(1)) > count * QUIET {
@@ -203,11 +203,11 @@ fn silence_behind(before: Duration, sound: &[u8]) -> Duration {
 ///
 /// # Errors
 /// When the system is out of threads.
-pub fn begin(
+pub fn start(
     engine: &Engine,
     recordings: Arc<Recordings>,
     catalog: Catalog,
-    conditions: &Conditions,
+    conditions: &NodeAlarms,
     wakes: WakeReader,
 ) -> io::Result<Recorder> {
     let (recorder, passages) = Recorder::start(engine)?;
@@ -241,7 +241,7 @@ struct Keeper {
     cluster: Cluster,
     /// The rows, with the keys.
     catalog: Catalog,
-    conditions: Conditions,
+    conditions: NodeAlarms,
     rowless: Mutex<Rowless>,
     search: Mutex<Search>,
 }
@@ -308,9 +308,9 @@ impl Search {
 impl Keeper {
     fn write(
         &self,
-        passages: &PassageReceiver,
-        keyless: &mpsc::Sender<Passage>,
-        copies: &mpsc::Sender<Recorded>,
+        passages: &ChunkReceiver,
+        keyless: &mpsc::Sender<RecordingChunk>,
+        copies: &mpsc::Sender<ReplicatedChunk>,
     ) {
         while let Some(recorded) = passages.recv() {
             self.recordings.hear(&recorded);
@@ -323,18 +323,24 @@ impl Keeper {
 
     /// Seals a passage, writes it, and has it copied. Gives it back while its recording has no key. The sound
     /// of a recording that was deleted or refused is dropped.
-    fn record(&self, recorded: Passage, copies: &mpsc::Sender<Recorded>) -> Option<Passage> {
+    fn record(
+        &self,
+        recorded: RecordingChunk,
+        copies: &mpsc::Sender<ReplicatedChunk>,
+    ) -> Option<RecordingChunk> {
         let (recording, epoch) = read_key(recorded.key);
         let key = match self.catalog.key_to_write(recording) {
             KeyState::Known(key) => key,
             KeyState::Awaited => return Some(recorded),
             KeyState::Gone => return None,
         };
-        let recorded = Recorded {
+        let recorded = ReplicatedChunk {
             recording,
-            passage: chunk::write(&key, recording, epoch, recorded.at, &recorded.sound),
+            passage: chunk::seal(&key, recording, epoch, recorded.at, &recorded.sound),
         };
-        let is_written = self.recordings.take_in(std::slice::from_ref(&recorded));
+        let is_written = self
+            .recordings
+            .write_chunks(std::slice::from_ref(&recorded));
         self.tell_stopped(!is_written);
         // While it waits for too many others, the copy is left out.
         if copies.try_send(recorded).is_err() {
@@ -346,10 +352,10 @@ impl Keeper {
     /// Sees that new recordings get their keys, and then records the passages that have waited for these.
     async fn give_keys(
         self: Arc<Self>,
-        mut coming: Inbox<mpsc::Receiver<Passage>>,
-        copies: mpsc::Sender<Recorded>,
+        mut coming: Inbox<mpsc::Receiver<RecordingChunk>>,
+        copies: mpsc::Sender<ReplicatedChunk>,
     ) {
-        let mut waiting: Vec<Passage> = Vec::new();
+        let mut waiting: Vec<RecordingChunk> = Vec::new();
         let most = limits::RECORDED_AT_ONCE;
         while coming.recv_many(&mut waiting, most).await > 0 {
             while !waiting.is_empty() {
@@ -357,7 +363,7 @@ impl Keeper {
                 self.catalog.propose_keys(recordings.collect()).await;
                 let (own, copies) = (Arc::clone(&self), copies.clone());
                 let passages = std::mem::take(&mut waiting).into_iter();
-                let record = move || -> Vec<Passage> {
+                let record = move || -> Vec<RecordingChunk> {
                     let left = passages.filter_map(|one| own.record(one, &copies));
                     left.collect()
                 };
@@ -397,7 +403,7 @@ impl Keeper {
     }
 
     /// Sends passages to another node, as they come.
-    async fn copy(self: Arc<Self>, mut waiting: Inbox<mpsc::Receiver<Recorded>>) {
+    async fn copy(self: Arc<Self>, mut waiting: Inbox<mpsc::Receiver<ReplicatedChunk>>) {
         let mut passages = Vec::new();
         let mut last = None;
         let most = limits::RECORDED_AT_ONCE;
@@ -407,8 +413,9 @@ impl Keeper {
             last = None;
             for node in &others {
                 let deadline = limits::RECORDED_DEADLINE;
-                let held = ask::<Held>(&self.cluster, *node, &request, deadline).await;
-                if held == Some(Held(true)) {
+                let held =
+                    send_request::<BlobsPresent>(&self.cluster, *node, &request, deadline).await;
+                if held == Some(BlobsPresent(true)) {
                     last = Some(*node);
                     break;
                 }
@@ -436,7 +443,7 @@ impl Keeper {
     async fn sweep(self: Arc<Self>, wakes: Inbox<WakeReader>) {
         loop {
             tokio::time::sleep(limits::RECORDINGS_SWEPT).await;
-            if self.recordings.has_room() {
+            if self.recordings.has_disk_space() {
                 self.tell_stopped(false);
             }
             if !self.others(None).is_empty() {
@@ -456,11 +463,11 @@ impl Keeper {
     /// folders. Returns how many files were deleted.
     fn sweep_now(&self, woken: &BTreeSet<Wake>) -> usize {
         let store = &self.recordings.store;
-        let (rows, applied) = (self.cluster.rows(), self.cluster.figures().applied);
+        let (rows, applied) = (self.cluster.rows(), self.cluster.stats().applied);
         let is_gone = |id: &RecordingId| {
             // The copy of a new recording may come before its row.
             let is_known = id.index() <= applied;
-            is_known && !catalog::is_kept(&*rows, *id)
+            is_known && !catalog::row_exists(&*rows, *id)
         };
         // A recording without a file here is looked at twice too: another node may still send a passage.
         let mut rowless = self.rowless.lock().recordings.clone();
@@ -470,14 +477,14 @@ impl Keeper {
             }
         }
         let is_urgent = woken.contains(&Wake::All);
-        let all = || store.folders();
+        let all = || store.dirs();
         let folders = self.search.lock().next(is_urgent, all, Instant::now());
-        rowless.extend(folders.iter().flat_map(|folder| Store::in_folder(folder)));
+        rowless.extend(folders.iter().flat_map(|folder| Store::list_dir(folder)));
         rowless.retain(is_gone);
         // Asked only now, so that nothing could happen unnoticed while the rows were read.
-        let installed = catalog::complete_rows(&self.cluster);
+        let installed = catalog::snapshot_generation(&self.cluster);
         let gone = self.rowless.lock().look(rowless, installed);
-        let is_here = |id: &RecordingId| store.bytes(*id).is_some();
+        let is_here = |id: &RecordingId| store.file_size(*id).is_some();
         let files: Vec<RecordingId> = gone.iter().copied().filter(is_here).collect();
         files.iter().for_each(|id| store.remove(*id));
         // A file that could not be deleted is tried again.
@@ -494,7 +501,7 @@ mod tests {
     #[test]
     fn a_key_names_its_recording_and_epoch() {
         let parts = (RecordingId(u64::MAX - 5), 4_000_000_000);
-        assert_eq!(read_key(key_of(parts.0, parts.1)), parts);
+        assert_eq!(read_key(recording_key(parts.0, parts.1)), parts);
     }
 
     #[test]

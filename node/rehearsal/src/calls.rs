@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use jiff::SignedDuration;
 use jiff::civil::Date;
-use strowger_site::walk::are_keys;
-use strowger_table::cell::{boolean, excerpt, is_placeholder};
-use strowger_table::{Error, Field, Form, Row, Schema, Table, fold};
+use strowger_site::walk::is_dtmf_sequence;
+use strowger_table::cell::{excerpt, is_placeholder, parse_bool};
+use strowger_table::{CellFormat, Error, Field, Row, Schema, Table, fold};
 
 use crate::limits;
 use crate::time::{self, Clock};
@@ -45,12 +45,13 @@ pub struct CallList {
 }
 
 pub fn schema() -> Schema {
-    let number = |name: &str, synonyms: &str| Field::new(name, synonyms).of_form(Form::Number);
+    let number =
+        |name: &str, synonyms: &str| Field::new(name, synonyms).with_format(CellFormat::Number);
     let start = "started_at started start_time arrival arrived arrival_time calldate timestamp datetime time at 开始时间 时间";
     let fields = [
-        Field::new("start", start).of_form(Form::Date),
-        Field::new("date", "day 日期").of_form(Form::Date),
-        Field::new("ended_at", "ended").of_form(Form::Date),
+        Field::new("start", start).with_format(CellFormat::Date),
+        Field::new("date", "day 日期").with_format(CellFormat::Date),
+        Field::new("ended_at", "ended").with_format(CellFormat::Date),
         number("second", "start_s arrival_s at_s time_s offset_s seconds"),
         number(
             "talk_s",
@@ -152,7 +153,9 @@ impl Cells<'_> {
     fn skip_reason(&self) -> Option<&'static str> {
         let callback = self.text("callback");
         match fold(self.text("direction")).as_str() {
-            _ if !is_placeholder(callback) && boolean(callback) != Some(false) => Some("callback"),
+            _ if !is_placeholder(callback) && parse_bool(callback) != Some(false) => {
+                Some("callback")
+            }
             "out" | "outbound" | "outgoing" => Some("outbound"),
             "internal" if self.text("queue").is_empty() => Some("internal"),
             _ => None,
@@ -162,7 +165,7 @@ impl Cells<'_> {
     fn profile(&self) -> Result<Profile, Error> {
         let [number, queue, dtmf, priority, mut trunk] =
             ["to", "queue", "dtmf", "priority", "trunk"].map(|field| self.text(field).to_owned());
-        if !are_keys(&dtmf) {
+        if !is_dtmf_sequence(&dtmf) {
             return Err(self.invalid("dtmf", "use digits, * and #, with a space between answers"));
         }
         if self.text("direction") == "through" {
@@ -182,10 +185,12 @@ impl Cells<'_> {
         let at = self.arrival(clock, day)?;
         let disposition = fold(self.text("disposition").trim_end_matches(".0"));
         let is_abandoned =
-            disposition.starts_with("abandon") || boolean(&disposition) == Some(false);
+            disposition.starts_with("abandon") || parse_bool(&disposition) == Some(false);
         let talk_ms = self.duration("talk_ms")?.or(self.duration("talk_s")?);
         let has_talked = |ms: &u64| {
-            *ms > 0 || boolean(&disposition) == Some(true) || self.text("answered_by") == "person"
+            *ms > 0
+                || parse_bool(&disposition) == Some(true)
+                || self.text("answered_by") == "person"
         };
         // Closed and blocked calls may have wanted a queue, and voicemail may be a queue's overflow.
         let is_unqueued = self.table.has("queue")

@@ -15,7 +15,7 @@ use strowger_core::state::command::{Action, CallArrived, Command, Observation, R
 use strowger_core::state::{FEATURE_LEVEL, State};
 use strowger_core::time::TimeMs;
 use strowger_dialplan::business_hours;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 use self::parties::{LiveCall, Party};
 pub use self::totals::{Outcome, Run};
@@ -78,7 +78,7 @@ impl<'r> Engine<'r> {
         rehearsal: &'r Rehearsal<'r>,
         scenario: &'r Scenario,
         callers: &'r [Caller],
-    ) -> Result<Run, Fault> {
+    ) -> Result<Run, OperatorError> {
         let mut engine = Self {
             rehearsal,
             centre: &scenario.centre,
@@ -114,14 +114,14 @@ impl<'r> Engine<'r> {
         Ok(engine.run)
     }
 
-    fn start(&mut self, scenario: &'r Scenario) -> Result<(), Fault> {
+    fn start(&mut self, scenario: &'r Scenario) -> Result<(), OperatorError> {
         for node in 1..=self.rehearsal.options.nodes {
             self.start_node(node);
         }
         self.apply(Command::Raise {
             level: FEATURE_LEVEL,
         });
-        let times = business_hours::times(self.site, TimeMs(self.now));
+        let times = business_hours::open_times(self.site, TimeMs(self.now));
         let site = SiteApply {
             site: Arc::new(self.site.clone()),
             text: String::new(),
@@ -130,7 +130,7 @@ impl<'r> Engine<'r> {
             times,
         };
         if let Reply::Refused(why) = self.apply(Command::SiteApply(site)) {
-            return Err(Fault::new(
+            return Err(OperatorError::new(
                 code::REHEARSAL_INPUT,
                 format!("cannot apply the site: {why}"),
                 "run `strowger site check`",
@@ -209,7 +209,7 @@ impl<'r> Engine<'r> {
                 });
             }
             Event::RefreshHours => {
-                let times = business_hours::times(self.site, TimeMs(self.now));
+                let times = business_hours::open_times(self.site, TimeMs(self.now));
                 self.apply(Command::HoursSet {
                     tenant: self.site.tenant.clone(),
                     site_version: 1,
@@ -225,7 +225,7 @@ impl<'r> Engine<'r> {
     fn arrive(&mut self, index: usize, caller: &'r Caller) {
         let (centre, rehearsal) = (self.centre, self.rehearsal);
         let profile = &rehearsal.traffic.list.profiles[caller.profile];
-        let (route, priority) = centre.routes.of(caller.profile, caller.route_draw);
+        let (route, priority) = centre.routes.select(caller.profile, caller.route_draw);
         let mut trunks: Vec<&TrunkName> = centre
             .model
             .inbound_trunks

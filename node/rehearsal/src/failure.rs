@@ -3,7 +3,7 @@
 use std::fmt;
 
 use strowger_core::ids::TrunkName;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 use crate::input::list;
 use crate::time::{self, Clock};
@@ -39,9 +39,10 @@ impl Failure {
         components: &[Component],
         traffic: &Traffic,
         clock: &Clock,
-    ) -> Result<Self, Fault> {
-        let invalid =
-            |next: &str| Fault::new(code::USAGE, format!("invalid --fail \"{text}\""), next);
+    ) -> Result<Self, OperatorError> {
+        let invalid = |next: &str| {
+            OperatorError::new(code::USAGE, format!("invalid --fail \"{text}\""), next)
+        };
         let malformed = || {
             invalid(
                 "use the site's local time, as in node:2@11:00 or trunk:NAME@2027-03-01T11:00+30m",

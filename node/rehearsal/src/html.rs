@@ -9,7 +9,10 @@ use crate::text::{self, HEADLINES};
 pub fn document(report: &Report) -> Document {
     let mut sections = Vec::new();
     if report.scenarios.len() > 1 {
-        sections.extend(Section::of_table(comparison(report), &text::method(report)));
+        sections.extend(Section::from_table(
+            comparison(report),
+            &text::method(report),
+        ));
     }
     sections.extend((0..report.scenarios.len()).map(|index| scenario(report, index)));
     let input = text::input(report).into_iter().map(|line| ("Input", line));
@@ -26,7 +29,7 @@ pub fn document(report: &Report) -> Document {
         &["Part", "Details"],
         lines.map(|(part, line)| vec![Cell::new(part), Cell::new(line)]),
     );
-    sections.extend(Section::of_table(
+    sections.extend(Section::from_table(
         Table {
             text_columns: 2,
             ..table
@@ -84,7 +87,7 @@ fn scenario(report: &Report, index: usize) -> Section {
         Table::new(
             title,
             &["Metric", "Result", "Difference from scenario 1"][..columns],
-            text::shown(metrics).map(row),
+            text::visible_metrics(metrics).map(row),
         )
     };
     let queues = scenario

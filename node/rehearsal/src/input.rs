@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use strowger_core::site::Site;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_table::cell::excerpt;
 use strowger_table::date::DateOrder;
 use strowger_table::{Error, Locale, Options};
@@ -31,9 +31,9 @@ pub fn table_options(options: &RehearseOptions, site: &Site) -> Options {
     }
 }
 
-pub fn fault(file: &Path, error: Error) -> Fault {
-    let place = error.place(file.display());
-    Fault::new(code::REHEARSAL_INPUT, error.what, error.next).at(place)
+pub fn input_error(file: &Path, error: Error) -> OperatorError {
+    let place = error.location(file.display());
+    OperatorError::new(code::REHEARSAL_INPUT, error.what, error.next).at(place)
 }
 
 /// The first few names, and the number of the others.

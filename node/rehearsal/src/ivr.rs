@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use strowger_core::ids::QueueName;
 use strowger_core::ivr::flow::bot::{BotReport, BotStatus};
-use strowger_core::ivr::flow::{Expects, MenuAnswer, ScriptRun};
-use strowger_core::ivr::speech::Key;
-use strowger_core::site::{AskedDigits, FlowStep, Onward, Script, Site, Target};
+use strowger_core::ivr::flow::{ExpectedInput, MenuAnswer, ScriptRun};
+use strowger_core::ivr::speech::DtmfDigit;
+use strowger_core::site::{DigitRule, FlowStep, IvrTarget, Script, Site, Target};
 
 /// Path costs. One menu or flow costs 1, so a caller prefers any path by DTMF to a timeout.
 const TIMEOUT: u32 = 100;
@@ -22,7 +22,7 @@ pub struct Navigator {
 
 /// A way out of a menu or flow.
 enum Choice<'s> {
-    Key(Key),
+    Key(DtmfDigit),
     /// A variable has this value.
     Value(&'s str, &'s str),
     /// The step with this index gets no input.
@@ -30,7 +30,7 @@ enum Choice<'s> {
     /// The lookup with this index finds nothing.
     Unknown(usize),
     /// The bot at this index hands over.
-    Handover(usize, &'s Onward),
+    Handover(usize, &'s IvrTarget),
     Unconditional,
 }
 
@@ -96,12 +96,10 @@ impl Navigator {
         };
         match steps.get(run.step) {
             Some(FlowStep::Ask(ask)) => match &ask.digits {
-                AskedDigits::Any { least, into, .. } => {
+                DigitRule::Any { least, into, .. } => {
                     MenuAnswer::Digits(input(into, (*least).max(1)))
                 }
-                AskedDigits::Code(_) | AskedDigits::Checked(_) => {
-                    MenuAnswer::Code { is_right: true }
-                }
+                DigitRule::Code(_) | DigitRule::Checked(_) => MenuAnswer::Code { is_right: true },
             },
             Some(FlowStep::LookUp(step)) => {
                 let fields = site
@@ -138,7 +136,7 @@ impl Navigator {
     }
 
     fn best<'s>(&self, site: &'s Site, script: &Script, from: usize) -> Option<(u32, Choice<'s>)> {
-        let mut ways: Vec<(u32, &Onward, Choice<'s>)> = Vec::new();
+        let mut ways: Vec<(u32, &IvrTarget, Choice<'s>)> = Vec::new();
         if let Script::Menu(name) = script {
             let menu = site.menus.get(name)?;
             ways.extend(
@@ -156,7 +154,7 @@ impl Navigator {
                 }
                 FlowStep::Ask(ask) => ways.push((TIMEOUT, &ask.otherwise, Choice::Timeout(index))),
                 FlowStep::LookUp(step) => {
-                    ways.push((TIMEOUT, step.if_unknown(), Choice::Unknown(index)))
+                    ways.push((TIMEOUT, step.not_found_target(), Choice::Unknown(index)))
                 }
                 FlowStep::Bot(step) => {
                     ways.extend(
@@ -170,9 +168,9 @@ impl Navigator {
             }
         }
         let costs = ways.into_iter().map(|(penalty, way, choice)| match way {
-            Onward::To(target) => (penalty + self.cost(target), choice),
-            Onward::HangUp => (penalty + NO_QUEUE + TIMEOUT, choice),
-            Onward::Repeat | Onward::Back => (DEAD_END, choice),
+            IvrTarget::To(target) => (penalty + self.cost(target), choice),
+            IvrTarget::HangUp => (penalty + NO_QUEUE + TIMEOUT, choice),
+            IvrTarget::Repeat | IvrTarget::Back => (DEAD_END, choice),
         });
         costs.min_by_key(|(cost, _)| *cost)
     }
@@ -190,21 +188,21 @@ impl Navigator {
 }
 
 /// Takes the next answer from the file's digits; `None` if they are used up, or the prompt takes none.
-pub fn take_dtmf(dtmf: &mut &str, expects: &Expects) -> Option<MenuAnswer> {
+pub fn take_dtmf(dtmf: &mut &str, expects: &ExpectedInput) -> Option<MenuAnswer> {
     let most = match expects {
-        Expects::Key => 1,
-        Expects::Digits(most) => *most,
+        ExpectedInput::Key => 1,
+        ExpectedInput::Digits(most) => *most,
         _ => return None,
     };
     let rest = (*dtmf).trim_start_matches([' ', ',']);
-    let first = Key::parse(rest.chars().next()?)?;
+    let first = DtmfDigit::parse(rest.chars().next()?)?;
     let length = rest
         .bytes()
         .take(most)
         .take_while(u8::is_ascii_digit)
         .count();
     let (digits, rest) = rest.split_at(length.max(1));
-    if *expects == Expects::Key {
+    if *expects == ExpectedInput::Key {
         *dtmf = rest;
         return Some(MenuAnswer::Key(first));
     }

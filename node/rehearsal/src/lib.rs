@@ -25,7 +25,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use strowger_platform::doctor::Output;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 use self::engine::{Engine, Run};
 pub use self::options::RehearseOptions;
@@ -36,13 +36,13 @@ use self::scenario::Rehearsal;
 ///
 /// # Errors
 /// An input file or option is invalid, or the report cannot be written.
-pub fn run(options: &RehearseOptions) -> Result<(), Fault> {
+pub fn run(options: &RehearseOptions) -> Result<(), OperatorError> {
     options.check_report_path()?;
     let rehearsal = Rehearsal::read(options)?;
     let runs = play(&rehearsal)?;
     let report = Report::new(&rehearsal, &runs);
     let failed = |error: String| {
-        Fault::new(
+        OperatorError::new(
             code::REHEARSAL_REPORT,
             format!("cannot write the report: {error}"),
             "choose a writable file with --html",
@@ -68,7 +68,7 @@ pub fn run(options: &RehearseOptions) -> Result<(), Fault> {
 }
 
 /// All runs, ordered by scenario and run number whatever the number of threads.
-fn play(rehearsal: &Rehearsal<'_>) -> Result<Vec<Run>, Fault> {
+fn play(rehearsal: &Rehearsal<'_>) -> Result<Vec<Run>, OperatorError> {
     let jobs = rehearsal
         .scenarios
         .iter()

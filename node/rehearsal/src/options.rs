@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use jiff::civil::Date;
 use strowger_platform::doctor::Output;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 use crate::{limits, time};
 
@@ -94,7 +94,7 @@ pub struct RehearseOptions {
 }
 
 impl RehearseOptions {
-    pub(crate) fn check_report_path(&self) -> Result<(), Fault> {
+    pub(crate) fn check_report_path(&self) -> Result<(), OperatorError> {
         let mut inputs = [&self.site, &self.calls]
             .into_iter()
             .chain(&self.shifts)
@@ -102,7 +102,7 @@ impl RehearseOptions {
         if let Ok(report) = self.html.canonicalize()
             && inputs.any(|input| input.canonicalize().is_ok_and(|input| input == report))
         {
-            return Err(Fault::new(
+            return Err(OperatorError::new(
                 code::USAGE,
                 "--html names an input file",
                 "choose another file",

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Serialize, Serializer};
-use strowger_core::statistics::tally::{Formula, Tally};
+use strowger_core::statistics::tally::{Formula, StatsCounters};
 
 use crate::engine::{Outcome, Run};
 use crate::estimate::Estimate;
@@ -200,7 +200,7 @@ fn rollback_warnings(scenario: usize, runs: &[Run]) -> Vec<String> {
 type Sample<'a> = (&'a Scenario, &'a [Run]);
 /// A metric's JSON key, label and unit.
 type Name = (&'static str, &'static str, Unit);
-type OfQueue = fn(&Tally, Formula) -> Option<f64>;
+type OfQueue = fn(&StatsCounters, Formula) -> Option<f64>;
 type OfRun = fn(&Run) -> Option<f64>;
 
 const QUEUE_METRICS: [(Name, OfQueue); 7] = [
@@ -380,8 +380,8 @@ fn formula(scenario: &Scenario) -> Formula {
         .unwrap_or_default()
 }
 
-fn service_level(tally: &Tally, formula: Formula) -> Option<f64> {
-    ratio(tally.service_level(formula, tally.left())?, 1_000)
+fn service_level(tally: &StatsCounters, formula: Formula) -> Option<f64> {
+    ratio(tally.service_level(formula, tally.departures())?, 1_000)
 }
 
 fn ratio(part: u64, whole: u64) -> Option<f64> {

@@ -7,7 +7,7 @@ use strowger_core::ids::{Extension, QueueName};
 use strowger_core::site::{NumberSpec, Site, Target};
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 use crate::RehearseOptions;
 use crate::calls::Profile;
@@ -35,9 +35,9 @@ impl Routes {
         site: &mut Site,
         profiles: &[Profile],
         options: &RehearseOptions,
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, OperatorError> {
         let mut resolver = Resolver {
-            directory: Directory::of(site),
+            directory: Directory::from_site(site),
             site,
             navigators: BTreeMap::new(),
             unmatched: BTreeMap::new(),
@@ -91,7 +91,7 @@ impl Routes {
     }
 
     /// The route and priority of a caller.
-    pub fn of(&self, profile: usize, draw: f64) -> (&Route, i64) {
+    pub fn select(&self, profile: usize, draw: f64) -> (&Route, i64) {
         let (own, priority) = &self.profiles[profile];
         let route = own.as_ref().unwrap_or_else(|| {
             let mut left = draw
@@ -153,7 +153,7 @@ impl Resolver<'_> {
         }
     }
 
-    fn destination(&mut self, name: &str) -> Result<Route, Fault> {
+    fn destination(&mut self, name: &str) -> Result<Route, OperatorError> {
         match (self.number(name), self.queue(name)) {
             (Some(number), _) => Ok(self.dial(number, None)),
             (None, Some(queue)) => Ok(self.reach(queue)),
@@ -161,7 +161,7 @@ impl Resolver<'_> {
         }
     }
 
-    fn default_route(&mut self) -> Result<Route, Fault> {
+    fn default_route(&mut self) -> Result<Route, OperatorError> {
         let route = match (
             self.navigator(None).entry(self.site),
             self.site.queues.keys().next().cloned(),
@@ -181,14 +181,14 @@ impl Resolver<'_> {
         Ok(route)
     }
 
-    fn unknown(&self, what: String) -> Fault {
+    fn unknown(&self, what: String) -> OperatorError {
         let names = self
             .site
             .queues
             .keys()
             .map(QueueName::as_str)
             .chain(self.site.numbers.keys().map(String::as_str));
-        Fault::new(
+        OperatorError::new(
             code::USAGE,
             what,
             format!("--to and --route accept: {}", list(names)),
@@ -196,7 +196,7 @@ impl Resolver<'_> {
     }
 
     fn number(&self, text: &str) -> Option<String> {
-        let number = self.directory.find_here(
+        let number = self.directory.resolve_internal(
             self.site,
             &Subscriber {
                 text: text.to_owned(),

@@ -8,7 +8,7 @@ use jiff::civil::{Date, date};
 use jiff::tz::TimeZone;
 use strowger_core::ids::AgentId;
 use strowger_planning::shifts::{self, Shift};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_table::{Error, Options, Source, Table};
 
 use crate::failure::{Component, Failure};
@@ -58,11 +58,11 @@ struct ShiftPlan<'p> {
 }
 
 impl<'o> Rehearsal<'o> {
-    pub fn read(options: &'o RehearseOptions) -> Result<Self, Fault> {
+    pub fn read(options: &'o RehearseOptions) -> Result<Self, OperatorError> {
         let (other_plans, other_sites): (Vec<&PathBuf>, Vec<&PathBuf>) =
             options.compare.iter().partition(|file| is_table(file));
         if other_plans.len() > 1 || other_sites.len() > 1 {
-            return Err(Fault::new(
+            return Err(OperatorError::new(
                 code::USAGE,
                 "too many files for --compare",
                 "give at most one site file and one shift plan",
@@ -88,7 +88,7 @@ impl<'o> Rehearsal<'o> {
             .min();
         let day = options.date.or(first_shift).unwrap_or(DEFAULT_DAY);
         let traffic = Traffic::read(options, reader, &clock, day)
-            .map_err(|error| input::fault(&options.calls, error))?;
+            .map_err(|error| input::input_error(&options.calls, error))?;
         let mut rehearsal = Self {
             options,
             runs: options
@@ -132,7 +132,7 @@ impl<'o> Rehearsal<'o> {
         file: &Path,
         mut model: ModelSite,
         plan: Option<&ShiftPlan<'_>>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         let name = file.display().to_string();
         let routes = Routes::new(&mut model.site, &self.traffic.list.profiles, self.options)
             .map_err(|fault| fault.at(name.as_str()))?;
@@ -185,7 +185,7 @@ impl<'o> Rehearsal<'o> {
         plan: &ShiftPlan<'_>,
         site_file: &Path,
         model: &ModelSite,
-    ) -> Result<Vec<(AgentId, u64, u64)>, Fault> {
+    ) -> Result<Vec<(AgentId, u64, u64)>, OperatorError> {
         let mut work: Vec<(AgentId, u64, u64)> = Vec::new();
         let mut unknown = BTreeSet::new();
         for shift in plan.shifts.iter().filter(|shift| shift.activity.is_none()) {
@@ -207,7 +207,7 @@ impl<'o> Rehearsal<'o> {
                 "no agent of {} has a shift between {from} and {to}",
                 site_file.display()
             );
-            return Err(input::fault(
+            return Err(input::input_error(
                 plan.file,
                 Error::new(what, "check the agent ids, or move the calls with --date"),
             ));
@@ -228,7 +228,7 @@ impl<'o> Rehearsal<'o> {
         Ok(work)
     }
 
-    fn add_failures(&mut self) -> Result<(), Fault> {
+    fn add_failures(&mut self) -> Result<(), OperatorError> {
         let centres: Vec<Arc<Centre>> = self
             .scenarios
             .iter()
@@ -267,8 +267,8 @@ impl<'o> Rehearsal<'o> {
 }
 
 impl<'p> ShiftPlan<'p> {
-    fn read(file: &'p Path, reader: &Options, clock: &Clock) -> Result<Self, Fault> {
-        let failed = |error: Error| input::fault(file, error);
+    fn read(file: &'p Path, reader: &Options, clock: &Clock) -> Result<Self, OperatorError> {
+        let failed = |error: Error| input::input_error(file, error);
         let table = Table::open(
             &Source::open(file).map_err(failed)?,
             &shifts::schema(),

@@ -7,11 +7,11 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use strowger_core::ids::{AgentId, BlobId, TrunkName};
-use strowger_core::site::{OutcomeRule, Site, TakeoverMode, TrunkSpec};
+use strowger_core::site::{FailoverMode, OutcomeRule, Site, TrunkSpec};
 use strowger_planning::shifts::alias_key;
-use strowger_platform::fault::Fault;
+use strowger_platform::fault::OperatorError;
 use strowger_site::limits::SITE_TEXT_BYTES_MAX;
-use strowger_site::{SiteRead, files, sound};
+use strowger_site::{ParsedSite, files, sound};
 
 use crate::input;
 
@@ -32,7 +32,7 @@ pub struct ModelSite {
 }
 
 impl ModelSite {
-    pub fn read(file: &Path, nodes: u8) -> Result<Self, Fault> {
+    pub fn read(file: &Path, nodes: u8) -> Result<Self, OperatorError> {
         let mut text = String::new();
         File::open(file)
             .and_then(|opened| {
@@ -40,15 +40,15 @@ impl ModelSite {
                     .take(SITE_TEXT_BYTES_MAX as u64 + 1)
                     .read_to_string(&mut text)
             })
-            .map_err(|error| input::fault(file, error.into()))?;
-        let attachments = files::beside(file.parent().unwrap_or(Path::new("")), &text);
+            .map_err(|error| input::input_error(file, error.into()))?;
+        let attachments = files::read_referenced(file.parent().unwrap_or(Path::new("")), &text);
         let read = strowger_site::read(&file.display().to_string(), &text, &attachments)?;
         let audio_ms = audio_lengths(&read);
         let mut site = read.site;
         site.service_addresses = (1..=nodes)
             .map(|node| IpAddr::from([127, 0, 1, node]))
             .collect();
-        site.takeover = TakeoverMode::Address;
+        site.takeover = FailoverMode::Address;
         site.crms.clear();
         for queue in site.queues.values_mut() {
             // Agents choose a required outcome within the wrap-up time.
@@ -128,7 +128,7 @@ fn connect_phones(site: &mut Site) {
     }
 }
 
-fn audio_lengths(read: &SiteRead) -> BTreeMap<BlobId, u64> {
+fn audio_lengths(read: &ParsedSite) -> BTreeMap<BlobId, u64> {
     let recorded = |id: BlobId| {
         let bytes = read
             .blobs

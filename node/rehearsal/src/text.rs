@@ -26,9 +26,9 @@ pub fn summary(report: &Report) -> String {
             "{:<48}{versus}",
             format!("All queues ({})", scenario.service_level_basis)
         ));
-        lines.extend(shown(&scenario.totals).map(row));
+        lines.extend(visible_metrics(&scenario.totals).map(row));
         lines.push(format!("Outcomes of all {} calls", report.input.calls));
-        lines.extend(shown(&scenario.outcomes).map(row));
+        lines.extend(visible_metrics(&scenario.outcomes).map(row));
         for (name, queue) in scenario.queues.iter().filter(|_| scenario.queues.len() > 1) {
             lines.push(format!("Queue {name}"));
             let brief = queue
@@ -66,7 +66,7 @@ fn row(metric: &Metric) -> String {
 }
 
 /// All metrics except counts that are zero here and in the baseline.
-pub fn shown(metrics: &Metrics) -> impl Iterator<Item = &Metric> {
+pub fn visible_metrics(metrics: &Metrics) -> impl Iterator<Item = &Metric> {
     metrics.0.iter().filter(|metric| {
         !matches!(metric.unit, Unit::Count)
             || metric

@@ -3,7 +3,7 @@
 use strowger_core::conversation::Medium;
 use strowger_core::ivr::speech::Language;
 use strowger_document::Cell;
-use strowger_service::view::call::summary::clock;
+use strowger_service::view::call::summary::format_duration;
 use strowger_site::screen_pop_url::escape;
 
 /// Stands for an undefined value.
@@ -37,7 +37,7 @@ pub fn channel(medium: Medium, language: Language) -> &'static str {
 /// A duration, such as `1:05`.
 pub fn duration(ms: impl Into<Option<u64>>) -> Cell {
     ms.into()
-        .map_or_else(|| Cell::new(NONE), |ms| Cell::new(clock(ms)))
+        .map_or_else(|| Cell::new(NONE), |ms| Cell::new(format_duration(ms)))
 }
 
 /// Thousandths as a percentage.

@@ -2,23 +2,23 @@
 
 use std::collections::BTreeMap;
 
-use strowger_api::Figures;
+use strowger_api::CallStats;
 use strowger_core::ids::{AgentId, ClientName};
 use strowger_core::site::{AgentSpec, Site};
 use strowger_core::statistics::tally::permille;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
 use strowger_statistics::visibility::Visibility;
-use strowger_statistics::{Of, Wanted};
+use strowger_statistics::{IntervalSelection, StatsGrouping};
 
 /// Reads the intervals of each subject that `is_wanted` selects. They are read one subject at a time, so that
 /// the query limit does not cap the number of agents.
 pub(crate) fn each_interval(
     context: &NodeContext,
-    wanted: &Wanted,
+    wanted: &IntervalSelection,
     scope: &dyn Visibility,
     is_wanted: impl Fn(&str) -> bool,
-    mut take: impl FnMut(Figures),
+    mut take: impl FnMut(CallStats),
 ) -> Result<(), String> {
     let (rows, now) = (context.cluster.rows(), context.now());
     let sources = strowger_statistics::sources(&context.state.read(), wanted, now, scope);
@@ -44,7 +44,7 @@ pub(crate) fn counts_for(site: &Site, client: Option<&ClientName>, agent: &Agent
 }
 
 /// Adds an agent's time to `sum`.
-pub(crate) fn add(sum: &mut Figures, agent: &Figures) {
+pub(crate) fn add_agent_time(sum: &mut CallStats, agent: &CallStats) {
     sum.staffed_ms += agent.staffed_ms;
     sum.paused_ms += agent.paused_ms;
     sum.busy_ms += agent.busy_ms;
@@ -54,9 +54,9 @@ pub(crate) fn add(sum: &mut Figures, agent: &Figures) {
 /// Completes queue intervals with the time of their members.
 pub(crate) fn fill_queues(
     context: &NodeContext,
-    wanted: &Wanted,
+    wanted: &IntervalSelection,
     scope: &AccessScope,
-    list: &mut [Figures],
+    list: &mut [CallStats],
 ) -> Result<(), String> {
     let site = context
         .state
@@ -70,8 +70,8 @@ pub(crate) fn fill_queues(
         .iter_mut()
         .map(|one| ((one.name.clone(), one.from_at.clone()), one));
     let mut queues: BTreeMap<_, _> = keyed.collect();
-    let agents = Wanted {
-        of: Of::Agent,
+    let agents = IntervalSelection {
+        of: StatsGrouping::Agent,
         name: None,
         ..wanted.clone()
     };
@@ -85,7 +85,7 @@ pub(crate) fn fill_queues(
             let spec = spec.filter(|spec| counts_for(&site, scope.client(), spec));
             for queue in spec.into_iter().flat_map(|spec| &spec.queues) {
                 if let Some(sum) = queues.get_mut(&(queue.to_string(), agent.from_at.clone())) {
-                    add(sum, &agent);
+                    add_agent_time(sum, &agent);
                 }
             }
         },

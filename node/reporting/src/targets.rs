@@ -12,16 +12,16 @@ use strowger_core::state::State;
 use strowger_core::state::command::Command;
 use strowger_core::targets::TargetChange;
 use strowger_core::time::TimeMs;
-use strowger_delivery::email::{Letter, Way};
+use strowger_delivery::email::{OutboundEmail, SmtpSender};
 use strowger_platform::alarms::Severity;
-use strowger_platform::config::Mail;
+use strowger_platform::config::MailConfig;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
-use strowger_service::crm::customers::reading;
+use strowger_service::crm::customers::read_blocking;
 use strowger_service::view::operations::alarms::Finding;
-use strowger_service::view::targets::{breach, rollback};
-use strowger_statistics::day_of;
-use strowger_statistics::targets::Meter;
+use strowger_service::view::targets::{breach_finding, rollback_finding};
+use strowger_statistics::day_start;
+use strowger_statistics::targets::TargetMeter;
 use tokio::time::Instant;
 
 use crate::limits;
@@ -44,16 +44,19 @@ struct Notice {
 }
 
 /// Runs until the node stops.
-pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
-    let (way, mut mail_at) = (mail.as_ref().and_then(Way::of), Instant::now());
+pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
+    let (way, mut mail_at) = (
+        mail.as_ref().and_then(SmtpSender::from_config),
+        Instant::now(),
+    );
     context
         .until_configured(|site| !site.targets.is_empty())
         .await;
     loop {
         let (now, seen) = (context.confirmed_now(), revision(&context.state.read()));
-        let meter = Meter::new(&context.state.read(), now);
+        let meter = TargetMeter::new(&context.state.read(), now);
         let mut failure = None;
-        if let Some(meter) = meter.filter(|_| context.cluster.leads_up_to_date()) {
+        if let Some(meter) = meter.filter(|_| context.cluster.is_caught_up_leader()) {
             let site = Arc::clone(&meter.site);
             check(&context, meter, now).await;
             if Instant::now() >= mail_at {
@@ -82,10 +85,10 @@ fn revision(state: &State) -> (u64, usize) {
 }
 
 /// Commits the unchecked days in order. The next round resumes after a failure.
-async fn check(context: &NodeContext, mut meter: Meter, now: TimeMs) -> Option<()> {
+async fn check(context: &NodeContext, mut meter: TargetMeter, now: TimeMs) -> Option<()> {
     let (site, today) = (
         Arc::clone(&meter.site),
-        day_of(now.before(SETTLE_MS), &meter.zone),
+        day_start(now.before(SETTLE_MS), &meter.zone),
     );
     for (name, spec) in &site.targets {
         let key = (site.tenant.clone(), name.clone());
@@ -104,7 +107,7 @@ async fn check(context: &NodeContext, mut meter: Meter, now: TimeMs) -> Option<(
         context.cluster.wait_applied(index).await.then_some(())?;
         let goal = spec.goal.clone();
         let days;
-        (days, meter) = reading(context, move |rows| {
+        (days, meter) = read_blocking(context, move |rows| {
             (meter.daily(rows, &goal, (from, today)), meter)
         })
         .await
@@ -138,7 +141,11 @@ async fn propose(
 }
 
 /// Tries every notice, so that one rejected address does not block the others.
-async fn notify(context: &NodeContext, site: &Site, way: Option<&Way>) -> Result<(), String> {
+async fn notify(
+    context: &NodeContext,
+    site: &Site,
+    way: Option<&SmtpSender>,
+) -> Result<(), String> {
     let due = notices(&context.state.read(), site);
     let mut result = Ok(());
     for Notice {
@@ -149,7 +156,7 @@ async fn notify(context: &NodeContext, site: &Site, way: Option<&Way>) -> Result
     } in due
     {
         let id = blake3::hash(format!("{} {subject} {:?}", site.tenant, alarm.since).as_bytes());
-        let letter = Letter {
+        let letter = OutboundEmail {
             to: &to,
             id: format!("target.{}", id.to_hex()),
             subject,
@@ -191,7 +198,7 @@ fn notices(state: &State, site: &Site) -> Vec<Notice> {
         .filter_map(|row| {
             Some(Notice {
                 subject: format!("Target {} breached on {}", row.name, row.check.day),
-                alarm: breach(site, row)?,
+                alarm: breach_finding(site, row)?,
                 to: site.targets.get(&row.name)?.email.clone(),
                 sent: TargetChange::BreachMailed,
             })
@@ -205,7 +212,7 @@ fn notices(state: &State, site: &Site) -> Vec<Notice> {
             .as_ref()?;
         Some(Notice {
             subject: format!("Canary {} rolled back", row.name),
-            alarm: rollback(site, row)?,
+            alarm: rollback_finding(site, row)?,
             to: site.targets.get(target)?.email.clone(),
             sent: TargetChange::RollbackMailed,
         })

@@ -6,12 +6,12 @@ use strowger_actors::command_client::CommandError;
 use strowger_core::operations::quarantine::QUARANTINE_ALARM;
 use strowger_core::ports::RowsRead;
 use strowger_core::state::command::{Command, Reply};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use tokio::time::{Instant, sleep};
 
-use crate::crm::customers::reading;
-use crate::error::Refused;
-use crate::security::principal::signed;
+use crate::crm::customers::read_blocking;
+use crate::error::ApiError;
+use crate::security::principal::with_author;
 use crate::{NodeContext, limits};
 
 /// Letters of a command id or of a reason.
@@ -19,7 +19,7 @@ pub const WORDS_MAX: usize = 128;
 
 impl NodeContext {
     /// [`commit`] with the default deadline.
-    pub async fn commit(&self, command: &Command) -> Result<Reply, Refused> {
+    pub async fn commit(&self, command: &Command) -> Result<Reply, ApiError> {
         commit(self, command, limits::COMMIT_DEADLINE).await
     }
 }
@@ -29,32 +29,32 @@ pub async fn commit(
     context: &NodeContext,
     command: &Command,
     deadline: Duration,
-) -> Result<Reply, Refused> {
-    context.majority().await?;
-    let command = signed(command);
+) -> Result<Reply, ApiError> {
+    context.require_quorum().await?;
+    let command = with_author(command);
     let reply = tokio::select! {
         reply = context.commands.propose(&command, deadline) => reply,
         // The majority was lost while the change was under way: its outcome is unknown.
-        () = context.majority_lost() => return Err(unknown()),
+        () = context.until_quorum_lost() => return Err(outcome_unknown()),
     };
     match reply {
-        Ok(Reply::Refused(refusal)) => Err(Refused::by_state(&refusal)),
+        Ok(Reply::Refused(refusal)) => Err(ApiError::from_rejection(&refusal)),
         Ok(reply) => Ok(reply),
-        Err(CommandError::NoQuorum) => Err(Refused::no_quorum()),
-        Err(CommandError::Quarantined(index)) => Err(Refused(Fault::new(
+        Err(CommandError::NoQuorum) => Err(ApiError::no_quorum()),
+        Err(CommandError::Quarantined(index)) => Err(ApiError(OperatorError::new(
             QUARANTINE_ALARM,
             format!(
                 "internal error: the command panicked at log index {index} and was quarantined"
             ),
             "check the current state, and report the bug; see `strowger explain SW0455`",
         ))),
-        Err(_) => Err(unknown()),
+        Err(_) => Err(outcome_unknown()),
     }
 }
 
 /// Waits until this node has applied a change that the leader has confirmed, so that the next
 /// request here finds it.
-pub async fn applied(
+pub async fn wait_applied(
     context: &NodeContext,
     is_there: impl Fn(&strowger_core::state::State) -> bool,
 ) {
@@ -69,13 +69,13 @@ pub async fn applied(
 ///
 /// # Errors
 /// The rows cannot be read.
-pub async fn stored<T: Send + 'static>(
+pub async fn wait_stored<T: Send + 'static>(
     context: &NodeContext,
     read: impl Fn(&dyn RowsRead) -> Option<T> + Clone + Send + 'static,
-) -> Result<Option<T>, Refused> {
+) -> Result<Option<T>, ApiError> {
     let until = Instant::now() + limits::APPLY_WAIT;
     loop {
-        let found = reading(context, read.clone()).await?;
+        let found = read_blocking(context, read.clone()).await?;
         if found.is_some() || Instant::now() >= until {
             return Ok(found);
         }
@@ -84,22 +84,26 @@ pub async fn stored<T: Send + 'static>(
 }
 
 /// The error if a command has another reply than it can have.
-pub fn unexpected(reply: &Reply) -> Refused {
+pub fn unexpected_reply(reply: &Reply) -> ApiError {
     let what = format!("unexpected reply {reply:?}");
-    Refused(Fault::new(code::START, what, "check this node's log"))
+    ApiError(OperatorError::new(
+        code::START,
+        what,
+        "check this node's log",
+    ))
 }
 
 /// Notes in the audit trail what the present request does, when no command does it. A tick changes
 /// nothing but what is due anyway.
-pub async fn note(context: &NodeContext) -> Result<(), Refused> {
+pub async fn audit_request(context: &NodeContext) -> Result<(), ApiError> {
     let noted = commit(context, &Command::Tick, limits::COMMIT_DEADLINE).await;
     noted.map(drop)
 }
 
 /// The error if a change may or may not have been committed.
-pub fn unknown() -> Refused {
+pub fn outcome_unknown() -> ApiError {
     let what = "the change was submitted, but its result is not known yet";
-    Refused(Fault::new(
+    ApiError(OperatorError::new(
         code::OUTCOME_UNKNOWN,
         what,
         "check the current state",
@@ -107,6 +111,6 @@ pub fn unknown() -> Refused {
 }
 
 /// The fault when a part of this node has failed.
-pub fn defect(error: &dyn std::fmt::Display) -> Fault {
-    Fault::new(code::START, error.to_string(), "check this node's log")
+pub fn internal_error(error: &dyn std::fmt::Display) -> OperatorError {
+    OperatorError::new(code::START, error.to_string(), "check this node's log")
 }

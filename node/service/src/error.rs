@@ -7,8 +7,8 @@ use axum::http::{HeaderValue, Method, StatusCode, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde::de::DeserializeOwned;
-use strowger_core::state::command::Refusal;
-use strowger_platform::fault::{Fault, code};
+use strowger_core::state::command::Rejection;
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::nearest;
 use strowger_site::range;
 
@@ -17,36 +17,40 @@ use crate::security::principal::unauthorized;
 
 /// An error response. Its status follows from the code.
 #[derive(Debug)]
-pub struct Refused(pub Fault);
+pub struct ApiError(pub OperatorError);
 
-impl From<Fault> for Refused {
-    fn from(fault: Fault) -> Self {
+impl From<OperatorError> for ApiError {
+    fn from(fault: OperatorError) -> Self {
         Self(fault)
     }
 }
 
-impl Refused {
+impl ApiError {
     /// There is nothing of this name.
     pub fn not_found(what: impl std::fmt::Display) -> Self {
         let next = "check the name or id against the list, or try another node";
-        Self(Fault::new(code::NOT_FOUND, format!("no such {what}"), next))
+        Self(OperatorError::new(
+            code::NOT_FOUND,
+            format!("no such {what}"),
+            next,
+        ))
     }
 
     /// There is nothing of this name, but perhaps others of its kind: the nearest is suggested, or the
     /// first ones are named.
-    pub fn unknown<'k>(
+    pub fn unknown_name<'k>(
         kind: &str,
         name: &str,
         known: impl Iterator<Item = &'k str> + Clone,
     ) -> Self {
         let next = match nearest(name, known.clone()) {
             Some(near) => format!("did you mean {near}?"),
-            None => match range::some(known) {
+            None => match range::summarize(known) {
                 Some(there) => format!("available: {there}"),
                 None => "none exist".to_owned(),
             },
         };
-        Self(Fault::new(
+        Self(OperatorError::new(
             code::NOT_FOUND,
             format!("no such {kind} {name}"),
             next,
@@ -55,41 +59,49 @@ impl Refused {
 
     /// The request makes no sense.
     pub fn bad_request(what: impl Into<String>, next: &str) -> Self {
-        Self(Fault::new(code::BAD_REQUEST, what, next))
+        Self(OperatorError::new(code::BAD_REQUEST, what, next))
     }
 
     /// The exchange refused.
-    pub fn by_state(refusal: &Refusal) -> Self {
+    pub fn from_rejection(refusal: &Rejection) -> Self {
         let mut refused = Self::with_stored_text(refusal);
         refused.0.what = strowger_api::reword(&refused.0.what);
         refused
     }
 
-    fn with_stored_text(refusal: &Refusal) -> Self {
+    fn with_stored_text(refusal: &Rejection) -> Self {
         match refusal {
-            Refusal::NotFound(what) => Self::not_found(what),
-            Refusal::Stale => {
+            Rejection::NotFound(what) => Self::not_found(what),
+            Rejection::Stale => {
                 let what = "conflict with a concurrent change";
-                Self(Fault::new(
+                Self(OperatorError::new(
                     code::REFUSED,
                     what,
                     "check the current state and try again",
                 ))
             }
-            Refusal::Unauthorized => unauthorized("the token has expired or was revoked"),
-            Refusal::NobodyDue(_) => {
+            Rejection::Unauthorized => unauthorized("the token has expired or was revoked"),
+            Rejection::NobodyDue(_) => {
                 let next =
                     "`strowger campaign list` shows the remaining tasks and when they are due";
-                Self(Fault::new(code::NOBODY_DUE, refusal.to_string(), next))
+                Self(OperatorError::new(
+                    code::NOBODY_DUE,
+                    refusal.to_string(),
+                    next,
+                ))
             }
-            Refusal::CallersWait(_) => {
+            Rejection::CallersWait(_) => {
                 let next =
                     "end wrap-up to take the next inbound call; the task stays on the call list";
-                Self(Fault::new(code::CALLERS_WAIT, refusal.to_string(), next))
+                Self(OperatorError::new(
+                    code::CALLERS_WAIT,
+                    refusal.to_string(),
+                    next,
+                ))
             }
             other => {
                 let next = "check the current state";
-                Self(Fault::new(code::REFUSED, other.to_string(), next))
+                Self(OperatorError::new(code::REFUSED, other.to_string(), next))
             }
         }
     }
@@ -97,7 +109,7 @@ impl Refused {
     /// No majority can be reached.
     pub fn no_quorum() -> Self {
         let what = "no quorum: changes are rejected";
-        Self(Fault::new(
+        Self(OperatorError::new(
             code::NO_QUORUM,
             what,
             "start the nodes that are down and try again",
@@ -142,10 +154,10 @@ impl Refused {
     }
 }
 
-impl IntoResponse for Refused {
+impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let status = self.status();
-        let mut response = (status, Json(self.0.body())).into_response();
+        let mut response = (status, Json(self.0.to_body())).into_response();
         let headers = response.headers_mut();
         if status == StatusCode::SERVICE_UNAVAILABLE || self.0.code == code::API_QUOTA {
             headers.insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
@@ -164,9 +176,9 @@ impl IntoResponse for Refused {
 pub struct Body<T>(pub T);
 
 impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
-    type Rejection = Refused;
+    type Rejection = ApiError;
 
-    async fn from_request(request: Request, state: &S) -> Result<Self, Refused> {
+    async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
         match Json::<T>::from_request(request, state).await {
             Ok(Json(value)) => Ok(Self(value)),
             Err(rejection) => {
@@ -176,26 +188,26 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
                     }
                     _ => "see /v1/openapi.json",
                 };
-                Err(Refused::bad_request(rejection.body_text(), next))
+                Err(ApiError::bad_request(rejection.body_text(), next))
             }
         }
     }
 }
 
 /// Ends a request that takes too long with an error.
-pub async fn timed(request: Request, next: Next) -> Response {
+pub async fn enforce_timeout(request: Request, next: Next) -> Response {
     match tokio::time::timeout(limits::REQUEST_TIMEOUT, next.run(request)).await {
         Ok(response) => response,
         Err(_) => {
             let what = "the request timed out; the change may have been applied";
-            let fault = Fault::new(code::OUTCOME_UNKNOWN, what, "check the current state");
-            Refused(fault).into_response()
+            let fault = OperatorError::new(code::OUTCOME_UNKNOWN, what, "check the current state");
+            ApiError(fault).into_response()
         }
     }
 }
 
 /// Gives axum's plain-text rejections of a query, path or upgrade the API's error format.
-pub async fn as_json(response: Response) -> Response {
+pub async fn rejection_to_json(response: Response) -> Response {
     let status = response.status();
     let media_type = response.headers().get(header::CONTENT_TYPE);
     let is_text = media_type.is_some_and(|value| value.as_bytes().starts_with(b"text/plain"));
@@ -205,19 +217,19 @@ pub async fn as_json(response: Response) -> Response {
     let body = axum::body::to_bytes(response.into_body(), usize::MAX)
         .await
         .unwrap_or_default();
-    let error = Refused::bad_request(String::from_utf8_lossy(&body), "see /v1/openapi.json");
+    let error = ApiError::bad_request(String::from_utf8_lossy(&body), "see /v1/openapi.json");
     (status, error).into_response()
 }
 
 /// The path does not exist.
-pub async fn no_such_path(uri: Uri) -> Refused {
-    Refused::not_found(format!("path {}", uri.path()))
+pub async fn no_such_path(uri: Uri) -> ApiError {
+    ApiError::not_found(format!("path {}", uri.path()))
 }
 
 /// The path exists, but not with this method.
 pub async fn no_such_method(method: Method, uri: Uri) -> Response {
     let what = format!("method {method} is not allowed on {}", uri.path());
-    let refused = Refused::bad_request(what, "see /v1/openapi.json");
+    let refused = ApiError::bad_request(what, "see /v1/openapi.json");
     let mut response = refused.into_response();
     *response.status_mut() = StatusCode::METHOD_NOT_ALLOWED;
     response

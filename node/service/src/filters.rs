@@ -1,22 +1,22 @@
 //! Filters name agents, queues, client companies and customers as people do: by an id, by a name, or by the
 //! beginning of one. Here such a word becomes the id, for all lists of the interface.
 
-use strowger_api::named::{Known, Meant, choices};
+use strowger_api::named::{NameCandidate, NameMatch, format_candidates};
 use strowger_api::ops;
-use strowger_core::crm::merge::present_id;
-use strowger_core::crm::rules::customers::{customers_with, read_customer};
+use strowger_core::crm::merge::canonical_id;
+use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
 use strowger_core::ids::{AgentId, CustomerId};
 use strowger_core::state::State;
 use strowger_dialplan::numbering;
-use strowger_platform::fault::{Fault, code};
-use strowger_statistics::Of;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_statistics::StatsGrouping;
 
 use super::NodeContext;
-use crate::crm::customers::{by_name, desk, reading};
-use crate::error::Refused;
+use crate::crm::customers::{by_name, read_blocking, tenant_and_site};
+use crate::error::ApiError;
 use crate::security::access_scope::AccessScope;
 use crate::security::permissions::Permissions;
-use crate::security::principal::{Bearer, scope};
+use crate::security::principal::{Principal, scope};
 use crate::{limits, view};
 
 impl NodeContext {
@@ -24,7 +24,11 @@ impl NodeContext {
     ///
     /// # Errors
     /// Nothing has this name, or several things fit equally well.
-    pub fn named(&self, of: Of, word: Option<&str>) -> Result<Option<String>, Refused> {
+    pub fn resolve_filter(
+        &self,
+        of: StatsGrouping,
+        word: Option<&str>,
+    ) -> Result<Option<String>, ApiError> {
         let Some(word) = word else {
             return Ok(None);
         };
@@ -36,9 +40,9 @@ impl NodeContext {
     ///
     /// # Errors
     /// [`code::FORBIDDEN`].
-    pub fn permit_numbers(&self) -> Result<(), Refused> {
-        let bearer = Bearer::present()?;
-        if bearer.mask.is_open() {
+    pub fn permit_number_search(&self) -> Result<(), ApiError> {
+        let bearer = Principal::current()?;
+        if bearer.mask.shows_numbers() {
             return Ok(());
         }
         let why = "has no access to unmasked numbers and cannot search by number";
@@ -49,8 +53,8 @@ impl NodeContext {
     ///
     /// # Errors
     /// [`code::FORBIDDEN`].
-    pub fn permit_names(&self) -> Result<(), Refused> {
-        let bearer = Bearer::present()?;
+    pub fn permit_name_search(&self) -> Result<(), ApiError> {
+        let bearer = Principal::current()?;
         if !bearer.mask.hides_names() {
             return Ok(());
         }
@@ -60,48 +64,54 @@ impl NodeContext {
 }
 
 /// The id of the thing that a word means.
-fn meant(state: &State, scope: &AccessScope, of: Of, word: &str) -> Result<String, Refused> {
-    let seen = |name: &String| scope.sees_figures(state, of, name);
+fn meant(
+    state: &State,
+    scope: &AccessScope,
+    of: StatsGrouping,
+    word: &str,
+) -> Result<String, ApiError> {
+    let seen = |name: &String| scope.sees_stats(state, of, name);
     let subjects = strowger_statistics::subjects(state, of).into_iter();
     let subjects: Vec<(String, Option<String>)> = subjects
         .filter(|(_, id)| seen(id))
         .map(|(tenant, id)| {
-            let site = state.site(&tenant).filter(|_| of == Of::Agent);
+            let site = state.site(&tenant).filter(|_| of == StatsGrouping::Agent);
             let name =
                 site.and_then(|site| view::acd::agent_name(site, &AgentId::from(id.as_str())));
             (id, name)
         })
         .collect();
     let known = || {
-        subjects.iter().map(|(id, name)| Known {
+        subjects.iter().map(|(id, name)| NameCandidate {
             id,
             name: name.as_deref(),
         })
     };
     // Queues and agents of the past have figures. Of others that the site has no more, and of all that the
     // bearer does not see, only their records know.
-    let are_all = scope.is_everything() && matches!(of, Of::Queue | Of::Agent);
+    let are_all =
+        scope.is_unrestricted() && matches!(of, StatsGrouping::Queue | StatsGrouping::Agent);
     let found = if are_all {
-        Meant::by(word, known())
+        NameMatch::resolve(word, known())
     } else {
-        Meant::by_whole(word, known())
+        NameMatch::resolve_exact(word, known())
     };
     match found {
-        Meant::One(id) => Ok(id.to_owned()),
-        Meant::Several(fitting) => Err(several(of.as_str(), word, &fitting)),
-        Meant::Nothing if are_all => {
+        NameMatch::One(id) => Ok(id.to_owned()),
+        NameMatch::Several(fitting) => Err(several(of.as_str(), word, &fitting)),
+        NameMatch::Nothing if are_all => {
             let ids = subjects.iter().map(|(id, _)| id.as_str());
-            Err(Refused::unknown(of.as_str(), word, ids))
+            Err(ApiError::unknown_name(of.as_str(), word, ids))
         }
-        Meant::Nothing => Ok(word.to_owned()),
+        NameMatch::Nothing => Ok(word.to_owned()),
     }
 }
 
 /// The refusal of a word that fits several things of a kind.
-fn several(kind: &str, word: &str, fitting: &[Known<'_>]) -> Refused {
+fn several(kind: &str, word: &str, fitting: &[NameCandidate<'_>]) -> ApiError {
     let what = format!("more than one {kind} matches \"{word}\"");
-    let next = format!("specify one of: {}", choices(fitting));
-    Refused::bad_request(what, &next)
+    let next = format!("specify one of: {}", format_candidates(fitting));
+    ApiError::bad_request(what, &next)
 }
 
 /// The customer whom a filter names: by id, by number, or by name. Somebody who may not list customers has to
@@ -109,27 +119,27 @@ fn several(kind: &str, word: &str, fitting: &[Known<'_>]) -> Refused {
 ///
 /// # Errors
 /// Nobody has this name, or several fit equally well.
-pub async fn customer(
+pub async fn resolve_customer_filter(
     context: &NodeContext,
     word: Option<&str>,
-) -> Result<Option<CustomerId>, Refused> {
+) -> Result<Option<CustomerId>, ApiError> {
     let Some(word) = word.map(str::trim) else {
         return Ok(None);
     };
-    let (bearer, id) = (Bearer::present()?, CustomerId::from(word));
+    let (bearer, id) = (Principal::current()?, CustomerId::from(word));
     let may_list = ops::customer_list::OPERATION.permits(bearer.role, &bearer.scope);
     if !may_list {
         return Ok(Some(id));
     }
-    let (tenant, site) = desk(context)?;
-    let (shows_numbers, hides_names) = (bearer.mask.is_open(), bearer.mask.hides_names());
+    let (tenant, site) = tenant_and_site(context)?;
+    let (shows_numbers, hides_names) = (bearer.mask.shows_numbers(), bearer.mask.hides_names());
     let number = numbering::e164(&site.numbering, word).filter(|_| shows_numbers);
     let name = word.to_owned();
-    let found = reading(context, move |rows| {
-        if let Some(one) = read_customer(rows, &tenant, &present_id(rows, &tenant, id)) {
+    let found = read_blocking(context, move |rows| {
+        if let Some(one) = read_customer(rows, &tenant, &canonical_id(rows, &tenant, id)) {
             return vec![one];
         }
-        let same = number.map(|number| customers_with(rows, &tenant, number));
+        let same = number.map(|number| customers_by_number(rows, &tenant, number));
         match same.filter(|same| !same.is_empty()) {
             Some(same) => same,
             None if name.is_empty() || hides_names => Vec::new(),
@@ -137,21 +147,21 @@ pub async fn customer(
         }
     });
     let found = found.await?;
-    let known = found.iter().map(|one| Known {
+    let known = found.iter().map(|one| NameCandidate {
         id: one.profile.id.as_str(),
         name: Some(one.profile.name.as_str()).filter(|_| !hides_names),
     });
-    let known: Vec<Known<'_>> = known.collect();
+    let known: Vec<NameCandidate<'_>> = known.collect();
     match (
-        Meant::by_whole(word, known.iter().copied()),
+        NameMatch::resolve_exact(word, known.iter().copied()),
         known.as_slice(),
     ) {
-        (Meant::One(id), _) => Ok(Some(CustomerId::from(id))),
+        (NameMatch::One(id), _) => Ok(Some(CustomerId::from(id))),
         (_, [one]) => Ok(Some(CustomerId::from(one.id))),
         (_, []) => {
             let next = "search by name prefix with `strowger customer list --name`";
             let what = format!("no customer matches \"{word}\"");
-            Err(Refused(Fault::new(code::NOT_FOUND, what, next)))
+            Err(ApiError(OperatorError::new(code::NOT_FOUND, what, next)))
         }
         (_, several_fit) => Err(several("customer", word, several_fit)),
     }
@@ -164,7 +174,7 @@ mod tests {
 
     use strowger_core::ids::{QueueName, TenantId};
     use strowger_core::state::SiteRow;
-    use strowger_core::statistics::tally::{FigureRow, Subject};
+    use strowger_core::statistics::tally::{StatsRow, Subject};
     use strowger_core::time::TimeMs;
 
     use super::*;
@@ -189,7 +199,7 @@ mod tests {
         let subjects = ["sales", "sales-old"].map(|name| Subject::Queue(QueueName::from(name)));
         let agents = ["a1", "a2"].map(|id| Subject::Agent(AgentId::from(id)));
         for subject in subjects.into_iter().chain(agents) {
-            let row = FigureRow::new(TenantId::from("t"), subject);
+            let row = StatsRow::new(TenantId::from("t"), subject);
             state.figures.insert(row);
         }
         state
@@ -198,26 +208,26 @@ mod tests {
     #[test]
     fn filters_take_the_names_that_people_use() {
         let state = state();
-        let found = |of: Of, word: &str| {
+        let found = |of: StatsGrouping, word: &str| {
             let found = meant(&state, &AccessScope::Everything, of, word);
             found.map_err(|refused| format!("{}; {}", refused.0.what, refused.0.next))
         };
         for (of, word, wanted) in [
-            (Of::Agent, "Amy Lee", "a1"),
-            (Of::Agent, "wong", "a2"),
-            (Of::Agent, "a2", "a2"),
-            (Of::Queue, "Sales", "sales"),
+            (StatsGrouping::Agent, "Amy Lee", "a1"),
+            (StatsGrouping::Agent, "wong", "a2"),
+            (StatsGrouping::Agent, "a2", "a2"),
+            (StatsGrouping::Queue, "Sales", "sales"),
             // The records of a queue outlast it.
-            (Of::Queue, "sales-old", "sales-old"),
-            (Of::Client, "gone", "gone"),
+            (StatsGrouping::Queue, "sales-old", "sales-old"),
+            (StatsGrouping::Client, "gone", "gone"),
         ] {
             assert_eq!(found(of, word).as_deref(), Ok(wanted), "{word}");
         }
-        let several = found(Of::Agent, "amy").expect_err("two are called so");
+        let several = found(StatsGrouping::Agent, "amy").expect_err("two are called so");
         assert!(
             several.ends_with("Amy Lee (a1), Amy Wong (a2)"),
             "{several}"
         );
-        assert!(found(Of::Agent, "Bob").is_err());
+        assert!(found(StatsGrouping::Agent, "Bob").is_err());
     }
 }

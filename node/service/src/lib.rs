@@ -42,8 +42,8 @@ use strowger_core::ids::{BlobId, LegId, NodeId, RecordingId, TenantId};
 use strowger_core::site::Site;
 use strowger_core::state::{SharedState, State};
 use strowger_core::time::TimeMs;
-use strowger_lookup::LookUps;
-use strowger_platform::alarms::Conditions;
+use strowger_lookup::Lookups;
+use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::blobs::Blobs;
 use strowger_platform::certificate::Certificates;
 use strowger_platform::continuous_backup::Progress;
@@ -51,17 +51,17 @@ use strowger_platform::http_client::Credential;
 use strowger_platform::object_store::Archive;
 use strowger_platform::secrets::Vault;
 use strowger_recording::catalog::Catalog;
-use strowger_sip::ladder::Carried;
-use strowger_speech::tts::Voices;
-use strowger_statistics::mos::ScoreCounts;
-use strowger_statistics::rolling::Rolling;
+use strowger_sip::ladder::TracedMessage;
+use strowger_speech::tts::TtsEngine;
+use strowger_statistics::mos::MosHistogram;
+use strowger_statistics::rolling::RollingStats;
 use tokio_util::sync::CancellationToken;
 
-use crate::pbx::provisioning::PhoneFiles;
+use crate::pbx::provisioning::ProvisioningServer;
 
 /// The rest of the node, as the interface sees it.
 #[async_trait]
-pub trait Gauges: Send + Sync + 'static {
+pub trait NodeFacade: Send + Sync + 'static {
     /// True once SIP is served on every service address this node holds.
     fn serves_sip(&self) -> bool;
     /// RTP port pairs in use.
@@ -91,57 +91,57 @@ pub trait Gauges: Send + Sync + 'static {
     /// SIP messages received and sent since start.
     fn sip_messages(&self) -> (u64, u64);
     /// The SIP messages of these legs that this node has sent and received itself.
-    fn carried(&self, threads: &[String]) -> Vec<Carried> {
+    fn sip_trace(&self, threads: &[String]) -> Vec<TracedMessage> {
         let _ = threads;
         Vec::new()
     }
     /// The memory that all kept SIP messages take, in bytes.
-    fn carried_bytes(&self) -> u64 {
+    fn sip_trace_bytes(&self) -> u64 {
         0
     }
     /// Forgets the SIP messages of calls if `is_written` is true for the text of one of them.
-    fn forget_carried(&self, is_written: &dyn Fn(&str) -> bool) {
+    fn purge_sip_traces(&self, is_written: &dyn Fn(&str) -> bool) {
         let _ = is_written;
     }
     /// Messages dropped since start, by cause: SIP first, then RTP.
     fn dropped(&self) -> Vec<(&'static str, &'static str, u64)>;
 
     /// The node's data folder. It has the files that operators' commands need to reach the cluster.
-    fn data(&self) -> Option<PathBuf> {
+    fn data_dir(&self) -> Option<PathBuf> {
         None
     }
 
     /// Speaks texts.
-    fn voices(&self) -> Arc<Voices>;
+    fn tts(&self) -> Arc<TtsEngine>;
 
     /// True while the disks of this node and of a majority have room for new work.
-    fn has_room(&self) -> bool {
+    fn has_disk_space(&self) -> bool {
         true
     }
 
     /// After a start, waits a moment until this node has reported its networks.
-    async fn networks_told(&self) {}
+    async fn wait_networks_reported(&self) {}
 
     /// The first of these addresses at which another machine answers, and its hardware address.
-    async fn answering(&self, addresses: Vec<IpAddr>) -> Option<(IpAddr, [u8; 6])> {
+    async fn find_address_conflict(&self, addresses: Vec<IpAddr>) -> Option<(IpAddr, [u8; 6])> {
         let _ = addresses;
         None
     }
 
     /// The addresses for which the host in a SIP URI stands now, as this node knows them.
-    fn addresses_of(&self, uri: &str) -> Vec<String> {
+    fn resolved_addresses(&self, uri: &str) -> Vec<String> {
         let _ = uri;
         Vec::new()
     }
 
     /// The forwards that the router in front of this site needs, in words.
-    fn forwards(&self, site: &Site) -> Vec<String> {
+    fn port_forwards(&self, site: &Site) -> Vec<String> {
         let _ = site;
         Vec::new()
     }
 
     /// Refused calls of strangers since start, by cause.
-    fn refused(&self) -> Vec<(&'static str, u64)> {
+    fn rejected_guest_calls(&self) -> Vec<(&'static str, u64)> {
         Vec::new()
     }
     /// Logins that failed since start.
@@ -154,11 +154,11 @@ pub trait Gauges: Send + Sync + 'static {
     }
 
     /// How the legs of live calls sound, those of other nodes included.
-    fn sounds(&self) -> HashMap<LegId, LiveQuality> {
+    fn live_quality(&self) -> HashMap<LegId, LiveQuality> {
         HashMap::new()
     }
     /// Scores of five seconds of sound each since start, by kind of far end.
-    fn scores(&self) -> Vec<(&'static str, ScoreCounts)> {
+    fn mos_counts(&self) -> Vec<(&'static str, MosHistogram)> {
         Vec::new()
     }
     /// Live calls here with sound in one direction only.
@@ -172,12 +172,12 @@ pub trait Gauges: Send + Sync + 'static {
     }
 
     /// How many recordings of calls have lost their sound, and which messages and greetings in mailboxes.
-    fn lost_sounds(&self) -> (u64, BTreeSet<RecordingId>) {
+    fn lost_audio(&self) -> (u64, BTreeSet<RecordingId>) {
         (0, BTreeSet::new())
     }
 
     /// Answers what flows look up.
-    fn look_ups(&self) -> Option<Arc<LookUps>> {
+    fn lookups(&self) -> Option<Arc<Lookups>> {
         None
     }
 }
@@ -195,9 +195,9 @@ pub struct NodeContext {
     /// Sound files.
     pub blobs: Arc<Blobs>,
     /// The rest of the node.
-    pub gauges: Arc<dyn Gauges>,
+    pub gauges: Arc<dyn NodeFacade>,
     /// The conditions of this node.
-    pub conditions: Conditions,
+    pub conditions: NodeAlarms,
     /// The certificates that this node serves.
     pub certificates: Certificates,
     /// Set when the node shuts down: it is not ready any more.
@@ -215,7 +215,7 @@ pub struct NodeContext {
     /// Imports run one at a time.
     pub imports: tokio::sync::Semaphore,
     /// The readers of events that are connected.
-    pub readers: crate::operations::event_readers::Readers,
+    pub readers: crate::operations::event_readers::EventSubscribers,
     /// Subscriptions to conversations, inboxes and outboxes.
     pub conversations: crate::conversation::Subscriptions,
     /// The broken invariants that the last check of the state found, as texts.
@@ -223,35 +223,35 @@ pub struct NodeContext {
     /// Checks since the start that found a broken invariant.
     pub breaches: AtomicU64,
     /// Requests that were refused for want of rights.
-    pub forbidden: crate::security::principal::Forbidden,
+    pub forbidden: crate::security::principal::ForbiddenCounts,
     /// How many commands each token may still give.
-    pub allowance: crate::security::rate_limit::Allowance,
+    pub allowance: crate::security::rate_limit::TokenRateLimiter,
     /// The limits of web chat visitors.
     pub chat: crate::conversation::chat_limits::ChatLimits,
     /// Login rate limits and the identity provider.
     pub logins: crate::security::login::Logins,
     /// Recordings that somebody has begun to hear lately.
-    pub heard: crate::recording::playback_audit::Heard,
+    pub heard: crate::recording::playback_audit::PlaybackAudit,
     /// Texts that agents type now.
-    pub notes: crate::desktop::notes::Notes,
+    pub notes: crate::desktop::notes::DraftDebouncer,
     /// The files of phones that set themselves up.
-    pub phone_files: PhoneFiles,
+    pub phone_files: ProvisioningServer,
     /// Phones in the pages of agents.
-    pub page_phones: crate::desktop::softphone::PagePhones,
+    pub page_phones: crate::desktop::softphone::SoftphonePorts,
     /// Since when each alarm exists.
     pub open_alarms: crate::operations::open_alarms::OpenAlarms,
     /// Nodes that were admitted and have not started.
-    pub newcomers: crate::operations::open_alarms::Newcomers,
+    pub newcomers: crate::operations::open_alarms::UnstartedNodes,
     /// When a majority was reached last.
-    pub reached: crate::cluster::quorum::Reached,
+    pub reached: crate::cluster::quorum::LastQuorum,
     /// The last sign of life of signalling and calls.
-    pub sign_of_life: crate::cluster::liveness::SignOfLife,
+    pub sign_of_life: crate::cluster::liveness::SignallingLiveness,
     /// The counts of the past that the board needs.
-    pub recent: Rolling,
+    pub recent: RollingStats,
     /// The boards made last.
-    pub boards: crate::acd::board_cache::Boards,
+    pub boards: crate::acd::board_cache::BoardCache,
     /// The usual questions of the site.
-    pub questions: crate::desktop::faq_cache::Questions,
+    pub questions: crate::desktop::faq_cache::FaqCache,
     /// The archive of recordings, if the node file has one.
     pub archive: OnceLock<Arc<Archive>>,
 }
@@ -274,7 +274,9 @@ impl NodeContext {
 
     /// Sleeps until the replicated state meets a condition.
     pub async fn until(&self, condition: impl Fn(&State) -> bool) {
-        self.cluster.until(|| condition(&self.state.read())).await;
+        self.cluster
+            .wait_until(|| condition(&self.state.read()))
+            .await;
     }
 
     /// The source of HTTP credentials for an integration such as `webhook:shop`.
@@ -295,7 +297,7 @@ impl NodeContext {
     }
 
     /// Tells an agent's actor that a desktop is open, if this is the scope of an agent's token.
-    pub fn desktop_seen(&self, scope: &crate::security::access_scope::AccessScope) {
+    pub fn report_desktop_open(&self, scope: &crate::security::access_scope::AccessScope) {
         let tenant = tenant(&self.state.read());
         if let (
             crate::security::access_scope::AccessScope::Agent(agent, _),
@@ -318,12 +320,12 @@ impl NodeContext {
         state: SharedState,
         vault: Arc<Vault>,
         blobs: Arc<Blobs>,
-        gauges: Arc<dyn Gauges>,
-        conditions: Conditions,
+        gauges: Arc<dyn NodeFacade>,
+        conditions: NodeAlarms,
         certificates: Certificates,
     ) -> Arc<Self> {
         Arc::new(Self {
-            recent: Rolling(
+            recent: RollingStats(
                 gauges
                     .actors()
                     .map(|host| host.context.windows.clone())
@@ -345,47 +347,47 @@ impl NodeContext {
             continuous_backup: tokio::sync::watch::Sender::new(None),
             person_files: Arc::new(tokio::sync::Semaphore::new(limits::PERSON_FILES_MAX)),
             imports: tokio::sync::Semaphore::new(1),
-            readers: crate::operations::event_readers::Readers::default(),
+            readers: crate::operations::event_readers::EventSubscribers::default(),
             conversations: crate::conversation::Subscriptions::default(),
             broken: parking_lot::Mutex::default(),
             breaches: AtomicU64::new(0),
-            forbidden: crate::security::principal::Forbidden::default(),
-            allowance: crate::security::rate_limit::Allowance::default(),
+            forbidden: crate::security::principal::ForbiddenCounts::default(),
+            allowance: crate::security::rate_limit::TokenRateLimiter::default(),
             chat: crate::conversation::chat_limits::ChatLimits::default(),
             logins: crate::security::login::Logins::default(),
-            heard: crate::recording::playback_audit::Heard::default(),
-            notes: crate::desktop::notes::Notes::default(),
-            phone_files: PhoneFiles::default(),
-            page_phones: crate::desktop::softphone::PagePhones::default(),
+            heard: crate::recording::playback_audit::PlaybackAudit::default(),
+            notes: crate::desktop::notes::DraftDebouncer::default(),
+            phone_files: ProvisioningServer::default(),
+            page_phones: crate::desktop::softphone::SoftphonePorts::default(),
             open_alarms: crate::operations::open_alarms::OpenAlarms::default(),
-            newcomers: crate::operations::open_alarms::Newcomers::default(),
-            reached: crate::cluster::quorum::Reached::default(),
-            sign_of_life: crate::cluster::liveness::SignOfLife::default(),
-            boards: crate::acd::board_cache::Boards::default(),
-            questions: crate::desktop::faq_cache::Questions::default(),
+            newcomers: crate::operations::open_alarms::UnstartedNodes::default(),
+            reached: crate::cluster::quorum::LastQuorum::default(),
+            sign_of_life: crate::cluster::liveness::SignallingLiveness::default(),
+            boards: crate::acd::board_cache::BoardCache::default(),
+            questions: crate::desktop::faq_cache::FaqCache::default(),
         })
     }
 
     /// Why this node is not ready; empty when it is.
-    pub fn unready(&self) -> Vec<String> {
-        if let Some(why) = self.sign_of_life.missing() {
+    pub fn unready_reasons(&self) -> Vec<String> {
+        if let Some(why) = self.sign_of_life.describe_stall() {
             // The other checks may wait for the same lock as the calls.
             return vec![why];
         }
         if let Some(state) = self.cluster.unavailable() {
             return vec![state.to_string()];
         }
-        let figures = self.cluster.figures();
+        let figures = self.cluster.stats();
         let behind = figures.last_log.saturating_sub(figures.applied);
         let checks = [
             (self.ending.load(Ordering::Relaxed), "shutting down"),
-            (!self.reaches_majority(), "no quorum"),
+            (!self.has_quorum(), "no quorum"),
             (behind > limits::READY_LAG_MAX, "lagging behind the leader"),
             (!self.gauges.serves_sip(), "SIP is not ready yet"),
         ];
         let wrong = checks.into_iter().filter(|(wrong, _)| *wrong);
         let mut why: Vec<String> = wrong.map(|(_, why)| why.to_owned()).collect();
-        why.extend(crate::view::cluster::hosts::unable(
+        why.extend(crate::view::cluster::hosts::not_serving_reasons(
             &self.state.read(),
             NodeId(self.cluster.node()),
         ));
@@ -394,10 +396,10 @@ impl NodeContext {
 
     /// True if this node takes part in the cluster, but its machine cannot serve: it lacks disk space, or the rights
     /// or the network for its service addresses.
-    pub fn is_hindered(&self) -> bool {
+    pub fn has_host_problem(&self) -> bool {
         let own = NodeId(self.cluster.node());
-        self.reaches_majority()
-            && !crate::view::cluster::hosts::unable(&self.state.read(), own).is_empty()
+        self.has_quorum()
+            && !crate::view::cluster::hosts::not_serving_reasons(&self.state.read(), own).is_empty()
     }
 
     /// Cluster time, never behind the last applied entry.
@@ -420,11 +422,11 @@ impl NodeContext {
 
     /// An id above those of all stored rows.
     pub fn next_id(&self) -> u64 {
-        strowger_core::ids::mint(self.cluster.figures().applied + 1, 0)
+        strowger_core::ids::mint(self.cluster.stats().applied + 1, 0)
     }
 
     /// The audio files of the active sites and outage notices.
-    pub fn named_blobs(&self) -> BTreeSet<BlobId> {
+    pub fn referenced_blobs(&self) -> BTreeSet<BlobId> {
         self.state.read().needed_blobs()
     }
 }

@@ -2,15 +2,20 @@
 
 use axum::Json;
 
-use crate::error::Refused;
+use crate::error::ApiError;
 
 /// A JSON response, or an error.
-pub type One<T> = Result<Json<T>, Refused>;
+pub type JsonResult<T> = Result<Json<T>, ApiError>;
 
 /// The thing of this name in a list of its kind, where `key` says what each is called.
-pub fn one<T>(mut list: Vec<T>, kind: &str, name: &str, key: impl Fn(&T) -> &str) -> One<T> {
+pub fn find_by_name<T>(
+    mut list: Vec<T>,
+    kind: &str,
+    name: &str,
+    key: impl Fn(&T) -> &str,
+) -> JsonResult<T> {
     match list.iter().position(|one| key(one) == name) {
         Some(place) => Ok(Json(list.swap_remove(place))),
-        None => Err(Refused::unknown(kind, name, list.iter().map(&key))),
+        None => Err(ApiError::unknown_name(kind, name, list.iter().map(&key))),
     }
 }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::limits;
 
 /// Answers by what was asked. Those that were asked for last stay.
-pub struct Sharing<K, V> {
+pub struct ResponseCache<K, V> {
     slots: Mutex<Vec<(K, Arc<Slot<V>>)>>,
     /// The least time between two answers to the same question.
     rest: Duration,
@@ -28,7 +28,7 @@ struct Made<V> {
     index: u64,
 }
 
-impl<K: PartialEq, V: Clone> Sharing<K, V> {
+impl<K: PartialEq, V: Clone> ResponseCache<K, V> {
     /// No answers yet. Two to the same question are begun at least `rest` apart.
     pub fn new(rest: Duration) -> Self {
         Self {
@@ -92,7 +92,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn twenty_askers_share_an_answer_that_is_never_old() {
         let rest = Duration::from_millis(100);
-        let (sharing, state, made) = (Sharing::new(rest), AtomicU64::new(1), AtomicU64::new(0));
+        let (sharing, state, made) = (
+            ResponseCache::new(rest),
+            AtomicU64::new(1),
+            AtomicU64::new(0),
+        );
         let index = || state.load(Ordering::Relaxed);
         let ask = || async {
             let make = async {
@@ -113,7 +117,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn no_more_answers_are_kept_than_are_asked_for() {
-        let sharing = Sharing::new(Duration::ZERO);
+        let sharing = ResponseCache::new(Duration::ZERO);
         for key in 0..1_000 {
             let made = sharing.get(key, || 0, async { Ok::<_, Infallible>(key) });
             assert_eq!(made.await, Ok(key));

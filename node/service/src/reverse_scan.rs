@@ -10,13 +10,13 @@ const FIRST_SPAN: u64 = 1 << 24;
 /// Reads any table whose keys are ids. Rows can only be read forwards, so stretches are
 /// read beginning at the end: longer ones if few records are there, shorter ones if a page cannot
 /// hold them.
-pub struct Backward {
+pub struct ReverseScan {
     table: Table,
     before: u64,
     span: u64,
 }
 
-impl Backward {
+impl ReverseScan {
     /// The rows before this position.
     pub fn new(table: Table, before: u64) -> Self {
         Self {
@@ -27,7 +27,7 @@ impl Backward {
     }
 
     /// The next rows; an empty page is the end.
-    pub fn page(&mut self, rows: &dyn RowsRead) -> Vec<Row> {
+    pub fn next_page(&mut self, rows: &dyn RowsRead) -> Vec<Row> {
         while self.before > 0 {
             let from = self.before.saturating_sub(self.span);
             // The row at `from` itself belongs to this stretch as well.
@@ -55,8 +55,8 @@ impl Backward {
 
 /// The rows of a table whose keys are ids, from just below `before` downwards.
 pub fn newest_first(rows: &dyn RowsRead, table: Table, before: u64) -> impl Iterator<Item = Row> {
-    let mut pages = Backward::new(table, before);
-    std::iter::repeat_with(move || pages.page(rows))
+    let mut pages = ReverseScan::new(table, before);
+    std::iter::repeat_with(move || pages.next_page(rows))
         .take_while(|page| !page.is_empty())
         .flatten()
 }
@@ -92,10 +92,10 @@ mod tests {
             .iter()
             .map(|key| (key.to_be_bytes().to_vec(), Vec::new()));
         let kept = Kept(rows.collect());
-        let mut pages = Backward::new(Table::Cdr, u64::MAX);
+        let mut pages = ReverseScan::new(Table::Cdr, u64::MAX);
         let mut found = Vec::new();
         loop {
-            let page = pages.page(&kept);
+            let page = pages.next_page(&kept);
             assert!(page.len() <= limits::PAGE_MAX);
             if page.is_empty() {
                 break;

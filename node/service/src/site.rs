@@ -6,25 +6,25 @@ use jiff::tz::TimeZone;
 use strowger_core::ids::TenantId;
 use strowger_core::site::Site;
 use strowger_core::state::SiteRow;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
-use crate::error::Refused;
+use crate::error::ApiError;
 use crate::{NodeContext, tenant};
 
 impl NodeContext {
     /// The active site version.
-    pub fn site_row(&self) -> Result<Arc<SiteRow>, Refused> {
+    pub fn site_row(&self) -> Result<Arc<SiteRow>, ApiError> {
         let row = self.state.read().sites.values().next().cloned();
-        row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))
+        row.ok_or_else(|| ApiError::not_found("site configuration; apply a site file first"))
     }
 
     /// The active site.
-    pub fn site(&self) -> Result<Arc<Site>, Refused> {
+    pub fn site(&self) -> Result<Arc<Site>, ApiError> {
         Ok(Arc::clone(&self.site_row()?.site))
     }
 
     /// The active site, for a feature that needs feature level 2.
-    pub fn level_2_site(&self, feature: &str) -> Result<Arc<Site>, Refused> {
+    pub fn level_2_site(&self, feature: &str) -> Result<Arc<Site>, ApiError> {
         self.require_level(2, feature)?;
         self.site()
     }
@@ -37,7 +37,7 @@ impl NodeContext {
     /// The site's time zone; UTC without a site.
     pub fn zone(&self) -> TimeZone {
         let tenant = self.tenant();
-        strowger_statistics::zone_of(&self.state.read(), &tenant)
+        strowger_statistics::tenant_zone(&self.state.read(), &tenant)
     }
 
     /// True if a feature level is active.
@@ -46,14 +46,14 @@ impl NodeContext {
     }
 
     /// Refuses a feature whose level is not active.
-    pub fn require_level(&self, level: u32, feature: &str) -> Result<(), Refused> {
+    pub fn require_level(&self, level: u32, feature: &str) -> Result<(), ApiError> {
         let is_active = self.has_level(level).then_some(());
         is_active.ok_or_else(|| inactive_level(feature, level).into())
     }
 }
 
 /// The error for a feature whose level is not active.
-pub fn inactive_level(key: &str, level: u32) -> Fault {
+pub fn inactive_level(key: &str, level: u32) -> OperatorError {
     let what = format!("{key} requires feature level {level}, which is not active yet");
-    Fault::new(code::REFUSED, what, "upgrade all nodes first")
+    OperatorError::new(code::REFUSED, what, "upgrade all nodes first")
 }

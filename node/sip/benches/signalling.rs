@@ -96,7 +96,7 @@ fn call(from: &Side, to: SocketAddr) -> (Leg, Events) {
     let flow = Flow::udp(from.address, to);
     let spec = InviteSpec {
         token: token(),
-        target: Uri::of_address(Some("x"), to),
+        target: Uri::from_address(Some("x"), to),
         flow,
         route: Vec::new(),
         from: NameAddr::new(Uri::sip(Some("a"), "demo.invalid", None)),

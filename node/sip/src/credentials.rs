@@ -5,7 +5,7 @@
 //! that the nonce was stale, or the password counts as refused. There is no state here: the request
 //! that was refused carries the answers it was given.
 
-use crate::digest::{ClientChallenge, Fields, authorize};
+use crate::digest::{ClientChallenge, DigestParams, authorize};
 use crate::message::{HeaderName, Request, Response};
 
 /// User name and password of an account, and the realms that may ask for them.
@@ -31,7 +31,7 @@ impl Credentials {
     /// Adds our answers to a request that was challenged. False when there is nothing new to
     /// answer: then the refusal is final.
     #[must_use]
-    pub fn answer(&self, request: &mut Request, response: &Response) -> bool {
+    pub fn answer_challenge(&self, request: &mut Request, response: &Response) -> bool {
         let Some((challenges, answers)) = headers_of(response.status) else {
             return false;
         };
@@ -87,7 +87,10 @@ fn headers_of(status: u16) -> Option<(HeaderName, HeaderName)> {
 /// True unless the request was refused with an answer to this realm already. If only the nonce of
 /// that answer was too old, the server says so and names another.
 fn is_new(request: &Request, answers: &HeaderName, challenge: &ClientChallenge) -> bool {
-    let given = request.headers.get_all(answers).filter_map(Fields::parse);
+    let given = request
+        .headers
+        .get_all(answers)
+        .filter_map(DigestParams::parse);
     let mut given = given.filter(|fields| is_of(fields, &challenge.realm));
     given.next().is_none_or(|fields| {
         let is_same = fields.value("nonce").as_deref() == Some(challenge.nonce.as_str());
@@ -95,13 +98,14 @@ fn is_new(request: &Request, answers: &HeaderName, challenge: &ClientChallenge) 
     })
 }
 
-fn is_of(fields: &Fields<'_>, realm: &str) -> bool {
+fn is_of(fields: &DigestParams<'_>, realm: &str) -> bool {
     fields.value("realm").as_deref() == Some(realm)
 }
 
 /// Puts an answer into a request, instead of an earlier one for the same realm.
 fn replace(request: &mut Request, answers: &HeaderName, realm: &str, value: String) {
-    let is_other = |value: &&str| Fields::parse(value).is_none_or(|fields| !is_of(&fields, realm));
+    let is_other =
+        |value: &&str| DigestParams::parse(value).is_none_or(|fields| !is_of(&fields, realm));
     let others = request.headers.get_all(answers).filter(is_other);
     let others: Vec<String> = others.map(str::to_owned).collect();
     request.headers.remove(answers);
@@ -151,7 +155,11 @@ mod tests {
             let challenge = format!("realm=\"{asked}\", nonce=\"n\"");
             let response = refused(&request, 401, &[&challenge]);
             let own = credentials(realms);
-            assert_eq!(own.answer(&mut request, &response), answered, "{asked}");
+            assert_eq!(
+                own.answer_challenge(&mut request, &response),
+                answered,
+                "{asked}"
+            );
             let given = request.headers.get(&HeaderName::Authorization);
             assert_eq!(given.is_some(), answered, "{asked}");
         }
@@ -169,7 +177,7 @@ mod tests {
             ("realm=\"r\", nonce=\"3\", stale=TRUE", true),
         ] {
             let response = refused(&request, 401, &[challenge]);
-            let done = own.answer(&mut request, &response);
+            let done = own.answer_challenge(&mut request, &response);
             assert_eq!(done, answered, "{challenge}");
         }
         let given: Vec<&str> = request.headers.list(&HeaderName::Authorization);
@@ -181,14 +189,14 @@ mod tests {
         let own = credentials(&[]);
         let mut request = register();
         let proxy = refused(&request, 407, &["realm=\"proxy\", nonce=\"1\""]);
-        assert!(own.answer(&mut request, &proxy));
+        assert!(own.answer_challenge(&mut request, &proxy));
         let both = [
             "realm=\"home\", nonce=\"2\", algorithm=SHA-512-256",
             "realm=\"home\", nonce=\"2\", algorithm=MD5",
         ];
         let home = refused(&request, 401, &both);
         assert_eq!(realm_of(&home).as_deref(), Some("home"));
-        assert!(own.answer(&mut request, &home));
+        assert!(own.answer_challenge(&mut request, &home));
         let count = |name| request.headers.get_all(&name).count();
         assert_eq!(count(HeaderName::ProxyAuthorization), 1);
         assert_eq!(count(HeaderName::Authorization), 1);

@@ -7,10 +7,10 @@
 
 use crate::limits;
 use crate::message::{
-    HeaderName, Headers, Method, NameAddr, Request, Response, Scheme, Uri, host_of, new_request,
-    split_list,
+    HeaderName, Headers, Method, NameAddr, Request, Response, Scheme, Uri, format_host,
+    new_request, split_list,
 };
-use crate::registrar::listens_at;
+use crate::registrar::listen_address;
 use crate::token::LegToken;
 use crate::transport::{Flow, Protocol};
 use serde::{Deserialize, Serialize};
@@ -106,7 +106,7 @@ pub struct Dialog {
 
 /// Position of an in-dialog request in the sequence (RFC 3261 §12.2.2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Order {
+pub enum CSeqOrder {
     /// A new number; it is now the last one.
     Next,
     /// At or below the last number: answer 500.
@@ -116,7 +116,7 @@ pub enum Order {
 impl Dialog {
     /// The dialog an INVITE of a peer begins.
     #[must_use]
-    pub fn of_invite(request: &Request, token: LegToken, local_tag: String, flow: Flow) -> Self {
+    pub fn from_invite(request: &Request, token: LegToken, local_tag: String, flow: Flow) -> Self {
         let headers = &request.headers;
         let unknown = || NameAddr::new(Uri::sip(None, "anonymous.invalid", None));
         let mut local = headers.to().unwrap_or_else(unknown);
@@ -127,7 +127,7 @@ impl Dialog {
         let remote_target = headers.contact_uri().unwrap_or_else(|| remote.uri.clone());
         let mut flow = flow;
         if flow.protocol == Protocol::Udp
-            && let Some(listens) = listens_at(request, flow.remote, &remote_target)
+            && let Some(listens) = listen_address(request, flow.remote, &remote_target)
         {
             flow.remote = listens;
         }
@@ -179,8 +179,8 @@ impl Dialog {
     }
 
     /// Checks the sequence number of an in-dialog request and remembers it.
-    pub fn order(&mut self, number: u32) -> Order {
-        order(&mut self.remote_cseq, number)
+    pub fn check_cseq(&mut self, number: u32) -> CSeqOrder {
+        advance_cseq(&mut self.remote_cseq, number)
     }
 
     /// Refreshes the target from the Contact of a re-INVITE or UPDATE, or of its 2xx.
@@ -202,11 +202,11 @@ impl Dialog {
     /// The ACK for the 2xx to our last INVITE.
     #[must_use]
     pub fn ack(&self) -> Request {
-        self.ack_of(self.invite_cseq)
+        self.ack_for(self.invite_cseq)
     }
 
     /// The ACK for the 2xx to an INVITE of this number.
-    pub(crate) fn ack_of(&self, number: u32) -> Request {
+    pub(crate) fn ack_for(&self, number: u32) -> Request {
         self.build(Method::Ack, number)
     }
 
@@ -214,7 +214,7 @@ impl Dialog {
     /// connection ended with its owner, so the peer is reached at its Contact, or at the first
     /// proxy on the way to it.
     #[must_use]
-    pub fn imported(mut self, epoch: u32) -> Self {
+    pub fn into_resumed(mut self, epoch: u32) -> Self {
         let least = (epoch % EPOCHS) * EPOCH_CSEQ_STEP;
         self.local_cseq = least.max(self.local_cseq.saturating_add(IMPORT_CSEQ_JUMP));
         self.flow.connection = None;
@@ -295,7 +295,7 @@ impl Dialog {
 /// The Contact value that names our address of a flow. A far end that is addressed by `sips` wants that from
 /// us too (RFC 3261 §12.1.1), which we can promise only where the flow is secure.
 pub(crate) fn contact_of(flow: &Flow, theirs: &Scheme) -> String {
-    let host = host_of(flow.local.ip());
+    let host = format_host(flow.local.ip());
     let port = flow.local.port();
     let is_sips = *theirs == Scheme::Sips && flow.protocol.is_secure();
     let scheme = if is_sips { "sips" } else { "sip" };
@@ -308,12 +308,12 @@ pub(crate) fn contact_of(flow: &Flow, theirs: &Scheme) -> String {
 }
 
 /// Compares a sequence number with the last one, which it becomes if it is higher.
-pub(crate) fn order(last: &mut Option<u32>, number: u32) -> Order {
+pub(crate) fn advance_cseq(last: &mut Option<u32>, number: u32) -> CSeqOrder {
     if last.is_some_and(|last| number <= last) {
-        return Order::Old;
+        return CSeqOrder::Old;
     }
     *last = Some(number);
-    Order::Next
+    CSeqOrder::Next
 }
 
 fn says_what_it_takes(headers: &Headers) -> bool {

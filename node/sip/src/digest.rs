@@ -8,7 +8,7 @@
 //! is decided in [`crate::credentials`].
 //!
 //! The `uri` of an answer is hashed as given. It must name the same resource as the Request-URI
-//! (RFC 7616 §3.4.6), in any form that phones write it: [`Answer::is_for`].
+//! (RFC 7616 §3.4.6), in any form that phones write it: [`DigestResponse::matches_uri`].
 
 use crate::limits;
 use crate::message::text::{split_once, trim};
@@ -119,7 +119,7 @@ impl Challenge {
     /// The values of the WWW-Authenticate (or Proxy-Authenticate) headers of one response to
     /// `source`.
     #[must_use]
-    pub fn values(
+    pub fn header_values(
         &self,
         verifier: &Verifier,
         source: IpAddr,
@@ -147,7 +147,7 @@ impl Challenge {
 
 /// An Authorization value as sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answer {
+pub struct DigestResponse {
     /// User name that the sender claims.
     pub user: String,
     /// Realm.
@@ -164,7 +164,7 @@ pub struct Answer {
 
 /// The verdict on an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub enum DigestVerdict {
     /// The sender knows the secret.
     Good,
     /// The answer cannot be judged: the nonce is too old, was used before, or was not made here
@@ -175,12 +175,12 @@ pub enum Verdict {
     Bad,
 }
 
-impl Answer {
+impl DigestResponse {
     /// Reads an Authorization or Proxy-Authorization value; `None` for other schemes and for
     /// values that lack a part.
     #[must_use]
     pub fn parse(value: &str) -> Option<Self> {
-        let fields = Fields::parse(value)?;
+        let fields = DigestParams::parse(value)?;
         let algorithm = match fields.value("algorithm") {
             Some(name) => Algorithm::from_name(&name)?,
             None => Algorithm::Md5,
@@ -208,7 +208,7 @@ impl Answer {
     /// because testers such as SIPp write only the server. Another user, another host or a URI
     /// that is no SIP URI does not match.
     #[must_use]
-    pub fn is_for(&self, target: &Uri, is_ours: impl Fn(&str) -> bool) -> bool {
+    pub fn matches_uri(&self, target: &Uri, is_ours: impl Fn(&str) -> bool) -> bool {
         let Some(uri) = Uri::parse(&self.uri).filter(Uri::is_sip) else {
             // `tel:` has no host, so compare the text.
             return self.uri == target.to_string();
@@ -222,7 +222,7 @@ impl Answer {
 
     /// The first Digest answer for this realm among a request's Authorization headers.
     #[must_use]
-    pub fn of_request(request: &crate::message::Request, realm: &str) -> Option<Self> {
+    pub fn from_request(request: &crate::message::Request, realm: &str) -> Option<Self> {
         request
             .headers
             .get_all(&HeaderName::Authorization)
@@ -301,41 +301,41 @@ impl Verifier {
     #[must_use]
     pub fn verify(
         &self,
-        answer: &Answer,
+        answer: &DigestResponse,
         source: IpAddr,
         method: &str,
         ha1: &str,
         now: SystemTime,
-    ) -> Verdict {
+    ) -> DigestVerdict {
         let Some(stamp) = self.stamp_of(answer, source) else {
-            return Verdict::Stale;
+            return DigestVerdict::Stale;
         };
         let expected = response_hash(answer, method, ha1);
         let given = answer.response.to_ascii_lowercase();
         if !expected.is(&given) {
-            return Verdict::Bad;
+            return DigestVerdict::Bad;
         }
         let now_s = seconds(now);
         if stamp.is_old(now_s) {
-            return Verdict::Stale;
+            return DigestVerdict::Stale;
         }
         let count = match &answer.qop {
             Some(_) => match u32::from_str_radix(&answer.nc, 16) {
                 Ok(count) => Count::Of(count),
-                Err(_) => return Verdict::Stale,
+                Err(_) => return DigestVerdict::Stale,
             },
             None => Count::Only,
         };
         if self.used.lock().take(stamp, count, now_s) {
-            Verdict::Good
+            DigestVerdict::Good
         } else {
-            Verdict::Stale
+            DigestVerdict::Stale
         }
     }
 
     /// Reads the identity of the answer's nonce; `None` when the nonce was not made here for this
     /// source.
-    fn stamp_of(&self, answer: &Answer, source: IpAddr) -> Option<Stamp> {
+    fn stamp_of(&self, answer: &DigestResponse, source: IpAddr) -> Option<Stamp> {
         let (signed, mac) = answer.nonce.rsplit_once('-')?;
         let ours = self.mac(signed, &answer.realm, source).is(mac);
         let (made, chance) = signed.split_once('-')?;
@@ -408,7 +408,7 @@ impl Used {
     }
 }
 
-fn response_hash(answer: &Answer, method: &str, ha1: &str) -> Hex {
+fn response_hash(answer: &DigestResponse, method: &str, ha1: &str) -> Hex {
     let algorithm = answer.algorithm;
     let ha2 = algorithm.hash(&[method, &answer.uri]);
     let nonce = &answer.nonce;
@@ -445,7 +445,7 @@ impl ClientChallenge {
     /// Reads a WWW-Authenticate or Proxy-Authenticate value; `None` when it cannot be answered.
     #[must_use]
     pub fn parse(value: &str) -> Option<Self> {
-        let fields = Fields::parse(value)?;
+        let fields = DigestParams::parse(value)?;
         let algorithm = match fields.value("algorithm") {
             Some(name) => Algorithm::from_name(&name)?,
             None => Algorithm::Md5,
@@ -480,7 +480,7 @@ pub fn authorize(
     uri: &str,
 ) -> String {
     let algorithm = challenge.algorithm;
-    let mut answer = Answer {
+    let mut answer = DigestResponse {
         user: user.to_owned(),
         realm: challenge.realm.clone(),
         algorithm,
@@ -520,11 +520,11 @@ fn quotable(text: &str) -> String {
 }
 
 /// The `name=value` pairs of a Digest header.
-pub(crate) struct Fields<'a> {
+pub(crate) struct DigestParams<'a> {
     pairs: Vec<(&'a str, &'a str)>,
 }
 
-impl<'a> Fields<'a> {
+impl<'a> DigestParams<'a> {
     pub(crate) fn parse(value: &'a str) -> Option<Self> {
         let value = value.trim();
         let (scheme, rest) = value.split_once(char::is_whitespace)?;

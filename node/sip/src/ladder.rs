@@ -30,7 +30,8 @@ const KEYS: [&str; 4] = ["a=crypto:", "a=key-mgmt:", "a=ice-pwd:", "k="];
 
 /// A SIP message as it went over the wire, without its secrets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Carried {
+#[serde(rename = "Carried")]
+pub struct TracedMessage {
     /// When, by the clock of this machine: microseconds since 1970.
     pub at_us: u64,
     /// Transport protocol.
@@ -83,7 +84,7 @@ impl Ladder {
     }
 
     /// True if messages are kept at all.
-    pub(crate) fn is_on(&self) -> bool {
+    pub(crate) fn is_enabled(&self) -> bool {
         self.size_max > 0
     }
 
@@ -92,7 +93,7 @@ impl Ladder {
         self.kept.lock().size
     }
 
-    pub(crate) fn keep(&self, flow: &Flow, call_id: &str, bytes: Bytes, is_sent: bool) {
+    pub(crate) fn record(&self, flow: &Flow, call_id: &str, bytes: Bytes, is_sent: bool) {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
         let entry = Entry {
             at_us: now.map_or(0, |since| {
@@ -115,7 +116,7 @@ impl Ladder {
     }
 
     /// Drops every thread with a message of which `is_written` is true.
-    pub(crate) fn forget(&self, is_written: impl Fn(&str) -> bool) {
+    pub(crate) fn erase_matching(&self, is_written: impl Fn(&str) -> bool) {
         // Signalling waits while the messages are locked, and there are many of them.
         let all: Vec<(u64, Bytes)> = {
             let kept = self.kept.lock();
@@ -139,7 +140,7 @@ impl Ladder {
     }
 
     /// The messages of these threads, oldest first, as many as fit into one answer.
-    pub(crate) fn carried(&self, threads: &[String]) -> Vec<Carried> {
+    pub(crate) fn traced_messages(&self, threads: &[String]) -> Vec<TracedMessage> {
         let wanted = threads.iter().take(limits::LADDER_THREADS_MAX);
         let mut wanted: Vec<u64> = wanted
             .map(|one| self.hasher.hash_one(thread(one)))
@@ -160,13 +161,13 @@ impl Ladder {
             }
         }
         let found = found.into_iter();
-        let found = found.map(|(at_us, flow, is_sent, bytes)| Carried {
+        let found = found.map(|(at_us, flow, is_sent, bytes)| TracedMessage {
             at_us,
             protocol: flow.protocol,
             local: flow.local,
             remote: flow.remote,
             is_sent,
-            text: without_secrets(&String::from_utf8_lossy(&bytes)),
+            text: redact_secrets(&String::from_utf8_lossy(&bytes)),
         });
         found.collect()
     }
@@ -174,7 +175,7 @@ impl Ladder {
 
 /// The thread of a leg that we began: its Call-ID begins with this, whichever node owns it.
 #[must_use]
-pub fn thread_of(index: u64, n: u32) -> String {
+pub fn leg_thread(index: u64, n: u32) -> String {
     format!("c{index:x}-{n:x}")
 }
 
@@ -189,7 +190,7 @@ fn thread(call_id: &str) -> &str {
 }
 
 /// Call-ID, To and method of a message of ours: we write the names of headers in full.
-pub(crate) fn heads(bytes: &[u8]) -> Option<(&str, &str, &str)> {
+pub(crate) fn scan_headers(bytes: &[u8]) -> Option<(&str, &str, &str)> {
     let (mut call_id, mut to, mut method) = (None, None, None);
     let mut start = 0;
     for end in memchr::memchr_iter(b'\n', bytes) {
@@ -211,7 +212,7 @@ pub(crate) fn heads(bytes: &[u8]) -> Option<(&str, &str, &str)> {
 }
 
 /// The text of a message without passwords, keys and digits that were pressed.
-pub(crate) fn without_secrets(text: &str) -> String {
+pub(crate) fn redact_secrets(text: &str) -> String {
     // Empty lines may come before a message (RFC 3261 §7.5).
     let text = text.trim_ascii_start();
     let repaired =
@@ -252,9 +253,9 @@ mod tests {
 
     impl Ladder {
         fn sent(&self, flow: &Flow, bytes: &Bytes) {
-            self.keep(
+            self.record(
                 flow,
-                heads(bytes).expect("a message").0,
+                scan_headers(bytes).expect("a message").0,
                 bytes.clone(),
                 true,
             );
@@ -278,12 +279,12 @@ mod tests {
             ladder.sent(&flow(), &message("BYE sip:a SIP/2.0", call_id, "BYE"));
         }
         let answer = message("SIP/2.0 200 OK", "theirs@192.0.2.20", "INVITE");
-        ladder.keep(&flow(), "theirs@192.0.2.20", answer, false);
-        assert_eq!(ladder.carried(&[thread_of(0x1f, 2)]).len(), 2);
-        let theirs = ladder.carried(&["theirs@192.0.2.20".to_owned()]);
+        ladder.record(&flow(), "theirs@192.0.2.20", answer, false);
+        assert_eq!(ladder.traced_messages(&[leg_thread(0x1f, 2)]).len(), 2);
+        let theirs = ladder.traced_messages(&["theirs@192.0.2.20".to_owned()]);
         assert_eq!(theirs.len(), 1);
         assert!(!theirs[0].is_sent && theirs[0].text.starts_with("SIP/2.0 200"));
-        assert!(ladder.carried(&["x".to_owned()]).is_empty());
+        assert!(ladder.traced_messages(&["x".to_owned()]).is_empty());
     }
 
     #[test]
@@ -298,11 +299,11 @@ mod tests {
         let counted: usize = kept.entries.iter().map(Entry::size).sum();
         assert_eq!(counted, kept.size);
         drop(kept);
-        assert!(ladder.carried(&["call 0".to_owned()]).is_empty());
-        assert_eq!(ladder.carried(&["call 999".to_owned()]).len(), 1);
+        assert!(ladder.traced_messages(&["call 0".to_owned()]).is_empty());
+        assert_eq!(ladder.traced_messages(&["call 999".to_owned()]).len(), 1);
         let off = Ladder::new(0);
         off.sent(&flow(), &message("BYE sip:a SIP/2.0", "x", "BYE"));
-        assert!(off.carried(&["x".to_owned()]).is_empty());
+        assert!(off.traced_messages(&["x".to_owned()]).is_empty());
     }
 
     #[test]
@@ -315,9 +316,9 @@ mod tests {
         ] {
             ladder.sent(&flow(), &message(first, call_id, method));
         }
-        ladder.forget(|text| text.contains("13800138000"));
-        assert!(ladder.carried(&["one".to_owned()]).is_empty());
-        assert_eq!(ladder.carried(&["two".to_owned()]).len(), 1);
+        ladder.erase_matching(|text| text.contains("13800138000"));
+        assert!(ladder.traced_messages(&["one".to_owned()]).is_empty());
+        assert_eq!(ladder.traced_messages(&["two".to_owned()]).len(), 1);
         let kept = ladder.kept.lock();
         let counted: usize = kept.entries.iter().map(Entry::size).sum();
         assert_eq!(counted, kept.size);
@@ -328,14 +329,14 @@ mod tests {
         let text = "INVITE sip:a SIP/2.0\r\nAuthorization: Digest username=\"a\",\r\n \
                     response=\"geheim\"\r\nCall-ID: x\r\n\r\nv=0\r\na=crypto:1 geheim\r\na=sendrecv\r\n\
                     m=audio 9 RTP/AVP 0\nk=clear:geheim\n";
-        let shown = without_secrets(text);
+        let shown = redact_secrets(text);
         assert!(!shown.contains("geheim"), "{shown}");
         for line in ["authorization: …", "call-id: x", "a=crypto:…", "a=sendrecv"] {
             assert!(shown.to_lowercase().contains(line), "{line}: {shown}");
         }
         for before in ["", "\r\n\r\n"] {
             let info = "INFO sip:a SIP/2.0\r\nCall-ID: x\r\n\r\nSignal=7\r\n";
-            let digits = without_secrets(&format!("{before}{info}"));
+            let digits = redact_secrets(&format!("{before}{info}"));
             assert!(!digits.contains('7'), "{digits}");
         }
     }

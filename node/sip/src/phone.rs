@@ -158,7 +158,7 @@ impl Phone {
         let credentials = self.credentials();
         let response = self
             .endpoint
-            .request_as(request, self.flow, Some(&credentials))
+            .request_with_auth(request, self.flow, Some(&credentials))
             .await?;
         if !response.is_success() {
             return Err(PhoneError::Refused {
@@ -184,7 +184,7 @@ impl Phone {
         let registrar = Uri::sip(None, &self.config.domain, None);
         let mut request = new_request(Method::Register, registrar);
         let me = self.address_of_record().to_string();
-        let mut contact = Uri::of_address(Some(&self.config.user), self.flow.local);
+        let mut contact = Uri::from_address(Some(&self.config.user), self.flow.local);
         if self.flow.protocol == Protocol::Tcp {
             contact = contact.with_param("transport", Some("tcp"));
         }

@@ -1,7 +1,7 @@
 //! Keeps an address of ours registered at a carrier (RFC 3261 §10.2).
 //!
 //! A machine without sockets: [`Registrant::due`] says when it has something to do,
-//! [`Registrant::request`] gives the REGISTER to send, and [`Registrant::answered`] takes in the
+//! [`Registrant::next_request`] gives the REGISTER to send, and [`Registrant::on_response`] takes in the
 //! response, or that there was none. It answers challenges, asks for longer when the registrar
 //! wants that, refreshes in the middle of the lifetime, and tries again after growing pauses.
 //!
@@ -119,7 +119,7 @@ impl Registrant {
         &self.state
     }
 
-    /// When to call [`Registrant::request`] next. `None` once our contact is removed.
+    /// When to call [`Registrant::next_request`] next. `None` once our contact is removed.
     #[must_use]
     pub fn due(&self) -> Option<Instant> {
         if self.step == Step::Gone {
@@ -129,7 +129,7 @@ impl Registrant {
     }
 
     /// Ends the registration: the next REGISTER removes our contact.
-    pub fn leave(&mut self, now: Instant) {
+    pub fn unregister(&mut self, now: Instant) {
         self.step = Step::Leave;
         self.next = now;
         self.again = None;
@@ -138,7 +138,7 @@ impl Registrant {
 
     /// The connection to the registrar has closed: registers again (RFC 5626 §4.5). Backs off if the registrar keeps
     /// closing it.
-    pub fn flow_lost(&mut self, now: Instant) {
+    pub fn on_flow_lost(&mut self, now: Instant) {
         // A failing registration keeps its backoff, since carriers lock accounts.
         if matches!(self.step, Step::Leave | Step::Gone) || self.state.is_failing {
             return;
@@ -158,7 +158,7 @@ impl Registrant {
 
     /// The registrar reaches us at this address from now on. The next REGISTER names it, and the one
     /// before is removed like those of earlier nodes. Nothing changes while the registration ends.
-    pub fn reach_at(&mut self, contact: Uri) {
+    pub fn set_contact(&mut self, contact: Uri) {
         let stays = matches!(self.step, Step::Register | Step::Tidy(..));
         if stays && self.account.contact != contact {
             self.account.contact = contact;
@@ -167,8 +167,8 @@ impl Registrant {
     }
 
     /// The REGISTER that is due, with this number; `None` when it is not due yet. One request is
-    /// under way at a time: [`Registrant::answered`] must follow.
-    pub fn request(&mut self, now: Instant, number: u32) -> Option<Request> {
+    /// under way at a time: [`Registrant::on_response`] must follow.
+    pub fn next_request(&mut self, now: Instant, number: u32) -> Option<Request> {
         if self.until.is_some_and(|until| until <= now) {
             self.until = None;
             self.state.is_registered = false;
@@ -184,15 +184,15 @@ impl Registrant {
     }
 
     /// The last request got no response, and the registrar has an address that was not tried: the
-    /// next request is due at once. Replaces [`Registrant::answered`].
-    pub fn elsewhere(&mut self) {
+    /// next request is due at once. Replaces [`Registrant::on_response`].
+    pub fn fail_over(&mut self) {
         self.sent = None;
         self.challenges = 0;
     }
 
     /// Takes in the final response to the last request, or in words why there is none. `chance`, from
     /// 0 to 1, spreads the pauses of many exchanges.
-    pub fn answered(&mut self, now: Instant, chance: f64, response: Result<&Response, &str>) {
+    pub fn on_response(&mut self, now: Instant, chance: f64, response: Result<&Response, &str>) {
         let Some(request) = self.sent.take() else {
             return;
         };
@@ -336,7 +336,12 @@ impl Registrant {
             self.state.realm = Some(realm.clone());
         }
         let may_try = self.challenges < limits::CHALLENGES_MAX;
-        if may_try && self.account.credentials.answer(&mut request, response) {
+        if may_try
+            && self
+                .account
+                .credentials
+                .answer_challenge(&mut request, response)
+        {
             self.challenges += 1;
             self.again = Some(request);
             self.next = now;

@@ -28,7 +28,7 @@ pub struct ContactBinding {
 
 /// The request of a REGISTER.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Registration {
+pub enum RegisterRequest {
     /// No Contact: the phone only asks for the list of bindings.
     Query,
     /// `*`: remove everything.
@@ -92,9 +92,11 @@ impl RegisterError {
 
     /// Adds the header that the answer must have (Min-Expires).
     #[must_use]
-    pub fn complete(self, response: Response) -> Response {
+    pub fn add_headers(self, response: Response) -> Response {
         match self {
-            Self::TooBrief(min_s) => response.with(HeaderName::MinExpires, min_s.to_string()),
+            Self::TooBrief(min_s) => {
+                response.with_header(HeaderName::MinExpires, min_s.to_string())
+            }
             Self::Wildcard | Self::Contact | Self::Path => response,
         }
     }
@@ -107,10 +109,10 @@ impl RegisterError {
 pub fn parse_register(
     request: &Request,
     bounds: ExpiryBounds,
-) -> Result<Registration, RegisterError> {
+) -> Result<RegisterRequest, RegisterError> {
     let contacts = request.headers.list(&HeaderName::Contact);
     if contacts.is_empty() {
-        return Ok(Registration::Query);
+        return Ok(RegisterRequest::Query);
     }
     if contacts.len() > limits::CONTACTS_MAX {
         return Err(RegisterError::Contact);
@@ -118,7 +120,7 @@ pub fn parse_register(
     if contacts.contains(&"*") {
         let alone = contacts.len() == 1 && request.headers.expires() == Some(0);
         return if alone {
-            Ok(Registration::RemoveAll)
+            Ok(RegisterRequest::RemoveAll)
         } else {
             Err(RegisterError::Wildcard)
         };
@@ -127,7 +129,7 @@ pub fn parse_register(
         .into_iter()
         .map(|contact| binding(contact, request.headers.expires(), bounds))
         .collect::<Result<_, _>>()
-        .map(Registration::Update)
+        .map(RegisterRequest::Update)
 }
 
 /// The proxies that the REGISTER passed and that want to be on the path to the phone, the nearest
@@ -156,7 +158,7 @@ pub fn parse_path(request: &Request) -> Result<Vec<String>, RegisterError> {
 /// A phone that asks for responses at its source port (`rport`) also listens there. If the
 /// Contact names another host than the request came from, the phone is behind a NAT.
 #[must_use]
-pub fn listens_at(request: &Request, source: SocketAddr, contact: &Uri) -> Option<SocketAddr> {
+pub fn listen_address(request: &Request, source: SocketAddr, contact: &Uri) -> Option<SocketAddr> {
     let contact = contact.socket_address()?;
     let is_there = contact.ip().to_canonical() == source.ip().to_canonical();
     (is_there && contact != source && !request.headers.via_ref()?.has_rport()).then_some(contact)
@@ -165,8 +167,8 @@ pub fn listens_at(request: &Request, source: SocketAddr, contact: &Uri) -> Optio
 /// True for the REGISTER of a phone that checks its connection when it is asked to (RFC 5626 §6). One that registers
 /// over a second connection is not asked there: it would ring over both.
 #[must_use]
-pub fn checks_connection(request: &Request, wanted: &Registration) -> bool {
-    let Registration::Update(contacts) = wanted else {
+pub fn supports_keepalive(request: &Request, wanted: &RegisterRequest) -> bool {
+    let RegisterRequest::Update(contacts) = wanted else {
         return false;
     };
     let headers = &request.headers;
@@ -183,8 +185,8 @@ pub fn checks_connection(request: &Request, wanted: &Registration) -> bool {
 #[must_use]
 pub fn with_flow_timer(response: Response) -> Response {
     response
-        .with(HeaderName::Require, "outbound")
-        .with(HeaderName::FlowTimer, limits::FLOW_TIMER_S.to_string())
+        .with_header(HeaderName::Require, "outbound")
+        .with_header(HeaderName::FlowTimer, limits::FLOW_TIMER_S.to_string())
 }
 
 fn binding(
@@ -220,7 +222,7 @@ const REDIRECTIONS_MAX: usize = 8;
 
 /// The addresses named by a redirection, best first; none for any other response.
 #[must_use]
-pub fn redirections(response: &Response) -> Vec<Uri> {
+pub fn redirect_targets(response: &Response) -> Vec<Uri> {
     if !(300..400).contains(&response.status) {
         return Vec::new();
     }
@@ -301,7 +303,7 @@ mod tests {
             "Contact: <sip:1001@10.0.0.1:5070>;expires=120;q=0.5;+sip.instance=\"<urn:uuid:1>\";\
              reg-id=2, <sip:1001@10.0.0.2>\r\nExpires: 7200\r\n",
         );
-        let Ok(Registration::Update(list)) = parse_register(&request, BOUNDS) else {
+        let Ok(RegisterRequest::Update(list)) = parse_register(&request, BOUNDS) else {
             panic!("an update");
         };
         assert_eq!(list.len(), 2);
@@ -343,7 +345,7 @@ mod tests {
         ] {
             let request = register(&headers);
             let wanted = parse_register(&request, BOUNDS).expect("valid");
-            assert_eq!(checks_connection(&request, &wanted), is_asked, "{headers}");
+            assert_eq!(supports_keepalive(&request, &wanted), is_asked, "{headers}");
         }
         let response = with_flow_timer(response_to(&register(""), 200, "", None));
         let text = String::from_utf8(response.to_bytes().to_vec()).expect("text");
@@ -374,7 +376,7 @@ mod tests {
             request.headers.set(HeaderName::Via, via);
             let contact = Uri::parse(contact).expect("valid");
             let source = "10.0.0.1:40000".parse().expect("valid");
-            listens_at(&request, source, &contact).map(|address| address.to_string())
+            listen_address(&request, source, &contact).map(|address| address.to_string())
         };
         let plain = "SIP/2.0/UDP 10.0.0.1:5060;branch=z9hG4bKx";
         let symmetric = "SIP/2.0/UDP 10.0.0.1:5060;rport;branch=z9hG4bKx";
@@ -394,7 +396,7 @@ mod tests {
             for contact in contacts {
                 response.headers.push(HeaderName::Contact, *contact);
             }
-            let places = redirections(&response).into_iter();
+            let places = redirect_targets(&response).into_iter();
             places.filter_map(|uri| uri.user_text()).collect::<Vec<_>>()
         };
         assert_eq!(places(302, &["<sip:1003@a;user=phone>"]), ["1003"]);
@@ -415,14 +417,14 @@ mod tests {
     #[test]
     fn the_wildcard_stands_alone_and_expires_now() {
         let all = register("Contact: *\r\nExpires: 0\r\n");
-        assert_eq!(parse_register(&all, BOUNDS), Ok(Registration::RemoveAll));
+        assert_eq!(parse_register(&all, BOUNDS), Ok(RegisterRequest::RemoveAll));
         for wrong in ["Contact: *\r\n", "Contact: *, <sip:a@b>\r\nExpires: 0\r\n"] {
             let wrong = register(wrong);
             assert_eq!(parse_register(&wrong, BOUNDS), Err(RegisterError::Wildcard));
         }
         assert_eq!(
             parse_register(&register(""), BOUNDS),
-            Ok(Registration::Query)
+            Ok(RegisterRequest::Query)
         );
     }
 
@@ -431,12 +433,12 @@ mod tests {
         let brief = register("Contact: <sip:a@b>;expires=5\r\n");
         let error = parse_register(&brief, BOUNDS).expect_err("too brief");
         assert_eq!(error, RegisterError::TooBrief(60));
-        let response = error.complete(response_to(&brief, error.status(), "", None));
+        let response = error.add_headers(response_to(&brief, error.status(), "", None));
         assert_eq!(response.headers.get(&HeaderName::MinExpires), Some("60"));
         let gone = register("Contact: <sip:a@b>;expires=0\r\n");
         assert!(matches!(
             parse_register(&gone, BOUNDS),
-            Ok(Registration::Update(_))
+            Ok(RegisterRequest::Update(_))
         ));
     }
 }

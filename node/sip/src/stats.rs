@@ -9,11 +9,11 @@ macro_rules! causes {
         /// The reason why a message or connection was dropped.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         #[non_exhaustive]
-        pub enum Drop {
+        pub enum DropReason {
             $(#[doc = $why] $variant,)*
         }
 
-        impl Drop {
+        impl DropReason {
             /// Every cause.
             pub const ALL: &'static [Self] = &[$(Self::$variant),*];
 
@@ -52,19 +52,19 @@ causes! {
 pub struct Stats {
     received: AtomicU64,
     sent: AtomicU64,
-    dropped: [AtomicU64; Drop::ALL.len()],
+    dropped: [AtomicU64; DropReason::ALL.len()],
 }
 
 impl Stats {
-    pub(crate) fn received(&self) {
+    pub(crate) fn count_received(&self) {
         self.received.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(crate) fn sent(&self) {
+    pub(crate) fn count_sent(&self) {
         self.sent.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(crate) fn dropped(&self, cause: Drop) {
+    pub(crate) fn count_dropped(&self, cause: DropReason) {
         if let Some(counter) = self.dropped.get(cause as usize) {
             counter.fetch_add(1, Ordering::Relaxed);
         }
@@ -84,7 +84,7 @@ impl Stats {
 
     /// Drops of one cause.
     #[must_use]
-    pub fn dropped_total(&self, cause: Drop) -> u64 {
+    pub fn dropped_total(&self, cause: DropReason) -> u64 {
         self.dropped
             .get(cause as usize)
             .map_or(0, |counter| counter.load(Ordering::Relaxed))

@@ -13,7 +13,7 @@ const EVENT_BYTES_MAX: usize = 128;
 
 /// An event package that phones can subscribe to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Package {
+pub enum EventPackage {
     /// `dialog`: what busy lamps show.
     Dialog,
     /// `presence`: for phones and programs that show colleagues in a list.
@@ -22,17 +22,17 @@ pub enum Package {
     Messages,
 }
 
-impl Package {
+impl EventPackage {
     /// All packages, as Allow-Events names them.
     #[must_use]
-    pub fn names() -> &'static str {
+    pub fn allow_events() -> &'static str {
         "dialog, presence, message-summary"
     }
 
     /// The package that an Event header names. `None` if it is unknown, or the header is too long to
     /// be kept.
     #[must_use]
-    pub fn of_event(event: &str) -> Option<Self> {
+    pub fn from_event(event: &str) -> Option<Self> {
         let name = event.split(';').next()?.trim();
         match name {
             _ if event.len() > EVENT_BYTES_MAX => None,
@@ -87,7 +87,7 @@ pub fn notify(
     number: u32,
     event: &str,
     state: SubscriptionState,
-    (package, document): (Package, String),
+    (package, document): (EventPackage, String),
 ) -> Request {
     dialog.local_cseq = number.saturating_sub(1);
     let mut request = dialog.request(Method::Notify);
@@ -322,17 +322,19 @@ mod tests {
     fn event_packages_are_told_apart() {
         let long = format!("dialog;id={}", "1".repeat(EVENT_BYTES_MAX));
         for (event, package) in [
-            ("dialog", Some(Package::Dialog)),
-            ("dialog;sla", Some(Package::Dialog)),
-            (" presence ;id=7", Some(Package::Presence)),
+            ("dialog", Some(EventPackage::Dialog)),
+            ("dialog;sla", Some(EventPackage::Dialog)),
+            (" presence ;id=7", Some(EventPackage::Presence)),
             ("presence.winfo", None),
-            ("message-summary", Some(Package::Messages)),
+            ("message-summary", Some(EventPackage::Messages)),
             ("refer", None),
             ("", None),
             (&long, None),
         ] {
-            assert_eq!(Package::of_event(event), package, "{event}");
-            let named = Package::names().split(", ").any(|name| name == event);
+            assert_eq!(EventPackage::from_event(event), package, "{event}");
+            let named = EventPackage::allow_events()
+                .split(", ")
+                .any(|name| name == event);
             assert!(!named || package.is_some());
         }
     }
@@ -350,8 +352,16 @@ mod tests {
             ("Accept: application/pidf+xml\r\n", false, true),
         ] {
             let request = subscribe(lines);
-            assert_eq!(Package::Dialog.is_accepted(&request), dialog, "{lines}");
-            assert_eq!(Package::Presence.is_accepted(&request), presence, "{lines}");
+            assert_eq!(
+                EventPackage::Dialog.is_accepted(&request),
+                dialog,
+                "{lines}"
+            );
+            assert_eq!(
+                EventPackage::Presence.is_accepted(&request),
+                presence,
+                "{lines}"
+            );
         }
     }
 
@@ -364,9 +374,9 @@ mod tests {
             n: 0,
             epoch: 0,
         };
-        let mut dialog = Dialog::of_invite(&subscribe(""), token, "ours".to_owned(), flow);
+        let mut dialog = Dialog::from_invite(&subscribe(""), token, "ours".to_owned(), flow);
         let mut told = |number, state| {
-            let document = (Package::Dialog, "<x/>".to_owned());
+            let document = (EventPackage::Dialog, "<x/>".to_owned());
             let request = notify(&mut dialog, number, "dialog;id=1", state, document);
             String::from_utf8_lossy(&request.to_bytes()).into_owned()
         };

@@ -4,7 +4,7 @@
 //! matters. So the queue holds at most what is armed, and the tables limit that.
 
 use crate::token::LegToken;
-use crate::transaction::Key;
+use crate::transaction::TransactionKey;
 use parking_lot::Mutex;
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
@@ -35,13 +35,13 @@ impl Default for Intervals {
 impl Intervals {
     /// 64·T1: the longest time that one side waits for the other.
     #[must_use]
-    pub fn patience(&self) -> Duration {
+    pub fn transaction_timeout(&self) -> Duration {
         self.t1 * 64
     }
 
     /// The next retransmission interval.
     #[must_use]
-    pub fn double(&self, interval: Duration) -> Duration {
+    pub fn backoff(&self, interval: Duration) -> Duration {
         (interval * 2).min(self.t2)
     }
 
@@ -54,7 +54,7 @@ impl Intervals {
 
 /// Purpose of a transaction's timer, named as in RFC 3261 §17 and RFC 6026.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum TransactionTimer {
     /// A, E or G: send again.
     Retransmit,
     /// B, F or H: give up.
@@ -105,15 +105,15 @@ impl LegTimer {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Due {
-    Server(Key, Kind),
-    Client(Key, Kind),
+pub(crate) enum TimerEvent {
+    Server(TransactionKey, TransactionTimer),
+    Client(TransactionKey, TransactionTimer),
     Leg(LegToken, LegTimer, u32),
 }
 
 struct Entry {
     at: Instant,
-    due: Due,
+    due: TimerEvent,
 }
 
 impl PartialEq for Entry {
@@ -171,7 +171,7 @@ pub(crate) struct Timers {
 }
 
 impl Timers {
-    pub(crate) fn arm(&self, after: Duration, due: Due) {
+    pub(crate) fn arm(&self, after: Duration, due: TimerEvent) {
         let now = Instant::now();
         let mut queue = self.queue.lock();
         let at = shared_moment(*queue.first.get_or_insert(now), now, after);
@@ -184,7 +184,7 @@ impl Timers {
     }
 
     /// Waits until entries are due, and takes all of them.
-    pub(crate) async fn due(&self, out: &mut Vec<Due>) {
+    pub(crate) async fn wait_expired(&self, out: &mut Vec<TimerEvent>) {
         loop {
             let wakes_at = {
                 let mut queue = self.queue.lock();

@@ -69,7 +69,7 @@ impl TokenKey {
     /// A branch that follows from these texts: every node makes the same one. So a far end takes the
     /// request of another node for a repetition of the one that it has.
     #[must_use]
-    pub fn branch_of(&self, token: LegToken, parts: &[&str]) -> String {
+    pub fn deterministic_branch(&self, token: LegToken, parts: &[&str]) -> String {
         let hash = <Sha256 as sha2::Digest>::digest(parts.join("\n").as_bytes());
         let unique = hash.iter().take(8);
         let unique = unique.fold(0, |sum: u64, byte| (sum << 8) | u64::from(*byte));
@@ -172,13 +172,13 @@ mod tests {
     #[test]
     fn branch_of_the_same_texts_is_the_same_at_every_node() {
         let key = TokenKey::new(&[7; 32]);
-        let branch = key.branch_of(TOKEN, &["BYE", "one"]);
+        let branch = key.deterministic_branch(TOKEN, &["BYE", "one"]);
         assert_eq!(key.from_branch(&branch), Some(TOKEN));
         assert_eq!(
-            TokenKey::new(&[7; 32]).branch_of(TOKEN, &["BYE", "one"]),
+            TokenKey::new(&[7; 32]).deterministic_branch(TOKEN, &["BYE", "one"]),
             branch
         );
-        assert_ne!(key.branch_of(TOKEN, &["BYE", "two"]), branch);
+        assert_ne!(key.deterministic_branch(TOKEN, &["BYE", "two"]), branch);
     }
 
     #[test]

@@ -7,7 +7,7 @@ mod hep;
 
 pub use hep::HepCollector;
 
-use crate::ladder::{Carried, Ladder, heads};
+use crate::ladder::{Ladder, TracedMessage, scan_headers};
 use crate::message::{HeaderName, Message, Method};
 use crate::stats::Stats;
 use crate::transport::Flow;
@@ -60,21 +60,21 @@ impl Tracer {
         [&self.calls, &self.phones, &self.accounts, &self.options].into_iter()
     }
 
-    pub(crate) fn carried(&self, threads: &[String]) -> Vec<Carried> {
-        let mut all: Vec<Carried> = self
+    pub(crate) fn traced_messages(&self, threads: &[String]) -> Vec<TracedMessage> {
+        let mut all: Vec<TracedMessage> = self
             .ladders()
-            .flat_map(|ladder| ladder.carried(threads))
+            .flat_map(|ladder| ladder.traced_messages(threads))
             .collect();
         all.sort_by_key(|message| message.at_us);
         all
     }
 
-    pub(crate) fn sent(&self, flow: &Flow, bytes: &Bytes) {
+    pub(crate) fn record_sent(&self, flow: &Flow, bytes: &Bytes) {
         if let Some(hep) = &self.hep {
             hep.export(flow, bytes.clone(), true);
         }
-        if self.calls.is_on()
-            && let Some((call_id, to, method)) = heads(bytes)
+        if self.calls.is_enabled()
+            && let Some((call_id, to, method)) = scan_headers(bytes)
         {
             self.keep(
                 flow,
@@ -85,14 +85,14 @@ impl Tracer {
         }
     }
 
-    pub(crate) fn received(&self, flow: &Flow, raw: &[u8], message: &Message) {
+    pub(crate) fn record_received(&self, flow: &Flow, raw: &[u8], message: &Message) {
         // Our own 503 for a failed connection was never on the wire.
         let is_ours = matches!(message, Message::Response(response) if crate::transport::connection_error(response).is_some());
         if let Some(hep) = self.hep.as_ref().filter(|_| !is_ours) {
             hep.export(flow, Bytes::copy_from_slice(raw), false);
         }
         let headers = message.headers();
-        if self.calls.is_on()
+        if self.calls.is_enabled()
             && let Some(cseq) = headers.cseq()
         {
             let to = headers.get(&HeaderName::To).unwrap_or("");
@@ -121,17 +121,17 @@ impl Tracer {
         match method {
             Method::Register if is_client => {
                 self.accounts
-                    .keep(flow, &account_thread(user()), bytes, is_sent)
+                    .record(flow, &account_thread(user()), bytes, is_sent)
             }
             Method::Register => self
                 .phones
-                .keep(flow, &phone_thread(user()), bytes, is_sent),
+                .record(flow, &phone_thread(user()), bytes, is_sent),
             Method::Options => {
                 self.options
-                    .keep(flow, &options_thread(flow.remote.ip()), bytes, is_sent)
+                    .record(flow, &options_thread(flow.remote.ip()), bytes, is_sent)
             }
             Method::Subscribe | Method::Notify => {}
-            _ => self.calls.keep(flow, call_id, bytes, is_sent),
+            _ => self.calls.record(flow, call_id, bytes, is_sent),
         }
     }
 }

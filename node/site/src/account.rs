@@ -4,10 +4,10 @@ use strowger_core::conversation::Medium;
 use strowger_core::ids::AccountId;
 use strowger_core::limits::{CAPACITY_MAX, LABEL_BYTES};
 use strowger_core::site::AccountSpec;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 use super::keys::{AgentKey, SiteKey, fill};
-use super::read::{Part, Reading, duplicate, named, wrong};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name};
 use super::words;
 
 pub(super) type AccountKey = SiteKey<AccountSpec>;
@@ -17,9 +17,9 @@ const ACCOUNTS_MAX: usize = 256;
 const YEAR_S: u64 = 31_536_000;
 
 pub(super) const ACCOUNT: &[AccountKey] = &[
-    AccountKey::apart("name", "\"support\"", "account name")
+    AccountKey::manual("name", "\"support\"", "account name")
         .since(2)
-        .needed(),
+        .required(),
     AccountKey::text(
         "queue",
         "\"main\"",
@@ -30,8 +30,8 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
         },
     )
     .since(2)
-    .needed()
-    .shown(|account| account.queue.to_string()),
+    .required()
+    .display_with(|account| account.queue.to_string()),
     AccountKey::text(
         "hours",
         "\"office\"",
@@ -42,7 +42,7 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
         },
     )
     .since(2)
-    .shown(|account| words::optional(account.hours.as_ref())),
+    .display_with(|account| words::optional(account.hours.as_ref())),
     AccountKey::flag(
         "interruptible",
         "true",
@@ -100,32 +100,34 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
         |_, account, text| {
             if text.value.trim().is_empty() || text.value.len() > LABEL_BYTES {
                 let next = format!("use 1 to {LABEL_BYTES} bytes");
-                return Err(
-                    Fault::new(code::SITE_VALUE, "`survey` is empty or too long", next)
-                        .at(text.place),
-                );
+                return Err(OperatorError::new(
+                    code::SITE_VALUE,
+                    "`survey` is empty or too long",
+                    next,
+                )
+                .at(text.place));
             }
             account.survey = Some(text.value);
             Ok(())
         },
     )
     .since(2)
-    .shown(|account| words::optional(account.survey.as_ref())),
+    .display_with(|account| words::optional(account.survey.as_ref())),
 ];
 
-pub(super) const CAPACITY: AgentKey = AgentKey::own(
+pub(super) const CAPACITY: AgentKey = AgentKey::custom(
     "capacity",
     "{chat = 2, email = 0}",
     "concurrent conversations by channel; by default 3 for `chat`, `sms` and `connector`, 1 for `email` and `fax`",
     |_, agent, part| {
         for (name, count) in part.levels("capacity", 0..=u64::from(CAPACITY_MAX))? {
-            let medium = Medium::named(&name.value).ok_or_else(|| wrong(&name, "a channel", "use chat, email, sms, connector or fax"))?;
+            let medium = Medium::from_name(&name.value).ok_or_else(|| invalid_value(&name, "a channel", "use chat, email, sms, connector or fax"))?;
             agent.capacity.insert(medium, u16::try_from(count).unwrap_or(CAPACITY_MAX));
         }
         Ok(())
     },
 ).since(2)
-.shown(|agent| words::list(agent.capacity.iter().map(|(medium, count)| format!("{}={count}", medium.as_str()))));
+.display_with(|agent| words::list(agent.capacity.iter().map(|(medium, count)| format!("{}={count}", medium.as_str()))));
 
 /// The channel-specific keys of a section.
 pub(super) fn keys(medium: Medium) -> &'static [AccountKey] {
@@ -141,17 +143,17 @@ pub(super) fn keys(medium: Medium) -> &'static [AccountKey] {
     }
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads the common and the channel-specific keys of an account. The caller checks it further, and adds it.
     pub(super) fn account(
         &mut self,
         medium: Medium,
         own: &[AccountKey],
         part: &mut Part<'_, '_>,
-    ) -> Result<(AccountId, AccountSpec), Fault> {
+    ) -> Result<(AccountId, AccountSpec), OperatorError> {
         let mut spec = AccountSpec::new(medium);
         fill(&[ACCOUNT, own], self, part, &mut spec)?;
-        let name = named(part, "name")?;
+        let name = read_name(part, "name")?;
         let (id, accounts) = (
             AccountId::new(medium, &name.value),
             &self.read.site.accounts,
@@ -160,7 +162,7 @@ impl Reading<'_> {
             return Err(duplicate(medium.as_str(), &name));
         }
         if accounts.len() >= ACCOUNTS_MAX {
-            return Err(Fault::new(
+            return Err(OperatorError::new(
                 code::SITE_VALUE,
                 "too many channel accounts",
                 format!("use at most {ACCOUNTS_MAX}"),

@@ -6,11 +6,11 @@ use strowger_core::ids::{AgentId, CampaignName, TrunkName};
 use strowger_core::limits::TASK_TEXT_BYTES;
 use strowger_core::site::{CampaignSpec, Retry, Site};
 use strowger_core::time::TimeMs;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, Reading, duplicate, named, referred, wrong};
+use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
 use super::words;
 use crate::limits;
 
@@ -23,17 +23,17 @@ const UNITS: [(&str, u64); 3] = [("minute", 60_000), ("hour", 3_600_000), ("day"
 
 /// The keys about who is called, and who calls.
 pub(super) const CAMPAIGN: &[CampaignKey] = &[
-    CampaignKey::apart("name", "\"heat-pump-check\"", "campaign name").since(1).needed(),
+    CampaignKey::manual("name", "\"heat-pump-check\"", "campaign name").since(1).required(),
     CampaignKey::text(
         "title",
         "\"Check before winter\"",
         "title shown to agents; defaults to the name",
         |_, campaign, text| {
-            campaign.title = line(text, limits::NAME_LETTERS_MAX)?;
+            campaign.title = bounded_line(text, limits::NAME_LETTERS_MAX)?;
             Ok(())
         },
     ).since(1)
-    .shown(|campaign| campaign.title.clone()),
+    .display_with(|campaign| campaign.title.clone()),
     CampaignKey::text(
         "client",
         "\"acme\"",
@@ -43,7 +43,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|campaign| words::optional(campaign.client.as_ref())),
+    .display_with(|campaign| words::optional(campaign.client.as_ref())),
     CampaignKey::text(
         "queue",
         "\"main\"",
@@ -53,8 +53,8 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|campaign| words::optional(campaign.queue.as_ref())),
-    CampaignKey::word(
+    .display_with(|campaign| words::optional(campaign.queue.as_ref())),
+    CampaignKey::enumeration(
         "record",
         "\"on-demand\"",
         "recording policy; defaults to the queue's, then the client's",
@@ -67,23 +67,23 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         |reading, campaign, texts| {
             for text in texts {
                 let known = reading.read.site.agents.keys().map(AgentId::as_str);
-                referred("agent", &text.value, &text.place, known)?;
+                check_reference("agent", &text.value, &text.place, known)?;
                 campaign.agents.insert(AgentId::from(text.value));
             }
             Ok(())
         },
     ).since(1)
-    .shown(|campaign| words::list(&campaign.agents)),
+    .display_with(|campaign| words::list(&campaign.agents)),
     CampaignKey::text(
         "skills",
         "\"lang>=2\"",
         "required skills, as in `[[queue]]`",
         |reading, campaign, text| {
-            campaign.skills = reading.rule(&text)?;
+            campaign.skills = reading.skill_rule(&text)?;
             Ok(())
         },
     ).since(1)
-    .shown(|campaign| campaign.skills.to_string()),
+    .display_with(|campaign| campaign.skills.to_string()),
     CampaignKey::text(
         "when",
         "'last_purchase < today - 2 years'",
@@ -95,7 +95,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|campaign| words::optional(campaign.when.as_ref())),
+    .display_with(|campaign| words::optional(campaign.when.as_ref())),
     CampaignKey::text(
         "hours",
         "\"office\"",
@@ -105,9 +105,9 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             Ok(())
         },
     ).since(1)
-    .needed()
-    .shown(|campaign| campaign.hours.to_string()),
-    CampaignKey::own(
+    .required()
+    .display_with(|campaign| campaign.hours.to_string()),
+    CampaignKey::custom(
         "abroad",
         "{\"+1\" = \"office\"}",
         "calling hours by number prefix, for other time zones",
@@ -116,7 +116,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
                 let digits = beginning.value.strip_prefix('+').unwrap_or_default();
                 if digits.is_empty() || !digits.bytes().all(|one| one.is_ascii_digit()) {
                     let next = "use + and the country code, such as \"+1\"";
-                    return Err(wrong(&beginning, "a valid number prefix", next));
+                    return Err(invalid_value(&beginning, "a valid number prefix", next));
                 }
                 let hours = reading.hours_named(&hours)?;
                 campaign.abroad.insert(beginning.value, hours);
@@ -124,7 +124,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|campaign| {
+    .display_with(|campaign| {
         let abroad = campaign.abroad.iter();
         words::list(abroad.map(|(beginning, hours)| format!("{beginning}={hours}")))
     }),
@@ -142,7 +142,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "retry interval",
         |campaign| &mut campaign.pause_ms,
     ).since(1),
-    CampaignKey::own(
+    CampaignKey::custom(
         "retry",
         "{\"complaint/late delivery\" = \"again in 2 days\"}",
         "action for each `[[outcome]]` or outcome group: `done`, `again in 2 days` (or minutes, \
@@ -150,13 +150,13 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
          default, a connected call completes the task",
         |reading, campaign, part| {
             for (outcome, next) in part.named_texts("retry")? {
-                reading.outcome_or_group(campaign, &outcome)?;
+                reading.check_outcome_or_group(campaign, &outcome)?;
                 campaign.retry.insert(outcome.value, retry(&next)?);
             }
             Ok(())
         },
     ).since(1)
-    .shown(|campaign| {
+    .display_with(|campaign| {
         let rules = campaign.retry.iter();
         words::list(rules.map(|(outcome, next)| format!("{outcome}={}", retry_words(*next))))
     }),
@@ -181,7 +181,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "call list size at which `when` stops adding customers",
         |campaign| &mut campaign.open_max,
     ).since(1),
-    CampaignKey::own(
+    CampaignKey::custom(
         "repeat_days",
         "365",
         "days before `when` can add the same customer again; never by default",
@@ -191,31 +191,31 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             Ok(())
         },
     ).since(1)
-    .needs("when")
-    .shown(|campaign| words::optional(campaign.repeat_ms.map(|ms| ms / DAY_MS))),
+    .requires("when")
+    .display_with(|campaign| words::optional(campaign.repeat_ms.map(|ms| ms / DAY_MS))),
     CampaignKey::text(
         "trunk",
         "\"carrier\"",
         "trunk for all campaign calls; defaults to the outbound route's trunks",
         |reading, campaign, text| {
             let known = reading.read.site.trunks.keys().map(TrunkName::as_str);
-            referred("trunk", &text.value, &text.place, known)?;
+            check_reference("trunk", &text.value, &text.place, known)?;
             campaign.trunk = Some(TrunkName::from(text.value));
             Ok(())
         },
     ).since(1)
-    .shown(|campaign| words::optional(campaign.trunk.as_ref())),
+    .display_with(|campaign| words::optional(campaign.trunk.as_ref())),
     CampaignKey::text(
         "caller_id",
         "\"+4930123450\"",
         "outbound caller ID, such as `+4930123450`; one of your own numbers, so that customers \
          can call back. Defaults to the agent's normal caller ID",
         |reading, campaign, text| {
-            campaign.caller_id = Some(reading.shown_outside(text)?);
+            campaign.caller_id = Some(reading.external_caller_id(text)?);
             Ok(())
         },
     ).since(1)
-    .shown(|campaign| words::optional(campaign.caller_id.as_ref())),
+    .display_with(|campaign| words::optional(campaign.caller_id.as_ref())),
     CampaignKey::text(
         "script",
         "\"order\"",
@@ -223,13 +223,13 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         |reading, campaign, text| {
             let known = reading.read.site.workplace.guides.keys();
             let known = known.map(String::as_str);
-            referred("script", &text.value, &text.place, known)?;
+            check_reference("script", &text.value, &text.place, known)?;
             campaign.guide = Some(text.value);
             Ok(())
         },
     ).since(1)
-    .shown(|campaign| words::optional(campaign.guide.as_ref())),
-    CampaignKey::word(
+    .display_with(|campaign| words::optional(campaign.guide.as_ref())),
+    CampaignKey::enumeration(
         "pace",
         "\"preview\"",
         "dialer mode. `preview`: the agent requests each call. `progressive`: one call is dialled \
@@ -237,7 +237,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
          `abandon_max_percent`",
         |campaign| &mut campaign.pace,
     ).since(1),
-    CampaignKey::word(
+    CampaignKey::enumeration(
         "outcome",
         "\"forced\"",
         "whether an `[[outcome]]` is optional (`asked`) or required (`forced`) after the call, if any are defined",
@@ -255,11 +255,11 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "\"Agreed to on the order form, box 3\"",
         "consent basis for the calls, stored with each task as proof",
         |_, campaign, text| {
-            campaign.consent = line(text, TASK_TEXT_BYTES / 4)?;
+            campaign.consent = bounded_line(text, TASK_TEXT_BYTES / 4)?;
             Ok(())
         },
     ).since(1)
-    .shown(|campaign| campaign.consent.clone()),
+    .display_with(|campaign| campaign.consent.clone()),
     CampaignKey::text(
         "from",
         "\"2026-09-01\"",
@@ -269,7 +269,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|campaign| words::optional(campaign.from)),
+    .display_with(|campaign| words::optional(campaign.from)),
     CampaignKey::text(
         "until",
         "\"2036-10-31\"",
@@ -279,22 +279,22 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|campaign| words::optional(campaign.until)),
+    .display_with(|campaign| words::optional(campaign.until)),
 ];
 
 /// A text on one line, of so many letters at most.
-pub(super) fn line(text: At<String>, most: usize) -> Result<String, Fault> {
+pub(super) fn bounded_line(text: Located<String>, most: usize) -> Result<String, OperatorError> {
     let fits = (1..=most).contains(&text.value.chars().count());
     if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
         return Ok(text.value);
     }
     let wanted = format!("1 to {most} printable characters");
     let next = "use a single line without leading or trailing spaces";
-    Err(wrong(&text, &wanted, next))
+    Err(invalid_value(&text, &wanted, next))
 }
 
 /// The step that follows a talk, as a site writes it.
-fn retry(text: &At<String>) -> Result<Retry, Fault> {
+fn retry(text: &Located<String>) -> Result<Retry, OperatorError> {
     let again = || {
         let (count, unit) = text.value.strip_prefix("again in ")?.split_once(' ')?;
         let unit = unit.strip_suffix('s').unwrap_or(unit);
@@ -311,7 +311,7 @@ fn retry(text: &At<String>) -> Result<Retry, Fault> {
         _ => again().ok_or_else(|| {
             let next =
                 "use \"done\", \"never\" or a delay of up to a year, such as \"again in 2 days\"";
-            wrong(text, "a valid outcome action", next)
+            invalid_value(text, "a valid outcome action", next)
         }),
     }
 }
@@ -331,9 +331,9 @@ fn retry_words(retry: Retry) -> String {
     format!("again in {} {name}s", after_ms / ms)
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[campaign]]`.
-    pub(super) fn campaign(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn campaign(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = CampaignSpec::default();
         fill(
             &[
@@ -347,7 +347,7 @@ impl Reading<'_> {
         )?;
         self.check_campaign_content(&mut spec, &part)?;
         self.complete_dialer(&mut spec, &part)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         if spec.title.is_empty() {
             spec.title.clone_from(&name.value);
         }
@@ -355,14 +355,18 @@ impl Reading<'_> {
             && until <= from
         {
             let what = format!("campaign {} ends before it starts", name.value);
-            let place = part.written("until").unwrap_or_else(|| part.place());
+            let place = part
+                .key_location("until")
+                .unwrap_or_else(|| part.location());
             let next = "set `until` to a later date";
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(place));
+            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place));
         }
         let campaigns = &mut self.read.site.records.campaigns;
         if campaigns.len() >= limits::CAMPAIGNS_MAX {
             let next = format!("use at most {}", limits::CAMPAIGNS_MAX);
-            return Err(Fault::new(code::SITE_VALUE, "too many campaigns", next).at(name.place));
+            return Err(
+                OperatorError::new(code::SITE_VALUE, "too many campaigns", next).at(name.place),
+            );
         }
         spec.place = u32::try_from(campaigns.len()).unwrap_or(u32::MAX);
         let known = campaigns.insert(CampaignName::from(name.value.as_str()), spec);
@@ -370,11 +374,11 @@ impl Reading<'_> {
     }
 
     /// Refuses an outcome that the site does not have, nor any below it.
-    pub(super) fn outcome_or_group(
+    pub(super) fn check_outcome_or_group(
         &self,
         campaign: &CampaignSpec,
-        name: &At<String>,
-    ) -> Result<(), Fault> {
+        name: &Located<String>,
+    ) -> Result<(), OperatorError> {
         let site = &self.read.site;
         let outcomes = site.outcomes_for(site.client_of_campaign(campaign));
         let known = outcomes.flat_map(|outcome| {
@@ -383,16 +387,16 @@ impl Reading<'_> {
             ends.filter_map(move |end| outcome.get(..end))
         });
         let known: Vec<&str> = known.collect();
-        referred("outcome", &name.value, &name.place, known.into_iter())
+        check_reference("outcome", &name.value, &name.place, known.into_iter())
     }
 
     /// The beginning of a day by the clock of the site.
-    fn day(&self, text: &At<String>) -> Result<TimeMs, Fault> {
+    fn day(&self, text: &Located<String>) -> Result<TimeMs, OperatorError> {
         let zone = TimeZone::get(&self.read.site.timezone).unwrap_or(TimeZone::UTC);
         let is_day = text.value.len() == "2026-09-01".len();
-        let day = strowger_statistics::moment(&text.value, &zone).filter(|_| is_day);
+        let day = strowger_statistics::parse_time(&text.value, &zone).filter(|_| is_day);
         day.ok_or_else(|| {
-            wrong(
+            invalid_value(
                 text,
                 "a valid date",
                 "use YYYY-MM-DD, such as \"2026-09-01\"",
@@ -402,7 +406,7 @@ impl Reading<'_> {
 }
 
 /// The campaigns of a site, for people.
-pub(super) fn described(site: &Site) -> Vec<String> {
+pub(super) fn describe(site: &Site) -> Vec<String> {
     let campaigns = site.records.campaigns.iter();
     let lines = campaigns.map(|(name, spec)| {
         let who = match (&spec.queue, spec.agents.is_empty()) {
@@ -436,7 +440,7 @@ pub(super) fn described(site: &Site) -> Vec<String> {
 }
 
 /// Things that campaigns lack, and that somebody may ask for later.
-pub(super) fn missing(site: &Site) -> Vec<String> {
+pub(super) fn missing_settings(site: &Site) -> Vec<String> {
     let campaigns = site.records.campaigns.iter();
     let without = campaigns.filter(|(_, spec)| spec.consent.is_empty());
     let lines = without.map(|(name, _)| {

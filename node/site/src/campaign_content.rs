@@ -7,14 +7,14 @@ use strowger_core::ids::AccountId;
 use strowger_core::ivr::flow::lookup::CALLER;
 use strowger_core::outbound::recipient::BUILT_IN;
 use strowger_core::site::{CampaignSpec, VariantSpec};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
-use super::campaign::line;
+use super::campaign::bounded_line;
 use super::keys::{SiteKey, fill};
-use super::limit::{amount, money};
-use super::naming::checked;
-use super::read::{Part, Reading, duplicate, named, referred, wrong};
+use super::limit::{format_amount, parse_money};
+use super::naming::validate_name;
+use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
 use super::words;
 
 type CampaignKey = SiteKey<CampaignSpec>;
@@ -40,7 +40,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::optional(spec.content.creative.flow.as_ref())),
+    .display_with(|spec| words::optional(spec.content.creative.flow.as_ref())),
     CampaignKey::text(
         "sms",
         "\"main\"",
@@ -51,8 +51,8 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         },
     )
     .since(2)
-    .needs("text")
-    .shown(|spec| account_name(spec, Medium::Sms)),
+    .requires("text")
+    .display_with(|spec| account_name(spec, Medium::Sms)),
     CampaignKey::text(
         "email",
         "\"support\"",
@@ -63,8 +63,8 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         },
     )
     .since(2)
-    .needs("subject")
-    .shown(|spec| account_name(spec, Medium::Email)),
+    .requires("subject")
+    .display_with(|spec| account_name(spec, Medium::Email)),
     CampaignKey::text(
         "text",
         "\"Hello {name}\"",
@@ -75,43 +75,43 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| quoted(spec.content.creative.text.as_deref())),
+    .display_with(|spec| quoted(spec.content.creative.text.as_deref())),
     CampaignKey::text(
         "subject",
         "\"Your order\"",
         "e-mail subject template",
         |_, spec, text| {
-            spec.content.creative.subject = Some(line(text, LINE_MAX)?);
+            spec.content.creative.subject = Some(bounded_line(text, LINE_MAX)?);
             Ok(())
         },
     )
     .since(2)
-    .needs("text")
-    .shown(|spec| words::optional(spec.content.creative.subject.as_ref())),
+    .requires("text")
+    .display_with(|spec| words::optional(spec.content.creative.subject.as_ref())),
     CampaignKey::text(
         "footer",
         "\"Text STOP to end\"",
         "opt-out notice that ends each message",
         |_, spec, text| {
-            spec.content.footer = line(text, LINE_MAX)?;
+            spec.content.footer = bounded_line(text, LINE_MAX)?;
             Ok(())
         },
     )
     .since(2)
-    .needs("text")
-    .shown(|spec| spec.content.footer.clone()),
+    .requires("text")
+    .display_with(|spec| spec.content.footer.clone()),
     CampaignKey::text(
         "message_cost",
         "\"0.08\"",
         "cost of a message, counted against the client's spending limits",
         |_, spec, text| {
-            spec.content.message_cost = Some(money(&text)?);
+            spec.content.message_cost = Some(parse_money(&text)?);
             Ok(())
         },
     )
     .since(2)
-    .needs("text")
-    .shown(|spec| words::optional(spec.content.message_cost.map(amount))),
+    .requires("text")
+    .display_with(|spec| words::optional(spec.content.message_cost.map(format_amount))),
     CampaignKey::number(
         "lines",
         "10",
@@ -120,7 +120,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         |spec| &mut spec.content.lines,
     )
     .since(2)
-    .needs("flow"),
+    .requires("flow"),
     CampaignKey::number(
         "per_minute",
         "60",
@@ -139,7 +139,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::list(&spec.content.fields)),
+    .display_with(|spec| words::list(&spec.content.fields)),
     CampaignKey::seconds(
         "remind_s",
         "86400",
@@ -158,8 +158,8 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         },
     )
     .since(2)
-    .needs("flow")
-    .shown(|spec| words::list(&spec.content.questions)),
+    .requires("flow")
+    .display_with(|spec| words::list(&spec.content.questions)),
     CampaignKey::number(
         "quota",
         "400",
@@ -168,8 +168,8 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         |spec| &mut spec.content.quota,
     )
     .since(2)
-    .needs("questions"),
-    CampaignKey::own(
+    .requires("questions"),
+    CampaignKey::custom(
         "quotas",
         "{\"age=1\" = 100}",
         "maximum complete responses per answer or field value",
@@ -177,7 +177,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             let cells = part.levels("quotas", 0..=1_000_000)?;
             at_most(cells.iter().map(|(cell, _)| cell), QUOTAS_MAX)?;
             for (cell, quota) in cells {
-                check::cell(
+                check::check_variable_value(
                     &cell,
                     spec.content.questions.iter().chain(&spec.content.fields),
                 )?;
@@ -187,8 +187,8 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         },
     )
     .since(2)
-    .needs("questions")
-    .shown(|spec| {
+    .requires("questions")
+    .display_with(|spec| {
         words::list(
             spec.content
                 .quotas
@@ -206,7 +206,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::optional(spec.content.quota_flow.as_ref())),
+    .display_with(|spec| words::optional(spec.content.quota_flow.as_ref())),
     CampaignKey::flag(
         "amd",
         "true",
@@ -224,8 +224,8 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::optional(spec.content.amd_flow.as_ref())),
-    CampaignKey::own(
+    .display_with(|spec| words::optional(spec.content.amd_flow.as_ref())),
+    CampaignKey::custom(
         "variants",
         "[{name = \"a\"}, {name = \"b\", offer = \"10% off\"}]",
         "two to four arms of an A/B test; the first is the control",
@@ -235,7 +235,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::list(spec.content.variants.iter().map(variant_summary))),
+    .display_with(|spec| words::list(spec.content.variants.iter().map(variant_summary))),
     CampaignKey::texts(
         "conversion",
         "[\"sale\"]",
@@ -244,9 +244,9 @@ pub(super) const CONTENT: &[CampaignKey] = &[
             at_most(texts.iter(), LIST_MAX)?;
             for goal in texts {
                 if goal.value.contains('=') {
-                    check::cell(&goal, spec.content.questions.iter())?;
+                    check::check_variable_value(&goal, spec.content.questions.iter())?;
                 } else {
-                    reading.outcome_or_group(spec, &goal)?;
+                    reading.check_outcome_or_group(spec, &goal)?;
                 }
                 spec.content.conversion.push(goal.value);
             }
@@ -254,13 +254,13 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::list(&spec.content.conversion)),
+    .display_with(|spec| words::list(&spec.content.conversion)),
 ];
 
 pub(super) const VARIANT: &[VariantKey] = &[
-    VariantKey::apart("name", "\"b\"", "name under which its results are counted")
+    VariantKey::manual("name", "\"b\"", "name under which its results are counted")
         .since(2)
-        .needed(),
+        .required(),
     VariantKey::number(
         "weight",
         "1",
@@ -274,29 +274,29 @@ pub(super) const VARIANT: &[VariantKey] = &[
         "\"order\"",
         "agent script",
         |reading, spec, text| {
-            spec.script = Some(reading.guide_named(text)?);
+            spec.script = Some(reading.agent_script_named(text)?);
             Ok(())
         },
     )
     .since(2)
-    .shown(|spec| words::optional(spec.script.as_ref())),
+    .display_with(|spec| words::optional(spec.script.as_ref())),
     VariantKey::text(
         "offer",
         "\"10% off\"",
         "offer shown to the agent, or `{offer}` in a flow or message",
         |_, spec, text| {
-            spec.offer = Some(line(text, LINE_MAX)?);
+            spec.offer = Some(bounded_line(text, LINE_MAX)?);
             Ok(())
         },
     )
     .since(2)
-    .shown(|spec| words::optional(spec.offer.as_ref())),
+    .display_with(|spec| words::optional(spec.offer.as_ref())),
     VariantKey::text("flow", "\"notice\"", "IVR flow", |reading, spec, text| {
         spec.creative.flow = Some(reading.flow_named(&text)?);
         Ok(())
     })
     .since(2)
-    .shown(|spec| words::optional(spec.creative.flow.as_ref())),
+    .display_with(|spec| words::optional(spec.creative.flow.as_ref())),
     VariantKey::text(
         "text",
         "\"Hi {name}\"",
@@ -307,18 +307,18 @@ pub(super) const VARIANT: &[VariantKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| quoted(spec.creative.text.as_deref())),
+    .display_with(|spec| quoted(spec.creative.text.as_deref())),
     VariantKey::text(
         "subject",
         "\"Last chance\"",
         "e-mail subject template",
         |_, spec, text| {
-            spec.creative.subject = Some(line(text, LINE_MAX)?);
+            spec.creative.subject = Some(bounded_line(text, LINE_MAX)?);
             Ok(())
         },
     )
     .since(2)
-    .shown(|spec| words::optional(spec.creative.subject.as_ref())),
+    .display_with(|spec| words::optional(spec.creative.subject.as_ref())),
 ];
 
 pub(super) fn default_variant() -> VariantSpec {
@@ -328,15 +328,19 @@ pub(super) fn default_variant() -> VariantSpec {
     }
 }
 
-impl Reading<'_> {
-    fn sending_account(&self, medium: Medium, name: &At<String>) -> Result<AccountId, Fault> {
+impl SiteReader<'_> {
+    fn sending_account(
+        &self,
+        medium: Medium,
+        name: &Located<String>,
+    ) -> Result<AccountId, OperatorError> {
         let known = self
             .read
             .site
             .accounts
             .keys()
             .filter(|id| id.medium() == medium);
-        referred(
+        check_reference(
             medium.as_str(),
             &name.value,
             &name.place,
@@ -345,12 +349,15 @@ impl Reading<'_> {
         Ok(AccountId::new(medium, &name.value))
     }
 
-    fn campaign_variants(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<VariantSpec>, Fault> {
+    fn campaign_variants(
+        &mut self,
+        part: &mut Part<'_, '_>,
+    ) -> Result<Vec<VariantSpec>, OperatorError> {
         let mut variants: Vec<VariantSpec> = Vec::new();
         for mut entry in part.sections("variants")? {
             let mut variant = default_variant();
             fill(&[VARIANT], self, &mut entry, &mut variant)?;
-            let name = named(&mut entry, "name")?;
+            let name = read_name(&mut entry, "name")?;
             if variants.iter().any(|other| other.name == name.value) {
                 return Err(duplicate("variant", &name));
             }
@@ -363,9 +370,12 @@ impl Reading<'_> {
     }
 }
 
-fn at_most<'t>(mut entries: impl Iterator<Item = &'t At<String>>, max: usize) -> Result<(), Fault> {
+fn at_most<'t>(
+    mut entries: impl Iterator<Item = &'t Located<String>>,
+    max: usize,
+) -> Result<(), OperatorError> {
     entries.nth(max).map_or(Ok(()), |surplus| {
-        Err(Fault::new(
+        Err(OperatorError::new(
             code::SITE_VALUE,
             "too many entries",
             format!("use at most {max}"),
@@ -374,7 +384,7 @@ fn at_most<'t>(mut entries: impl Iterator<Item = &'t At<String>>, max: usize) ->
     })
 }
 
-fn variables(texts: Vec<At<String>>) -> Result<Vec<String>, Fault> {
+fn variables(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
     const LIST_COLUMNS: [&str; 10] = [
         "number",
         "customer",
@@ -390,14 +400,14 @@ fn variables(texts: Vec<At<String>>) -> Result<Vec<String>, Fault> {
     at_most(texts.iter(), LIST_MAX)?;
     let mut names = Vec::new();
     for text in texts {
-        checked(&text)?;
+        validate_name(&text)?;
         let name = text.value.as_str();
         if BUILT_IN.contains(&name)
             || LIST_COLUMNS.contains(&name)
             || name == CALLER
             || name.starts_with('_')
         {
-            return Err(wrong(
+            return Err(invalid_value(
                 &text,
                 "available as a variable name",
                 "it is built in or private; remove or rename it",
@@ -411,13 +421,15 @@ fn variables(texts: Vec<At<String>>) -> Result<Vec<String>, Fault> {
     Ok(names)
 }
 
-fn template(text: At<String>) -> Result<String, Fault> {
+fn template(text: Located<String>) -> Result<String, OperatorError> {
     let body = text.value.trim().replace("\r\n", "\n");
     if !(1..=TEXT_MAX).contains(&body.chars().count())
         || body.contains(|letter: char| letter.is_control() && !"\n\t".contains(letter))
     {
         let next = format!("use 1 to {TEXT_MAX} printable characters");
-        return Err(Fault::new(code::SITE_VALUE, "invalid message `text`", next).at(text.place));
+        return Err(
+            OperatorError::new(code::SITE_VALUE, "invalid message `text`", next).at(text.place),
+        );
     }
     Ok(body)
 }
@@ -441,7 +453,7 @@ fn variant_summary(variant: &VariantSpec) -> String {
         Some(format!(
             " {}={}",
             key.name,
-            key.show(variant).filter(|shown| shown != "none")?
+            key.format_value(variant).filter(|shown| shown != "none")?
         ))
     });
     variant.name.clone() + &keys.collect::<String>()

@@ -2,19 +2,19 @@
 //! there.
 
 use strowger_core::ids::TrunkName;
-use strowger_core::site::{Choice, DialAs, TrunkAuth, TrunkSpec};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_core::site::{DialFormat, TrunkAuth, TrunkSpec, WeightedEntry};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 use strowger_sip::message::{Scheme, Uri};
 use strowger_sip::transport::Protocol;
 
 use super::keys::{TrunkKey, one_of};
-use super::read::{Part, Reading, wrong};
+use super::read::{Part, SiteReader, invalid_value};
 use super::words;
 use crate::limits;
 
 pub(super) const ACCOUNT: &[TrunkKey] = &[
-    TrunkKey::word(
+    TrunkKey::enumeration(
         "auth",
         "\"both\"",
         "authentication: `ip` (by IP address), `register` (by outbound registration) or `both` \
@@ -31,8 +31,8 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
             Ok(())
         },
     ).since(1)
-    .needs("user")
-    .shown(|trunk| words::optional(trunk.registrar())),
+    .requires("user")
+    .display_with(|trunk| words::optional(trunk.registrar())),
     TrunkKey::text(
         "outbound_proxy",
         "\"sip:192.0.2.49:5060\"",
@@ -44,7 +44,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|trunk| words::optional(trunk.outbound_proxy.as_ref())),
+    .display_with(|trunk| words::optional(trunk.outbound_proxy.as_ref())),
     TrunkKey::text(
         "user",
         "\"co1\"",
@@ -54,8 +54,8 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
             Ok(())
         },
     ).since(1)
-    .needs("password_file")
-    .shown(|trunk| words::optional(trunk.account.as_ref().map(|account| &account.user))),
+    .requires("password_file")
+    .display_with(|trunk| words::optional(trunk.account.as_ref().map(|account| &account.user))),
     TrunkKey::text(
         "login",
         "\"acme-7\"",
@@ -65,14 +65,14 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
             Ok(())
         },
     ).since(1)
-    .needs("user")
-    .shown(|trunk| words::optional(trunk.account.as_ref().and_then(|own| own.login.as_ref()))),
-    TrunkKey::apart(
+    .requires("user")
+    .display_with(|trunk| words::optional(trunk.account.as_ref().and_then(|own| own.login.as_ref()))),
+    TrunkKey::manual(
         "password_file",
         "\"telco.secret\"",
         "file containing only the password, which is stored encrypted and never displayed",
     ).since(1)
-    .needs("user"),
+    .requires("user"),
     TrunkKey::text(
         "realm",
         "\"telco.example\"",
@@ -80,14 +80,14 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
         |_, trunk, text| {
             let length = (1..=limits::REALM_LETTERS_MAX).contains(&text.value.chars().count());
             if !length || text.value.chars().any(char::is_control) {
-                return Err(wrong(&text, "a valid realm", "copy the realm from the carrier's challenge"));
+                return Err(invalid_value(&text, "a valid realm", "copy the realm from the carrier's challenge"));
             }
             trunk.account.get_or_insert_default().realm = Some(text.value);
             Ok(())
         },
     ).since(1)
-    .needs("user")
-    .shown(|trunk| words::optional(trunk.account.as_ref().and_then(|own| own.realm.as_ref()))),
+    .requires("user")
+    .display_with(|trunk| words::optional(trunk.account.as_ref().and_then(|own| own.realm.as_ref()))),
     TrunkKey::number(
         "expires_s",
         "300",
@@ -95,24 +95,24 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
         "requested registration expiry; the registration is refreshed at half this interval",
         |trunk| &mut trunk.account.get_or_insert_default().expires_s,
     ).since(1)
-    .needs("registrar"),
+    .requires("registrar"),
     TrunkKey::text(
         "dial_as",
         "\"e164\"",
         "number format: `as-dialled`, `e164` (`+4930123450`), `e164-no-plus` or `national` (`030123450`, international `0033…`)",
         |reading, trunk, text| {
-            let all = &DialAs::ALL;
-            trunk.dial_as = one_of(&text, "a valid number format", all, DialAs::as_str)?;
+            let all = &DialFormat::ALL;
+            trunk.dial_as = one_of(&text, "a valid number format", all, DialFormat::as_str)?;
             let country = &reading.read.site.numbering.country;
-            if trunk.dial_as != DialAs::AsDialled && country.is_empty() {
+            if trunk.dial_as != DialFormat::AsDialled && country.is_empty() {
                 let what = "`dial_as` requires the tenant's country";
                 let next = "add country = \"49\" to [tenant]";
-                return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place));
+                return Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place));
             }
             Ok(())
         },
     ).since(1)
-    .shown(|trunk| trunk.dial_as.as_str().to_owned()),
+    .display_with(|trunk| trunk.dial_as.as_str().to_owned()),
     TrunkKey::text(
         "dial_prefix",
         "\"0\"",
@@ -122,14 +122,14 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
             let fits = |one: char| one.is_ascii_digit() || "+*#".contains(one);
             let length = (1..=limits::NAME_LETTERS_MAX).contains(&text.value.len());
             if !length || !text.value.chars().all(fits) {
-                return Err(wrong(&text, "a valid prefix", "use digits only"));
+                return Err(invalid_value(&text, "a valid prefix", "use digits only"));
             }
             trunk.dial_prefix = text.value;
             Ok(())
         },
     ).since(1)
-    .shown(|trunk| words::optional(Some(&trunk.dial_prefix).filter(|own| !own.is_empty()))),
-    TrunkKey::word(
+    .display_with(|trunk| words::optional(Some(&trunk.dial_prefix).filter(|own| !own.is_empty()))),
+    TrunkKey::enumeration(
         "from",
         "\"account\"",
         "From user on outbound calls: `caller` (the caller ID) or `account` (`user`, with the \
@@ -137,26 +137,26 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
          `auth = \"register\"`",
         |trunk| &mut trunk.from,
     ).since(1)
-    .needs("user")
-    .shown(|trunk| trunk.calls_as().as_str().to_owned()),
+    .requires("user")
+    .display_with(|trunk| trunk.effective_from_user().as_str().to_owned()),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Checks which keys of an account fit together, reads its password, and sends calls to the
     /// registrar unless the site says where else.
     pub(super) fn trunk_account(
         &mut self,
         part: &mut Part<'_, '_>,
-        name: &At<String>,
+        name: &Located<String>,
         spec: &mut TrunkSpec,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         let fault = |what: &str, next: &str, place: String| {
-            Err(Fault::new(code::SITE_VALUE, what, next).at(place))
+            Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
         };
         let registers = spec.auth != TrunkAuth::Ip;
-        match part.written("registrar") {
+        match part.key_location("registrar") {
             None if registers => {
-                let place = part.written("auth").unwrap_or_else(|| part.place());
+                let place = part.key_location("auth").unwrap_or_else(|| part.location());
                 let next = "add registrar = \"sip:HOST\" with user and password_file";
                 return fault("a registering trunk requires `registrar`", next, place);
             }
@@ -166,29 +166,30 @@ impl Reading<'_> {
             }
             _ => {}
         }
-        if let Some(place) = part.written("user")
+        if let Some(place) = part.key_location("user")
             && !registers
-            && part.written("realm").is_none()
+            && part.key_location("realm").is_none()
         {
             let what = "a trunk with a password and no registrar requires `realm`";
             return fault(what, "add realm = \"…\" with the carrier's realm", place);
         }
         if let Some(path) = part.text("password_file")? {
-            let password = password(&path, self.attachment(&path)?)?;
+            let password = parse_password(&path, self.attachment(&path)?)?;
             let trunk = TrunkName::from(name.value.as_str());
             self.read.accounts.insert(trunk, password);
         }
         let registrar = spec.registrar().map(str::to_owned);
         if spec.destinations.is_empty() {
-            spec.destinations.extend(registrar.map(Choice::plain));
+            spec.destinations
+                .extend(registrar.map(WeightedEntry::unweighted));
         }
         complete_proxy(part, spec)
     }
 }
 
 /// Gives an outbound proxy without a transport that of the registrar or destinations, and refuses a TLS downgrade.
-fn complete_proxy(part: &Part<'_, '_>, spec: &mut TrunkSpec) -> Result<(), Fault> {
-    let protocol = |uri: &str| Protocol::of(&Uri::parse(uri)?);
+fn complete_proxy(part: &Part<'_, '_>, spec: &mut TrunkSpec) -> Result<(), OperatorError> {
+    let protocol = |uri: &str| Protocol::from_uri(&Uri::parse(uri)?);
     let destinations = spec.destinations.iter().map(|to| to.what.as_str());
     let wanted = destinations
         .chain(spec.registrar())
@@ -214,24 +215,27 @@ fn complete_proxy(part: &Part<'_, '_>, spec: &mut TrunkSpec) -> Result<(), Fault
         return Ok(());
     };
     let place = part
-        .written("outbound_proxy")
-        .unwrap_or_else(|| part.place());
-    Err(Fault::new(code::SITE_VALUE, what, next).at(place))
+        .key_location("outbound_proxy")
+        .unwrap_or_else(|| part.location());
+    Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
 }
 
 /// A name of ours at a carrier. It becomes part of addresses, and stands between quotes.
-fn user_name(text: At<String>) -> Result<String, Fault> {
+fn user_name(text: Located<String>) -> Result<String, OperatorError> {
     let fits = |one: char| !one.is_control() && !"\"\\<> ".contains(one);
     let length = (1..=limits::NAME_LETTERS_MAX).contains(&text.value.chars().count());
     if length && text.value.chars().all(fits) {
         return Ok(text.value);
     }
     let next = "use the name given by the carrier, without spaces or quotes";
-    Err(wrong(&text, "a valid user name", next))
+    Err(invalid_value(&text, "a valid user name", next))
 }
 
 /// The password in a file: its only line.
-pub(super) fn password(path: &At<String>, bytes: &[u8]) -> Result<String, Fault> {
+pub(super) fn parse_password(
+    path: &Located<String>,
+    bytes: &[u8],
+) -> Result<String, OperatorError> {
     let text = std::str::from_utf8(bytes).ok();
     let text = text.map(|text| text.trim_end_matches(['\r', '\n']));
     let fits = |text: &&str| {
@@ -241,12 +245,12 @@ pub(super) fn password(path: &At<String>, bytes: &[u8]) -> Result<String, Fault>
     text.filter(fits).map(str::to_owned).ok_or_else(|| {
         let what = format!("file \"{}\" does not contain a valid password", path.value);
         let next = "put only the password in the file, on one line";
-        Fault::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
+        OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
     })
 }
 
 /// Checks the SIP URI of another exchange: an address or a host name, without a user.
-pub(super) fn check_host(text: &At<String>) -> Result<(), Fault> {
+pub(super) fn check_host(text: &Located<String>) -> Result<(), OperatorError> {
     let uri = Uri::parse(&text.value).filter(|uri| {
         let is_name = || {
             let last = uri.host.trim_end_matches('.').rsplit('.').next();
@@ -261,11 +265,15 @@ pub(super) fn check_host(text: &At<String>) -> Result<(), Fault> {
         && !protocols.iter().any(|one| other.eq_ignore_ascii_case(one))
     {
         let next = "use ;transport=tls, ;transport=tcp or ;transport=udp, or omit it";
-        return Err(wrong(text, "a SIP URI with a supported transport", next));
+        return Err(invalid_value(
+            text,
+            "a SIP URI with a supported transport",
+            next,
+        ));
     }
     if uri.is_some() && text.value.len() <= 255 {
         return Ok(());
     }
     let next = "use sip:HOST or sip:ADDRESS:PORT, such as sip:192.0.2.50:5060";
-    Err(wrong(text, "a valid SIP server URI", next))
+    Err(invalid_value(text, "a valid SIP server URI", next))
 }

@@ -4,48 +4,48 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::ids::{ClientName, TrunkName};
 use strowger_core::site::Site;
-use strowger_platform::fault::Fault;
+use strowger_platform::fault::OperatorError;
 
 use super::keys::{NumberKey, TrunkKey};
-use super::limit::money;
-use super::read::{Part, Reading};
+use super::limit::parse_money;
+use super::read::{Part, SiteReader};
 
 /// A hundredth of the currency, in millionths.
 const CENT: u64 = 10_000;
 
-pub(super) const NUMBER: NumberKey = NumberKey::apart(
+pub(super) const NUMBER: NumberKey = NumberKey::manual(
     "cost_per_minute",
     "\"0.04\"",
     "the carrier's price per started inbound minute of a toll-free number, in the tenant's `currency`",
 ).since(2);
 
 pub(super) const TRUNK: &[TrunkKey] = &[
-    TrunkKey::apart(
+    TrunkKey::manual(
         "rental_per_month",
         "\"300.00\"",
         "monthly trunk rental, in the tenant's `currency`",
     )
     .since(2),
-    TrunkKey::apart(
+    TrunkKey::manual(
         "rental_clients",
         "[\"acme\"]",
         "clients whose statements share the rental equally as a cost; all by default",
     )
     .since(2)
-    .needs("rental_per_month"),
+    .requires("rental_per_month"),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads a trunk's rental, and divides it among clients.
     pub(super) fn trunk_rental(
         &mut self,
         part: &mut Part<'_, '_>,
         trunk: &str,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         let Some(text) = part.text("rental_per_month")? else {
             return Ok(());
         };
-        let mut left = money(&text)?;
+        let mut left = parse_money(&text)?;
         let payers: BTreeSet<ClientName> = match part.texts("rental_clients")? {
             Some(names) => names
                 .iter()
@@ -70,7 +70,7 @@ impl Reading<'_> {
 }
 
 /// These prices by description, for diffs.
-pub(super) fn listed(site: &Site) -> BTreeMap<String, u64> {
+pub(super) fn prices_by_label(site: &Site) -> BTreeMap<String, u64> {
     let inbound = site
         .tariff
         .inbound

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use strowger_core::codec::Codec;
 use strowger_core::ids::TrunkName;
-use strowger_core::site::{Account, DialAs, KeysAs, TrunkAuth};
-use strowger_platform::fault::Fault;
+use strowger_core::site::{Account, DialFormat, TrunkAuth, TrunkDtmfMode};
+use strowger_platform::fault::OperatorError;
 
-use super::SiteRead;
+use super::ParsedSite;
 use crate::read;
 
 /// A site in Berlin with a trunk that has these lines.
-fn site(trunk: &str) -> Result<SiteRead, Fault> {
+fn site(trunk: &str) -> Result<ParsedSite, OperatorError> {
     let text = format!(
         "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
          domain = \"t.example\"\ncountry = \"49\"\n[[trunk]]\nname = \"telco\"\n{trunk}"
@@ -50,7 +50,10 @@ fn a_trunk_that_registers_needs_no_addresses() {
     let read = site(&format!("auth = \"both\"\n{ACCOUNT}{more}")).expect("valid");
     let trunk = &read.site.trunks[&telco];
     assert_eq!(trunk.destinations.len(), 1);
-    assert_eq!((trunk.dial_as, &*trunk.dial_prefix), (DialAs::E164, "0"));
+    assert_eq!(
+        (trunk.dial_as, &*trunk.dial_prefix),
+        (DialFormat::E164, "0")
+    );
     let account = trunk.account.as_ref().expect("there");
     assert_eq!((&*account.user, account.login()), ("co1", "acme-7"));
 }
@@ -121,15 +124,23 @@ fn codecs_and_the_way_of_keys_are_read() {
     let trunk = |lines: &str| {
         let mut trunks = site(lines)?.site.trunks;
         let trunk = trunks.remove(&TrunkName::from("telco")).expect("there");
-        Ok::<_, Fault>((trunk.codecs, trunk.keys))
+        Ok::<_, OperatorError>((trunk.codecs, trunk.keys))
     };
     let own = "codecs = [\"alaw\", \"ulaw\"]\nkeys = \"sound\"\n";
     for (lines, codecs, keys) in [
-        ("", &[][..], KeysAs::Events),
-        (own, &[Codec::Pcma, Codec::Pcmu], KeysAs::Sound),
-        ("codecs = [\"g722\"]\n", &[Codec::G722], KeysAs::Events),
-        ("codecs = [\"opus\"]\n", &[Codec::Opus], KeysAs::Events),
-        ("keys = \"info\"\n", &[], KeysAs::Info),
+        ("", &[][..], TrunkDtmfMode::Events),
+        (own, &[Codec::Pcma, Codec::Pcmu], TrunkDtmfMode::Sound),
+        (
+            "codecs = [\"g722\"]\n",
+            &[Codec::G722],
+            TrunkDtmfMode::Events,
+        ),
+        (
+            "codecs = [\"opus\"]\n",
+            &[Codec::Opus],
+            TrunkDtmfMode::Events,
+        ),
+        ("keys = \"info\"\n", &[], TrunkDtmfMode::Info),
     ] {
         assert_eq!(trunk(lines).expect(lines), (codecs.to_vec(), keys));
     }

@@ -1,16 +1,16 @@
 //! Kinds of case as a site file declares them, with their steps, fields and owners.
 
 use strowger_core::crm::CaseSpec;
-use strowger_core::crm::case::{self, CaseOwner, CaseStep, Term, built_in};
+use strowger_core::crm::case::{self, CaseOwner, CaseStep, SlaDuration, built_in_kinds};
 use strowger_core::ids::{AgentId, CampaignName, KindName, QueueName, TeamName};
 use strowger_core::limits as core_limits;
 use strowger_core::site::Site;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
-use super::kinds::{few, identifier, title, whole_field};
-use super::read::{Part, Reading, duplicate, referred, wrong};
+use super::kinds::{check_field_count, format_field, identifier, title};
+use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value};
 use super::words;
 use crate::limits;
 
@@ -21,14 +21,14 @@ type StepKey = SiteKey<CaseStep>;
 const TAKER: &str = "taker";
 
 pub(super) const CASE: &[CaseKey] = &[
-    CaseKey::apart(
+    CaseKey::manual(
         "name",
         "\"complaint\"",
         "name used in commands, files and formulas: letters, digits and `_`. `complaint`, \
          `repair`, `appointment` and `enquiry` are built in; redeclaring one overrides the keys \
          you set and adds your fields",
     ).since(1)
-    .needed(),
+    .required(),
     CaseKey::text(
         "title",
         "\"Complaint\"",
@@ -38,7 +38,7 @@ pub(super) const CASE: &[CaseKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|kind| kind.title.clone()),
+    .display_with(|kind| kind.title.clone()),
     CaseKey::text(
         "due",
         "\"2 days\"",
@@ -48,7 +48,7 @@ pub(super) const CASE: &[CaseKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|kind| words::optional(kind.due)),
+    .display_with(|kind| words::optional(kind.due)),
     CaseKey::text(
         "remind",
         "\"4 hours\"",
@@ -58,7 +58,7 @@ pub(super) const CASE: &[CaseKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|kind| words::optional(kind.remind)),
+    .display_with(|kind| words::optional(kind.remind)),
     CaseKey::text(
         "hours",
         "\"office\"",
@@ -69,8 +69,8 @@ pub(super) const CASE: &[CaseKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|kind| words::optional(kind.hours.as_ref())),
-    CaseKey::own(
+    .display_with(|kind| words::optional(kind.hours.as_ref())),
+    CaseKey::custom(
         "steps",
         "[{title = \"Look into it\", due = \"1 day\"}, {title = \"Answer\"}]",
         "ordered steps, each with a `title` and an optional deadline (`due`)",
@@ -82,14 +82,14 @@ pub(super) const CASE: &[CaseKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|kind| words::list(kind.steps.iter().map(step_words))),
-    CaseKey::own(
+    .display_with(|kind| words::list(kind.steps.iter().map(step_words))),
+    CaseKey::custom(
         "fields",
         "[{name = \"reason\", title = \"Reason\", form = \"choice\", choices = [\"late\", \"broken\"]}]",
         "custom fields, each with the keys of `[[field]]`",
         |reading, kind, part| reading.fields_of_case(part, kind),
     ).since(1)
-    .shown(|kind| words::list(kind.fields.iter().map(whole_field))),
+    .display_with(|kind| words::list(kind.fields.iter().map(format_field))),
     CaseKey::text(
         "owner",
         "\"queue:main\"",
@@ -100,7 +100,7 @@ pub(super) const CASE: &[CaseKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|kind| {
+    .display_with(|kind| {
         let owner = kind.owner.as_ref().map(ToString::to_string);
         owner.unwrap_or_else(|| TAKER.to_owned())
     }),
@@ -115,7 +115,7 @@ pub(super) const CASE: &[CaseKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|kind| words::optional(kind.campaign.as_ref())),
+    .display_with(|kind| words::optional(kind.campaign.as_ref())),
     CaseKey::number(
         "priority",
         "20",
@@ -132,7 +132,7 @@ const STEP: &[StepKey] = &[
         Ok(())
     })
     .since(1)
-    .needed(),
+    .required(),
     StepKey::text(
         "due",
         "\"1 day\"",
@@ -152,31 +152,31 @@ fn step_words(step: &CaseStep) -> String {
     }
 }
 
-fn term(text: &At<String>) -> Result<Term, Fault> {
-    Term::read(&text.value).ok_or_else(|| {
+fn term(text: &Located<String>) -> Result<SlaDuration, OperatorError> {
+    SlaDuration::parse(&text.value).ok_or_else(|| {
         let days = core_limits::CASE_TERM_MS / core_limits::DAY_MS;
         let wanted = format!("a duration of up to {days} days");
         let next = "use a value such as \"2 days\", \"4 hours\" or \"30 minutes\"";
-        wrong(text, &wanted, next)
+        invalid_value(text, &wanted, next)
     })
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[case]]`.
-    pub(super) fn case(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn case(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let known = part.peek("name").map(KindName::from);
-        let known = known.and_then(|name| built_in().get(&name));
+        let known = known.and_then(|name| built_in_kinds().get(&name));
         let mut spec = known.cloned().unwrap_or_default();
         fill(&[CASE], self, &mut part, &mut spec)?;
         let name = identifier(&mut part)?;
         if name.value.len() > limits::KIND_BYTES_MAX {
-            return Err(wrong(
+            return Err(invalid_value(
                 &name,
                 "within the length limit",
                 "use a shorter name",
             ));
         }
-        few(&spec.fields, &name)?;
+        check_field_count(&spec.fields, &name)?;
         if spec.title.is_empty() {
             spec.title.clone_from(&name.value);
         }
@@ -185,7 +185,7 @@ impl Reading<'_> {
         let cases = &mut self.read.site.records.cases;
         if cases.len() >= limits::KINDS_MAX {
             let next = format!("use at most {}", limits::KINDS_MAX);
-            let fault = Fault::new(code::SITE_VALUE, "too many case types", next);
+            let fault = OperatorError::new(code::SITE_VALUE, "too many case types", next);
             return Err(fault.at(name.place));
         }
         let known = cases.insert(kind, spec);
@@ -197,8 +197,8 @@ impl Reading<'_> {
         &self,
         kind: &KindName,
         spec: &CaseSpec,
-        name: &At<String>,
-    ) -> Result<(), Fault> {
+        name: &Located<String>,
+    ) -> Result<(), OperatorError> {
         let kinds = self.read.site.case_kinds();
         for (other, known) in kinds.into_iter().filter(|(other, _)| *other != kind) {
             let differs = known.fields.iter().find(|known| {
@@ -208,25 +208,25 @@ impl Reading<'_> {
             if let Some(field) = differs {
                 let what = format!("field {} has a different type in {other}", field.name);
                 let next = "use the same `form` and `choices`, or rename the field";
-                return Err(Fault::new(code::SITE_VALUE, what, next).at(name.place.clone()));
+                return Err(OperatorError::new(code::SITE_VALUE, what, next).at(name.place.clone()));
             }
         }
         Ok(())
     }
 
-    fn steps_of_case(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<CaseStep>, Fault> {
+    fn steps_of_case(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<CaseStep>, OperatorError> {
         let mut steps: Vec<CaseStep> = Vec::new();
         for mut part in part.sections("steps")? {
             let mut step = CaseStep::default();
             fill(&[STEP], self, &mut part, &mut step)?;
-            let place = part.place();
+            let place = part.location();
             if steps.iter().any(|known| known.title == step.title) {
                 let value = step.title;
-                return Err(duplicate("step", &At { value, place }));
+                return Err(duplicate("step", &Located { value, place }));
             }
             if steps.len() >= core_limits::CASE_STEPS {
                 let next = format!("use at most {}", core_limits::CASE_STEPS);
-                return Err(Fault::new(code::SITE_VALUE, "too many steps", next).at(place));
+                return Err(OperatorError::new(code::SITE_VALUE, "too many steps", next).at(place));
             }
             steps.push(step);
         }
@@ -238,13 +238,13 @@ impl Reading<'_> {
         &mut self,
         part: &mut Part<'_, '_>,
         kind: &mut CaseSpec,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         let mut written: Vec<String> = Vec::new();
         for mut part in part.sections("fields")? {
             let (name, field) = self.field_spec(&mut part, &[])?;
             if case::OWN_FIELDS.contains(&name.value.as_str()) {
                 let next = "use another name: this field is built in";
-                return Err(wrong(&name, "allowed as a case field name", next));
+                return Err(invalid_value(&name, "allowed as a case field name", next));
             }
             if written.contains(&name.value) {
                 return Err(duplicate("field", &name));
@@ -260,20 +260,20 @@ impl Reading<'_> {
     }
 
     /// The owner that a text names. Whether the site has it is checked after everything was read.
-    fn owner_of_case(&mut self, text: At<String>) -> Result<Option<CaseOwner>, Fault> {
+    fn owner_of_case(&mut self, text: Located<String>) -> Result<Option<CaseOwner>, OperatorError> {
         if text.value == TAKER {
             return Ok(None);
         }
-        let owner = CaseOwner::read(&text.value).ok_or_else(|| {
+        let owner = CaseOwner::parse(&text.value).ok_or_else(|| {
             let next = "use agent:ID, team:NAME, queue:NAME or taker";
-            wrong(&text, "a valid case owner", next)
+            invalid_value(&text, "a valid case owner", next)
         })?;
         self.named.owners.push((owner.clone(), text.place));
         Ok(Some(owner))
     }
 
     /// Checks the owners that kinds of case name, after all were read.
-    pub(super) fn owners_are_there(&self) -> Result<(), Fault> {
+    pub(super) fn check_case_owners(&self) -> Result<(), OperatorError> {
         let site = &self.read.site;
         let mut owners = self.named.owners.iter();
         let Some((owner, place)) = owners.find(|(owner, _)| !site.has_owner(owner)) else {
@@ -282,31 +282,31 @@ impl Reading<'_> {
         match owner {
             CaseOwner::Agent(agent) => {
                 let known = site.agents.keys().map(AgentId::as_str);
-                referred("agent", agent.as_str(), place, known)
+                check_reference("agent", agent.as_str(), place, known)
             }
             CaseOwner::Queue(queue) => {
                 let known = site.queues.keys().map(QueueName::as_str);
-                referred("queue", queue.as_str(), place, known)
+                check_reference("queue", queue.as_str(), place, known)
             }
             CaseOwner::Team(team) => {
                 let teams = site.agents.values().filter_map(|spec| spec.team.as_ref());
                 let known = teams.map(TeamName::as_str);
-                referred("team", team.as_str(), place, known)
+                check_reference("team", team.as_str(), place, known)
             }
         }
     }
 
     /// Checks the campaigns that kinds of case name, after all were read.
-    pub(super) fn campaigns_are_there(&self) -> Result<(), Fault> {
+    pub(super) fn check_case_campaigns(&self) -> Result<(), OperatorError> {
         let known = self.read.site.records.campaigns.keys();
         let known = known.map(CampaignName::as_str);
         let mut named = self.named.campaigns.iter();
-        named.try_for_each(|one| referred("campaign", &one.value, &one.place, known.clone()))
+        named.try_for_each(|one| check_reference("campaign", &one.value, &one.place, known.clone()))
     }
 }
 
 /// The kinds of case that a site declares, for people.
-pub(super) fn described(site: &Site) -> Vec<String> {
+pub(super) fn describe(site: &Site) -> Vec<String> {
     let kinds = site.records.cases.iter();
     let line = |(name, kind): (&KindName, &CaseSpec)| {
         let due = match (kind.due, &kind.hours) {
@@ -347,15 +347,15 @@ mod tests {
             .site;
         let complaint = site.case_kind(&"complaint".into()).expect("it is there");
         assert_eq!(complaint.title, "Complaint");
-        assert_eq!(complaint.due, Some(Term::hours(4)));
+        assert_eq!(complaint.due, Some(SlaDuration::hours(4)));
         assert!(complaint.remind.is_some(), "it is as it was");
         let fields = complaint.fields.iter().map(|field| field.name.as_str());
         assert_eq!(fields.collect::<Vec<_>>(), ["product", "reason"]);
         let recall = site.case_kind(&"recall".into()).expect("it is there");
-        assert_eq!(recall.steps[0].due, Some(Term::days(1)));
+        assert_eq!(recall.steps[0].due, Some(SlaDuration::days(1)));
         assert_eq!(recall.owner, None);
         assert_eq!(site.workplace.cases["complaint"].as_str(), "complaint");
-        let lines = described(&site);
+        let lines = describe(&site);
         assert!(
             lines[0].contains("due in 4 hours (business hours office)"),
             "{lines:?}"

@@ -8,50 +8,53 @@ use strowger_core::crm::case::CaseOwner;
 use strowger_core::ids::{AgentId, QueueName, SkillName, TeamName};
 use strowger_core::limits as core_limits;
 use strowger_core::site::{AgentSpec, PauseSpec, QueueSpec, RelaxStep};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
-use super::device::contact_of;
+use super::device::expand_contact;
 use super::keys::{AgentKey, NameKey, PauseKey, QueueKey, StepKey, check, fill};
-use super::read::{Part, Reading, checked, duplicate, named, names, referred, spoken};
+use super::read::{
+    Part, SiteReader, check_reference, duplicate, expand_names, read_label, read_name,
+    validate_name,
+};
 use super::{client, recording, tables, treatment, words, workplace};
 use crate::limits;
 
 /// Names that are defined, and names that are used and still to be checked.
 #[derive(Debug, Default)]
-pub(super) struct Named {
+pub(super) struct NameRefs {
     /// Skills of `[[skill]]`. Without any, the skills of agents count as defined.
     skills: BTreeSet<SkillName>,
     /// Teams of `[[team]]`. Without any, the teams of agents count as defined.
     pub(super) teams: BTreeSet<TeamName>,
     /// Skills in the rules of queues.
-    rules: Vec<At<String>>,
+    rules: Vec<Located<String>>,
     /// Queues and teams in the steps of queues.
-    step_queues: Vec<At<String>>,
-    step_teams: Vec<At<String>>,
+    step_queues: Vec<Located<String>>,
+    step_teams: Vec<Located<String>>,
     /// Kinds of record that fields name.
-    pub(super) links: Vec<At<String>>,
+    pub(super) links: Vec<Located<String>>,
     /// Owners that kinds of case name, each with its place.
     pub(super) owners: Vec<(CaseOwner, String)>,
     /// Campaigns that kinds of case name.
-    pub(super) campaigns: Vec<At<String>>,
+    pub(super) campaigns: Vec<Located<String>>,
 }
 
 /// The name of a skill or team.
-const NAME: &[NameKey] = &[NameKey::apart("name", "\"lang\"", "unique name")
+const NAME: &[NameKey] = &[NameKey::manual("name", "\"lang\"", "unique name")
     .since(1)
-    .needed()];
+    .required()];
 
 pub(super) const SKILL: &[NameKey] = NAME;
 
-pub(super) const TEAM: &[NameKey] = &[NameKey::apart("name", "\"night\"", "unique name")
+pub(super) const TEAM: &[NameKey] = &[NameKey::manual("name", "\"night\"", "unique name")
     .since(1)
-    .needed()];
+    .required()];
 
 pub(super) const PAUSE: &[PauseKey] = &[
-    PauseKey::apart("reason", "\"lunch break\"", "reason code shown to agents")
+    PauseKey::manual("reason", "\"lunch break\"", "reason code shown to agents")
         .since(1)
-        .needed(),
+        .required(),
     PauseKey::seconds(
         "limit_s",
         "1800",
@@ -71,8 +74,8 @@ pub(super) const PAUSE: &[PauseKey] = &[
 
 /// The choice of agents for the callers of a queue, and of callers for agents.
 pub(super) const QUEUE: &[QueueKey] = &[
-    QueueKey::apart("name", "\"main\"", "unique name").since(1).needed(),
-    QueueKey::word(
+    QueueKey::manual("name", "\"main\"", "unique name").since(1).required(),
+    QueueKey::enumeration(
         "strategy",
         "\"longest-idle\"",
         "[ring strategy](../supervisors/acd-routing.md#ring-strategies): which agent is offered the call first",
@@ -106,7 +109,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "hold time after which the call is flagged to supervisors; 0 = no limit",
         |queue| &mut queue.hold_max_ms,
     ).since(1)
-    .shown(|queue| {
+    .display_with(|queue| {
         let max_ms = queue.hold_max_ms.unwrap_or(core_limits::HOLD_MAX_MS);
         (max_ms / 1_000).to_string()
     }),
@@ -117,7 +120,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "hold timeout after which the caller is requeued, ahead of later callers; 0 = never",
         |queue| &mut queue.hold_return_ms,
     ).since(1),
-    QueueKey::sound(
+    QueueKey::audio(
         "music",
         "\"hold.wav\"",
         "music on hold for waiting callers; silence by default",
@@ -129,11 +132,11 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "whisper announcement played to the agent before the caller is connected; at most 10 s",
         |reading, queue, text| {
             let most_ms = limits::AGENT_ANNOUNCEMENT_MS_MAX;
-            queue.agent_announcement = Some(reading.short_sound(&text, most_ms)?);
+            queue.agent_announcement = Some(reading.short_audio(&text, most_ms)?);
             Ok(())
         },
     ).since(1)
-    .shown(|queue| words::sound(queue.agent_announcement.as_ref())),
+    .display_with(|queue| words::audio_hash(queue.agent_announcement.as_ref())),
     QueueKey::seconds(
         "sl_s",
         "20",
@@ -148,7 +151,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "service level goal; the console and wallboard highlight queues below it",
         |queue| &mut queue.sl_percent,
     ).since(1)
-    .shown(|queue| {
+    .display_with(|queue| {
         let percent = queue.sl_percent.unwrap_or(core_limits::SL_PERCENT);
         percent.to_string()
     }),
@@ -159,7 +162,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "short abandon threshold: earlier hang-ups do not count against the service level",
         |queue| &mut queue.short_abandon_ms,
     ).since(1),
-    QueueKey::word(
+    QueueKey::enumeration(
         "sl_formula",
         "\"SL-C\"",
         "service level formula: calls answered within `sl_s`, divided by calls answered (`SL-A`), \
@@ -193,12 +196,12 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "\"lang>=2\"",
         "required skills, such as `lang>=2 & (tv | radio)`",
         |reading, queue, text| {
-            queue.skills = reading.rule(&text)?;
+            queue.skills = reading.skill_rule(&text)?;
             Ok(())
         },
     ).since(1)
-    .shown(|queue| queue.skills.to_string()),
-    QueueKey::own(
+    .display_with(|queue| queue.skills.to_string()),
+    QueueKey::custom(
         "relax",
         "[{after_s = 20, skills = \"\"}]",
         "steps that widen the agent pool as the wait grows; see below",
@@ -207,7 +210,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|queue| words::list(queue.relax.iter().map(step_words))),
+    .display_with(|queue| words::list(queue.relax.iter().map(step_words))),
     QueueKey::seconds(
         "sticky_s",
         "0",
@@ -226,7 +229,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|queue| words::optional(queue.survey.as_ref())),
+    .display_with(|queue| words::optional(queue.survey.as_ref())),
     workplace::RULE,
     workplace::SCRIPT,
     workplace::POP,
@@ -243,13 +246,13 @@ pub(super) const STEP: &[StepKey] = &[
         |step| &mut step.after_ms,
     )
     .since(1)
-    .needed(),
+    .required(),
     StepKey::text(
         "skills",
         "\"lang\"",
         "replaces the required `skills`; an empty string requires none",
         |reading, step, text| {
-            step.skills = Some(reading.rule(&text)?);
+            step.skills = Some(reading.skill_rule(&text)?);
             Ok(())
         },
     )
@@ -285,27 +288,27 @@ pub(super) const STEP: &[StepKey] = &[
 ];
 
 pub(super) const AGENT: &[AgentKey] = &[
-    AgentKey::apart("id", "\"a1\"", "agent ID, without spaces").since(1),
-    AgentKey::apart(
+    AgentKey::manual("id", "\"a1\"", "agent ID, without spaces").since(1),
+    AgentKey::manual(
         "range",
         "\"a1-a9\"",
         "range of agent IDs with the same settings",
     )
     .since(1)
-    .instead_of("id"),
-    AgentKey::own(
+    .alternative_to("id"),
+    AgentKey::custom(
         "name",
         "\"Anna Meyer\"",
         "display name; defaults to the extension's",
         |_, agent, part| {
-            if part.written("name").is_some() {
-                agent.name = Some(spoken(part, "name")?.value);
+            if part.key_location("name").is_some() {
+                agent.name = Some(read_label(part, "name")?.value);
             }
             Ok(())
         },
     )
     .since(2)
-    .shown(|agent| words::optional(agent.name.as_ref())),
+    .display_with(|agent| words::optional(agent.name.as_ref())),
     AgentKey::text(
         "extension",
         "\"1001\"",
@@ -316,7 +319,7 @@ pub(super) const AGENT: &[AgentKey] = &[
         },
     )
     .since(1)
-    .shown(|agent| words::optional(agent.extension.as_ref())),
+    .display_with(|agent| words::optional(agent.extension.as_ref())),
     AgentKey::text(
         "contact",
         "\"sip:{id}@192.0.2.61:5060\"",
@@ -327,7 +330,7 @@ pub(super) const AGENT: &[AgentKey] = &[
         },
     )
     .since(1)
-    .shown(|agent| words::optional(agent.contact.as_ref())),
+    .display_with(|agent| words::optional(agent.contact.as_ref())),
     AgentKey::texts(
         "devices",
         "[\"sip:{id}@192.0.2.62:5060\"]",
@@ -336,14 +339,14 @@ pub(super) const AGENT: &[AgentKey] = &[
             if let Some(text) = texts.get(core_limits::FORKS_PER_CALL - 1) {
                 let what = format!("an agent has {} devices", texts.len());
                 let next = format!("use fewer than {}", core_limits::FORKS_PER_CALL);
-                return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()));
+                return Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()));
             }
             agent.devices = texts.into_iter().map(|text| text.value).collect();
             Ok(())
         },
     )
     .since(1)
-    .shown(|agent| words::list(&agent.devices)),
+    .display_with(|agent| words::list(&agent.devices)),
     AgentKey::texts(
         "queues",
         "[\"main\"]",
@@ -356,8 +359,8 @@ pub(super) const AGENT: &[AgentKey] = &[
         },
     )
     .since(1)
-    .shown(|agent| words::list(&agent.queues)),
-    AgentKey::own(
+    .display_with(|agent| words::list(&agent.queues)),
+    AgentKey::custom(
         "skills",
         "{lang = 3}",
         "skills and proficiency levels, 1 to 10",
@@ -367,7 +370,7 @@ pub(super) const AGENT: &[AgentKey] = &[
         },
     )
     .since(1)
-    .shown(|agent| {
+    .display_with(|agent| {
         let skills = agent.skills.iter();
         words::list(skills.map(|(skill, level)| format!("{skill}={level}")))
     }),
@@ -381,7 +384,7 @@ pub(super) const AGENT: &[AgentKey] = &[
         },
     )
     .since(1)
-    .shown(|agent| words::optional(agent.team.as_ref())),
+    .display_with(|agent| words::optional(agent.team.as_ref())),
     AgentKey::seconds(
         "wrap_s",
         "20",
@@ -431,11 +434,11 @@ fn step_words(step: &RelaxStep) -> String {
     words
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[skill]]`.
-    pub(super) fn skill(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn skill(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[SKILL], self, &mut part)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         if self.named.skills.insert(SkillName::from(&*name.value)) {
             return Ok(());
         }
@@ -443,9 +446,9 @@ impl Reading<'_> {
     }
 
     /// Reads `[[team]]`.
-    pub(super) fn team(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn team(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[TEAM], self, &mut part)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         if self.named.teams.insert(TeamName::from(&*name.value)) {
             return Ok(());
         }
@@ -453,10 +456,10 @@ impl Reading<'_> {
     }
 
     /// Reads `[[pause]]`.
-    pub(super) fn pause(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn pause(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = PauseSpec::default();
         fill(&[PAUSE], self, &mut part, &mut spec)?;
-        let reason = spoken(&mut part, "reason")?;
+        let reason = read_label(&mut part, "reason")?;
         let pauses = &mut self.read.site.pauses;
         if pauses.iter().any(|pause| pause.reason == reason.value) {
             return Err(duplicate("reason code", &reason));
@@ -467,28 +470,28 @@ impl Reading<'_> {
     }
 
     /// Reads `[[queue]]`.
-    pub(super) fn queue(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn queue(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = QueueSpec::default();
         fill(tables::QUEUE, self, &mut part, &mut spec)?;
         treatment::check(&spec, &part)?;
         self.read
             .ineffective
-            .extend(treatment::ineffective(&spec, &part));
+            .extend(treatment::ineffective_key_warnings(&spec, &part));
         recording::check(&self.read.site, &spec, &part)?;
-        let name = named(&mut part, "name")?;
-        self.client_of_queue(&mut part, &name.value, &mut spec)?;
+        let name = read_name(&mut part, "name")?;
+        self.assign_queue_client(&mut part, &name.value, &mut spec)?;
         let queues = &mut self.read.site.queues;
         let known = queues.insert(QueueName::from(name.value.as_str()), spec);
         known.map_or(Ok(()), |_| Err(duplicate("queue", &name)))
     }
 
     /// Reads `relax`.
-    fn steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<RelaxStep>, Fault> {
+    fn steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<RelaxStep>, OperatorError> {
         let steps = part.sections("relax")?;
         if steps.len() > core_limits::RELAX_STEPS {
             let what = format!("`relax` has {} steps", steps.len());
             let next = format!("use at most {}", core_limits::RELAX_STEPS);
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()));
+            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()));
         }
         let mut relax: Vec<RelaxStep> = Vec::with_capacity(steps.len());
         for step in steps {
@@ -499,14 +502,17 @@ impl Reading<'_> {
     }
 
     /// Reads a rule about skills.
-    pub(super) fn rule(&mut self, text: &At<String>) -> Result<SkillRule, Fault> {
+    pub(super) fn skill_rule(
+        &mut self,
+        text: &Located<String>,
+    ) -> Result<SkillRule, OperatorError> {
         let rule = SkillRule::parse(&text.value).map_err(|why| {
             let what = format!("invalid skill expression \"{}\": {why}", text.value);
             let next = "use an expression such as lang>=2 & (tv | radio)";
-            Fault::new(code::SITE_VALUE, what, next).at(text.place.clone())
+            OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone())
         })?;
         for skill in rule.names() {
-            self.named.rules.push(At {
+            self.named.rules.push(Located {
                 value: skill.to_string(),
                 place: text.place.clone(),
             });
@@ -515,11 +521,11 @@ impl Reading<'_> {
     }
 
     /// Reads one step of `relax`, which must be later than `latest` (in ms).
-    fn step(&mut self, mut part: Part<'_, '_>, latest: u64) -> Result<RelaxStep, Fault> {
+    fn step(&mut self, mut part: Part<'_, '_>, latest: u64) -> Result<RelaxStep, OperatorError> {
         let mut step = RelaxStep::default();
         fill(&[STEP], self, &mut part, &mut step)?;
         let fault = |what: String, next: &str| {
-            Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()))
+            Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()))
         };
         if step.after_ms <= latest {
             let seconds = step.after_ms / 1_000;
@@ -534,24 +540,24 @@ impl Reading<'_> {
     }
 
     /// Reads `[[agent]]`.
-    pub(super) fn agent(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn agent(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = AgentSpec::default();
         fill(&[AGENT], self, &mut part, &mut spec)?;
         let named = match part.text("range")? {
-            Some(range) => (names(&range)?, range.place),
+            Some(range) => (expand_names(&range)?, range.place),
             None => {
                 let id = part.required("id")?;
                 (vec![id.value], id.place)
             }
         };
         for name in named.0 {
-            let name = At {
+            let name = Located {
                 value: name,
                 place: named.1.clone(),
             };
-            checked(&name)?;
+            validate_name(&name)?;
             let own = |contact: &String, key| {
-                contact_of(contact, &name.value, part.written(key).as_ref())
+                expand_contact(contact, &name.value, part.key_location(key).as_ref())
             };
             let contact = spec.contact.as_ref().map(|contact| own(contact, "contact"));
             let devices = spec.devices.iter().map(|device| own(device, "devices"));
@@ -570,11 +576,14 @@ impl Reading<'_> {
         Ok(())
     }
 
-    fn levels(&self, levels: Vec<(At<String>, u64)>) -> Result<BTreeMap<SkillName, u8>, Fault> {
+    fn levels(
+        &self,
+        levels: Vec<(Located<String>, u64)>,
+    ) -> Result<BTreeMap<SkillName, u8>, OperatorError> {
         if levels.len() > limits::SKILLS_PER_AGENT_MAX {
             let what = format!("an agent has {} skills", levels.len());
             let next = format!("use at most {}", limits::SKILLS_PER_AGENT_MAX);
-            let fault = Fault::new(code::SITE_VALUE, what, next);
+            let fault = OperatorError::new(code::SITE_VALUE, what, next);
             return Err(match levels.first() {
                 Some((name, _)) => fault.at(name.place.clone()),
                 None => fault,
@@ -582,10 +591,10 @@ impl Reading<'_> {
         }
         let mut found = BTreeMap::new();
         for (name, level) in levels {
-            checked(&name)?;
+            validate_name(&name)?;
             if !self.named.skills.is_empty() {
                 let known = self.named.skills.iter().map(SkillName::as_str);
-                referred("skill", &name.value, &name.place, known)?;
+                check_reference("skill", &name.value, &name.place, known)?;
             }
             let level = u8::try_from(level).unwrap_or(LEVEL_MAX);
             found.insert(SkillName::from(name.value), level);
@@ -593,18 +602,18 @@ impl Reading<'_> {
         Ok(found)
     }
 
-    fn team_of(&self, team: &At<String>) -> Result<TeamName, Fault> {
-        checked(team)?;
+    fn team_of(&self, team: &Located<String>) -> Result<TeamName, OperatorError> {
+        validate_name(team)?;
         if !self.named.teams.is_empty() {
             let known = self.named.teams.iter().map(TeamName::as_str);
-            referred("team", &team.value, &team.place, known)?;
+            check_reference("team", &team.value, &team.place, known)?;
         }
         Ok(TeamName::from(&*team.value))
     }
 
     /// Checks the agents' skills and teams and the queues that queues refer to, after all were
     /// read.
-    pub(super) fn named_by_queues(&self) -> Result<(), Fault> {
+    pub(super) fn check_queue_references(&self) -> Result<(), OperatorError> {
         let site = &self.read.site;
         let agents = || site.agents.values();
         let skills: BTreeSet<&str> = agents()
@@ -613,7 +622,7 @@ impl Reading<'_> {
             .map(SkillName::as_str)
             .collect();
         for skill in &self.named.rules {
-            referred("skill", &skill.value, &skill.place, skills.iter().copied())?;
+            check_reference("skill", &skill.value, &skill.place, skills.iter().copied())?;
         }
         for queue in &self.named.step_queues {
             self.queue_named(&queue.value, &queue.place)?;
@@ -624,7 +633,7 @@ impl Reading<'_> {
             .map(TeamName::as_str)
             .collect();
         for team in &self.named.step_teams {
-            referred("team", &team.value, &team.place, teams.iter().copied())?;
+            check_reference("team", &team.value, &team.place, teams.iter().copied())?;
         }
         Ok(())
     }

@@ -2,12 +2,12 @@
 
 use rustls::pki_types::ServerName;
 use strowger_core::conversation::Medium;
-use strowger_dialplan::numbering::plain;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_dialplan::numbering::strip_separators;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::account::AccountKey;
-use super::read::{Part, Reading, wrong};
+use super::read::{Part, SiteReader, invalid_value};
 use super::{sources, words};
 
 pub(super) const CHAT: &[AccountKey] = &[
@@ -21,7 +21,7 @@ pub(super) const CHAT: &[AccountKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::list(&spec.chat.origins)),
+    .display_with(|spec| words::list(&spec.chat.origins)),
     AccountKey::text(
         "title",
         "\"Customer service\"",
@@ -32,7 +32,7 @@ pub(super) const CHAT: &[AccountKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| shown(&spec.chat.title)),
+    .display_with(|spec| shown(&spec.chat.title)),
     AccountKey::text(
         "greeting",
         "\"How can we help?\"",
@@ -43,7 +43,7 @@ pub(super) const CHAT: &[AccountKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| shown(&spec.chat.greeting)),
+    .display_with(|spec| shown(&spec.chat.greeting)),
     AccountKey::texts(
         "proxies",
         "[\"192.0.2.80\"]",
@@ -57,7 +57,7 @@ pub(super) const CHAT: &[AccountKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::list(&spec.chat.proxies)),
+    .display_with(|spec| words::list(&spec.chat.proxies)),
     AccountKey::number(
         "connections_per_address",
         "50",
@@ -92,20 +92,20 @@ pub(super) const CHAT: &[AccountKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::list(&spec.chat.callback_numbers)),
+    .display_with(|spec| words::list(&spec.chat.callback_numbers)),
     AccountKey::text(
         "callback_caller_id",
         "\"+493023125000\"",
         "caller ID of these callbacks, subject to the trunk's `caller_id`",
         |_, spec, text| {
-            let invalid = || wrong(&text, "a phone number", "use one of your DIDs");
-            spec.chat.callback_caller_id = plain(&text.value).ok_or_else(invalid)?;
+            let invalid = || invalid_value(&text, "a phone number", "use one of your DIDs");
+            spec.chat.callback_caller_id = strip_separators(&text.value).ok_or_else(invalid)?;
             Ok(())
         },
     )
     .since(2)
-    .needs("callback_numbers")
-    .shown(|spec| shown(&spec.chat.callback_caller_id)),
+    .requires("callback_numbers")
+    .display_with(|spec| shown(&spec.chat.callback_caller_id)),
     AccountKey::number(
         "callbacks_per_day",
         "50",
@@ -114,12 +114,12 @@ pub(super) const CHAT: &[AccountKey] = &[
         |spec| &mut spec.chat.callbacks_per_day,
     )
     .since(2)
-    .needs("callback_numbers"),
+    .requires("callback_numbers"),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[chat]]`, after the queues.
-    pub(super) fn chat(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn chat(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let (id, spec) = self.account(Medium::Chat, CHAT, &mut part)?;
         let site = &mut self.read.site;
         let queue = site.queues.get(&spec.queue);
@@ -142,10 +142,10 @@ impl Reading<'_> {
             && let Some((_, key)) = requirements.into_iter().find(|(is_missing, _)| *is_missing)
         {
             let place = part
-                .written("callback_numbers")
-                .unwrap_or_else(|| part.place());
+                .key_location("callback_numbers")
+                .unwrap_or_else(|| part.location());
             let what = format!("`callback_numbers` requires {key}");
-            return Err(Fault::new(
+            return Err(OperatorError::new(
                 code::SITE_VALUE,
                 what,
                 "set it, or remove `callback_numbers`",
@@ -158,10 +158,10 @@ impl Reading<'_> {
 }
 
 /// Normalises an origin to the form that browsers send (RFC 6454 §6.2).
-fn origin(text: &At<String>) -> Result<String, Fault> {
+fn origin(text: &Located<String>) -> Result<String, OperatorError> {
     let invalid = || {
         let next = "use a scheme and host without a path, such as \"https://www.example.com\", and Punycode for non-ASCII names";
-        wrong(text, "a web origin", next)
+        invalid_value(text, "a web origin", next)
     };
     let lower = text.value.trim_end_matches('/').to_ascii_lowercase();
     let (authority, default_port) = match lower.split_once("://") {
@@ -183,10 +183,10 @@ fn origin(text: &At<String>) -> Result<String, Fault> {
     Ok(lower.trim_end_matches(default_port).to_owned())
 }
 
-fn prefix(text: At<String>) -> Result<String, Fault> {
+fn prefix(text: Located<String>) -> Result<String, OperatorError> {
     match text.value.as_bytes() {
         [b'+', b'1'..=b'9', rest @ ..] if rest.iter().all(u8::is_ascii_digit) => Ok(text.value),
-        _ => Err(wrong(
+        _ => Err(invalid_value(
             &text,
             "an E.164 prefix",
             "begin with a country code, such as \"+49\"",
@@ -194,9 +194,9 @@ fn prefix(text: At<String>) -> Result<String, Fault> {
     }
 }
 
-fn limited(text: At<String>, max: usize) -> Result<String, Fault> {
+fn limited(text: Located<String>, max: usize) -> Result<String, OperatorError> {
     if text.value.chars().count() > max {
-        return Err(Fault::new(
+        return Err(OperatorError::new(
             code::SITE_VALUE,
             "the text is too long",
             format!("use at most {max} characters"),

@@ -2,24 +2,24 @@
 
 use strowger_core::ids::{ClientName, QueueName};
 use strowger_core::site::{ClientSpec, NumberSpec, OutcomeRule, QueueSpec, Target};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::{NumberKey, QueueKey, SiteKey, fill};
-use super::read::{Part, Reading, duplicate, named, referred};
-use super::workplace::page;
+use super::read::{Part, SiteReader, check_reference, duplicate, read_name};
+use super::workplace::page_url;
 use super::{tables, words};
 use crate::limits;
 
 type ClientKey = SiteKey<ClientSpec>;
 
 pub(super) const CLIENT: &[ClientKey] = &[
-    ClientKey::apart(
+    ClientKey::manual(
         "name",
         "\"acme\"",
         "client name, referenced by `client` in queues and numbers",
     ).since(1)
-    .needed(),
+    .required(),
     ClientKey::text(
         "title",
         "\"Acme\"",
@@ -29,14 +29,14 @@ pub(super) const CLIENT: &[ClientKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|client| client.title.clone()),
-    ClientKey::sound(
+    .display_with(|client| client.title.clone()),
+    ClientKey::audio(
         "greeting",
         "\"hello.wav\"",
         "greeting for callers entering the client's queues, unless the number has a `greeting`",
         |client| &mut client.greeting,
     ).since(1),
-    ClientKey::word(
+    ClientKey::enumeration(
         "record",
         "\"on-demand\"",
         "recording policy, unless set on the queue or number",
@@ -47,22 +47,22 @@ pub(super) const CLIENT: &[ClientKey] = &[
         "\"order\"",
         "default agent script (`[[script]]`) for the client's queues",
         |reading, client, text| {
-            client.guide = Some(reading.guide_named(text)?);
+            client.guide = Some(reading.agent_script_named(text)?);
             Ok(())
         },
     ).since(1)
-    .shown(|client| words::optional(client.guide.as_ref())),
+    .display_with(|client| words::optional(client.guide.as_ref())),
     ClientKey::text(
         "pop",
         "\"https://crm.example/?phone={number}\"",
         "default screen pop URL for the client's queues",
         |reading, client, text| {
-            client.pop = Some(page(text.clone())?);
+            client.pop = Some(page_url(text.clone())?);
             reading.pop_urls.push(text);
             Ok(())
         },
     ).since(1)
-    .shown(|client| words::optional(client.pop.as_ref())),
+    .display_with(|client| words::optional(client.pop.as_ref())),
     ClientKey::flag(
         "own_dnc",
         "true",
@@ -106,26 +106,26 @@ pub(super) const CLIENT: &[ClientKey] = &[
     ).since(2),
 ];
 
-pub(super) const QUEUE: QueueKey = QueueKey::apart(
+pub(super) const QUEUE: QueueKey = QueueKey::manual(
     "client",
     "\"acme\"",
     "[client](../supervisors/clients.md) that the queue belongs to",
 )
 .since(1);
 
-pub(super) const NUMBER: NumberKey = NumberKey::apart(
+pub(super) const NUMBER: NumberKey = NumberKey::manual(
     "client",
     "\"acme\"",
     "client that the number belongs to; defaults to the target queue's client",
 )
 .since(1);
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[client]]`.
-    pub(super) fn client(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn client(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = ClientSpec::default();
         fill(tables::CLIENT, self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         let site = &self.read.site;
         for (key, own, limit) in [
             ("records_days", spec.records_days, site.records_days),
@@ -139,8 +139,8 @@ impl Reading<'_> {
                 let what = format!("the client's `{key}` exceeds the tenant's {limit} days");
                 let next =
                     "set the longest period in [tenant], and shorter ones for the other clients";
-                return Err(Fault::new(code::SITE_VALUE, what, next)
-                    .at(part.written(key).unwrap_or(name.place)));
+                return Err(OperatorError::new(code::SITE_VALUE, what, next)
+                    .at(part.key_location(key).unwrap_or(name.place)));
             }
         }
         if spec.title.is_empty() {
@@ -152,7 +152,7 @@ impl Reading<'_> {
                 "use at most {} characters on one line",
                 limits::NAME_LETTERS_MAX
             );
-            let fault = Fault::new(
+            let fault = OperatorError::new(
                 code::SITE_VALUE,
                 "the title cannot be displayed on phones",
                 next,
@@ -162,7 +162,7 @@ impl Reading<'_> {
         let clients = &mut self.read.site.clients;
         if clients.len() >= limits::CLIENTS_MAX {
             let next = format!("use at most {}", limits::CLIENTS_MAX);
-            let fault = Fault::new(code::SITE_VALUE, "too many clients", next);
+            let fault = OperatorError::new(code::SITE_VALUE, "too many clients", next);
             return Err(fault.at(name.place));
         }
         let known = clients.insert(ClientName::from(name.value.as_str()), spec);
@@ -170,19 +170,19 @@ impl Reading<'_> {
     }
 
     /// The client company with this name.
-    pub(super) fn client_named(&self, text: &At<String>) -> Result<ClientName, Fault> {
+    pub(super) fn client_named(&self, text: &Located<String>) -> Result<ClientName, OperatorError> {
         let known = self.read.site.clients.keys().map(ClientName::as_str);
-        referred("client", &text.value, &text.place, known)?;
+        check_reference("client", &text.value, &text.place, known)?;
         Ok(ClientName::from(text.value.as_str()))
     }
 
     /// Gives a queue to the client company that its section names, with the rules of that company.
-    pub(super) fn client_of_queue(
+    pub(super) fn assign_queue_client(
         &mut self,
         part: &mut Part<'_, '_>,
         queue: &str,
         spec: &mut QueueSpec,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         let owner = self.owning_client(part)?;
         if spec.outcome == OutcomeRule::Forced
             && self.read.site.outcomes_for(owner.as_ref()).next().is_none()
@@ -191,7 +191,7 @@ impl Reading<'_> {
                 "queue {queue} requires an outcome, but all outcomes belong to other clients"
             );
             let next = "add a shared [[outcome]], or one for the queue's client";
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()));
+            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()));
         }
         let Some(name) = owner else {
             return Ok(());
@@ -207,12 +207,12 @@ impl Reading<'_> {
 
     /// The same for a number, whose section may name the client company. A number that leads to a queue
     /// belongs to the client of that queue.
-    pub(super) fn client_of_number(
+    pub(super) fn assign_number_client(
         &mut self,
-        written: Option<&At<String>>,
+        written: Option<&Located<String>>,
         number: &str,
         spec: &mut NumberSpec,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         let queue = match &spec.target {
             Target::Queue(queue) => Some(queue),
             _ => None,
@@ -225,7 +225,7 @@ impl Reading<'_> {
         {
             let what = format!("this number's queue belongs to client {other}");
             let next = "use that client, or remove the key";
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()));
+            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()));
         }
         let Some(name) = own.or(of_queue) else {
             return Ok(());
@@ -254,7 +254,7 @@ mod tests {
     use super::*;
 
     /// A site with two client companies, a queue of the first, and these lines more.
-    fn site(more: &str) -> Result<super::super::SiteRead, Fault> {
+    fn site(more: &str) -> Result<super::super::ParsedSite, OperatorError> {
         let text = format!(
             r#"[cluster]
 service_addresses = ["192.0.2.1"]

@@ -2,31 +2,31 @@
 
 use strowger_core::ids::ClientName;
 use strowger_core::site::{PricedUnit, Site};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
-use super::read::{Part, Reading};
+use super::read::{Part, SiteReader};
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// The client in a section's `client` key.
     pub(super) fn owning_client(
         &self,
         part: &mut Part<'_, '_>,
-    ) -> Result<Option<ClientName>, Fault> {
+    ) -> Result<Option<ClientName>, OperatorError> {
         part.text("client")?
             .map(|text| self.client_named(&text))
             .transpose()
     }
 
     /// Assigns scripts to their clients, which are read later than scripts, and rejects use across clients.
-    pub(super) fn client_content(&mut self) -> Result<(), Fault> {
+    pub(super) fn resolve_client_content(&mut self) -> Result<(), OperatorError> {
         for (script, owner) in std::mem::take(&mut self.script_owners) {
             let client = self.client_named(&owner)?;
             if let Some(user) = foreign_user(&self.read.site, &script, &client) {
                 let what =
                     format!("script {script} belongs to client {client}, but {user} uses it");
                 let next = "use another script there, or remove `client` to share this one";
-                return Err(Fault::new(code::SITE_VALUE, what, next).at(owner.place));
+                return Err(OperatorError::new(code::SITE_VALUE, what, next).at(owner.place));
             }
             if let Some(spec) = self.read.site.clients.get_mut(&client) {
                 spec.scripts.insert(script);
@@ -67,7 +67,7 @@ fn foreign_user(site: &Site, script: &str, owner: &ClientName) -> Option<String>
 }
 
 /// Rejects a price for another client's outcome, which would never be billed.
-fn check_price(site: &Site, outcome: &At<String>) -> Result<(), Fault> {
+fn check_price(site: &Site, outcome: &Located<String>) -> Result<(), OperatorError> {
     let (name, unit) = (&outcome.value, PricedUnit::Outcome(outcome.value.clone()));
     for (client, spec) in &site.clients {
         if spec.prices.iter().any(|price| price.per == unit)
@@ -76,7 +76,9 @@ fn check_price(site: &Site, outcome: &At<String>) -> Result<(), Fault> {
             let what =
                 format!("client {client} has a price for outcome \"{name}\", but no such outcome");
             let next = "add the outcome for this client, or remove the price";
-            return Err(Fault::new(code::SITE_REFERENCE, what, next).at(outcome.place.clone()));
+            return Err(
+                OperatorError::new(code::SITE_REFERENCE, what, next).at(outcome.place.clone())
+            );
         }
     }
     Ok(())

@@ -1,13 +1,13 @@
 //! The codes that phones dial, as a site may change them.
 
-use strowger_core::site::Codes;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_core::site::FeatureCodes;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, Reading, wrong};
+use super::read::{Part, SiteReader, invalid_value};
 
-type CodeKey = SiteKey<Codes>;
+type CodeKey = SiteKey<FeatureCodes>;
 
 /// The codes of agents, which are the same at every site.
 const OF_AGENTS: [&str; 9] = [
@@ -21,11 +21,11 @@ macro_rules! codes {
     ($($name:ident since $level:literal $example:literal $meaning:literal;)*) => {
         pub(super) const CODES: &[CodeKey] = &[$(
             CodeKey::text(stringify!($name), $example, $meaning, |_, codes, text| {
-                codes.$name = one(text)?;
+                codes.$name = parse_code(text)?;
                 Ok(())
             })
             .since($level)
-            .shown(|codes| codes.$name.clone()),
+            .display_with(|codes| codes.$name.clone()),
         )*];
     };
 }
@@ -48,7 +48,7 @@ codes! {
 }
 
 /// The codes that count only in a talk, each with the name of its key.
-pub(super) fn in_talk(codes: &Codes) -> [(&str, &str); 3] {
+pub(super) fn in_call_codes(codes: &FeatureCodes) -> [(&str, &str); 3] {
     [
         ("transfer", &codes.transfer),
         ("join", &codes.join),
@@ -57,7 +57,7 @@ pub(super) fn in_talk(codes: &Codes) -> [(&str, &str); 3] {
 }
 
 /// A code; an empty text for none.
-pub(super) fn one(text: At<String>) -> Result<String, Fault> {
+pub(super) fn parse_code(text: Located<String>) -> Result<String, OperatorError> {
     if text.value.is_empty() {
         return Ok(text.value);
     }
@@ -67,18 +67,18 @@ pub(super) fn one(text: At<String>) -> Result<String, Fault> {
         return Ok(text.value);
     }
     let next = "use * and up to 7 digits, such as \"*71\", or \"\" to disable the code";
-    Err(wrong(&text, "a valid feature code", next))
+    Err(invalid_value(&text, "a valid feature code", next))
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[codes]`.
-    pub(super) fn codes(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        let mut codes = Codes::default();
+    pub(super) fn codes(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let mut codes = FeatureCodes::default();
         fill(&[CODES], self, &mut part, &mut codes)?;
         // A number may follow a code, so that none may begin with another. Those of a talk count only
         // there, where no other code does.
         let own = codes.all();
-        let of_talks = in_talk(&codes).map(|(key, _)| key);
+        let of_talks = in_call_codes(&codes).map(|(key, _)| key);
         let in_talk = |key: &str| of_talks.contains(&key);
         let all = || {
             own.iter()
@@ -95,9 +95,9 @@ impl Reading<'_> {
             if let Some((other, long)) = longer {
                 let what = format!("feature code {long} ({other}) starts with {short} ({key})");
                 let next = "change one so that no code is a prefix of another";
-                let written = part.written(key).or_else(|| part.written(other));
-                let written = written.unwrap_or_else(|| part.place());
-                return Err(Fault::new(code::SITE_VALUE, what, next).at(written));
+                let written = part.key_location(key).or_else(|| part.key_location(other));
+                let written = written.unwrap_or_else(|| part.location());
+                return Err(OperatorError::new(code::SITE_VALUE, what, next).at(written));
             }
         }
         self.read.site.codes = codes;

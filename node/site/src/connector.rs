@@ -2,12 +2,12 @@
 
 use strowger_core::conversation::Medium;
 use strowger_platform::egress::signing_key;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 use super::account::AccountKey;
-use super::look_up::{authority_words, certificates};
-use super::read::{Part, Reading};
-use super::webhook::{check_url, refusal};
+use super::look_up::{ca_fingerprint, certificates};
+use super::read::{Part, SiteReader};
+use super::webhook::{check_url, rejection_reason};
 
 /// The secret is a bearer token on a public route, so it must resist guessing.
 const SECRET_MIN: usize = 16;
@@ -23,14 +23,14 @@ pub(super) const CONNECTOR: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .needed()
-    .shown(|spec| spec.endpoint.clone()),
-    AccountKey::apart(
+    .required()
+    .display_with(|spec| spec.endpoint.clone()),
+    AccountKey::manual(
         "secret_file",
         "\"bridge.secret\"",
         "file containing only the secret for both directions, of at least 16 characters; stored encrypted",
     ).since(2)
-    .needed(),
+    .required(),
     AccountKey::flag(
         "inside",
         "false",
@@ -46,16 +46,19 @@ pub(super) const CONNECTOR: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| authority_words(spec.connector.authorities.as_ref())),
+    .display_with(|spec| ca_fingerprint(spec.connector.authorities.as_ref())),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[connector]]`.
-    pub(super) fn connector_account(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn connector_account(
+        &mut self,
+        mut part: Part<'_, '_>,
+    ) -> Result<(), OperatorError> {
         let (id, mut spec) = self.account(Medium::Connector, CONNECTOR, &mut part)?;
-        if let Some((what, next)) = refusal(&spec.endpoint, spec.connector.inside) {
-            let place = part.written("url").unwrap_or_else(|| part.place());
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(place));
+        if let Some((what, next)) = rejection_reason(&spec.endpoint, spec.connector.inside) {
+            let place = part.key_location("url").unwrap_or_else(|| part.location());
+            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place));
         }
         let path = part.required("secret_file")?;
         self.account_secret(&id, &mut spec, &path)?;
@@ -70,7 +73,7 @@ impl Reading<'_> {
                 path.value
             );
             let next = "generate one with `openssl rand -hex 24`";
-            return Err(Fault::new(code::SITE_ATTACHMENT, what, next).at(path.place));
+            return Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place));
         }
         self.read.site.accounts.insert(id, spec);
         Ok(())

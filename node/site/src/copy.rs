@@ -2,34 +2,34 @@
 
 use axum::http::Uri;
 use strowger_core::ids::CopyName;
-use strowger_core::site::{CopyFrom, CopySpec};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_core::site::{SyncSource, SyncSpec};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::credential::{api_token, single_line};
 use super::keys::{SiteKey, fill};
-use super::look_up::{authority_words, certificates, check_address, is_open};
-use super::read::{Part, Reading, duplicate, named, wrong};
+use super::look_up::{ca_fingerprint, certificates, check_address, is_cleartext};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name};
 use super::words;
 use crate::limits;
 
-type CopyKey = SiteKey<CopySpec>;
+type CopyKey = SiteKey<SyncSpec>;
 
 pub(super) const COPY: &[CopyKey] = &[
-    CopyKey::apart("name", "\"people\"", "name shown in lists and alarms").since(1).needed(),
+    CopyKey::manual("name", "\"people\"", "name shown in lists and alarms").since(1).required(),
     CopyKey::text(
         "url",
         "\"https://erp.example/customers.csv\"",
         "URL of the [customer file](../supervisors/customer-import.md) to sync",
         |_, spec, text| {
             check_url(&text)?;
-            spec.from = CopyFrom::Url(text.value);
+            spec.from = SyncSource::Url(text.value);
             Ok(())
         },
     ).since(1)
-    .shown(|spec| match &spec.from {
-        CopyFrom::Url(url) => url.clone(),
-        CopyFrom::File(_) | CopyFrom::Line(_) => "none".to_owned(),
+    .display_with(|spec| match &spec.from {
+        SyncSource::Url(url) => url.clone(),
+        SyncSource::File(_) | SyncSource::Line(_) => "none".to_owned(),
     }),
     CopyKey::text(
         "path",
@@ -37,14 +37,14 @@ pub(super) const COPY: &[CopyKey] = &[
         "file in `copies` under the data directory; required on every node, since any node may run the sync",
         |_, spec, text| {
             check_path(&text)?;
-            spec.from = CopyFrom::File(text.value);
+            spec.from = SyncSource::File(text.value);
             Ok(())
         },
     ).since(1)
-    .instead_of("url")
-    .shown(|spec| match &spec.from {
-        CopyFrom::File(name) => name.clone(),
-        CopyFrom::Url(_) | CopyFrom::Line(_) => "none".to_owned(),
+    .alternative_to("url")
+    .display_with(|spec| match &spec.from {
+        SyncSource::File(name) => name.clone(),
+        SyncSource::Url(_) | SyncSource::Line(_) => "none".to_owned(),
     }),
     CopyKey::text(
         "line",
@@ -52,22 +52,22 @@ pub(super) const COPY: &[CopyKey] = &[
         "host and port of a [line protocol](../integrators/line-protocol.md) server, such as the SQL connector",
         |_, spec, text| {
             check_address(&text)?;
-            spec.from = CopyFrom::Line(text.value);
+            spec.from = SyncSource::Line(text.value);
             Ok(())
         },
     ).since(1)
-    .instead_of("path")
-    .shown(|spec| match &spec.from {
-        CopyFrom::Line(address) => address.clone(),
-        CopyFrom::Url(_) | CopyFrom::File(_) => "none".to_owned(),
+    .alternative_to("path")
+    .display_with(|spec| match &spec.from {
+        SyncSource::Line(address) => address.clone(),
+        SyncSource::Url(_) | SyncSource::File(_) => "none".to_owned(),
     }),
-    CopyKey::apart(
+    CopyKey::manual(
         "secret_file",
         "\"orders.secret\"",
         "file containing only the bearer token for `url` or the shared secret for `line`; stored \
          encrypted and never displayed",
     ).since(1)
-    .shown(|spec| words::secret(spec.has_secret)),
+    .display_with(|spec| words::secret(spec.has_secret)),
     CopyKey::text(
         "ca_file",
         "\"company-ca.pem\"",
@@ -77,7 +77,7 @@ pub(super) const COPY: &[CopyKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|spec| authority_words(spec.authorities.as_ref())),
+    .display_with(|spec| ca_fingerprint(spec.authorities.as_ref())),
     CopyKey::text(
         "items",
         "\"results\"",
@@ -87,8 +87,8 @@ pub(super) const COPY: &[CopyKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| words::optional(spec.json.items.as_ref())),
-    CopyKey::own(
+    .display_with(|spec| words::optional(spec.json.items.as_ref())),
+    CopyKey::custom(
         "fields",
         "{id = \"id\", name = \"properties.lastname\"}",
         "path of each column within an item; by default, its fields are the columns",
@@ -99,8 +99,8 @@ pub(super) const COPY: &[CopyKey] = &[
             Ok(())
         },
     ).since(2)
-    .needs("items")
-    .shown(|spec| words::list(spec.json.fields.iter().map(|(column, path)| format!("{column}={path}")))),
+    .requires("items")
+    .display_with(|spec| words::list(spec.json.fields.iter().map(|(column, path)| format!("{column}={path}")))),
     CopyKey::text(
         "next_page",
         "\"paging.next.after\"",
@@ -110,8 +110,8 @@ pub(super) const COPY: &[CopyKey] = &[
             Ok(())
         },
     ).since(2)
-    .needs("items")
-    .shown(|spec| words::optional(spec.json.next_page.as_ref())),
+    .requires("items")
+    .display_with(|spec| words::optional(spec.json.next_page.as_ref())),
     CopyKey::text(
         "page_parameter",
         "\"after\"",
@@ -121,8 +121,8 @@ pub(super) const COPY: &[CopyKey] = &[
             Ok(())
         },
     ).since(2)
-    .needs("items")
-    .shown(|spec| words::optional(spec.json.page_parameter.as_ref())),
+    .requires("items")
+    .display_with(|spec| words::optional(spec.json.page_parameter.as_ref())),
     CopyKey::seconds(
         "every_s",
         "900",
@@ -133,7 +133,7 @@ pub(super) const COPY: &[CopyKey] = &[
 ];
 
 /// Checks the address of a file.
-fn check_url(text: &At<String>) -> Result<(), Fault> {
+fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
     let uri = text.value.parse::<Uri>().unwrap_or_default();
     let is_plain = uri
         .authority()
@@ -142,37 +142,37 @@ fn check_url(text: &At<String>) -> Result<(), Fault> {
         return Ok(());
     }
     let next = "use a URL such as https://erp.example/customers.csv";
-    Err(wrong(text, "a valid URL", next))
+    Err(invalid_value(text, "a valid URL", next))
 }
 
 /// Checks the name of a file. It must not lead out of the folder for such files: the exchange could be made to
 /// read its own keys.
-fn check_path(text: &At<String>) -> Result<(), Fault> {
+fn check_path(text: &Located<String>) -> Result<(), OperatorError> {
     let name = text.value.as_str();
     let leads = name.starts_with('.') || name.contains(['/', '\\']);
     if (1..=255).contains(&name.len()) && !leads && !name.contains(char::is_control) {
         return Ok(());
     }
     let next = "put the file in `copies` under the data directory and give only its name";
-    Err(wrong(text, "a valid file name", next))
+    Err(invalid_value(text, "a valid file name", next))
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[copy]]`.
-    pub(super) fn copy(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        let mut spec = CopySpec::default();
+    pub(super) fn crm_sync(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = SyncSpec::default();
         fill(&[COPY], self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         let own = CopyName::from(name.value.as_str());
         let fault = |what: &str, next: &str, place: String| {
-            Err(Fault::new(code::SITE_VALUE, what, next).at(place))
+            Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
         };
-        if let Some(place) = part.written("items")
-            && !matches!(spec.from, CopyFrom::Url(_))
+        if let Some(place) = part.key_location("items")
+            && !matches!(spec.from, SyncSource::Url(_))
         {
             return fault("`items` applies only to `url`", "remove it", place);
         }
-        if let Some(place) = part.written("fields")
+        if let Some(place) = part.key_location("fields")
             && !spec.json.fields.contains_key("id")
         {
             return fault(
@@ -181,22 +181,22 @@ impl Reading<'_> {
                 place,
             );
         }
-        let guarded = ["secret_file", "ca_file"].map(|key| part.written(key));
+        let guarded = ["secret_file", "ca_file"].map(|key| part.key_location(key));
         if let Some(place) = guarded.into_iter().flatten().next()
-            && matches!(spec.from, CopyFrom::File(_))
+            && matches!(spec.from, SyncSource::File(_))
         {
             let what = "`secret_file` and `ca_file` do not apply to a local file";
             return fault(what, "remove it, or use `url` or `line`", place);
         }
         if let Some(path) = part.text("secret_file")? {
-            if matches!(&spec.from, CopyFrom::Url(url) if is_open(url)) {
+            if matches!(&spec.from, SyncSource::Url(url) if is_cleartext(url)) {
                 let what = "the secret would be sent unencrypted";
                 return fault(what, "use an https URL", path.place);
             }
             let secret = api_token(&path, self.attachment(&path)?)?;
             self.read.look_ups.insert(own.secret(), secret);
             spec.has_secret = true;
-        } else if let Some(place) = part.written("line") {
+        } else if let Some(place) = part.key_location("line") {
             let what = "`line` requires a shared secret";
             let next = "add secret_file and configure the same secret on the server";
             return fault(what, next, place);
@@ -215,11 +215,11 @@ impl Reading<'_> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use super::super::{SiteRead, read};
+    use super::super::{ParsedSite, read};
     use super::*;
 
     /// A site that has a table with these lines copied.
-    fn site(lines: &str) -> Result<SiteRead, Fault> {
+    fn site(lines: &str) -> Result<ParsedSite, OperatorError> {
         let text = format!(
             "[cluster]\nservice_addresses = [\"192.0.2.10\"]\n[tenant]\nname = \"t\"\n\
              domain = \"t.invalid\"\n[[copy]]\nname = \"people\"\n{lines}\n"
@@ -233,17 +233,17 @@ mod tests {
         for (lines, from, has_secret) in [
             (
                 "url = \"https://erp.example/c.csv?a=1\"\nsecret_file = \"own.secret\"",
-                CopyFrom::Url("https://erp.example/c.csv?a=1".to_owned()),
+                SyncSource::Url("https://erp.example/c.csv?a=1".to_owned()),
                 true,
             ),
             (
                 "path = \"c.csv\"",
-                CopyFrom::File("c.csv".to_owned()),
+                SyncSource::File("c.csv".to_owned()),
                 false,
             ),
             (
                 "line = \"[::1]:4780\"\nsecret_file = \"own.secret\"",
-                CopyFrom::Line("[::1]:4780".to_owned()),
+                SyncSource::Line("[::1]:4780".to_owned()),
                 true,
             ),
         ] {

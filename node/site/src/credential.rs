@@ -3,12 +3,12 @@
 use axum::http::HeaderName;
 use strowger_core::ids::{AccountId, CopyName, LookUpName};
 use strowger_core::site::{AccountSpec, CredentialSpec, Site};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
-use super::look_up::{authority_words, certificates, is_open};
-use super::read::{Part, Reading, duplicate, named, wrong};
+use super::look_up::{ca_fingerprint, certificates, is_cleartext};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name};
 use super::webhook::check_url;
 use super::words;
 use crate::limits;
@@ -16,7 +16,7 @@ use crate::limits;
 type CredentialKey = SiteKey<CredentialSpec>;
 
 pub(super) const CREDENTIAL: &[CredentialKey] = &[
-    CredentialKey::apart("name", "\"shop\"", "name shown in errors").since(2).needed(),
+    CredentialKey::manual("name", "\"shop\"", "name shown in errors").since(2).required(),
     CredentialKey::texts(
         "applies_to",
         "[\"webhook:shop\"]",
@@ -29,14 +29,14 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
             Ok(())
         },
     ).since(2)
-    .needed()
-    .shown(|spec| words::list(&spec.applies_to)),
-    CredentialKey::apart(
+    .required()
+    .display_with(|spec| words::list(&spec.applies_to)),
+    CredentialKey::manual(
         "secret_file",
         "\"shop.secret\"",
         "file containing only the OAuth client secret, API key or password; stored encrypted",
     ).since(2)
-    .needed(),
+    .required(),
     CredentialKey::text(
         "token_url",
         "\"https://login.example/oauth/token\"",
@@ -46,7 +46,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| words::optional(spec.token_url.as_ref())),
+    .display_with(|spec| words::optional(spec.token_url.as_ref())),
     CredentialKey::text(
         "header",
         "\"X-API-Key\"",
@@ -56,8 +56,8 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
             Ok(())
         },
     ).since(2)
-    .instead_of("token_url")
-    .shown(|spec| words::optional(spec.header.as_ref())),
+    .alternative_to("token_url")
+    .display_with(|spec| words::optional(spec.header.as_ref())),
     CredentialKey::text(
         "user",
         "\"pbx\"",
@@ -67,8 +67,8 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
             Ok(())
         },
     ).since(2)
-    .instead_of("header")
-    .shown(|spec| words::optional(spec.user.as_ref())),
+    .alternative_to("header")
+    .display_with(|spec| words::optional(spec.user.as_ref())),
     CredentialKey::text(
         "client_id",
         "\"strowger\"",
@@ -78,7 +78,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| words::optional(spec.client_id.as_ref())),
+    .display_with(|spec| words::optional(spec.client_id.as_ref())),
     CredentialKey::text(
         "scope",
         "\"contacts.read\"",
@@ -88,13 +88,13 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| words::optional(spec.scope.as_ref())),
-    CredentialKey::apart(
+    .display_with(|spec| words::optional(spec.scope.as_ref())),
+    CredentialKey::manual(
         "refresh_token_file",
         "\"orders.secret\"",
         "file containing only the initial refresh token; omit it for the client credentials grant",
     ).since(2)
-    .shown(|spec| words::secret(spec.has_refresh_token)),
+    .display_with(|spec| words::secret(spec.has_refresh_token)),
     CredentialKey::text(
         "ca_file",
         "\"company-ca.pem\"",
@@ -104,7 +104,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| authority_words(spec.authorities.as_ref())),
+    .display_with(|spec| ca_fingerprint(spec.authorities.as_ref())),
 ];
 
 const OAUTH_KEYS: [&str; 4] = ["client_id", "scope", "refresh_token_file", "ca_file"];
@@ -123,16 +123,16 @@ fn is_single_line(text: &str) -> bool {
     (1..=limits::API_TOKEN_BYTES).contains(&text.len()) && !text.contains(char::is_control)
 }
 
-pub(super) fn single_line(text: At<String>) -> Result<String, Fault> {
+pub(super) fn single_line(text: Located<String>) -> Result<String, OperatorError> {
     if is_single_line(&text.value) {
         return Ok(text.value);
     }
     let next = format!("use one line of 1 to {} bytes", limits::API_TOKEN_BYTES);
-    Err(wrong(&text, "a valid value", &next))
+    Err(invalid_value(&text, "a valid value", &next))
 }
 
 /// The secret in a file, which may be as long as a JWT.
-pub(super) fn api_token(path: &At<String>, bytes: &[u8]) -> Result<String, Fault> {
+pub(super) fn api_token(path: &Located<String>, bytes: &[u8]) -> Result<String, OperatorError> {
     let text = std::str::from_utf8(bytes).unwrap_or_default();
     let text = text.trim_end_matches(['\r', '\n']);
     if is_single_line(text) {
@@ -146,21 +146,21 @@ pub(super) fn api_token(path: &At<String>, bytes: &[u8]) -> Result<String, Fault
         "put only the secret in the file, on one line of at most {} bytes",
         limits::API_TOKEN_BYTES
     );
-    Err(Fault::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone()))
+    Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone()))
 }
 
-fn token_url(text: At<String>) -> Result<String, Fault> {
+fn token_url(text: Located<String>) -> Result<String, OperatorError> {
     check_url(&text)?;
-    if is_open(&text.value) {
-        return Err(wrong(&text, "encrypted", "use an https URL"));
+    if is_cleartext(&text.value) {
+        return Err(invalid_value(&text, "encrypted", "use an https URL"));
     }
     Ok(text.value)
 }
 
-fn header(text: At<String>) -> Result<String, Fault> {
+fn header(text: Located<String>) -> Result<String, OperatorError> {
     match text.value.parse::<HeaderName>() {
         Ok(name) if !RESERVED_HEADERS.contains(&name.as_str()) => Ok(text.value),
-        _ => Err(wrong(
+        _ => Err(invalid_value(
             &text,
             "a header name for an API key",
             "use a name such as X-API-Key",
@@ -168,10 +168,10 @@ fn header(text: At<String>) -> Result<String, Fault> {
     }
 }
 
-fn check_integration(site: &Site, text: &At<String>) -> Result<(), Fault> {
+fn check_integration(site: &Site, text: &Located<String>) -> Result<(), OperatorError> {
     let Some(url) = site.integration_url(&text.value) else {
         let next = "use look_up:NAME, copy:NAME, crm:NAME, webhook:NAME, bot:NAME, stream:NAME, email:NAME, sms:NAME, transcription:NAME or connector:NAME";
-        return Err(wrong(text, "an integration with an HTTP URL", next));
+        return Err(invalid_value(text, "an integration with an HTTP URL", next));
     };
     let has_bearer = match text.value.split_once(':') {
         Some(("look_up", name)) => site
@@ -188,7 +188,7 @@ fn check_integration(site: &Site, text: &At<String>) -> Result<(), Fault> {
             .is_some_and(|spec| spec.has_secret),
         _ => false,
     };
-    let (what, next) = if is_open(&url) {
+    let (what, next) = if is_cleartext(&url) {
         (
             "would send the credential unencrypted",
             "use an https URL, or wss for a WebSocket",
@@ -203,28 +203,38 @@ fn check_integration(site: &Site, text: &At<String>) -> Result<(), Fault> {
     } else {
         return Ok(());
     };
-    Err(Fault::new(code::SITE_VALUE, format!("{} {what}", text.value), next).at(text.place.clone()))
+    Err(
+        OperatorError::new(code::SITE_VALUE, format!("{} {what}", text.value), next)
+            .at(text.place.clone()),
+    )
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[credential]]`, after the integrations.
-    pub(super) fn credential(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn credential(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = CredentialSpec::default();
         fill(&[CREDENTIAL], self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         if spec.applies_to.is_empty() {
-            return Err(wrong(&name, "used", "list an integration in `applies_to`"));
+            return Err(invalid_value(
+                &name,
+                "used",
+                "list an integration in `applies_to`",
+            ));
         }
         if spec.token_url.is_some() {
             part.required("client_id")?;
         } else if let Some((key, place)) = OAUTH_KEYS
             .into_iter()
-            .find_map(|key| Some((key, part.written(key)?)))
+            .find_map(|key| Some((key, part.key_location(key)?)))
         {
             let what = format!("`{key}` applies only to OAuth");
-            return Err(
-                Fault::new(code::SITE_VALUE, what, "remove it, or use `token_url`").at(place),
-            );
+            return Err(OperatorError::new(
+                code::SITE_VALUE,
+                what,
+                "remove it, or use `token_url`",
+            )
+            .at(place));
         }
         self.store_secret(
             CredentialSpec::secret(&name.value),
@@ -243,8 +253,8 @@ impl Reading<'_> {
         &mut self,
         id: &AccountId,
         spec: &mut AccountSpec,
-        path: &At<String>,
-    ) -> Result<(), Fault> {
+        path: &Located<String>,
+    ) -> Result<(), OperatorError> {
         spec.has_secret = true;
         self.store_secret(id.secret(), path)
     }
@@ -253,8 +263,8 @@ impl Reading<'_> {
     pub(super) fn store_secret(
         &mut self,
         name: LookUpName,
-        path: &At<String>,
-    ) -> Result<(), Fault> {
+        path: &Located<String>,
+    ) -> Result<(), OperatorError> {
         let bytes = self.attachment(path)?;
         let secret = api_token(
             path,

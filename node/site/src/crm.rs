@@ -2,19 +2,19 @@
 
 use strowger_core::countries;
 use strowger_core::site::Numbering;
-use strowger_platform::fault::Fault;
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::OperatorError;
+use strowger_platform::toml_reader::Located;
 
 use super::emergency;
-use super::keys::WholeKey;
-use super::read::wrong;
+use super::keys::GlobalKey;
+use super::read::invalid_value;
 
 /// Digits of a country code, area code or prefix at most.
 const CODE_DIGITS_MAX: usize = 8;
 /// Stands for a country that cannot be read.
 const UNREAD: &str = "?";
 
-pub(super) const COUNTRY: WholeKey = WholeKey::text(
+pub(super) const COUNTRY: GlobalKey = GlobalKey::text(
     "country",
     "\"86\"",
     "country calling code or ISO code, such as `DE`. Without it, only E.164 numbers (with +) are recognised",
@@ -22,7 +22,7 @@ pub(super) const COUNTRY: WholeKey = WholeKey::text(
         if text.value.is_empty() {
             return Ok(());
         }
-        let numbering = match countries::named(&text.value) {
+        let numbering = match countries::lookup(&text.value) {
             Some(country) => Numbering {
                 country: country.code.to_owned(),
                 area: String::new(),
@@ -39,16 +39,16 @@ pub(super) const COUNTRY: WholeKey = WholeKey::text(
                 international_prefix: "00".to_owned(),
             },
         };
-        let numbers = emergency::of_country(&numbering.country).iter();
+        let numbers = emergency::numbers_for_country(&numbering.country).iter();
         site.emergency
             .extend(numbers.map(|number| (*number).to_owned()));
         site.numbering = numbering;
         Ok(())
     },
 ).since(1)
-.shown(|site| site.numbering.country.clone());
+.display_with(|site| site.numbering.country.clone());
 
-pub(super) const AREA: WholeKey = WholeKey::text(
+pub(super) const AREA: GlobalKey = GlobalKey::text(
     "area",
     "\"10\"",
     "area code without the national prefix, prepended to local numbers",
@@ -56,7 +56,7 @@ pub(super) const AREA: WholeKey = WholeKey::text(
         site.numbering.area = digits(&text, "area = \"30\"")?;
         if site.numbering.country.is_empty() && !text.value.is_empty() {
             let next = "add your country, such as country = \"86\"";
-            return Err(wrong(
+            return Err(invalid_value(
                 &text,
                 "allowed as an area code without `country`",
                 next,
@@ -66,9 +66,9 @@ pub(super) const AREA: WholeKey = WholeKey::text(
     },
 )
 .since(1)
-.shown(|site| site.numbering.area.clone());
+.display_with(|site| site.numbering.area.clone());
 
-pub(super) const TRUNK_PREFIX: WholeKey = WholeKey::text(
+pub(super) const TRUNK_PREFIX: GlobalKey = GlobalKey::text(
     "trunk_prefix",
     "\"0\"",
     "national dialling prefix, such as `0`; the default depends on `country`",
@@ -78,9 +78,9 @@ pub(super) const TRUNK_PREFIX: WholeKey = WholeKey::text(
     },
 )
 .since(1)
-.shown(|site| site.numbering.trunk_prefix.clone());
+.display_with(|site| site.numbering.trunk_prefix.clone());
 
-pub(super) const INTERNATIONAL_PREFIX: WholeKey = WholeKey::text(
+pub(super) const INTERNATIONAL_PREFIX: GlobalKey = GlobalKey::text(
     "international_prefix",
     "\"00\"",
     "international dialling prefix, such as `00`; the default depends on `country`",
@@ -90,28 +90,32 @@ pub(super) const INTERNATIONAL_PREFIX: WholeKey = WholeKey::text(
     },
 )
 .since(1)
-.shown(|site| site.numbering.international_prefix.clone());
+.display_with(|site| site.numbering.international_prefix.clone());
 
 /// The calling code of a country that the program does not know.
-fn calling_code(text: &At<String>) -> Result<String, Fault> {
+fn calling_code(text: &Located<String>) -> Result<String, OperatorError> {
     let is_code = text.value.bytes().all(|byte| byte.is_ascii_digit());
     if !is_code || text.value.len() > CODE_DIGITS_MAX {
         let next = "use a calling code or ISO code, such as country = \"49\" or \"DE\"";
-        return Err(wrong(text, "a known country", next));
+        return Err(invalid_value(text, "a known country", next));
     }
     if text.value.starts_with('0') {
         let next = "omit the international prefix, as in country = \"86\"";
-        return Err(wrong(text, "a valid country code", next));
+        return Err(invalid_value(text, "a valid country code", next));
     }
     Ok(text.value.clone())
 }
 
 /// A code or prefix, such as `example`.
-fn digits(text: &At<String>, example: &str) -> Result<String, Fault> {
+fn digits(text: &Located<String>, example: &str) -> Result<String, OperatorError> {
     let plain = text.value.bytes().all(|byte| byte.is_ascii_digit());
     if !plain || text.value.len() > CODE_DIGITS_MAX {
         let next = format!("use up to {CODE_DIGITS_MAX} digits, such as {example}");
-        return Err(wrong(text, "a valid dialling code or prefix", &next));
+        return Err(invalid_value(
+            text,
+            "a valid dialling code or prefix",
+            &next,
+        ));
     }
     Ok(text.value.clone())
 }
@@ -122,10 +126,10 @@ mod tests {
 
     use strowger_core::site::Site;
 
-    use super::super::{hours, read, read_all};
+    use super::super::{hours, read, read_collecting_errors};
     use super::*;
 
-    fn with(country: &str) -> Result<Site, Fault> {
+    fn with(country: &str) -> Result<Site, OperatorError> {
         let text = format!(
             "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
              domain = \"t.example\"\ncountry = \"{country}\"\n"
@@ -169,7 +173,8 @@ mod tests {
                 "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
                  domain = \"t.example\"\n{lines}\n"
             );
-            let read = read_all("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
+            let read =
+                read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
             let mistakes = read.expect_err(lines);
             assert!(mistakes.others.is_empty(), "{mistakes:?}");
             assert!(mistakes.first.next.contains(words), "{mistakes:?}");
@@ -179,7 +184,7 @@ mod tests {
     #[test]
     fn time_zones_of_all_countries_are_known() {
         for country in countries::all() {
-            let zone = At {
+            let zone = Located {
                 value: country.zone.to_owned(),
                 place: String::new(),
             };

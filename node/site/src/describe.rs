@@ -10,9 +10,9 @@ use strowger_core::ids::{
 };
 use strowger_core::pbx::business_hours::HoursSpec;
 use strowger_core::site::{
-    AgentSpec, AskedDigits, CallerId, ClientSpec, Closed, DialAs, ExtensionSpec, FlowSpec,
-    FlowStep, MailboxOwner, MenuSpec, NumberSpec, Onward, QueueSpec, ReportSpec, RingGroupSpec,
-    RingOrder, Script, Secure, Site, Target, TrunkSpec, WebhookSpec,
+    AfterHoursAction, AgentSpec, CallerId, ClientSpec, DialFormat, DigitRule, EncryptionPolicy,
+    ExtensionSpec, FlowSpec, FlowStep, IvrTarget, MailboxOwner, MenuSpec, NumberSpec, QueueSpec,
+    ReportSpec, RingGroupSpec, RingOrder, Script, Site, Target, TrunkSpec, WebhookSpec,
 };
 use strowger_dialplan::numbering;
 
@@ -43,14 +43,14 @@ pub fn report(site: &Site) -> SiteReport {
         ("Business hours", site.hours.iter().map(open).collect()),
         ("External calls", outside(site)),
         ("Clients", site.clients.iter().map(client).collect()),
-        ("Customers and records", kinds::described(site)),
-        ("Customer segments", standing::described(site)),
-        ("Campaigns", campaign::described(site)),
+        ("Customers and records", kinds::describe(site)),
+        ("Customer segments", standing::describe(site)),
+        ("Campaigns", campaign::describe(site)),
         ("Reports", site.reports.iter().map(sent_report).collect()),
         ("Webhooks", site.webhooks.iter().map(webhook).collect()),
         (
             "External CRMs",
-            site.crms.iter().map(own_crm::described).collect(),
+            site.crms.iter().map(own_crm::describe).collect(),
         ),
     ];
     let topics = topics.into_iter().filter(|(_, lines)| !lines.is_empty());
@@ -117,8 +117,8 @@ fn numbers(site: &Site) -> Vec<String> {
         }
         if let Some((hours, closed)) = &spec.hours {
             let otherwise = match closed {
-                Closed::To(target) => format!("otherwise to {}", place(target)),
-                Closed::Told(_) => "otherwise plays the closed announcement".to_owned(),
+                AfterHoursAction::To(target) => format!("otherwise to {}", place(target)),
+                AfterHoursAction::Told(_) => "otherwise plays the closed announcement".to_owned(),
             };
             line.push_str(&format!(" during business hours {hours}, {otherwise}"));
         }
@@ -130,9 +130,9 @@ fn numbers(site: &Site) -> Vec<String> {
         line
     };
     let (elsewhere, here): (Vec<_>, Vec<_>) = site.numbers.iter().partition(is_elsewhere);
-    let elsewhere = range::folded(elsewhere.into_iter().map(|(number, _)| number.as_str()));
+    let elsewhere = range::collapse(elsewhere.into_iter().map(|(number, _)| number.as_str()));
     let mut lines: Vec<String> = here.into_iter().map(line).collect();
-    let parking = range::folded(site.parking.keys().map(String::as_str));
+    let parking = range::collapse(site.parking.keys().map(String::as_str));
     if !parking.is_empty() {
         let places = parking.join(", ");
         lines.push(format!("{places}: parking slots"));
@@ -160,7 +160,7 @@ fn mailboxes(site: &Site) -> Vec<String> {
         MailboxOwner::Extension(extension) => Some(extension.as_str()),
         MailboxOwner::Queue(_) => None,
     });
-    let extensions = range::folded(extensions).join(", ");
+    let extensions = range::collapse(extensions).join(", ");
     let mut lines = Vec::new();
     if !extensions.is_empty() {
         lines.push(format!("extensions {extensions}: voicemail on no answer"));
@@ -216,14 +216,14 @@ fn ring_group(site: &Site, (name, spec): (&GroupName, &RingGroupSpec)) -> String
     let leads_here = |number: &&NumberSpec| number.target == Target::Group(name.clone());
     let numbers = site.numbers.iter();
     let numbers = numbers.filter(|(_, number)| leads_here(number));
-    let numbers = range::folded(numbers.map(|(number, _)| number.as_str())).join(", ");
+    let numbers = range::collapse(numbers.map(|(number, _)| number.as_str())).join(", ");
     // The name may look like a number, and is none that phones dial.
     let dialled = if numbers.is_empty() {
         "no number".to_owned()
     } else {
         format!("dial {numbers}")
     };
-    let members = range::folded(spec.members.iter().map(Extension::as_str)).join(", ");
+    let members = range::collapse(spec.members.iter().map(Extension::as_str)).join(", ");
     let seconds = spec.ring_ms / 1_000;
     let how = match spec.ring {
         RingOrder::All => format!("ring simultaneously for {seconds} s"),
@@ -234,12 +234,12 @@ fn ring_group(site: &Site, (name, spec): (&GroupName, &RingGroupSpec)) -> String
     format!("group {name} ({dialled}): {members} {how}; on no answer {then}")
 }
 
-fn leads(way: &Onward) -> String {
+fn leads(way: &IvrTarget) -> String {
     match way {
-        Onward::To(target) => format!("routes to {}", place(target)),
-        Onward::Repeat => "repeats the prompt".to_owned(),
-        Onward::Back => "goes back".to_owned(),
-        Onward::HangUp => "hangs up".to_owned(),
+        IvrTarget::To(target) => format!("routes to {}", place(target)),
+        IvrTarget::Repeat => "repeats the prompt".to_owned(),
+        IvrTarget::Back => "goes back".to_owned(),
+        IvrTarget::HangUp => "hangs up".to_owned(),
     }
 }
 
@@ -258,9 +258,9 @@ fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
         FlowStep::Play(prompt) => format!("plays {prompt}"),
         FlowStep::Ask(ask) => {
             let wanted = match &ask.digits {
-                AskedDigits::Any { into, .. } => into.as_str(),
-                AskedDigits::Code(_) => "a PIN",
-                AskedDigits::Checked(_) => "secure DTMF digits",
+                DigitRule::Any { into, .. } => into.as_str(),
+                DigitRule::Code(_) => "a PIN",
+                DigitRule::Checked(_) => "secure DTMF digits",
             };
             let (prompt, otherwise) = (&ask.prompt, leads(&ask.otherwise));
             format!("collects {wanted} with {prompt} (on no input {otherwise})")
@@ -271,7 +271,7 @@ fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
         FlowStep::Set { name, to } => format!("sets {name} to {to}"),
         FlowStep::LookUp(step) => {
             let (look_up, otherwise) = (&step.look_up, leads(&step.otherwise));
-            let unknown = leads(step.if_unknown());
+            let unknown = leads(step.not_found_target());
             format!(
                 "looks up {} in {look_up} (if not found {unknown}, on failure {otherwise})",
                 step.key
@@ -303,7 +303,7 @@ fn phones(site: &Site) -> Vec<String> {
     let of = |wanted: fn(&ExtensionSpec) -> bool| {
         let extensions = site.extensions.iter();
         let names = extensions.filter(|(_, spec)| wanted(spec));
-        range::folded(names.map(|(extension, _)| extension.as_str()))
+        range::collapse(names.map(|(extension, _)| extension.as_str()))
     };
     let mut lines = Vec::new();
     let registered = of(|spec| spec.contact.is_none());
@@ -316,7 +316,7 @@ fn phones(site: &Site) -> Vec<String> {
         let names = fixed.join(", ");
         lines.push(format!("static devices: {names}"));
     }
-    let secure = of(|spec| spec.secure == Secure::Required);
+    let secure = of(|spec| spec.secure == EncryptionPolicy::Required);
     if !secure.is_empty() {
         let names = secure.join(", ");
         lines.push(format!("TLS only: {names}"));
@@ -351,7 +351,7 @@ fn open((name, spec): (&HoursName, &HoursSpec)) -> String {
         }
     }
     let days = days.into_iter().map(|(first, last)| {
-        let spans = hours::spans_words(&spec.week[first]);
+        let spans = hours::format_spans(&spec.week[first]);
         if first == last {
             format!("{} {spans}", DAYS[first])
         } else {
@@ -381,8 +381,8 @@ fn outside(site: &Site) -> Vec<String> {
         lines.push(format!("prefix \"{prefix}\" routes via {trunks}{stripped}"));
     }
     if !site.routes.is_empty() {
-        lines.push(limit::described(site));
-        lines.extend(limit::described_of_some(site));
+        lines.push(limit::describe_allowed(site));
+        lines.extend(limit::describe_exceptions(site));
     }
     if !site.trunks.is_empty() && !site.emergency.is_empty() {
         let numbers = words::list(&site.emergency).replace(',', ", ");
@@ -410,7 +410,7 @@ fn outside(site: &Site) -> Vec<String> {
         }
     }
     lines.extend(shown.into_iter().map(|(number, extensions)| {
-        let extensions = range::folded(extensions.into_iter()).join(", ");
+        let extensions = range::collapse(extensions.into_iter()).join(", ");
         format!("caller ID for {extensions}: {number}")
     }));
     lines
@@ -445,28 +445,28 @@ fn missing(site: &Site) -> Vec<String> {
         site.numbering.country.is_empty(),
         "no country in [tenant]: emergency numbers are unknown and phone numbers are not normalised",
     );
-    let writes = |trunk: &TrunkSpec| trunk.dial_as != DialAs::AsDialled;
+    let writes = |trunk: &TrunkSpec| trunk.dial_as != DialFormat::AsDialled;
     lacks(
-        !numbering::knows_area(&site.numbering) && site.trunks.values().any(writes),
+        !numbering::is_area_known(&site.numbering) && site.trunks.values().any(writes),
         "no area in [tenant]: local numbers are sent to carriers without an area code",
     );
     lacks(
         site.timezone == "UTC",
         "no timezone in [tenant]: business hours, reports and displayed times use UTC",
     );
-    missing.extend(limit::missing(site));
+    missing.extend(limit::missing_prerequisites(site));
     missing.extend(unfinished(site));
     missing.extend(unused_look_ups(site));
     missing.extend(super::stream::warnings(site));
     missing.extend(filled_alone(site));
-    missing.extend(campaign::missing(site));
+    missing.extend(campaign::missing_settings(site));
     missing
 }
 
 /// Queues, menus, hours and trunks that have no effect, or less than was probably meant.
 fn unfinished(site: &Site) -> Vec<String> {
     let mut found = Vec::new();
-    let reached = reached(site);
+    let reached = reachable_targets(site);
     for (name, queue) in &site.queues {
         if agents(site, name).is_empty() && queue.relax.is_empty() {
             found.push(format!("queue {name} has no agents"));
@@ -503,7 +503,7 @@ fn unfinished(site: &Site) -> Vec<String> {
             let callback = queue.treatment.callback.as_ref();
             callback.and_then(|callback| callback.hours.as_ref()) == Some(name)
         });
-        let of_limits = limit::all(site).any(|limits| limits.hours.as_ref() == Some(name));
+        let of_limits = limit::all_limits(site).any(|limits| limits.hours.as_ref() == Some(name));
         let mut campaigns = site.records.campaigns.values();
         let of_campaigns = campaigns.any(|one| one.all_hours().any(|hours| hours == name));
         let mut cases = site.records.cases.values();
@@ -544,8 +544,8 @@ fn unused_look_ups(site: &Site) -> Vec<String> {
     let used = steps.filter_map(|step| match step {
         FlowStep::LookUp(step) => Some(&step.look_up),
         FlowStep::Ask(ask) => match &ask.digits {
-            AskedDigits::Checked(check) => Some(&check.look_up.as_ref()?.look_up),
-            AskedDigits::Any { .. } | AskedDigits::Code(_) => None,
+            DigitRule::Checked(check) => Some(&check.look_up.as_ref()?.look_up),
+            DigitRule::Any { .. } | DigitRule::Code(_) => None,
         },
         _ => None,
     });
@@ -569,7 +569,7 @@ fn filled_alone(site: &Site) -> Vec<String> {
         }
         let may_fill = |spec: &ExtensionSpec| spec.calls_out.is_some_and(|most| most >= channels);
         let extensions = site.extensions.iter().filter(|(_, spec)| may_fill(spec));
-        let names = range::folded(extensions.map(|(extension, _)| extension.as_str()));
+        let names = range::collapse(extensions.map(|(extension, _)| extension.as_str()));
         if !names.is_empty() {
             let names = names.join(", ");
             found.push(format!(
@@ -582,11 +582,11 @@ fn filled_alone(site: &Site) -> Vec<String> {
 }
 
 /// Destinations to which a number, or another destination, leads.
-pub(super) fn reached(site: &Site) -> BTreeSet<String> {
+pub(super) fn reachable_targets(site: &Site) -> BTreeSet<String> {
     let mut targets = Vec::new();
     for number in site.numbers.values() {
         targets.push(&number.target);
-        if let Some((_, Closed::To(target))) = &number.hours {
+        if let Some((_, AfterHoursAction::To(target))) = &number.hours {
             targets.push(target);
         }
     }
@@ -601,10 +601,10 @@ pub(super) fn reached(site: &Site) -> BTreeSet<String> {
     }
     for script in site.scripts() {
         let here = Target::Script(script.clone());
-        let ways = site.ways_from(&script).into_iter();
+        let ways = site.targets_from(&script).into_iter();
         targets.extend(ways.filter_map(|way| match way {
-            Onward::To(target) if *target != here => Some(target),
-            Onward::To(_) | Onward::Repeat | Onward::Back | Onward::HangUp => None,
+            IvrTarget::To(target) if *target != here => Some(target),
+            IvrTarget::To(_) | IvrTarget::Repeat | IvrTarget::Back | IvrTarget::HangUp => None,
         }));
     }
     let surveys = site

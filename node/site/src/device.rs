@@ -3,14 +3,18 @@
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
-use strowger_platform::fault::Fault;
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::OperatorError;
+use strowger_platform::toml_reader::Located;
 
-use super::read::wrong;
+use super::read::invalid_value;
 
 /// The URI of the device of `id`: `{id}` in `contact` stands for it. `place` is that of the key.
-pub(super) fn contact_of(contact: &str, id: &str, place: Option<&String>) -> Result<String, Fault> {
-    let text = At {
+pub(super) fn expand_contact(
+    contact: &str,
+    id: &str,
+    place: Option<&String>,
+) -> Result<String, OperatorError> {
+    let text = Located {
         value: contact.replace("{id}", id),
         place: place.cloned().unwrap_or_default(),
     };
@@ -20,7 +24,7 @@ pub(super) fn contact_of(contact: &str, id: &str, place: Option<&String>) -> Res
 
 /// Checks the SIP URI of a device. It must have an IP address, so that no name has to be resolved
 /// while a call waits.
-fn check_uri(text: &At<String>) -> Result<(), Fault> {
+fn check_uri(text: &Located<String>) -> Result<(), OperatorError> {
     let rest = text.value.strip_prefix("sip:");
     let rest = rest.map(|rest| rest.split_once(';').map_or(rest, |(head, _)| head));
     let host = rest.and_then(|rest| match rest.rsplit_once('@') {
@@ -40,11 +44,11 @@ fn check_uri(text: &At<String>) -> Result<(), Fault> {
     if is_tls || text.value.starts_with("sips:") {
         let next = "remove `contact` and register the device over TLS";
         let wanted = "allowed for a static device, which cannot be authenticated over TLS";
-        return Err(wrong(text, wanted, next));
+        return Err(invalid_value(text, wanted, next));
     }
     if fits && text.value.len() <= 255 && !text.value.contains(char::is_whitespace) {
         return Ok(());
     }
     let next = "use sip:NAME@ADDRESS:PORT, such as sip:{id}@192.0.2.60:5060";
-    Err(wrong(text, "a valid device SIP URI", next))
+    Err(invalid_value(text, "a valid device SIP URI", next))
 }

@@ -1,11 +1,11 @@
 //! The dialer keys of `[[campaign]]`: preview, predictive pacing, blending and local calling hours.
 
 use strowger_core::site::{CampaignSpec, DialerSpec, DiallingMode, Site};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 use super::keys::SiteKey;
 use super::phones::zone::Zone;
-use super::read::{Part, Reading};
+use super::read::{Part, SiteReader};
 
 type CampaignKey = SiteKey<CampaignSpec>;
 
@@ -19,7 +19,7 @@ pub(super) const DIALER: &[CampaignKey] = &[
         "hard limit of a [predictive](../supervisors/dialer.md) campaign: abandoned calls among those answered, per 30 days",
         |campaign| &mut campaign.dialer.abandon_max_percent,
     ).since(2),
-    CampaignKey::sound(
+    CampaignKey::audio(
         "abandon_message",
         "\"hello.wav\"",
         "played on an abandoned call for up to a minute, before the opt-out offer; name your company and its number",
@@ -52,7 +52,7 @@ pub(super) const DIALER: &[CampaignKey] = &[
         "service level of `queue` below which its agents leave the campaign",
         |campaign| &mut campaign.dialer.blend_below_percent,
     ).since(2)
-    .needs("queue"),
+    .requires("queue"),
     CampaignKey::number(
         "blend_resume_percent",
         "90",
@@ -60,19 +60,19 @@ pub(super) const DIALER: &[CampaignKey] = &[
         "service level at which they return; 10 points higher by default",
         |campaign| &mut campaign.dialer.blend_resume_percent,
     ).since(2)
-    .needs("blend_below_percent"),
+    .requires("blend_below_percent"),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Checks the dialer keys against each other, and adds their defaults.
     pub(super) fn complete_dialer(
         &mut self,
         spec: &mut CampaignSpec,
         part: &Part<'_, '_>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         let invalid = |key: &str, what: &str, next: &str| {
-            let place = part.written(key).unwrap_or_else(|| part.place());
-            Err(Fault::new(code::SITE_VALUE, what.to_owned(), next.to_owned()).at(place))
+            let place = part.key_location(key).unwrap_or_else(|| part.location());
+            Err(OperatorError::new(code::SITE_VALUE, what.to_owned(), next.to_owned()).at(place))
         };
         if spec.pace == DiallingMode::Predictive && spec.queue.is_none() {
             return invalid(
@@ -92,13 +92,13 @@ impl Reading<'_> {
                 "use a higher value, or remove the key",
             );
         }
-        if part.written("local_hours").is_none() {
+        if part.key_location("local_hours").is_none() {
             spec.dialer.local_hours = !rings_agent_first(spec);
         }
         let zones = &mut self.read.site.records.callee_zones.0;
         if spec.dialer.local_hours && zones.is_empty() {
             for (name, prefixes) in callee_zones() {
-                let all = zones.entry(Zone::named(name).rule).or_default();
+                let all = zones.entry(Zone::from_name(name).rule).or_default();
                 all.extend([prefixes, " "]);
             }
         }
@@ -166,7 +166,10 @@ mod tests {
     fn every_zone_has_a_posix_rule() {
         for (name, _) in callee_zones() {
             assert!(TimeZone::get(name).is_ok(), "{name}");
-            assert!(TimeZone::posix(&Zone::named(name).rule).is_ok(), "{name}");
+            assert!(
+                TimeZone::posix(&Zone::from_name(name).rule).is_ok(),
+                "{name}"
+            );
         }
     }
 
@@ -190,7 +193,7 @@ mod tests {
             ("+14155550100", 16 * 60),
             ("+18085550100", 19 * 60),
         ] {
-            let opens = site.records.callee_zones.opening(
+            let opens = site.records.callee_zones.next_opening(
                 hours,
                 number.parse().expect("a number"),
                 midnight,

@@ -8,13 +8,13 @@ use strowger_core::crm::FieldSpec;
 use strowger_core::ids::{AgentId, Extension, QueueName, WebhookName};
 use strowger_core::pbx::provisioning::PhoneSpec;
 use strowger_core::site::{
-    PauseSpec, Public, RateSpec, RouteSpec, SegmentSpec, Site, ValueSpec, WorkplaceSpec,
+    DesktopSpec, NatSpec, PauseSpec, RateSpec, RouteSpec, SegmentSpec, Site, ValueSpec,
 };
-use strowger_core::state::engine::store::{account_secret, look_up_secret, webhook_secret};
+use strowger_core::state::engine::store::{account_secret, lookup_secret, webhook_secret};
 
 use super::keys::SiteKey;
 use super::{
-    SiteRead, campaign, cases, centre, codes, copy, hours, kinds, language, limit, look_up,
+    ParsedSite, campaign, cases, centre, codes, copy, hours, kinds, language, limit, look_up,
     mailbox, own_crm, parking, privacy, provisioning, public, range, read, report, ring_group,
     room, script, secret, standing, tables, trunk, webhook, words, workplace,
 };
@@ -52,7 +52,7 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
             (has_rules, site.numbering.country.is_empty())
         };
         if closes(before) != closes(new) && !new.routes.is_empty() {
-            lines.push(format!("~ now {}", limit::described(new)));
+            lines.push(format!("~ now {}", limit::describe_allowed(new)));
         }
     }
     set(
@@ -62,7 +62,7 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
         &new.service_addresses,
     );
     let all = &mut lines;
-    let public = |site: &Site| -> BTreeMap<IpAddr, Public> {
+    let public = |site: &Site| -> BTreeMap<IpAddr, NatSpec> {
         let public = site.public.iter();
         public.map(|one| (one.address, one.clone())).collect()
     };
@@ -145,7 +145,7 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     });
     map(all, "hours", &before.hours, &new.hours, |spec| {
         let mut fields = fields(&[hours::HOURS], spec);
-        fields.push(("holidays", hours::holidays_words(spec)));
+        fields.push(("holidays", hours::format_holidays(spec)));
         fields
     });
     let queues = map(all, "queue", &before.queues, &new.queues, |spec| {
@@ -169,7 +169,10 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     });
     let (own, others) = (&before.own_words, &new.own_words);
     map(all, "prompt language", own, others, |own| {
-        vec![("content", words::sound(Some(&language::content(own))))]
+        vec![(
+            "content",
+            words::audio_hash(Some(&language::content_hash(own))),
+        )]
     });
     of_workplaces(all, before, new);
     of_customers(all, before, new);
@@ -239,7 +242,7 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
         |own| {
             vec![
                 ("like", own.like.clone()),
-                ("template", words::sound(Some(&own.template))),
+                ("template", words::audio_hash(Some(&own.template))),
             ]
         },
     );
@@ -279,9 +282,9 @@ fn of_lists(all: &mut Vec<String>, before: &Site, new: &Site) {
         let rates = site.tariff.rates.iter();
         rates.map(|one| (numbers_of(one), one.clone())).collect()
     };
-    let [old_costs, new_costs] = [before, new].map(super::carrier_cost::listed);
+    let [old_costs, new_costs] = [before, new].map(super::carrier_cost::prices_by_label);
     map(all, "cost", &old_costs, &new_costs, |price| {
-        vec![("amount", limit::amount(*price))]
+        vec![("amount", limit::format_amount(*price))]
     });
     map(all, "rate", &rates(before), &rates(new), |rate| {
         fields(&[limit::RATE], rate)
@@ -391,7 +394,7 @@ fn of_segments(all: &mut Vec<String>, before: &Site, new: &Site) {
 }
 
 /// Further lines: phones that set themselves up and lose extensions with the new site.
-pub fn phones<'p>(phones: impl Iterator<Item = &'p PhoneSpec>, new: &Site) -> Vec<String> {
+pub fn phone_changes<'p>(phones: impl Iterator<Item = &'p PhoneSpec>, new: &Site) -> Vec<String> {
     let line = |phone: &PhoneSpec| {
         let extensions = phone.extensions.iter();
         let left = extensions.filter(|one| new.extensions.contains_key(one));
@@ -412,7 +415,11 @@ pub fn phones<'p>(phones: impl Iterator<Item = &'p PhoneSpec>, new: &Site) -> Ve
 
 /// Further lines: trunks and extensions that stay and get another password. `is_other` says so for
 /// the name under which a password is kept. The passwords themselves are never shown.
-pub fn passwords(old: &Site, new: &SiteRead, is_other: impl Fn(&Extension) -> bool) -> Vec<String> {
+pub fn password_changes(
+    old: &Site,
+    new: &ParsedSite,
+    is_other: impl Fn(&Extension) -> bool,
+) -> Vec<String> {
     let trunks = new.accounts.keys();
     let trunks = trunks.filter(|name| old.trunks.contains_key(*name));
     let trunks = trunks.filter(|name| is_other(&account_secret(name)));
@@ -422,7 +429,7 @@ pub fn passwords(old: &Site, new: &SiteRead, is_other: impl Fn(&Extension) -> bo
     let look_ups = new.look_ups.keys();
     // With another address the same secret is sealed anew.
     let look_ups = look_ups.filter(|name| old.host_of(name) == new.site.host_of(name));
-    let look_ups = look_ups.filter(|name| is_other(&look_up_secret(name)));
+    let look_ups = look_ups.filter(|name| is_other(&lookup_secret(name)));
     lines.extend(look_ups.map(|name| {
         // That of a copy, or of a company's own system, has a name that says so.
         let kind = if new.site.look_ups.contains_key(name) {
@@ -440,7 +447,7 @@ pub fn passwords(old: &Site, new: &SiteRead, is_other: impl Fn(&Extension) -> bo
     let extensions = new.passwords.keys();
     let extensions = extensions.filter(|one| old.extensions.contains_key(*one));
     let extensions = extensions.filter(|one| is_other(one));
-    let extensions = range::folded(extensions.map(Extension::as_str)).join(", ");
+    let extensions = range::collapse(extensions.map(Extension::as_str)).join(", ");
     if !extensions.is_empty() {
         lines.push(format!("~ passwords of extensions {extensions} changed"));
     }
@@ -461,7 +468,7 @@ type Fields = Vec<(&'static str, String)>;
 /// The keys of a section that are shown, with their values.
 fn fields<S: Clone>(keys: &[&[SiteKey<S>]], spec: &S) -> Fields {
     let all = keys.iter().copied().flatten();
-    all.filter_map(|key| Some((key.name, key.show(spec)?)))
+    all.filter_map(|key| Some((key.name, key.format_value(spec)?)))
         .collect()
 }
 
@@ -477,8 +484,8 @@ fn order_of_agents<'s>(site: &'s Site, other: &Site) -> Vec<&'s AgentId> {
 }
 
 /// The line for usual questions. They are thousands, in a file of their own.
-fn usual_questions(old: &WorkplaceSpec, new: &WorkplaceSpec) -> Option<String> {
-    let count = |spec: &WorkplaceSpec| {
+fn usual_questions(old: &DesktopSpec, new: &DesktopSpec) -> Option<String> {
+    let count = |spec: &DesktopSpec| {
         let file = spec.questions.map(|file| file.count);
         let own = u64::try_from(spec.faq.len()).unwrap_or(u64::MAX);
         file.unwrap_or(own)
@@ -553,7 +560,7 @@ fn join_extensions(lines: &mut Vec<String>) {
                 [] => text,
                 [name] => format!("~ extension {name}: {text}"),
                 names => {
-                    let names = range::folded(names.iter().map(String::as_str)).join(", ");
+                    let names = range::collapse(names.iter().map(String::as_str)).join(", ");
                     format!("~ extensions {names}: {text}")
                 }
             }),
@@ -620,13 +627,16 @@ password_file = "telco.secret"
         let new = super::super::read("site.toml", text, &BTreeMap::from(files)).expect("valid");
         let changed = |name: &Extension| name.as_str() != "1003";
         assert_eq!(
-            passwords(&new.site, &new, changed),
+            password_changes(&new.site, &new, changed),
             [
                 "~ password of trunk telco changed",
                 "~ passwords of extensions 1001-1002 changed"
             ]
         );
         let before = Site::default();
-        assert!(passwords(&before, &new, changed).is_empty(), "all are new");
+        assert!(
+            password_changes(&before, &new, changed).is_empty(),
+            "all are new"
+        );
     }
 }

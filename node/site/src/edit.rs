@@ -17,11 +17,11 @@ use std::sync::Arc;
 use serde_json::Value;
 use strowger_api::{EditOp, SITE_SPOKEN, SiteEdit, is_sentence};
 use strowger_core::site::Site;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use toml_edit::{DocumentMut, Table};
 
 use self::schema::{Key, Section};
-use crate::import::{self, Imported};
+use crate::import::{self, ImportedExtensions};
 
 /// The keys that are set on an object.
 pub type Values = BTreeMap<String, Value>;
@@ -45,7 +45,7 @@ pub struct Draft {
     /// The paths of uploaded files other than audio.
     pub replaced: BTreeSet<String>,
     /// The imported extensions that remain outside the text.
-    pub imported: Imported,
+    pub imported: ImportedExtensions,
 }
 
 impl Draft {
@@ -53,12 +53,13 @@ impl Draft {
     ///
     /// # Errors
     /// The text is not TOML.
-    pub fn new(site: Arc<Site>, text: &str) -> Result<Self, Fault> {
+    pub fn new(site: Arc<Site>, text: &str) -> Result<Self, OperatorError> {
         let document = text.parse::<DocumentMut>();
         Ok(Self {
-            document: document
-                .map_err(|error| Fault::of(code::SITE_SYNTAX, &error, "apply a site file"))?,
-            imported: import::imported(&site, text),
+            document: document.map_err(|error| {
+                OperatorError::from_error(code::SITE_SYNTAX, &error, "apply a site file")
+            })?,
+            imported: import::imported_extensions(&site, text),
             site,
             audio: BTreeSet::new(),
             files: Files::new(),
@@ -75,7 +76,7 @@ impl Draft {
     ///
     /// # Errors
     /// An unknown section, object or key, or a value of the wrong type.
-    pub fn apply(&mut self, edit: &SiteEdit, uploads: &Files) -> Result<(), Fault> {
+    pub fn apply(&mut self, edit: &SiteEdit, uploads: &Files) -> Result<(), OperatorError> {
         let section = schema::section(&edit.section)?;
         let name = identity::normalise(section, &edit.name)?;
         if edit.op == EditOp::Delete {
@@ -90,7 +91,10 @@ impl Draft {
             let value = key.coerce(entry, value)?;
             let value = self.attach(key, value, uploads);
             let table = self.table(section, index)?;
-            let current = table.get(key.name).map(document::json).unwrap_or_default();
+            let current = table
+                .get(key.name)
+                .map(document::to_json)
+                .unwrap_or_default();
             let value = merge(edit, key, entry, current, value)?;
             if !value.is_null() {
                 for other in key
@@ -111,7 +115,7 @@ impl Draft {
     }
 
     /// The objects of a section, without the keys that name them.
-    fn objects(&self, section: &Section) -> Result<Objects, Fault> {
+    fn objects(&self, section: &Section) -> Result<Objects, OperatorError> {
         let mut objects = self.row_objects(section.name)?;
         let mut entries = document::entries(&self.document, section.name);
         if !section.is_list && entries.is_empty() {
@@ -121,13 +125,13 @@ impl Draft {
         entries.sort_by_key(|values| !values.contains_key("range"));
         for mut values in entries {
             let names = identity::names(section, &values);
-            values.retain(|key, _| !section.identity().contains(&key.as_str()));
+            values.retain(|key, _| !section.identity_keys().contains(&key.as_str()));
             objects.extend(names.into_iter().map(|name| (name, values.clone())));
         }
         Ok(objects)
     }
 
-    fn create(&mut self, section: &Section, name: &str) -> Result<usize, Fault> {
+    fn create(&mut self, section: &Section, name: &str) -> Result<usize, OperatorError> {
         if !section.is_list {
             return Ok(0);
         }
@@ -137,7 +141,7 @@ impl Draft {
         let names = identity::names(section, &document::values(&table));
         if let Some(name) = names.iter().find(|name| existing.contains_key(*name)) {
             let what = format!("{} {name} already exists", section.name);
-            return Err(Fault::new(
+            return Err(OperatorError::new(
                 code::SITE_DUPLICATE,
                 what,
                 "choose another name, or edit it",
@@ -147,7 +151,7 @@ impl Draft {
     }
 
     /// Creates a new agent's extension unless it exists.
-    fn create_station(&mut self, agent: &Values) -> Result<(), Fault> {
+    fn create_station(&mut self, agent: &Values) -> Result<(), OperatorError> {
         let section = schema::section("extension")?;
         if let Some(number) = string(agent, "extension")
             && !self.objects(section)?.contains_key(number)
@@ -159,7 +163,7 @@ impl Draft {
         Ok(())
     }
 
-    fn delete(&mut self, section: &Section, name: &str) -> Result<(), Fault> {
+    fn delete(&mut self, section: &Section, name: &str) -> Result<(), OperatorError> {
         if !section.is_list {
             return Err(invalid(
                 format!("[{}] cannot be removed", section.name),
@@ -182,7 +186,7 @@ impl Draft {
     }
 
     /// Gives an object a table of its own, and returns that table's index in the section.
-    fn isolate(&mut self, section: &Section, name: &str) -> Result<usize, Fault> {
+    fn isolate(&mut self, section: &Section, name: &str) -> Result<usize, OperatorError> {
         if !section.is_list {
             return Ok(0);
         }
@@ -211,7 +215,7 @@ impl Draft {
         Err(not_found(section.name, name))
     }
 
-    fn table(&mut self, section: &Section, index: usize) -> Result<&mut Table, Fault> {
+    fn table(&mut self, section: &Section, index: usize) -> Result<&mut Table, OperatorError> {
         let table = if section.is_list {
             document::tables(&mut self.document, section.name)?.get_mut(index)
         } else {
@@ -259,7 +263,7 @@ fn merge(
     entry: Option<&str>,
     current: Value,
     value: Value,
-) -> Result<Value, Fault> {
+) -> Result<Value, OperatorError> {
     if matches!(edit.op, EditOp::AddItems | EditOp::RemoveItems) {
         let Value::Array(items) = value else {
             return Err(invalid(
@@ -278,7 +282,7 @@ fn merge(
                         "{item} is not among the {} of {} {}",
                         key.name, edit.section, edit.name
                     );
-                    return Err(Fault::new(code::NOT_FOUND, what, "check the name"));
+                    return Err(OperatorError::new(code::NOT_FOUND, what, "check the name"));
                 }
             }
         }
@@ -308,13 +312,13 @@ fn strings(value: Option<&Value>) -> Vec<&str> {
     }
 }
 
-fn invalid(what: String, next: &str) -> Fault {
-    Fault::new(code::SITE_VALUE, what, next)
+fn invalid(what: String, next: &str) -> OperatorError {
+    OperatorError::new(code::SITE_VALUE, what, next)
 }
 
-fn not_found(section: &str, name: &str) -> Fault {
+fn not_found(section: &str, name: &str) -> OperatorError {
     let next = format!(
         "list them with `strowger site get {section}`, or create it with `strowger site add`"
     );
-    Fault::new(code::NOT_FOUND, format!("no such {section} {name}"), next)
+    OperatorError::new(code::NOT_FOUND, format!("no such {section} {name}"), next)
 }

@@ -1,15 +1,15 @@
 //! `[[email]]`: mailboxes that are read by IMAP and answered by SMTP.
 
-use strowger_core::conversation::{Content, Medium};
+use strowger_core::conversation::{Medium, MessageContent};
 use strowger_core::site::EmailSpec;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::mail_server::{Endpoint, is_address, is_server, may_have_password};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::mail_server::{Endpoint, can_send_password, is_address, is_server_url};
+use strowger_platform::toml_reader::Located;
 
 use super::account::AccountKey;
 use super::credential::single_line;
-use super::look_up::{authority_words, certificates};
-use super::read::{Part, Reading, wrong};
+use super::look_up::{ca_fingerprint, certificates};
+use super::read::{Part, SiteReader, invalid_value};
 use super::words;
 
 pub(super) const EMAIL: &[AccountKey] = &[
@@ -22,8 +22,8 @@ pub(super) const EMAIL: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .needed()
-    .shown(|spec| spec.email.address.clone()),
+    .required()
+    .display_with(|spec| spec.email.address.clone()),
     AccountKey::text(
         "display_name",
         "\"Example Support\"",
@@ -33,7 +33,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| words::optional(spec.email.display_name.as_ref())),
+    .display_with(|spec| words::optional(spec.email.display_name.as_ref())),
     AccountKey::text(
         "imap",
         "\"imaps://mail.example\"",
@@ -43,7 +43,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| words::optional(spec.email.imap.as_ref())),
+    .display_with(|spec| words::optional(spec.email.imap.as_ref())),
     AccountKey::text(
         "smtp",
         "\"smtps://mail.example\"",
@@ -53,8 +53,8 @@ pub(super) const EMAIL: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .needed()
-    .shown(|spec| spec.email.smtp.clone()),
+    .required()
+    .display_with(|spec| spec.email.smtp.clone()),
     AccountKey::text(
         "user",
         "\"support\"",
@@ -64,13 +64,13 @@ pub(super) const EMAIL: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| words::optional(spec.email.user.as_ref())),
-    AccountKey::apart(
+    .display_with(|spec| words::optional(spec.email.user.as_ref())),
+    AccountKey::manual(
         "password_file",
         "\"shop.secret\"",
         "file containing only the password; stored encrypted. For OAuth 2, use a `[[credential]]` instead",
     ).since(2)
-    .shown(|spec| words::secret(spec.has_secret)),
+    .display_with(|spec| words::secret(spec.has_secret)),
     AccountKey::text(
         "folder",
         "\"INBOX\"",
@@ -80,8 +80,8 @@ pub(super) const EMAIL: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .needs("imap")
-    .shown(|spec| words::optional(spec.email.folder.as_ref())),
+    .requires("imap")
+    .display_with(|spec| words::optional(spec.email.folder.as_ref())),
     AccountKey::text(
         "auto_reply",
         "\"Thank you. We will reply within one day.\"",
@@ -91,8 +91,8 @@ pub(super) const EMAIL: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .needs("imap")
-    .shown(|spec| words::optional(spec.email.auto_reply.as_ref())),
+    .requires("imap")
+    .display_with(|spec| words::optional(spec.email.auto_reply.as_ref())),
     AccountKey::text(
         "ca_file",
         "\"company-ca.pem\"",
@@ -102,42 +102,42 @@ pub(super) const EMAIL: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| authority_words(spec.email.authorities.as_ref())),
+    .display_with(|spec| ca_fingerprint(spec.email.authorities.as_ref())),
 ];
 
-fn address(text: At<String>) -> Result<String, Fault> {
+fn address(text: Located<String>) -> Result<String, OperatorError> {
     if is_address(&text.value) {
         return Ok(text.value);
     }
-    Err(wrong(
+    Err(invalid_value(
         &text,
         "an e-mail address",
         "use a bare address such as support@example.com",
     ))
 }
 
-fn imap(text: At<String>) -> Result<String, Fault> {
+fn imap(text: Located<String>) -> Result<String, OperatorError> {
     let next = "use imaps://HOST or imap://HOST?tls=required";
     match Endpoint::imap(&text.value) {
         Some(server) if server.is_confidential() => Ok(text.value),
-        Some(_) => Err(wrong(&text, "encrypted", next)),
-        None => Err(wrong(&text, "an IMAP URL", next)),
+        Some(_) => Err(invalid_value(&text, "encrypted", next)),
+        None => Err(invalid_value(&text, "an IMAP URL", next)),
     }
 }
 
-fn smtp(text: At<String>) -> Result<String, Fault> {
-    if is_server(&text.value) {
+fn smtp(text: Located<String>) -> Result<String, OperatorError> {
+    if is_server_url(&text.value) {
         return Ok(text.value);
     }
-    Err(wrong(
+    Err(invalid_value(
         &text,
         "an SMTP URL",
         "use smtps://HOST or smtp://HOST?tls=required",
     ))
 }
 
-fn auto_reply(text: At<String>) -> Result<String, Fault> {
-    let content = Content::text(text.value);
+fn auto_reply(text: Located<String>) -> Result<String, OperatorError> {
+    let content = MessageContent::text(text.value);
     let checked = if content.is_empty() {
         Err("it is empty".to_owned())
     } else {
@@ -145,7 +145,7 @@ fn auto_reply(text: At<String>) -> Result<String, Fault> {
     };
     checked.map(|()| content.text).map_err(|why| {
         let what = format!("invalid `auto_reply`: {why}");
-        Fault::new(
+        OperatorError::new(
             code::SITE_VALUE,
             what,
             "use a short text, or remove the key",
@@ -158,21 +158,21 @@ fn is_same_folder(a: &EmailSpec, b: &EmailSpec) -> bool {
     a.imap.is_some() && (&a.imap, a.user(), a.folder()) == (&b.imap, b.user(), b.folder())
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[email]]`.
-    pub(super) fn email_account(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn email_account(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let (id, mut spec) = self.account(Medium::Email, EMAIL, &mut part)?;
         let mut others = self.read.site.accounts.iter();
         if let Some((other, _)) =
             others.find(|(_, other)| is_same_folder(&spec.email, &other.email))
         {
             let what = format!("{other} already imports this folder");
-            return Err(Fault::new(
+            return Err(OperatorError::new(
                 code::SITE_VALUE,
                 what,
                 "use another `folder`, or omit `imap`",
             )
-            .at(part.place()));
+            .at(part.location()));
         }
         spec.endpoint = format!(
             "{} {}",
@@ -187,7 +187,7 @@ impl Reading<'_> {
     }
 
     /// Checks each mailbox against `[[credential]]`, which is read later.
-    pub(super) fn check_email_logins(&self) -> Result<(), Fault> {
+    pub(super) fn check_email_logins(&self) -> Result<(), OperatorError> {
         let site = &self.read.site;
         for (id, spec) in site
             .accounts
@@ -209,13 +209,17 @@ impl Reading<'_> {
                     "has no login",
                     "add `password_file`, or list it in `applies_to` of a [[credential]]",
                 ),
-                _ if may_have_password(&spec.email.smtp) => continue,
+                _ if can_send_password(&spec.email.smtp) => continue,
                 _ => (
                     "would log in to `smtp` unencrypted",
                     "use smtps://HOST or smtp://HOST?tls=required",
                 ),
             };
-            return Err(Fault::new(code::SITE_VALUE, format!("{id} {what}"), next));
+            return Err(OperatorError::new(
+                code::SITE_VALUE,
+                format!("{id} {what}"),
+                next,
+            ));
         }
         Ok(())
     }

@@ -4,11 +4,11 @@
 use strowger_core::pbx::dial_plan::emergency_service;
 use strowger_core::site::Site;
 use strowger_dialplan::numbering;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
-use super::keys::{ExtensionKey, WholeKey};
-use super::read::wrong;
+use super::keys::{ExtensionKey, GlobalKey};
+use super::read::invalid_value;
 use super::words;
 
 /// Digits of an emergency number at most.
@@ -86,12 +86,12 @@ const BY_COUNTRY: &[(&str, &[&str])] = &[
 ];
 
 /// The emergency numbers of a country by its calling code; none if this table lacks it.
-pub fn of_country(code: &str) -> &'static [&'static str] {
+pub fn numbers_for_country(code: &str) -> &'static [&'static str] {
     let found = BY_COUNTRY.iter().find(|(country, _)| *country == code);
     found.map_or(&[], |(_, numbers)| numbers)
 }
 
-pub(super) const EMERGENCY: WholeKey = WholeKey::texts(
+pub(super) const EMERGENCY: GlobalKey = GlobalKey::texts(
     "emergency",
     "[\"116117\"]",
     "emergency numbers in addition to the country's",
@@ -100,7 +100,7 @@ pub(super) const EMERGENCY: WholeKey = WholeKey::texts(
             let digits = text.value.bytes().all(|byte| byte.is_ascii_digit());
             if !digits || !(2..=DIGITS_MAX).contains(&text.value.len()) {
                 let next = "give the number as dialled, such as emergency = [\"112\"]";
-                return Err(wrong(&text, "a valid emergency number", next));
+                return Err(invalid_value(&text, "a valid emergency number", next));
             }
             site.emergency.insert(text.value);
         }
@@ -108,10 +108,10 @@ pub(super) const EMERGENCY: WholeKey = WholeKey::texts(
     },
 )
 .since(1)
-.shown(|site| words::list(&site.emergency));
+.display_with(|site| words::list(&site.emergency));
 
 /// Emergency numbers that the house answers itself.
-pub(super) const HERE: WholeKey = WholeKey::texts(
+pub(super) const HERE: GlobalKey = GlobalKey::texts(
     "emergency_here",
     "[\"116117\"]",
     "emergency numbers answered internally during the number's business hours, for example by an \
@@ -121,7 +121,7 @@ pub(super) const HERE: WholeKey = WholeKey::texts(
             if !site.emergency.contains(&text.value) {
                 let numbers = words::list(&site.emergency).replace(',', ", ");
                 let next = format!("use one of these, without a prefix: {numbers}");
-                return Err(wrong(&text, "a configured emergency number", &next));
+                return Err(invalid_value(&text, "a configured emergency number", &next));
             }
             site.emergency_here.insert(text.value);
         }
@@ -129,7 +129,7 @@ pub(super) const HERE: WholeKey = WholeKey::texts(
     },
 )
 .since(1)
-.shown(|site| words::list(&site.emergency_here));
+.display_with(|site| words::list(&site.emergency_here));
 
 pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::text(
     "emergency_caller_id",
@@ -140,18 +140,18 @@ pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::text(
         Ok(())
     },
 ).since(2)
-.shown(|extension| words::optional(extension.emergency_caller_id.as_ref()));
+.display_with(|extension| words::optional(extension.emergency_caller_id.as_ref()));
 
 /// The digits of an emergency caller ID.
-pub(super) fn caller_id(text: &str, place: &str) -> Result<String, Fault> {
-    numbering::plain(text)
+pub(super) fn caller_id(text: &str, place: &str) -> Result<String, OperatorError> {
+    numbering::strip_separators(text)
         .filter(|digits| numbering::is_number(digits))
         .ok_or_else(|| {
-            let text = At {
+            let text = Located {
                 value: text.to_owned(),
                 place: place.to_owned(),
             };
-            wrong(
+            invalid_value(
                 &text,
                 "a valid emergency caller ID",
                 "use a number such as +4930123459",
@@ -160,9 +160,9 @@ pub(super) fn caller_id(text: &str, place: &str) -> Result<String, Fault> {
 }
 
 /// The same number without blanks and other signs.
-fn unspaced(text: At<String>) -> At<String> {
-    let digits = numbering::plain(&text.value);
-    At {
+fn unspaced(text: Located<String>) -> Located<String> {
+    let digits = numbering::strip_separators(&text.value);
+    Located {
         value: digits.unwrap_or(text.value),
         place: text.place,
     }
@@ -170,7 +170,7 @@ fn unspaced(text: At<String>) -> At<String> {
 
 /// Refuses a number of the site that phones cannot reach, because it is an emergency number or looks like
 /// one behind a prefix.
-pub(super) fn refuse(site: &Site, number: &At<String>) -> Result<(), Fault> {
+pub(super) fn check_conflict(site: &Site, number: &Located<String>) -> Result<(), OperatorError> {
     let Some(service) = emergency_service(site, &number.value) else {
         return Ok(());
     };
@@ -185,7 +185,7 @@ pub(super) fn refuse(site: &Site, number: &At<String>) -> Result<(), Fault> {
     let what = format!("{which}: calls to it reach emergency services");
     let next = "choose another number. To answer it internally, for example at an on-site fire brigade, add \
      a [[number]] and list it in `emergency_here` in [tenant]";
-    Err(Fault::new(code::SITE_VALUE, what, next).at(number.place.clone()))
+    Err(OperatorError::new(code::SITE_VALUE, what, next).at(number.place.clone()))
 }
 
 #[cfg(test)]
@@ -202,7 +202,7 @@ mod tests {
         [[trunk]]\nname = \"telco\"\ndestinations = [\"sip:192.0.2.50\"]\n\
         [[route]]\nprefix = \"9\"\nstrip = 1\ntrunk = \"telco\"\n";
 
-    fn with(more: &str) -> Result<Site, Fault> {
+    fn with(more: &str) -> Result<Site, OperatorError> {
         read("site.toml", &format!("{SITE}{more}\n"), &BTreeMap::new()).map(|read| read.site)
     }
 
@@ -245,10 +245,10 @@ mod tests {
 
     #[test]
     fn countries_have_their_numbers() {
-        assert_eq!(of_country("86"), ["110", "119", "120", "122"]);
-        assert_eq!(of_country("49"), ["110", "112"]);
-        assert_eq!(of_country("1"), ["911"]);
-        assert!(of_country("").is_empty());
+        assert_eq!(numbers_for_country("86"), ["110", "119", "120", "122"]);
+        assert_eq!(numbers_for_country("49"), ["110", "112"]);
+        assert_eq!(numbers_for_country("1"), ["911"]);
+        assert!(numbers_for_country("").is_empty());
         let mut codes: Vec<&str> = BY_COUNTRY.iter().map(|(code, _)| *code).collect();
         let count = codes.len();
         codes.dedup();

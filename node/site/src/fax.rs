@@ -1,11 +1,11 @@
 //! Fax lines in a site file.
 
 use strowger_core::site::FaxSpec;
-use strowger_platform::fault::Fault;
+use strowger_platform::fault::OperatorError;
 use strowger_platform::mail_server;
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, Reading, checked, duplicate, wrong};
+use super::read::{Part, SiteReader, duplicate, invalid_value, validate_name};
 use super::words;
 
 type FaxKey = SiteKey<FaxSpec>;
@@ -14,13 +14,13 @@ type FaxKey = SiteKey<FaxSpec>;
 const HEADER_MAX: usize = 50;
 
 pub(super) const FAX: &[FaxKey] = &[
-    FaxKey::apart(
+    FaxKey::manual(
         "name",
         "\"office\"",
         "name of the line; route a number to it with `fax:NAME`",
     )
     .since(2)
-    .needed(),
+    .required(),
     FaxKey::text(
         "queue",
         "\"main\"",
@@ -31,7 +31,7 @@ pub(super) const FAX: &[FaxKey] = &[
         },
     )
     .since(2)
-    .shown(|fax| words::optional(fax.queue.as_ref())),
+    .display_with(|fax| words::optional(fax.queue.as_ref())),
     FaxKey::texts(
         "email",
         "[\"fax@example.com\"]",
@@ -41,7 +41,7 @@ pub(super) const FAX: &[FaxKey] = &[
                 .iter()
                 .find(|text| !mail_server::is_address(&text.value))
             {
-                return Err(wrong(
+                return Err(invalid_value(
                     text,
                     "a valid e-mail address",
                     "use a value such as \"fax@example.com\"",
@@ -52,18 +52,18 @@ pub(super) const FAX: &[FaxKey] = &[
         },
     )
     .since(2)
-    .shown(|fax| words::list(&fax.email)),
+    .display_with(|fax| words::list(&fax.email)),
     FaxKey::text(
         "caller_id",
         "\"+4930123450\"",
         "outbound caller ID and station ID; defaults to the number that leads to this line",
         |reading, fax, text| {
-            fax.caller_id = Some(reading.shown_outside(text)?);
+            fax.caller_id = Some(reading.external_caller_id(text)?);
             Ok(())
         },
     )
     .since(2)
-    .shown(|fax| words::optional(fax.caller_id.as_ref())),
+    .display_with(|fax| words::optional(fax.caller_id.as_ref())),
     FaxKey::text(
         "header",
         "\"Example Ltd\"",
@@ -72,7 +72,7 @@ pub(super) const FAX: &[FaxKey] = &[
             if text.value.len() > HEADER_MAX
                 || !text.value.bytes().all(|byte| (b' '..=b'~').contains(&byte))
             {
-                return Err(wrong(
+                return Err(invalid_value(
                     &text,
                     "a valid fax header",
                     "use at most 50 ASCII characters",
@@ -83,7 +83,7 @@ pub(super) const FAX: &[FaxKey] = &[
         },
     )
     .since(2)
-    .shown(|fax| fax.header.clone()),
+    .display_with(|fax| fax.header.clone()),
     FaxKey::flag(
         "t38",
         "false",
@@ -117,13 +117,13 @@ pub(super) const FAX: &[FaxKey] = &[
     .since(2),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[fax]]`.
-    pub(super) fn fax(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn fax(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = FaxSpec::default();
         fill(&[FAX], self, &mut part, &mut spec)?;
         let name = part.required("name")?;
-        checked(&name)?;
+        validate_name(&name)?;
         match self.read.site.faxes.insert(name.value.clone(), spec) {
             Some(_) => Err(duplicate("fax line", &name)),
             None => Ok(()),

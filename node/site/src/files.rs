@@ -5,14 +5,14 @@ use std::fs;
 use std::io::Read;
 use std::path::Path;
 
-use strowger_api::{SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SPOKEN, is_word_file};
+use strowger_api::{SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SPOKEN, is_prompt_set_file};
 
 use crate::language;
 use crate::limits;
 
 /// Reads the files that a site's text names. Validation reports a missing file, which is omitted here,
 /// and an oversized one, which is cut one byte past the limit.
-pub fn beside(folder: &Path, text: &str) -> BTreeMap<String, Vec<u8>> {
+pub fn read_referenced(folder: &Path, text: &str) -> BTreeMap<String, Vec<u8>> {
     let mut found = BTreeMap::new();
     for name in files_named(text).into_iter().chain(words(folder, text)) {
         let limit = limits::SITE_ATTACHMENT_BYTES_MAX as u64 + 1;
@@ -29,12 +29,12 @@ pub fn beside(folder: &Path, text: &str) -> BTreeMap<String, Vec<u8>> {
 /// The files in the folders of words that a site's text names.
 fn words(beside: &Path, text: &str) -> Vec<String> {
     let table = text.parse::<toml::Table>().unwrap_or_default();
-    let folders = table.get(SITE_LANGUAGES).map(language::folders);
+    let folders = table.get(SITE_LANGUAGES).map(language::prompt_dirs);
     let mut found = Vec::new();
     for folder in folders.unwrap_or_default() {
         let files = fs::read_dir(beside.join(folder)).into_iter().flatten();
         let names = files.filter_map(|file| file.ok()?.file_name().into_string().ok());
-        let names = names.filter(|name| is_word_file(name));
+        let names = names.filter(|name| is_prompt_set_file(name));
         found.extend(names.map(|name| format!("{folder}/{name}")));
     }
     found.truncate(limits::SITE_ATTACHMENTS_MAX);

@@ -6,11 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use strowger_core::ids::HoursName;
 use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::site::{Script, Target};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, Reading, wrong};
-use crate::walk::{Asked, BOT_RESULTS, Walker, are_keys, bot_result, walk};
+use super::read::{Part, SiteReader, invalid_value};
+use crate::walk::{
+    BOT_RESULTS, SimulatedCaller, SimulatedLookup, bot_result, is_dtmf_sequence, simulate,
+};
 
 type TestKey = SiteKey<FlowTest>;
 
@@ -22,7 +24,7 @@ const STEPS_NAMED: usize = 12;
 pub(super) struct FlowTest {
     begins: Option<Script>,
     ends: String,
-    caller: Walker,
+    caller: SimulatedCaller,
     /// The opening hours that are open then.
     open: BTreeSet<HoursName>,
     /// The values that look-ups find; `None` = they have no answer.
@@ -37,20 +39,20 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
         |reading, test, text| {
             test.begins = match reading.target(&text)? {
                 Target::Script(script) if script.is_ivr() => Some(script),
-                _ => return Err(wrong(&text, "an IVR menu or flow", "use a value such as \"menu:main\"")),
+                _ => return Err(invalid_value(&text, "an IVR menu or flow", "use a value such as \"menu:main\"")),
             };
             Ok(())
         },
     ).since(1)
-    .needed(),
+    .required(),
     TestKey::text(
         "keys",
         "\"471100,1\"",
         "DTMF digits to send, with a comma for each pause; no input follows them",
         |_, test, text| {
-            if !are_keys(&text.value) {
+            if !is_dtmf_sequence(&text.value) {
                 let next = "use a value such as \"1,471100\"";
-                return Err(wrong(&text, "a valid DTMF sequence", next));
+                return Err(invalid_value(&text, "a valid DTMF sequence", next));
             }
             test.caller.keys = text.value;
             Ok(())
@@ -68,7 +70,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             test.ends = match reading.target(&text)? {
                 Target::Script(script) if script.is_ivr() => {
                     let next = "use the target at which the call leaves the IVR";
-                    return Err(wrong(&text, "a destination outside the IVR", next));
+                    return Err(invalid_value(&text, "a destination outside the IVR", next));
                 }
                 // A number outside is compared as a route takes it.
                 target => target.to_string(),
@@ -76,7 +78,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             Ok(())
         },
     ).since(1)
-    .needed(),
+    .required(),
     TestKey::text(
         "from",
         "\"+493012345678\"",
@@ -86,7 +88,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             Ok(())
         },
     ).since(1),
-    TestKey::own("data", "{verstat = \"failed\"}", "[call data](../operators/call-data.md) with which the call arrives", |_, test, part| {
+    TestKey::custom("data", "{verstat = \"failed\"}", "[call data](../operators/call-data.md) with which the call arrives", |_, test, part| {
         let data = part.named_texts("data")?.into_iter();
         test.caller.data = data.map(|(name, text)| (name.value, text.value)).collect();
         Ok(())
@@ -97,11 +99,11 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
         "mock result of `bot` steps: `completed` (default), `failed` or a handover destination",
         |_, test, text| {
             let status = bot_result(&text.value);
-            test.caller.bot.status = status.ok_or_else(|| wrong(&text, "a bot result", BOT_RESULTS))?;
+            test.caller.bot.status = status.ok_or_else(|| invalid_value(&text, "a bot result", BOT_RESULTS))?;
             Ok(())
         },
     ).since(2),
-    TestKey::own(
+    TestKey::custom(
         "bot_data",
         "{intent = \"billing\"}",
         "mock variables of `bot` steps",
@@ -128,12 +130,12 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
             Ok(())
         },
     ).since(1),
-    TestKey::own(
+    TestKey::custom(
         "found",
         "{state = \"sent\"}",
         "mock lookup results; `{}` means not found. By default, every lookup fails",
         |_, test, part| {
-            let is_written = part.written("found").is_some();
+            let is_written = part.key_location("found").is_some();
             let found = part.named_texts("found")?.into_iter();
             let found = found.map(|(name, text)| (name.value, text.value));
             test.found = is_written.then(|| found.collect());
@@ -142,7 +144,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
     ).since(1),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[flow_test]]`. The tests run only if the site has no mistakes so far, since they could fail
     /// because of these.
     pub(super) fn flow_tests(&mut self, parts: Vec<Part<'_, '_>>) {
@@ -154,7 +156,7 @@ impl Reading<'_> {
             let failed = failed.and_then(|()| self.failed(test));
             if let Some(what) = failed {
                 let next = "fix the IVR routing or the test's `ends`";
-                let fault = Fault::new(code::SITE_VALUE, what, next).at(part.place());
+                let fault = OperatorError::new(code::SITE_VALUE, what, next).at(part.location());
                 self.noted.add(fault);
             }
         }
@@ -170,12 +172,12 @@ impl Reading<'_> {
             found,
         } = test;
         let is_open = |hours: &HoursName| open.contains(hours);
-        let look_up = |_: &Asked| match &found {
+        let look_up = |_: &SimulatedLookup| match &found {
             Some(found) if found.is_empty() => MenuAnswer::Unknown,
             Some(found) => MenuAnswer::Found(found.clone()),
             None => MenuAnswer::Silence,
         };
-        let walked = walk(&self.read.site, begins?, caller, (&is_open, &look_up));
+        let walked = simulate(&self.read.site, begins?, caller, (&is_open, &look_up));
         if walked.ends == ends {
             return None;
         }

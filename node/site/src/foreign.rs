@@ -445,7 +445,7 @@ const ROWS: &[Row] = &[
 ];
 
 /// How something is written here that other exchanges call `key` in such a section.
-pub(super) fn ours(section: &str, key: &str) -> Option<&'static str> {
+pub(super) fn equivalent_key(section: &str, key: &str) -> Option<&'static str> {
     let key = key.to_ascii_lowercase();
     let mut rows = ROWS.iter();
     let found = rows

@@ -7,49 +7,49 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
 use strowger_dialplan::business_hours::day;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
-use super::hours::spans;
+use super::hours::parse_spans;
 use super::keys::{NameKey, check};
-use super::read::{Part, Reading, duplicate, wrong};
+use super::read::{Part, SiteReader, duplicate, invalid_value};
 use crate::limits;
 
 pub(super) const HOLIDAY: &[NameKey] = &[
-    NameKey::apart(
+    NameKey::manual(
         "hours",
         "\"office\"",
         "the `[[hours]]` schedule it applies to",
     ).since(1)
-    .needed(),
-    NameKey::apart("name", "\"New Year\"", "label for error messages").since(2),
-    NameKey::apart(
+    .required(),
+    NameKey::manual("name", "\"New Year\"", "label for error messages").since(2),
+    NameKey::manual(
         "date",
         "\"2027-01-01\"",
         "date (YYYY-MM-DD, quotes optional), inclusive range such as `\"2027-12-24..2027-12-31\"`, or a list of these",
     ).since(1),
-    NameKey::apart(
+    NameKey::manual(
         "file",
         "\"holidays.ics\"",
         "iCalendar file of all-day events; `date` entries override it",
     ).since(2)
-    .instead_of("date"),
-    NameKey::apart(
+    .alternative_to("date"),
+    NameKey::manual(
         "open",
         "\"\"",
         "hours on those dates, such as `09:00-12:00`; closed if empty or omitted",
     ).since(1),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[holiday]]`.
     pub(super) fn holidays(&mut self, mut parts: Vec<Part<'_, '_>>) {
         // Calendars only fill the days that are left.
-        parts.sort_by_key(|part| part.written("file").is_some());
-        self.each("holiday", parts, Reading::holiday);
+        parts.sort_by_key(|part| part.key_location("file").is_some());
+        self.read_sections("holiday", parts, SiteReader::holiday);
     }
 
-    fn holiday(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    fn holiday(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[HOLIDAY], self, &mut part)?;
         let schedule = part.required("hours")?;
         let hours = self.hours_named(&schedule)?;
@@ -60,11 +60,11 @@ impl Reading<'_> {
         let spans = part
             .text("open")?
             .as_ref()
-            .map(spans)
+            .map(parse_spans)
             .transpose()?
             .unwrap_or_default();
         let file = part.text("file")?;
-        let ranges: Vec<At<(Date, Date)>> = match &file {
+        let ranges: Vec<Located<(Date, Date)>> = match &file {
             Some(file) => self.calendar(file)?,
             None => part
                 .dates("date")?
@@ -75,7 +75,7 @@ impl Reading<'_> {
         let Some(spec) = self.read.site.hours.get_mut(&hours) else {
             return Ok(());
         };
-        for At {
+        for Located {
             value: (first, last),
             place,
         } in ranges
@@ -84,7 +84,7 @@ impl Reading<'_> {
                 if file.is_none() && spec.holidays.contains_key(&day(date)) {
                     return Err(duplicate(
                         "holiday",
-                        &At {
+                        &Located {
                             value: format!("{date}{label}"),
                             place,
                         },
@@ -99,20 +99,23 @@ impl Reading<'_> {
                         schedule.value
                     );
                     let next = format!("use at most {}", limits::HOLIDAYS_MAX);
-                    return Err(Fault::new(code::SITE_VALUE, what, next).at(place));
+                    return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place));
                 }
             }
         }
         Ok(())
     }
 
-    fn calendar(&mut self, file: &At<String>) -> Result<Vec<At<(Date, Date)>>, Fault> {
+    fn calendar(
+        &mut self,
+        file: &Located<String>,
+    ) -> Result<Vec<Located<(Date, Date)>>, OperatorError> {
         let today = Timestamp::now().to_zoned(TimeZone::UTC).date();
         let horizon = today.year() + limits::HOLIDAY_YEARS_AHEAD;
         let dates =
             ics::dates(self.attachment(file)?, today.year() - 1, horizon).map_err(|error| {
-                let place = error.place(&file.value);
-                Fault::new(code::SITE_VALUE, error.what, error.next).at(place)
+                let place = error.location(&file.value);
+                OperatorError::new(code::SITE_VALUE, error.what, error.next).at(place)
             })?;
         if dates.last().is_none_or(|last| *last < today) {
             self.read.ineffective.push(format!(
@@ -122,7 +125,7 @@ impl Reading<'_> {
         }
         Ok(dates
             .into_iter()
-            .map(|date| At {
+            .map(|date| Located {
                 value: (date, date),
                 place: file.place.clone(),
             })
@@ -131,7 +134,7 @@ impl Reading<'_> {
 }
 
 /// The first and last day of `DATE` or `DATE..DATE`.
-fn range(text: &At<String>) -> Result<At<(Date, Date)>, Fault> {
+fn range(text: &Located<String>) -> Result<Located<(Date, Date)>, OperatorError> {
     let date = |part: &str| {
         // The parser would also accept, and drop, a time of day.
         let date = part
@@ -139,7 +142,7 @@ fn range(text: &At<String>) -> Result<At<(Date, Date)>, Fault> {
             .ok()
             .filter(|date| date.to_string() == part);
         date.ok_or_else(|| {
-            wrong(
+            invalid_value(
                 text,
                 "a valid date",
                 "use YYYY-MM-DD, such as \"2027-01-01\" or \"2027-12-24..2027-12-31\"",
@@ -150,13 +153,13 @@ fn range(text: &At<String>) -> Result<At<(Date, Date)>, Fault> {
     let (first, last) = written.split_once("..").unwrap_or((written, written));
     let (first, last) = (date(first.trim())?, date(last.trim())?);
     if last < first {
-        return Err(wrong(
+        return Err(invalid_value(
             text,
             "a valid date range",
             "put the earlier date first",
         ));
     }
-    Ok(At {
+    Ok(Located {
         value: (first, last),
         place: text.place.clone(),
     })

@@ -8,19 +8,19 @@
 use jiff::tz::TimeZone;
 use strowger_core::ids::HoursName;
 use strowger_core::pbx::business_hours::{DAY_MIN, HoursSpec, Span};
-use strowger_core::site::Closed;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_core::site::AfterHoursAction;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::{HoursKey, NumberKey, fill};
-use super::read::{Part, Reading, duplicate, named, referred, wrong};
+use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
 use super::words;
 use crate::limits;
 
 pub(super) const HOURS: &[HoursKey] = &[
-    HoursKey::apart("name", "\"office\"", "schedule name")
+    HoursKey::manual("name", "\"office\"", "schedule name")
         .since(1)
-        .needed(),
+        .required(),
     HoursKey::text(
         "timezone",
         "\"Asia/Shanghai\"",
@@ -31,7 +31,7 @@ pub(super) const HOURS: &[HoursKey] = &[
         },
     )
     .since(1)
-    .shown(|hours| hours.timezone.clone()),
+    .display_with(|hours| hours.timezone.clone()),
     day_of_week::<0>("mon", "\"09:00-12:00 13:00-18:00\"", "Monday hours"),
     day_of_week::<1>("tue", "\"09:00-18:00\"", "Tuesday hours"),
     day_of_week::<2>("wed", "\"09:00-18:00\"", "Wednesday hours"),
@@ -47,11 +47,11 @@ const fn day_of_week<const DAY: usize>(
     meaning: &'static str,
 ) -> HoursKey {
     HoursKey::text(name, example, meaning, |_, hours, text| {
-        hours.week[DAY] = spans(&text)?;
+        hours.week[DAY] = parse_spans(&text)?;
         Ok(())
     })
     .since(1)
-    .shown(|hours| spans_words(&hours.week[DAY]))
+    .display_with(|hours| format_spans(&hours.week[DAY]))
 }
 
 /// The language of a number's announcement outside its hours.
@@ -60,13 +60,13 @@ pub(super) const LANGUAGE: NumberKey = NumberKey::text(
     "\"en\"",
     "language of the closed announcement: `en` (default), `zh`, `de` or a `[[language]]`",
     |reading, number, text| {
-        let told = Closed::Told(reading.prompt_language(&text)?);
+        let told = AfterHoursAction::Told(reading.prompt_language(&text)?);
         number.hours = number.hours.take().map(|(hours, _)| (hours, told));
         Ok(())
     },
 )
 .since(1)
-.needs("hours");
+.requires("hours");
 
 /// The place where a number leads outside its hours.
 pub(super) const CLOSED: NumberKey = NumberKey::text(
@@ -75,22 +75,22 @@ pub(super) const CLOSED: NumberKey = NumberKey::text(
     "after-hours destination: any number `target`, or `announcement` (default) to play the closed announcement",
     |reading, number, text| {
         if text.value != "announcement" {
-            let to = Closed::To(reading.target(&text)?);
+            let to = AfterHoursAction::To(reading.target(&text)?);
             number.hours = number.hours.take().map(|(hours, _)| (hours, to));
         }
         Ok(())
     },
 ).since(1)
-.needs("hours")
-.shown(|number| {
+.requires("hours")
+.display_with(|number| {
     let closed = number.hours.as_ref().map(|(_, closed)| match closed {
-        Closed::To(to) => to.to_string(),
-        Closed::Told(language) => format!("announcement {}", language.code()),
+        AfterHoursAction::To(to) => to.to_string(),
+        AfterHoursAction::Told(language) => format!("announcement {}", language.code()),
     });
     words::optional(closed)
 });
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[hours]]` and `[[holiday]]`.
     pub(super) fn hours(&mut self, hours: Vec<Part<'_, '_>>, holidays: Vec<Part<'_, '_>>) {
         let mut names = Vec::with_capacity(hours.len());
@@ -98,30 +98,31 @@ impl Reading<'_> {
             let name = part.peek("name");
             match self.named_hours(part) {
                 Ok(name) => names.push(name),
-                Err(fault) => self.noted.section("hours", name, Err(fault)),
+                Err(fault) => self.noted.add_section_result("hours", name, Err(fault)),
             }
         }
         self.holidays(holidays);
         for name in names {
             let opens = self.opens(&name);
-            self.noted.section("hours", Some(&name.value), opens);
+            self.noted
+                .add_section_result("hours", Some(&name.value), opens);
         }
     }
 
-    fn named_hours(&mut self, mut part: Part<'_, '_>) -> Result<At<String>, Fault> {
+    fn named_hours(&mut self, mut part: Part<'_, '_>) -> Result<Located<String>, OperatorError> {
         let mut spec = HoursSpec {
             timezone: self.read.site.timezone.clone(),
             ..HoursSpec::default()
         };
         fill(&[HOURS], self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         let hours = &mut self.read.site.hours;
         let known = hours.insert(HoursName::from(name.value.as_str()), spec);
         known.map_or(Ok(name.clone()), |_| Err(duplicate("hours", &name)))
     }
 
     /// Refuses opening hours that never open, after the holidays were read.
-    fn opens(&self, name: &At<String>) -> Result<(), Fault> {
+    fn opens(&self, name: &Located<String>) -> Result<(), OperatorError> {
         let spec = self.read.site.hours.get(&HoursName::from(&*name.value));
         let mut days = spec
             .into_iter()
@@ -131,29 +132,29 @@ impl Reading<'_> {
         }
         let what = format!("business hours {} are never open", name.value);
         let next = "add at least one day, such as mon = \"09:00-18:00\"";
-        Err(Fault::new(code::SITE_VALUE, what, next).at(name.place.clone()))
+        Err(OperatorError::new(code::SITE_VALUE, what, next).at(name.place.clone()))
     }
 
-    pub(super) fn hours_named(&self, name: &At<String>) -> Result<HoursName, Fault> {
+    pub(super) fn hours_named(&self, name: &Located<String>) -> Result<HoursName, OperatorError> {
         let known = self.read.site.hours.keys().map(HoursName::as_str);
-        referred("hours", &name.value, &name.place, known)?;
+        check_reference("hours", &name.value, &name.place, known)?;
         Ok(HoursName::from(name.value.as_str()))
     }
 }
 
 /// Checks that a text names a time zone.
-pub(super) fn zone_named(text: At<String>) -> Result<String, Fault> {
+pub(super) fn zone_named(text: Located<String>) -> Result<String, OperatorError> {
     match TimeZone::get(&text.value) {
         Ok(_) => Ok(text.value),
         Err(_) => {
             let next = "use an IANA time zone name, such as \"Asia/Shanghai\"";
-            Err(wrong(&text, "a known time zone", next))
+            Err(invalid_value(&text, "a known time zone", next))
         }
     }
 }
 
 /// Reads spans such as `09:00-12:00 13:00-18:00`, which must be in order and not overlap.
-pub(super) fn spans(text: &At<String>) -> Result<Vec<Span>, Fault> {
+pub(super) fn parse_spans(text: &Located<String>) -> Result<Vec<Span>, OperatorError> {
     let mut spans: Vec<Span> = Vec::new();
     let plain = text
         .value
@@ -170,10 +171,10 @@ pub(super) fn spans(text: &At<String>) -> Result<Vec<Span>, Fault> {
         let times = times.and_then(|(from, to)| Some((minute(from)?, minute(to)?)));
         let Some((from, to)) = times else {
             let next = "use a value such as \"09:00-12:00 13:00-18:00\", or \"\" for closed";
-            return Err(wrong(text, "a valid list of time ranges", next));
+            return Err(invalid_value(text, "a valid list of time ranges", next));
         };
         let fault = |what: String, next: &str| {
-            Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()))
+            Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()))
         };
         if to <= from {
             let what = format!("time range {word} ends before it starts");
@@ -209,7 +210,7 @@ fn minute(text: &str) -> Option<u16> {
 }
 
 /// The spans of a day as the site file writes them, or `closed`.
-pub fn spans_words(spans: &[Span]) -> String {
+pub fn format_spans(spans: &[Span]) -> String {
     if spans.is_empty() {
         return "closed".to_owned();
     }
@@ -221,9 +222,9 @@ pub fn spans_words(spans: &[Span]) -> String {
 }
 
 /// The holidays of opening hours as the list of changes shows them.
-pub(super) fn holidays_words(spec: &HoursSpec) -> String {
+pub(super) fn format_holidays(spec: &HoursSpec) -> String {
     words::list(spec.holidays.iter().map(|(day, spans)| {
         let date = format!("{:04}-{:02}-{:02}", day.year, day.month, day.day);
-        format!("{date} {}", spans_words(spans))
+        format!("{date} {}", format_spans(spans))
     }))
 }

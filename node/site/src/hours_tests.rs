@@ -6,10 +6,10 @@ use crate::read;
 use jiff::civil::Date;
 use strowger_core::ids::HoursName;
 use strowger_core::pbx::business_hours::{HoursSpec, OpenTimes};
-use strowger_core::site::{Closed, Site, Target};
+use strowger_core::site::{AfterHoursAction, Site, Target};
 use strowger_core::time::TimeMs;
-use strowger_dialplan::business_hours::{times, times_of_day};
-use strowger_platform::fault::Fault;
+use strowger_dialplan::business_hours::{open_times, open_times_on};
+use strowger_platform::fault::OperatorError;
 
 const HEAD: &str = "[cluster]\nservice_addresses = [\"127.0.0.1\"]\n\
     [tenant]\nname = \"demo\"\ndomain = \"demo.invalid\"\ntimezone = \"Europe/Berlin\"\n\
@@ -17,7 +17,7 @@ const HEAD: &str = "[cluster]\nservice_addresses = [\"127.0.0.1\"]\n\
 const WEEK: &str = "[[hours]]\nname = \"office\"\nmon = \"09:00-12:00 13:00-18:00\"\n\
     sun = \"01:00-05:00\"\n";
 
-fn site(text: &str) -> Result<Site, Fault> {
+fn site(text: &str) -> Result<Site, OperatorError> {
     read("site.toml", &format!("{HEAD}{text}"), &BTreeMap::new()).map(|read| read.site)
 }
 
@@ -30,7 +30,7 @@ fn office(text: &str) -> HoursSpec {
 /// The open times of a day in UTC.
 fn of_day(spec: &HoursSpec, date: &str) -> String {
     let date = date.parse::<Date>().expect("a date");
-    let times = times_of_day(spec, date).into_iter();
+    let times = open_times_on(spec, date).into_iter();
     let times = times.map(|(from, to)| {
         let text = |at: TimeMs| at.rfc3339().replace(":00.000Z", "");
         format!("{}-{}", text(from), &text(to)[11..])
@@ -112,7 +112,7 @@ fn the_days_to_come_are_the_days_one_by_one() {
             let first = begin.parse::<Date>().expect("a date");
             let noon = first.at(12, 0, 0, 0).in_tz("UTC").expect("a time");
             let now = TimeMs(u64::try_from(noon.timestamp().as_millisecond()).expect("late"));
-            let found = times(&site, now);
+            let found = open_times(&site, now);
             let [found] = found.as_slice() else {
                 panic!("{found:?}");
             };
@@ -122,7 +122,7 @@ fn the_days_to_come_are_the_days_one_by_one() {
                 let day = OpenTimes {
                     name: found.name.clone(),
                     until: found.until,
-                    open: times_of_day(spec, date),
+                    open: open_times_on(spec, date),
                 };
                 assert!(!day.open.is_empty());
                 for (from, to) in &day.open {
@@ -157,8 +157,8 @@ fn numbers_follow_hours() {
         number.hours.clone().expect("it follows them").1
     };
     let told = |closed| match closed {
-        Closed::Told(language) => Some(language.as_str()),
-        Closed::To(_) => None,
+        AfterHoursAction::Told(language) => Some(language.as_str()),
+        AfterHoursAction::To(_) => None,
     };
     assert_eq!(told(number("")), Some("en"));
     assert_eq!(told(number("closed = \"announcement\"\n")), Some("en"));
@@ -166,7 +166,7 @@ fn numbers_follow_hours() {
         told(number("closed = \"announcement\"\nlanguage = \"zh\"\n")),
         Some("zh")
     );
-    let extension = Closed::To(Target::Extension("1001".into()));
+    let extension = AfterHoursAction::To(Target::Extension("1001".into()));
     assert_eq!(number("closed = \"extension:1001\"\n"), extension);
 }
 

@@ -11,18 +11,18 @@ use strowger_core::ids::{Extension, MailboxName};
 use strowger_core::site::{ExtensionSpec, MailboxSpec, Site, Target};
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 use strowger_table::pbx::{self, User};
 use strowger_table::{Error, Row, Table};
 
-use super::read::{self, Reading};
-use super::sheet::{Invalid, Sheet};
+use super::read::{self, SiteReader};
+use super::sheet::{InvalidSheet, Sheet};
 use super::{describe, range, slips, users};
 use crate::limits;
 
 /// Imported extensions, with their settings and voicemail boxes.
-pub type Imported = BTreeMap<Extension, (ExtensionSpec, Option<MailboxSpec>)>;
+pub type ImportedExtensions = BTreeMap<Extension, (ExtensionSpec, Option<MailboxSpec>)>;
 
 /// The site after an import.
 #[derive(Clone, Debug, Default)]
@@ -57,15 +57,20 @@ struct Importer {
 ///
 /// # Errors
 /// The invalid rows; nothing is imported then.
-pub fn import(site: &Site, text: &str, sheet: Sheet<'_>, replace: bool) -> Result<Import, Invalid> {
+pub fn import(
+    site: &Site,
+    text: &str,
+    sheet: Sheet<'_>,
+    replace: bool,
+) -> Result<Import, InvalidSheet> {
     let mut importer = Importer {
         made: Import {
             site: site.clone(),
             ..Import::default()
         },
-        directory: Directory::of(site),
+        directory: Directory::from_site(site),
         defined: defined_mailboxes(text),
-        targets: describe::reached(site),
+        targets: describe::reachable_targets(site),
     };
     let limit = limits::EXTENSION_IMPORT_ROWS_MAX;
     let (users, mut warnings) = sheet.read(
@@ -93,11 +98,11 @@ impl Import {
     fn check(&self, user: &User, extension: &Extension) -> Result<(), Error> {
         read::check_name(&user.extension)
             .map_err(|why| Error::new(why, "use letters, digits and . - _ + * #"))?;
-        let name = At {
+        let name = Located {
             value: user.extension.clone(),
             place: String::new(),
         };
-        slips::refuse(&name).map_err(|fault| Error::new(fault.what, fault.next))?;
+        slips::check_typo(&name).map_err(|fault| Error::new(fault.what, fault.next))?;
         Err(match self.site.extensions.get(extension) {
             _ if self.lists(extension) => Error::new(
                 format!("duplicate extension {extension}"),
@@ -179,7 +184,7 @@ impl Importer {
                 .clone_from(&user.emergency_caller_id);
         }
         if let Some(written) = &user.caller_id {
-            match numbering::plain(written).filter(|number| users::is_own_number(site, &self.directory, number)) {
+            match numbering::strip_separators(written).filter(|number| users::is_own_number(site, &self.directory, number)) {
                 Some(number) => spec.caller_id = Some(number),
                 None => user.notes.push(format!("caller ID \"{written}\" ignored: it must match a [[number]] or a trunk's caller_id")),
             }
@@ -214,7 +219,7 @@ impl Importer {
         }
     }
 
-    fn remove_unlisted(&mut self, file: &str) -> Result<(), Fault> {
+    fn remove_unlisted(&mut self, file: &str) -> Result<(), OperatorError> {
         let made = &mut self.made;
         let rest: BTreeSet<Extension> = made
             .site
@@ -232,7 +237,9 @@ impl Importer {
                 let what =
                     format!("extension {extension} is missing from the file, but {user} uses it");
                 let next = "keep it in the file, or first remove the reference from the site configuration";
-                return Err(Fault::new(code::SITE_REFERENCE, what, next).at(file.to_owned()));
+                return Err(
+                    OperatorError::new(code::SITE_REFERENCE, what, next).at(file.to_owned())
+                );
             }
             made.site.extensions.remove(extension);
             made.site.imported.remove(extension);
@@ -270,7 +277,7 @@ fn defined_mailboxes(text: &str) -> BTreeSet<String> {
         let written = |key: &str| section.get(key).and_then(toml::Value::as_str);
         names.extend(
             written("extension")
-                .and_then(|text| range::names(text).ok())
+                .and_then(|text| range::expand(text).ok())
                 .unwrap_or_default(),
         );
         names.extend(written("queue").map(str::to_owned));
@@ -279,9 +286,9 @@ fn defined_mailboxes(text: &str) -> BTreeSet<String> {
 }
 
 /// What was imported into `site`, whose site file is `text`.
-pub fn imported(site: &Site, text: &str) -> Imported {
+pub fn imported_extensions(site: &Site, text: &str) -> ImportedExtensions {
     if site.imported.is_empty() {
-        return Imported::new();
+        return ImportedExtensions::new();
     }
     let defined = defined_mailboxes(text);
     let entries = site.imported.iter().map(|extension| {
@@ -297,9 +304,12 @@ pub fn imported(site: &Site, text: &str) -> Imported {
     entries.collect()
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Adds the imported extensions, so that the remaining sections can refer to them.
-    pub(super) fn carry_over(&mut self, imported: &Imported) -> Result<(), Fault> {
+    pub(super) fn carry_over(
+        &mut self,
+        imported: &ImportedExtensions,
+    ) -> Result<(), OperatorError> {
         let site = &mut self.read.site;
         carry_over(site, imported)?;
         let defined: BTreeSet<String> = self.mailboxes.iter().cloned().collect();
@@ -311,7 +321,7 @@ impl Reading<'_> {
             self.read.generated.insert(extension.clone());
             let place = format!("caller ID of imported extension {extension}");
             self.shown
-                .extend(spec.caller_id.clone().map(|value| At { value, place }));
+                .extend(spec.caller_id.clone().map(|value| Located { value, place }));
             if defined.contains(extension.as_str()) {
                 site.mailboxes
                     .all
@@ -348,8 +358,8 @@ fn user_of(site: &Site, extension: &Extension) -> Option<String> {
 /// defines them.
 ///
 /// # Errors
-/// A [`Fault`] if an imported extension is now a number of the site.
-pub fn carry_over(site: &mut Site, imported: &Imported) -> Result<(), Fault> {
+/// A [`OperatorError`] if an imported extension is now a number of the site.
+pub fn carry_over(site: &mut Site, imported: &ImportedExtensions) -> Result<(), OperatorError> {
     for (extension, (spec, mailbox)) in imported {
         if site.extensions.contains_key(extension) {
             continue;
@@ -369,15 +379,18 @@ pub fn carry_over(site: &mut Site, imported: &Imported) -> Result<(), Fault> {
     Ok(())
 }
 
-fn number_taken(number: &str) -> Fault {
+fn number_taken(number: &str) -> OperatorError {
     let what = format!("number {number} is an imported extension");
     let next =
         "use another number, or remove the extension with `strowger extension import --replace`";
-    Fault::new(code::SITE_DUPLICATE, what, next)
+    OperatorError::new(code::SITE_DUPLICATE, what, next)
 }
 
 /// The error if a number of the text is the same as an imported extension.
-pub(super) fn check_number(number: &At<String>, imported: &BTreeSet<Extension>) -> Option<Fault> {
+pub(super) fn check_number(
+    number: &Located<String>,
+    imported: &BTreeSet<Extension>,
+) -> Option<OperatorError> {
     imported
         .contains(&Extension::from(number.value.as_str()))
         .then(|| number_taken(&number.value).at(number.place.clone()))
@@ -402,7 +415,12 @@ mod tests {
         set.iter().map(Extension::as_str).collect()
     }
 
-    fn import(site: &Site, file: &str, bytes: &[u8], replace: bool) -> Result<Import, Fault> {
+    fn import(
+        site: &Site,
+        file: &str,
+        bytes: &[u8],
+        replace: bool,
+    ) -> Result<Import, OperatorError> {
         Ok(super::import(site, SITE, Sheet::new(file, bytes), replace)?)
     }
 
@@ -452,12 +470,12 @@ mod tests {
         );
         let made =
             import(&made.site, "u.csv", b"extension,password\n51,c\n", false).expect("valid");
-        let apply = |text: &str, imported: Imported| {
-            crate::read_with("site.toml", text, &BTreeMap::new(), &imported)
+        let apply = |text: &str, imported: ImportedExtensions| {
+            crate::read_with_imports("site.toml", text, &BTreeMap::new(), &imported)
                 .expect("valid")
                 .site
         };
-        let applied = apply(SITE, imported(&made.site, SITE));
+        let applied = apply(SITE, imported_extensions(&made.site, SITE));
         let (spec, mailbox) = settings(&applied, &Extension::from("51"));
         assert_eq!(
             (spec.name.as_deref(), spec.caller_id.as_deref()),
@@ -465,9 +483,9 @@ mod tests {
         );
         assert_eq!(mailbox.expect("kept").pin.as_deref(), Some("0815"));
         let text = format!("{SITE}[[mailbox]]\nextension = \"51\"\n");
-        let defined = apply(&text, imported(&applied, SITE));
+        let defined = apply(&text, imported_extensions(&applied, SITE));
         assert!(
-            apply(SITE, imported(&defined, &text))
+            apply(SITE, imported_extensions(&defined, &text))
                 .mailboxes
                 .all
                 .is_empty()
@@ -523,9 +541,10 @@ mod tests {
     fn new_site_text_keeps_imported_extensions() {
         let csv = b"extension,password\n5001,a\n5002,b\n";
         let made = import(&site(), "u.csv", csv, false).expect("valid");
-        let imported = &imported(&made.site, SITE);
-        let apply =
-            |text: &str| super::super::read_with("site.toml", text, &BTreeMap::new(), imported);
+        let imported = &imported_extensions(&made.site, SITE);
+        let apply = |text: &str| {
+            super::super::read_with_imports("site.toml", text, &BTreeMap::new(), imported)
+        };
         let agent = "[[agent]]\nid = \"a1\"\nextension = \"5001\"\nqueues = [\"main\"]\n";
         let named = apply(&format!("{SITE}{agent}")).expect("valid");
         assert_eq!(names(&named.site.imported), ["5001", "5002"]);

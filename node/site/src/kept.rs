@@ -5,13 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_api::{SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SECRET_KEYS, SITE_SPOKEN, is_word_file};
+use strowger_api::{
+    SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SECRET_KEYS, SITE_SPOKEN, is_prompt_set_file,
+};
 use strowger_core::ids::{
     AccountId, BlobId, CopyName, CrmName, LookUpName, TrunkName, WebhookName,
 };
 use strowger_core::site::{Account, CredentialSpec, Site, TurnSpec};
 
-use super::{SiteRead, language, users};
+use super::{ParsedSite, language, users};
 
 /// A file with a secret that a site names.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,12 +21,12 @@ pub struct SecretFile {
     /// Its path, as it is written in the site.
     pub path: String,
     /// The part of the site that needs it.
-    pub of: SecretOf,
+    pub of: SecretOwner,
 }
 
 /// A part of a site that has a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SecretOf {
+pub enum SecretOwner {
     /// The account at a carrier.
     Trunk(TrunkName),
     /// A look-up, a copied table or a company's own system, by the name under which its secret is kept.
@@ -33,9 +35,9 @@ pub enum SecretOf {
     Webhook(WebhookName),
 }
 
-impl SecretOf {
+impl SecretOwner {
     /// True if the secret goes to the same place in both sites: nobody else may be sent one that is stored.
-    pub fn has_same_place(&self, old: &Site, new: &Site) -> bool {
+    pub fn has_same_destination(&self, old: &Site, new: &Site) -> bool {
         match self {
             Self::Trunk(name) => {
                 let place = |site: &Site| {
@@ -73,24 +75,24 @@ pub fn secret_files(text: &str) -> Vec<SecretFile> {
                 continue;
             };
             let of = match section.as_str() {
-                "trunk" => SecretOf::Trunk(TrunkName::from(name)),
-                "look_up" => SecretOf::LookUp(LookUpName::from(name)),
-                "copy" => SecretOf::LookUp(CopyName::from(name).secret()),
+                "trunk" => SecretOwner::Trunk(TrunkName::from(name)),
+                "look_up" => SecretOwner::LookUp(LookUpName::from(name)),
+                "copy" => SecretOwner::LookUp(CopyName::from(name).secret()),
                 "transcription" => {
-                    SecretOf::LookUp(strowger_core::site::TranscriptionSpec::secret(name))
+                    SecretOwner::LookUp(strowger_core::site::TranscriptionSpec::secret(name))
                 }
-                "crm" => SecretOf::LookUp(CrmName::from(name).secret()),
-                "webhook" => SecretOf::Webhook(WebhookName::from(name)),
-                "turn" => SecretOf::LookUp(TurnSpec::secret(name)),
+                "crm" => SecretOwner::LookUp(CrmName::from(name).secret()),
+                "webhook" => SecretOwner::Webhook(WebhookName::from(name)),
+                "turn" => SecretOwner::LookUp(TurnSpec::secret(name)),
                 "email" | "sms" | "connector" => {
-                    SecretOf::LookUp(AccountId::from(format!("{section}:{name}")).secret())
+                    SecretOwner::LookUp(AccountId::from(format!("{section}:{name}")).secret())
                 }
                 "credential" => {
                     found.extend(written("refresh_token_file").map(|path| SecretFile {
                         path: path.to_owned(),
-                        of: SecretOf::LookUp(CredentialSpec::refresh_token(name)),
+                        of: SecretOwner::LookUp(CredentialSpec::refresh_token(name)),
                     }));
-                    SecretOf::LookUp(CredentialSpec::secret(name))
+                    SecretOwner::LookUp(CredentialSpec::secret(name))
                 }
                 _ => continue,
             };
@@ -101,7 +103,7 @@ pub fn secret_files(text: &str) -> Vec<SecretFile> {
     let mut others = Vec::new();
     table.values().for_each(|value| walk(value, &mut others));
     let others: BTreeSet<&str> = others.into_iter().collect();
-    let folders = table.get(SITE_LANGUAGES).map(language::folders);
+    let folders = table.get(SITE_LANGUAGES).map(language::prompt_dirs);
     let folders = folders.unwrap_or_default();
     found.retain(|file| {
         let path = file.path.as_str();
@@ -111,7 +113,7 @@ pub fn secret_files(text: &str) -> Vec<SecretFile> {
 }
 
 /// Keeps the files with the site that it names. Its sounds are kept already.
-pub(super) fn keep(read: &mut SiteRead, attachments: &BTreeMap<String, Vec<u8>>) {
+pub(super) fn store_attachments(read: &mut ParsedSite, attachments: &BTreeMap<String, Vec<u8>>) {
     let Ok(table) = read.text.parse::<toml::Table>() else {
         return;
     };
@@ -119,7 +121,7 @@ pub(super) fn keep(read: &mut SiteRead, attachments: &BTreeMap<String, Vec<u8>>)
         let mut paths = Vec::new();
         walk(value, &mut paths);
         if section == SITE_LANGUAGES {
-            let folders = language::folders(value);
+            let folders = language::prompt_dirs(value);
             let files = attachments.keys().map(String::as_str);
             paths.extend(files.filter(|path| is_word(path, &folders)));
         }
@@ -147,7 +149,7 @@ fn is_word(path: &str, folders: &[&str]) -> bool {
     folders.iter().any(|folder| {
         let rest = path.strip_prefix(*folder);
         let name = rest.and_then(|rest| rest.strip_prefix('/'));
-        name.is_some_and(is_word_file)
+        name.is_some_and(is_prompt_set_file)
     })
 }
 
@@ -216,7 +218,7 @@ password_file = "telco.secret"
         assert!(!kept.values().any(has_secret));
 
         let secrets = secret_files(SITE);
-        let of = SecretOf::Trunk(TrunkName::from("telco"));
+        let of = SecretOwner::Trunk(TrunkName::from("telco"));
         assert_eq!((secrets.len(), &secrets[0].of), (1, &of));
         let template = format!("{SITE}[[phone_model]]\ntemplate = \"telco.secret\"\n");
         assert!(secret_files(&template).is_empty(), "it would be readable");
@@ -232,7 +234,7 @@ password_file = "telco.secret"
 
         let elsewhere = SITE.replace("sip:telco.example", "sip:other.example");
         let other = read("site.toml", &elsewhere, &kept).expect("valid").site;
-        assert!(of.has_same_place(&first.site, &again.site));
-        assert!(!of.has_same_place(&first.site, &other));
+        assert!(of.has_same_destination(&first.site, &again.site));
+        assert!(!of.has_same_destination(&first.site, &other));
     }
 }

@@ -9,17 +9,18 @@ use strowger_core::ids::BlobId;
 use strowger_core::pbx::business_hours::HoursSpec;
 use strowger_core::pbx::parking::ParkSpec;
 use strowger_core::site::{
-    AgentSpec, DiallingMode, ExtensionSpec, FromAs, KeysAs, Listening, NumberSpec, OutcomeRule,
-    PauseSpec, Provisioning, Public, QueueSpec, ReceiptIds, RecordRule, RelaxStep, ReportBy,
-    ReportEvery, ReportFormat, ReportOf, RingOrder, RouteSpec, RungFirst, Secure, Shows, Site,
-    SmsAlphabet, SmsProtocol, Strategy, TakeoverMode, TrunkAuth, TrunkSpec,
+    AgentSpec, CallbackOrder, DiallingMode, EncryptionPolicy, ExtensionSpec, FailoverMode,
+    FromUserMode, MonitoringVisibility, NatSpec, NumberSpec, OutcomeRule, PauseSpec, PrivacyLevel,
+    Provisioning, QueueSpec, ReceiptIds, RecordRule, RelaxStep, ReportBy, ReportEvery,
+    ReportFormat, ReportOf, RingOrder, RouteSpec, Site, SmsAlphabet, SmsProtocol, Strategy,
+    TrunkAuth, TrunkDtmfMode, TrunkSpec,
 };
 use strowger_core::statistics::tally::Formula;
 use strowger_core::targets::metric::Metric;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
-use super::read::{Part, Reading, wrong};
+use super::read::{Part, SiteReader, invalid_value};
 use super::words;
 
 /// One key of a section that describes an `S`.
@@ -62,25 +63,25 @@ pub struct NewestKey {
 }
 
 /// Checks a value of kind `V` and puts it into an `S`.
-type Read<S, V> = fn(&mut Reading<'_>, &mut S, V) -> Result<(), Fault>;
+type Read<S, V> = fn(&mut SiteReader<'_>, &mut S, V) -> Result<(), OperatorError>;
 
 enum Value<S: 'static> {
     /// Not read by [`fill`]: the section reads it itself, such as `name`.
     Apart,
     /// A whole number, multiplied by the second value.
-    Number(RangeInclusive<u64>, u64, fn(&mut S) -> &mut dyn Number),
+    Number(RangeInclusive<u64>, u64, fn(&mut S) -> &mut dyn NumberField),
     Flag(fn(&mut S) -> &mut bool),
     /// One word of several.
-    Word(fn(&mut S) -> &mut dyn Word),
+    Word(fn(&mut S) -> &mut dyn EnumField),
     /// The file of a sound, or a text that is spoken.
     Sound(fn(&mut S) -> &mut Option<BlobId>),
-    Text(Read<S, At<String>>),
-    Texts(Read<S, Vec<At<String>>>),
+    Text(Read<S, Located<String>>),
+    Texts(Read<S, Vec<Located<String>>>),
     /// Read together with other keys, or of another form.
-    Own(fn(&mut Reading<'_>, &mut S, &mut Part<'_, '_>) -> Result<(), Fault>),
+    Own(fn(&mut SiteReader<'_>, &mut S, &mut Part<'_, '_>) -> Result<(), OperatorError>),
 }
 
-pub(super) type WholeKey = SiteKey<Site>;
+pub(super) type GlobalKey = SiteKey<Site>;
 pub(super) type ExtensionKey = SiteKey<ExtensionSpec>;
 pub(super) type NumberKey = SiteKey<NumberSpec>;
 pub(super) type QueueKey = SiteKey<QueueSpec>;
@@ -92,19 +93,19 @@ pub(super) type TrunkKey = SiteKey<TrunkSpec>;
 pub(super) type RouteKey = SiteKey<RouteSpec>;
 pub(super) type ProvisioningKey = SiteKey<Provisioning>;
 pub(super) type ParkKey = SiteKey<ParkSpec>;
-pub(super) type PublicKey = SiteKey<Public>;
+pub(super) type PublicKey = SiteKey<NatSpec>;
 /// Keys of sections that have no values of their own, such as `[[skill]]`.
 pub(super) type NameKey = SiteKey<()>;
 
 /// A field that holds a whole number, or none.
-pub(super) trait Number {
+pub(super) trait NumberField {
     fn set(&mut self, number: u64);
     fn get(&self) -> Option<u64>;
 }
 
 macro_rules! numbers {
     ($($kind:ty),*) => {$(
-        impl Number for $kind {
+        impl NumberField for $kind {
             fn set(&mut self, number: u64) {
                 *self = Self::try_from(number).unwrap_or(Self::MAX);
             }
@@ -117,7 +118,7 @@ macro_rules! numbers {
 
 numbers!(u16, u32, u64, i64, usize);
 
-impl<N: Number + Default> Number for Option<N> {
+impl<N: NumberField + Default> NumberField for Option<N> {
     fn set(&mut self, number: u64) {
         self.get_or_insert_default().set(number);
     }
@@ -127,7 +128,7 @@ impl<N: Number + Default> Number for Option<N> {
 }
 
 /// A field that holds one word of several, or none.
-pub(super) trait Word {
+pub(super) trait EnumField {
     /// The words that may be written, in the order documents list them.
     fn all(&self) -> Vec<&'static str>;
     /// Takes the value for one of these words.
@@ -138,7 +139,7 @@ pub(super) trait Word {
 
 macro_rules! words {
     ($($kind:ty),* $(,)?) => {$(
-        impl Word for $kind {
+        impl EnumField for $kind {
             fn all(&self) -> Vec<&'static str> {
                 Self::ALL.map(Self::as_str).to_vec()
             }
@@ -151,7 +152,7 @@ macro_rules! words {
             }
         }
 
-        impl Word for Option<$kind> {
+        impl EnumField for Option<$kind> {
             fn all(&self) -> Vec<&'static str> {
                 <$kind>::ALL.map(<$kind>::as_str).to_vec()
             }
@@ -169,9 +170,9 @@ macro_rules! words {
 words!(
     DiallingMode,
     Formula,
-    FromAs,
-    KeysAs,
-    Listening,
+    FromUserMode,
+    TrunkDtmfMode,
+    MonitoringVisibility,
     Metric,
     OutcomeRule,
     ReceiptIds,
@@ -181,13 +182,13 @@ words!(
     ReportFormat,
     ReportOf,
     RingOrder,
-    RungFirst,
-    Secure,
-    Shows,
+    CallbackOrder,
+    EncryptionPolicy,
+    PrivacyLevel,
     SmsAlphabet,
     SmsProtocol,
     Strategy,
-    TakeoverMode,
+    FailoverMode,
     TrunkAuth,
 );
 
@@ -212,8 +213,8 @@ impl<S> SiteKey<S> {
     }
 
     /// A key that is read apart from the others: by the function of its section, such as
-    /// `Reading::ring_group`, and not by [`fill`].
-    pub(super) const fn apart(
+    /// `SiteReader::ring_group`, and not by [`fill`].
+    pub(super) const fn manual(
         name: &'static str,
         example: &'static str,
         meaning: &'static str,
@@ -227,7 +228,7 @@ impl<S> SiteKey<S> {
         example: &'static str,
         range: RangeInclusive<u64>,
         meaning: &'static str,
-        field: fn(&mut S) -> &mut dyn Number,
+        field: fn(&mut S) -> &mut dyn NumberField,
     ) -> NeedsLevel<S> {
         Self::declare(name, example, meaning, Value::Number(range, 1, field))
     }
@@ -238,7 +239,7 @@ impl<S> SiteKey<S> {
         example: &'static str,
         range: RangeInclusive<u64>,
         meaning: &'static str,
-        field: fn(&mut S) -> &mut dyn Number,
+        field: fn(&mut S) -> &mut dyn NumberField,
     ) -> NeedsLevel<S> {
         Self::declare(name, example, meaning, Value::Number(range, 1_000, field))
     }
@@ -254,18 +255,18 @@ impl<S> SiteKey<S> {
     }
 
     /// One of the words of an enum, such as a [`Strategy`].
-    pub(super) const fn word(
+    pub(super) const fn enumeration(
         name: &'static str,
         example: &'static str,
         meaning: &'static str,
-        field: fn(&mut S) -> &mut dyn Word,
+        field: fn(&mut S) -> &mut dyn EnumField,
     ) -> NeedsLevel<S> {
         Self::declare(name, example, meaning, Value::Word(field))
     }
 
     /// A sound: its file, or a text that is spoken. Commands send the file if the key stands in
     /// [`SITE_FILE_KEYS`].
-    pub(super) const fn sound(
+    pub(super) const fn audio(
         name: &'static str,
         example: &'static str,
         meaning: &'static str,
@@ -279,7 +280,7 @@ impl<S> SiteKey<S> {
         name: &'static str,
         example: &'static str,
         meaning: &'static str,
-        read: Read<S, At<String>>,
+        read: Read<S, Located<String>>,
     ) -> NeedsLevel<S> {
         Self::declare(name, example, meaning, Value::Text(read))
     }
@@ -289,52 +290,52 @@ impl<S> SiteKey<S> {
         name: &'static str,
         example: &'static str,
         meaning: &'static str,
-        read: Read<S, Vec<At<String>>>,
+        read: Read<S, Vec<Located<String>>>,
     ) -> NeedsLevel<S> {
         Self::declare(name, example, meaning, Value::Texts(read))
     }
 
     /// A value that `read` takes from the section.
-    pub(super) const fn own(
+    pub(super) const fn custom(
         name: &'static str,
         example: &'static str,
         meaning: &'static str,
-        read: fn(&mut Reading<'_>, &mut S, &mut Part<'_, '_>) -> Result<(), Fault>,
+        read: fn(&mut SiteReader<'_>, &mut S, &mut Part<'_, '_>) -> Result<(), OperatorError>,
     ) -> NeedsLevel<S> {
         Self::declare(name, example, meaning, Value::Own(read))
     }
 
     /// How the list of changes shows the value. Numbers, flags, words and sounds are shown without this
     /// function; other values are not.
-    pub(super) const fn shown(mut self, shown: fn(&S) -> String) -> Self {
+    pub(super) const fn display_with(mut self, shown: fn(&S) -> String) -> Self {
         self.shown = Some(shown);
         self
     }
 
     /// The section is refused without it.
-    pub(super) const fn needed(mut self) -> Self {
+    pub(super) const fn required(mut self) -> Self {
         self.needed = true;
         self
     }
 
     /// It has no meaning without the key `other`.
-    pub(super) const fn needs(mut self, other: &'static str) -> Self {
+    pub(super) const fn requires(mut self, other: &'static str) -> Self {
         self.needs = Some(other);
         self
     }
 
     /// Either it or the key `other` is written.
-    pub(super) const fn instead_of(mut self, other: &'static str) -> Self {
+    pub(super) const fn alternative_to(mut self, other: &'static str) -> Self {
         self.instead_of = Some(other);
         self
     }
 
     fn read(
         &self,
-        reading: &mut Reading<'_>,
+        reading: &mut SiteReader<'_>,
         spec: &mut S,
         part: &mut Part<'_, '_>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         match &self.value {
             Value::Apart => {}
             Value::Number(range, unit, field) => {
@@ -357,7 +358,7 @@ impl<S> SiteKey<S> {
             }
             Value::Sound(field) => {
                 if let Some(text) = part.text(self.name)? {
-                    *field(spec) = Some(reading.sound(&text)?);
+                    *field(spec) = Some(reading.audio(&text)?);
                 }
             }
             Value::Text(read) => {
@@ -378,7 +379,7 @@ impl<S> SiteKey<S> {
 
 impl<S: Clone> SiteKey<S> {
     /// The value as the list of changes shows it.
-    pub(super) fn show(&self, spec: &S) -> Option<String> {
+    pub(super) fn format_value(&self, spec: &S) -> Option<String> {
         if let Some(shown) = self.shown {
             return Some(shown(spec));
         }
@@ -391,13 +392,13 @@ impl<S: Clone> SiteKey<S> {
             }),
             Value::Flag(field) => Some(field(&mut spec).to_string()),
             Value::Word(field) => Some(words::optional(field(&mut spec).get())),
-            Value::Sound(field) => Some(words::sound(field(&mut spec).as_ref())),
+            Value::Sound(field) => Some(words::audio_hash(field(&mut spec).as_ref())),
             Value::Apart | Value::Text(_) | Value::Texts(_) | Value::Own(_) => None,
         }
     }
 
     /// The values that can be written, in words: their kind, unit and range. `spec` may be any.
-    pub(super) fn form(&self, spec: &S) -> String {
+    pub(super) fn describe_type(&self, spec: &S) -> String {
         match &self.value {
             Value::Number(range, ..) => {
                 let (least, most) = (range.start(), range.end());
@@ -406,7 +407,7 @@ impl<S: Clone> SiteKey<S> {
             Value::Word(field) => {
                 let all = field(&mut spec.clone()).all().into_iter();
                 let all: Vec<String> = all.map(|word| format!("`{word}`")).collect();
-                return words::either(&all);
+                return words::join_or(&all);
             }
             Value::Apart
             | Value::Flag(_)
@@ -445,12 +446,12 @@ fn unit(name: &str) -> &'static str {
 
 /// The keys of a part of a value, such as a field in `fields`, that differ from what holds unless they are
 /// written. Each has its value behind it.
-pub(super) fn told<S: Clone + Default>(keys: &[SiteKey<S>], part: &S) -> Vec<String> {
+pub(super) fn non_default_values<S: Clone + Default>(keys: &[SiteKey<S>], part: &S) -> Vec<String> {
     let usual = S::default();
     let mut told = Vec::new();
     for key in keys {
-        let shown = key.show(part);
-        let shown = shown.filter(|shown| Some(shown) != key.show(&usual).as_ref());
+        let shown = key.format_value(part);
+        let shown = shown.filter(|shown| Some(shown) != key.format_value(&usual).as_ref());
         told.extend(shown.map(|shown| format!("{} {shown}", key.name)));
     }
     told
@@ -459,9 +460,9 @@ pub(super) fn told<S: Clone + Default>(keys: &[SiteKey<S>], part: &S) -> Vec<Str
 /// Checks which keys a section has: none unknown, none missing, none without the one it needs.
 pub(super) fn check<S>(
     keys: &[&[SiteKey<S>]],
-    reading: &mut Reading<'_>,
+    reading: &mut SiteReader<'_>,
     part: &mut Part<'_, '_>,
-) -> Result<(), Fault> {
+) -> Result<(), OperatorError> {
     misused(keys, reading, part)
         .into_iter()
         .next()
@@ -509,7 +510,7 @@ fn rules<S>(keys: &[&[SiteKey<S>]]) -> Vec<Rule> {
 }
 
 /// The other keys of which one must be written if `name` is not; none if nothing has to stand in its place.
-pub(super) fn others<S>(keys: &[&[SiteKey<S>]], name: &'static str) -> Vec<&'static str> {
+pub(super) fn alternatives<S>(keys: &[&[SiteKey<S>]], name: &'static str) -> Vec<&'static str> {
     let rules = rules(keys);
     let mut all = rules.iter().map(|last| choices(&rules, last));
     let all = all.find(|choices| choices.len() > 1 && choices.contains(&name));
@@ -520,9 +521,9 @@ pub(super) fn others<S>(keys: &[&[SiteKey<S>]], name: &'static str) -> Vec<&'sta
 /// All mistakes that [`check`] looks for. Also notes the newest key.
 fn misused<S>(
     keys: &[&[SiteKey<S>]],
-    reading: &mut Reading<'_>,
+    reading: &mut SiteReader<'_>,
     part: &mut Part<'_, '_>,
-) -> Vec<Fault> {
+) -> Vec<OperatorError> {
     let rules = rules(keys);
     note_newest(&rules, part, &mut reading.read.newest_key);
     broken(&rules, part)
@@ -531,40 +532,42 @@ fn misused<S>(
 fn note_newest(rules: &[Rule], part: &Part<'_, '_>, newest: &mut Option<NewestKey>) {
     for &Rule { name, level, .. } in rules {
         if newest.as_ref().is_none_or(|newest| newest.level < level)
-            && let Some(place) = part.written(name)
+            && let Some(place) = part.key_location(name)
         {
             *newest = Some(NewestKey { name, level, place });
         }
     }
 }
 
-fn broken(all: &[Rule], part: &mut Part<'_, '_>) -> Vec<Fault> {
-    let mut found = part.unknown(all.iter().map(|key| key.name));
+fn broken(all: &[Rule], part: &mut Part<'_, '_>) -> Vec<OperatorError> {
+    let mut found = part.unknown_keys(all.iter().map(|key| key.name));
     let example = |name: &str| {
         let known = all.iter().find(|key| key.name == name);
         format!("{name} = {}", known.map_or("…", |key| key.example))
     };
     let mut fault = |what: String, next: String, place: String| {
-        found.push(Fault::new(code::SITE_VALUE, what, next).at(place));
+        found.push(OperatorError::new(code::SITE_VALUE, what, next).at(place));
     };
     for key in all {
         let (name, section) = (key.name, part.name());
-        let written = part.written(name);
+        let written = part.key_location(name);
         let choices = choices(all, key);
-        let chosen = choices.iter().filter(|one| part.written(one).is_some());
+        let chosen = choices
+            .iter()
+            .filter(|one| part.key_location(one).is_some());
         if choices.len() > 1 && chosen.count() != 1 {
             let names: Vec<String> = choices.iter().map(|one| format!("`{one}`")).collect();
             let examples: Vec<String> = choices.iter().map(|one| example(one)).collect();
             let what = format!("{section} requires either {}", names.join(" or "));
             let next = format!("set {}", examples.join(" or "));
-            fault(what, next, part.place());
+            fault(what, next, part.location());
         }
         match (written, key.needs) {
             (None, _) if key.needed => {
                 let what = format!("{section} is missing `{name}`");
-                fault(what, format!("add {}", example(name)), part.place());
+                fault(what, format!("add {}", example(name)), part.location());
             }
-            (Some(place), Some(other)) if part.written(other).is_none() => {
+            (Some(place), Some(other)) if part.key_location(other).is_none() => {
                 let what = format!("`{name}` in {section} requires `{other}`");
                 fault(what, format!("add {}", example(other)), place);
             }
@@ -578,10 +581,10 @@ fn broken(all: &[Rule], part: &mut Part<'_, '_>) -> Vec<Fault> {
 /// All mistakes are noted, and the first one is returned.
 pub(super) fn fill<S>(
     keys: &[&[SiteKey<S>]],
-    reading: &mut Reading<'_>,
+    reading: &mut SiteReader<'_>,
     part: &mut Part<'_, '_>,
     spec: &mut S,
-) -> Result<(), Fault> {
+) -> Result<(), OperatorError> {
     let mut first = None;
     for fault in misused(keys, reading, part) {
         first.get_or_insert_with(|| fault.clone());
@@ -598,17 +601,17 @@ pub(super) fn fill<S>(
 
 /// The one of `all` that a text names.
 pub(super) fn one_of<T: Copy>(
-    text: &At<String>,
+    text: &Located<String>,
     wanted: &str,
     all: &[T],
     word: fn(T) -> &'static str,
-) -> Result<T, Fault> {
+) -> Result<T, OperatorError> {
     let known = all.iter().find(|one| word(**one) == text.value);
     known.copied().ok_or_else(|| {
         let words: Vec<String> = all
             .iter()
             .map(|one| format!("\"{}\"", word(*one)))
             .collect();
-        wrong(text, wanted, &format!("use {}", words::either(&words)))
+        invalid_value(text, wanted, &format!("use {}", words::join_or(&words)))
     })
 }

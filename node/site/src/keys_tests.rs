@@ -55,7 +55,7 @@ fn no_key_changes_the_site_without_a_word() {
                     break;
                 }
             }
-            let next = "add `.shown(…)` to the key, or its section to diff.rs";
+            let next = "add `.display_with(…)` to the key, or its section to diff.rs";
             assert!(!changes.is_empty(), "nobody is told of {line}: {next}");
             told += 1;
         }

@@ -1,16 +1,16 @@
 //! Fields of customers, and kinds of record with their fields, as a site file declares them.
 
 use strowger_api::customer_column;
-use strowger_core::crm::formula::is_word;
-use strowger_core::crm::record::{self, built_in};
-use strowger_core::crm::{FieldForm, FieldSpec, KindSpec, customer};
+use strowger_core::crm::formula::is_reserved_word;
+use strowger_core::crm::record::{self, built_in_kinds};
+use strowger_core::crm::{FieldSpec, FieldType, KindSpec, customer};
 use strowger_core::ids::KindName;
 use strowger_core::site::Site;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, fill, told};
-use super::read::{Part, Reading, duplicate, named, referred, wrong};
+use super::keys::{SiteKey, fill, non_default_values};
+use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
 use super::words;
 use crate::limits;
 
@@ -21,18 +21,18 @@ type KindKey = SiteKey<KindSpec>;
 const THINGS: [&str; 4] = ["customer", "contact", "case", "task"];
 
 /// The forms that need no further word.
-static PLAIN: [FieldForm; 7] = [
-    FieldForm::Text,
-    FieldForm::Number,
-    FieldForm::Money,
-    FieldForm::Date,
-    FieldForm::Yes,
-    FieldForm::Phone,
-    FieldForm::Email,
+static PLAIN: [FieldType; 7] = [
+    FieldType::Text,
+    FieldType::Number,
+    FieldType::Money,
+    FieldType::Date,
+    FieldType::Yes,
+    FieldType::Phone,
+    FieldType::Email,
 ];
 
 pub(super) const FIELD: &[FieldKey] = &[
-    FieldKey::apart(
+    FieldKey::manual(
         "name",
         "\"region\"",
         "name used in files and formulas: letters, digits and `_`. Built-in fields such as \
@@ -40,7 +40,7 @@ pub(super) const FIELD: &[FieldKey] = &[
          fields",
     )
     .since(1)
-    .needed(),
+    .required(),
     FieldKey::text(
         "title",
         "\"Region\"",
@@ -51,7 +51,7 @@ pub(super) const FIELD: &[FieldKey] = &[
         },
     )
     .since(1)
-    .shown(|field| field.title.clone()),
+    .display_with(|field| field.title.clone()),
     FieldKey::text(
         "form",
         "\"choice\"",
@@ -59,13 +59,13 @@ pub(super) const FIELD: &[FieldKey] = &[
          `email`, or `link:KIND` for the ID of a record of that type",
         |reading, field, text| {
             // If it cannot be read, `choices` is not to be told as well.
-            field.form = FieldForm::Choice(Vec::new());
+            field.form = FieldType::Choice(Vec::new());
             field.form = form(reading, &text)?;
             Ok(())
         },
     )
     .since(1)
-    .shown(|field| form_words(&field.form)),
+    .display_with(|field| form_words(&field.form)),
     FieldKey::texts(
         "choices",
         "[\"north\", \"south\"]",
@@ -74,9 +74,9 @@ pub(super) const FIELD: &[FieldKey] = &[
             let Some(first) = texts.first() else {
                 return Ok(());
             };
-            let FieldForm::Choice(words) = &mut field.form else {
+            let FieldType::Choice(words) = &mut field.form else {
                 let what = "`choices` requires field type `choice`";
-                let fault = Fault::new(code::SITE_VALUE, what, "add form = \"choice\"");
+                let fault = OperatorError::new(code::SITE_VALUE, what, "add form = \"choice\"");
                 return Err(fault.at(first.place.clone()));
             };
             *words = choices(texts)?;
@@ -84,7 +84,7 @@ pub(super) const FIELD: &[FieldKey] = &[
         },
     )
     .since(1)
-    .shown(|field| words::list(choices_of(&field.form))),
+    .display_with(|field| words::list(choices_of(&field.form))),
     FieldKey::flag(
         "key",
         "true",
@@ -100,14 +100,18 @@ pub(super) const FIELD: &[FieldKey] = &[
             let most = limits::ASK_LETTERS_MAX;
             if text.value.chars().count() > most || text.value.contains(char::is_control) {
                 let wanted = format!("a question of up to {most} characters");
-                return Err(wrong(&text, &wanted, "shorten it and use a single line"));
+                return Err(invalid_value(
+                    &text,
+                    &wanted,
+                    "shorten it and use a single line",
+                ));
             }
             field.ask = text.value;
             Ok(())
         },
     )
     .since(1)
-    .shown(|field| field.ask.clone()),
+    .display_with(|field| field.ask.clone()),
     FieldKey::number(
         "confirm_days",
         "365",
@@ -117,17 +121,17 @@ pub(super) const FIELD: &[FieldKey] = &[
         |field| &mut field.confirm_days,
     )
     .since(1)
-    .needs("key"),
+    .requires("key"),
 ];
 
 pub(super) const KIND: &[KindKey] = &[
-    KindKey::apart(
+    KindKey::manual(
         "name",
         "\"station\"",
         "name used in commands, files and formulas: letters, digits and `_`. `product`, \
          `purchase` and `lead` are built in; redeclaring one adds fields to it",
     ).since(1)
-    .needed(),
+    .required(),
     KindKey::text(
         "title",
         "\"Service station\"",
@@ -137,8 +141,8 @@ pub(super) const KIND: &[KindKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|kind| kind.title.clone()),
-    KindKey::own(
+    .display_with(|kind| kind.title.clone()),
+    KindKey::custom(
         "fields",
         "[{name = \"city\", title = \"City\"}, {name = \"phone\", form = \"phone\"}]",
         "custom fields, each with the keys of `[[field]]`. Every record also has `id`, `customer` and `client`",
@@ -147,54 +151,56 @@ pub(super) const KIND: &[KindKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|kind| words::list(kind.fields.iter().map(whole_field))),
+    .display_with(|kind| words::list(kind.fields.iter().map(format_field))),
 ];
 
 /// A title as people read it.
-pub(super) fn title(text: At<String>) -> Result<String, Fault> {
+pub(super) fn title(text: Located<String>) -> Result<String, OperatorError> {
     let most = limits::NAME_LETTERS_MAX;
     let fits = (1..=most).contains(&text.value.chars().count());
     if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
         return Ok(text.value);
     }
     let wanted = format!("a title of 1 to {most} characters");
-    Err(wrong(
+    Err(invalid_value(
         &text,
         &wanted,
         "use a single line without leading or trailing spaces",
     ))
 }
 
-fn form(reading: &mut Reading<'_>, text: &At<String>) -> Result<FieldForm, Fault> {
+fn form(reading: &mut SiteReader<'_>, text: &Located<String>) -> Result<FieldType, OperatorError> {
     if let Some(kind) = text.value.strip_prefix("link:") {
-        reading.named.links.push(At {
+        reading.named.links.push(Located {
             value: kind.to_owned(),
             place: text.place.clone(),
         });
-        return Ok(FieldForm::Link(KindName::from(kind)));
+        return Ok(FieldType::Link(KindName::from(kind)));
     }
     if text.value == "choice" {
-        return Ok(FieldForm::Choice(Vec::new()));
+        return Ok(FieldType::Choice(Vec::new()));
     }
     let plain = PLAIN.iter().find(|form| form.as_str() == text.value);
     plain.cloned().ok_or_else(|| {
-        let words: Vec<&str> = PLAIN.iter().map(FieldForm::as_str).collect();
+        let words: Vec<&str> = PLAIN.iter().map(FieldType::as_str).collect();
         let next = format!("use {}, choice or link:KIND", words.join(", "));
-        wrong(text, "a valid field type", &next)
+        invalid_value(text, "a valid field type", &next)
     })
 }
 
-fn choices(texts: Vec<At<String>>) -> Result<Vec<String>, Fault> {
+fn choices(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
     let mut words: Vec<String> = Vec::with_capacity(texts.len());
     for text in texts {
         if words.len() >= limits::FIELD_CHOICES_MAX {
             let next = format!("use at most {}", limits::FIELD_CHOICES_MAX);
-            return Err(Fault::new(code::SITE_VALUE, "too many choices", next).at(text.place));
+            return Err(
+                OperatorError::new(code::SITE_VALUE, "too many choices", next).at(text.place),
+            );
         }
         let place = text.place.clone();
         let word = title(text)?;
         if words.contains(&word) {
-            return Err(duplicate("choice", &At { value: word, place }));
+            return Err(duplicate("choice", &Located { value: word, place }));
         }
         words.push(word);
     }
@@ -202,8 +208,8 @@ fn choices(texts: Vec<At<String>>) -> Result<Vec<String>, Fault> {
 }
 
 /// The words to choose from, if the form has some.
-fn choices_of(form: &FieldForm) -> &[String] {
-    if let FieldForm::Choice(words) = form {
+fn choices_of(form: &FieldType) -> &[String] {
+    if let FieldType::Choice(words) = form {
         words
     } else {
         &[]
@@ -211,20 +217,20 @@ fn choices_of(form: &FieldForm) -> &[String] {
 }
 
 /// A form as people write it in a site.
-fn form_words(form: &FieldForm) -> String {
+fn form_words(form: &FieldType) -> String {
     match form {
-        FieldForm::Link(kind) => format!("link:{kind}"),
+        FieldType::Link(kind) => format!("link:{kind}"),
         form => form.as_str().to_owned(),
     }
 }
 
 /// A field of a record or case as the list of changes shows it, with all that is written about it.
-pub(super) fn whole_field(field: &FieldSpec) -> String {
+pub(super) fn format_field(field: &FieldSpec) -> String {
     let mut own = field.clone();
     if own.title == own.name {
         own.title.clear();
     }
-    match told(FIELD, &own).as_slice() {
+    match non_default_values(FIELD, &own).as_slice() {
         [] => own.name,
         told => format!("{} ({})", own.name, told.join(", ")),
     }
@@ -232,22 +238,22 @@ pub(super) fn whole_field(field: &FieldSpec) -> String {
 
 fn field_words(field: &FieldSpec) -> String {
     match &field.form {
-        FieldForm::Text => field.name.clone(),
+        FieldType::Text => field.name.clone(),
         form => format!("{} ({})", field.name, form_words(form)),
     }
 }
 
 /// A name that formulas can use.
-pub(super) fn identifier(part: &mut Part<'_, '_>) -> Result<At<String>, Fault> {
-    let name = named(part, "name")?;
+pub(super) fn identifier(part: &mut Part<'_, '_>) -> Result<Located<String>, OperatorError> {
+    let name = read_name(part, "name")?;
     let is_letter = |one: char| one.is_alphanumeric() || one == '_';
     let begins = name.value.starts_with(char::is_alphabetic);
     if !begins || !name.value.chars().all(is_letter) {
         let next = "use letters, digits and _, starting with a letter, such as warranty_months";
-        return Err(wrong(&name, "a valid identifier", next));
+        return Err(invalid_value(&name, "a valid identifier", next));
     }
-    if is_word(&name.value) {
-        return Err(wrong(
+    if is_reserved_word(&name.value) {
+        return Err(invalid_value(
             &name,
             "allowed: it is a reserved word in formulas",
             "use another name",
@@ -256,7 +262,7 @@ pub(super) fn identifier(part: &mut Part<'_, '_>) -> Result<At<String>, Fault> {
     Ok(name)
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[field]]`, `[[kind]]` and `[[case]]`.
     pub(super) fn fields_and_kinds(
         &mut self,
@@ -264,9 +270,9 @@ impl Reading<'_> {
         kinds: Vec<Part<'_, '_>>,
         cases: Vec<Part<'_, '_>>,
     ) {
-        self.each("kind", kinds, Reading::kind);
-        self.each("field", fields, Reading::field);
-        self.each("case", cases, Reading::case);
+        self.read_sections("kind", kinds, SiteReader::kind);
+        self.read_sections("field", fields, SiteReader::field);
+        self.read_sections("case", cases, SiteReader::case);
         let known: Vec<&str> = self
             .read
             .site
@@ -276,39 +282,39 @@ impl Reading<'_> {
             .collect();
         for link in &self.named.links {
             let known = known.iter().copied();
-            if let Err(fault) = referred("kind", &link.value, &link.place, known) {
+            if let Err(fault) = check_reference("kind", &link.value, &link.place, known) {
                 self.noted.add(fault);
             }
         }
     }
 
-    fn field(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    fn field(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let (name, field) = self.field_spec(&mut part, &customer::OWN_FIELDS)?;
         let meant = customer_column(&name.value);
         if meant != name.value {
             // A file would never fill it.
             let wanted = format!("allowed as a field name: imports treat it as `{meant}`");
             let next = format!("use name = \"{meant}\", or another name");
-            return Err(wrong(&name, &wanted, &next));
+            return Err(invalid_value(&name, &wanted, &next));
         }
         let fields = &mut self.read.site.records.customer_fields;
         if fields.iter().any(|known| known.name == name.value) {
             return Err(duplicate("field", &name));
         }
         fields.push(field);
-        few(fields, &name)
+        check_field_count(fields, &name)
     }
 
-    fn kind(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    fn kind(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut own = KindSpec::default();
         fill(&[KIND], self, &mut part, &mut own)?;
         let name = identifier(&mut part)?;
         if THINGS.contains(&name.value.as_str()) || name.value.len() > limits::KIND_BYTES_MAX {
             let next = "use another name, such as repair";
-            return Err(wrong(&name, "allowed as a record type name", next));
+            return Err(invalid_value(&name, "allowed as a record type name", next));
         }
         let kind = KindName::from(name.value.as_str());
-        let mut spec = built_in().get(&kind).cloned().unwrap_or_default();
+        let mut spec = built_in_kinds().get(&kind).cloned().unwrap_or_default();
         for field in own.fields {
             match spec
                 .fields
@@ -319,7 +325,7 @@ impl Reading<'_> {
                 None => spec.fields.push(field),
             }
         }
-        few(&spec.fields, &name)?;
+        check_field_count(&spec.fields, &name)?;
         if !own.title.is_empty() {
             spec.title = own.title;
         } else if spec.title.is_empty() {
@@ -328,14 +334,14 @@ impl Reading<'_> {
         let kinds = &mut self.read.site.records.kinds;
         if kinds.len() >= limits::KINDS_MAX {
             let next = format!("use at most {}", limits::KINDS_MAX);
-            let fault = Fault::new(code::SITE_VALUE, "too many record types", next);
+            let fault = OperatorError::new(code::SITE_VALUE, "too many record types", next);
             return Err(fault.at(name.place));
         }
         let known = kinds.insert(kind, spec);
         known.map_or(Ok(()), |_| Err(duplicate("record type", &name)))
     }
 
-    fn fields_of_kind(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<FieldSpec>, Fault> {
+    fn fields_of_kind(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<FieldSpec>, OperatorError> {
         let mut fields: Vec<FieldSpec> = Vec::new();
         for mut part in part.sections("fields")? {
             let (name, field) = self.field_spec(&mut part, &record::OWN_FIELDS)?;
@@ -353,19 +359,19 @@ impl Reading<'_> {
         &mut self,
         part: &mut Part<'_, '_>,
         own: &[&str],
-    ) -> Result<(At<String>, FieldSpec), Fault> {
+    ) -> Result<(Located<String>, FieldSpec), OperatorError> {
         let mut field = FieldSpec::default();
         fill(&[FIELD], self, part, &mut field)?;
         let name = identifier(part)?;
         let fault = |what: String, next: &str| {
-            let place = part.written("form").unwrap_or_else(|| part.place());
-            Err(Fault::new(code::SITE_VALUE, what, next).at(place))
+            let place = part.key_location("form").unwrap_or_else(|| part.location());
+            Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
         };
-        if own.contains(&name.value.as_str()) && field.form != FieldForm::Text {
+        if own.contains(&name.value.as_str()) && field.form != FieldType::Text {
             let what = format!("`{}` is a built-in field with a fixed type", name.value);
             return fault(what, "remove `form`, or rename the field");
         }
-        if field.form == FieldForm::Choice(Vec::new()) {
+        if field.form == FieldType::Choice(Vec::new()) {
             let what = format!("field {} has no choices", name.value);
             return fault(what, "add choices = [\"…\", \"…\"]");
         }
@@ -378,16 +384,19 @@ impl Reading<'_> {
 }
 
 /// Refuses more fields than a customer or record can have.
-pub(super) fn few(fields: &[FieldSpec], name: &At<String>) -> Result<(), Fault> {
+pub(super) fn check_field_count(
+    fields: &[FieldSpec],
+    name: &Located<String>,
+) -> Result<(), OperatorError> {
     if fields.len() <= limits::FIELDS_MAX {
         return Ok(());
     }
     let next = format!("use at most {}", limits::FIELDS_MAX);
-    Err(Fault::new(code::SITE_VALUE, "too many fields", next).at(name.place.clone()))
+    Err(OperatorError::new(code::SITE_VALUE, "too many fields", next).at(name.place.clone()))
 }
 
 /// The fields of customers and the kinds of record that a site declares, for people.
-pub(super) fn described(site: &Site) -> Vec<String> {
+pub(super) fn describe(site: &Site) -> Vec<String> {
     let all = |fields: &[FieldSpec]| -> String {
         let fields: Vec<String> = fields.iter().map(field_words).collect();
         fields.join(", ")
@@ -396,7 +405,7 @@ pub(super) fn described(site: &Site) -> Vec<String> {
     let own = own.map(|fields| format!("customer fields: {}", all(fields)));
     let kinds = site.records.kinds.iter();
     let kinds = kinds.map(|(name, kind)| format!("{name} fields: {}", all(&kind.fields)));
-    let cases = super::cases::described(site);
+    let cases = super::cases::describe(site);
     own.into_iter().chain(kinds).chain(cases).collect()
 }
 
@@ -404,7 +413,7 @@ pub(super) fn described(site: &Site) -> Vec<String> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use super::super::{read, read_all};
+    use super::super::{read, read_collecting_errors};
     use super::*;
 
     const SITE: &str = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n\
@@ -434,10 +443,10 @@ mod tests {
         assert_eq!(titles, ["Full name", "region"]);
         let purchase = site.kind(&"purchase".into()).expect("it is there");
         let dealer = purchase.field("dealer").expect("it was there before");
-        assert_eq!(dealer.form, FieldForm::Link("dealer".into()));
+        assert_eq!(dealer.form, FieldType::Link("dealer".into()));
         assert!(purchase.field("colour").is_some() && purchase.field("price").is_some());
         assert_eq!(purchase.title, "Purchase");
-        let lines = described(&site);
+        let lines = describe(&site);
         assert_eq!(lines[0], "customer fields: name, region (choice)");
     }
 
@@ -494,7 +503,8 @@ mod tests {
             ),
         ] {
             let text = format!("{SITE}{lines}\n");
-            let read = read_all("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
+            let read =
+                read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
             let mistakes = read.map(drop).expect_err(lines);
             let told = mistakes.first.to_string();
             let place = format!("site.toml:{place}:");

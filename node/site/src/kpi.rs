@@ -5,12 +5,12 @@ use strowger_core::site::{Script, Target};
 use strowger_core::targets::canary::CanarySpec;
 use strowger_core::targets::metric::{Driver, Metric};
 use strowger_core::targets::{TargetSpec, percent_text};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::mail_server;
-use strowger_platform::toml_reader::At;
+use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill, one_of};
-use super::read::{Part, Reading, duplicate, named, referred, wrong};
+use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
 use super::words;
 
 /// The length of an owner or process step, which alarms and table cells show.
@@ -22,50 +22,50 @@ type TargetKey = SiteKey<TargetSpec>;
 type CanaryKey = SiteKey<CanarySpec>;
 
 pub(super) const TARGET: &[TargetKey] = &[
-    TargetKey::apart("name", "\"abandons\"", "unique name").since(2).needed(),
-    TargetKey::word("metric", "\"abandonment\"", "what is measured", |spec| &mut spec.goal.metric).since(2).needed(),
-    TargetKey::own("percent", "5", "the goal, with up to one decimal: a maximum for abandonment, otherwise a minimum", |_, spec, part| {
+    TargetKey::manual("name", "\"abandons\"", "unique name").since(2).required(),
+    TargetKey::enumeration("metric", "\"abandonment\"", "what is measured", |spec| &mut spec.goal.metric).since(2).required(),
+    TargetKey::custom("percent", "5", "the goal, with up to one decimal: a maximum for abandonment, otherwise a minimum", |_, spec, part| {
         spec.goal.permille = part.permille("percent")?.unwrap_or_default();
         Ok(())
     }).since(2)
-    .needed()
-    .shown(|spec| percent_text(spec.goal.permille)),
+    .required()
+    .display_with(|spec| percent_text(spec.goal.permille)),
     TargetKey::text("owner", "\"Anna Meyer\"", "the accountable person or team", |_, spec, text| {
         spec.owner = label(&text)?;
         Ok(())
     }).since(2)
-    .needed()
-    .shown(|spec| spec.owner.clone()),
+    .required()
+    .display_with(|spec| spec.owner.clone()),
     TargetKey::texts("email", "[\"anna@example.com\"]", "recipients of breach and rollback notices", |_, spec, texts| {
         spec.email = list(&texts, address)?;
         Ok(())
     }).since(2)
-    .shown(|spec| words::list(&spec.email)),
+    .display_with(|spec| words::list(&spec.email)),
     TargetKey::texts("queues", "[\"main\"]", "queues that are measured together; all by default", |reading, spec, texts| {
         for text in texts {
             spec.goal.queues.insert(reading.queue_named(&text.value, &text.place)?);
         }
         Ok(())
     }).since(2)
-    .shown(|spec| words::list(&spec.goal.queues)),
+    .display_with(|spec| words::list(&spec.goal.queues)),
     TargetKey::number("days", "7", 1..=31, "rolling window of each daily check", |spec| &mut spec.goal.days).since(2),
     TargetKey::number("min_sample", "50", 1..=CANARY_SAMPLE, "fewest calls, surveys or reviews that are judged", |spec| &mut spec.goal.min_sample).since(2),
     TargetKey::texts("process", "[\"Shift planning\"]", "process steps that influence the metric", |_, spec, texts| {
         spec.process = list(&texts, label)?;
         Ok(())
     }).since(2)
-    .shown(|spec| words::list(&spec.process)),
+    .display_with(|spec| words::list(&spec.process)),
     TargetKey::texts("drivers", "[\"offered\", \"aht\"]", "statistics shown with each day: `offered`, `asa`, `aht`, `missed`, `transfers`, `overflowed`", |_, spec, texts| {
         spec.drivers = list(&texts, |text| one_of(text, "a driver", &Driver::ALL, Driver::as_str))?;
         Ok(())
     }).since(2)
-    .shown(|spec| words::list(spec.drivers.iter().map(|driver| driver.as_str()))),
+    .display_with(|spec| words::list(spec.drivers.iter().map(|driver| driver.as_str()))),
 ];
 
 pub(super) const CANARY: &[CanaryKey] = &[
-    CanaryKey::apart("name", "\"order-first\"", "unique name")
+    CanaryKey::manual("name", "\"order-first\"", "unique name")
         .since(2)
-        .needed(),
+        .required(),
     CanaryKey::text(
         "baseline",
         "\"menu:main\"",
@@ -76,8 +76,8 @@ pub(super) const CANARY: &[CanaryKey] = &[
         },
     )
     .since(2)
-    .needed()
-    .shown(|spec| spec.baseline.to_string()),
+    .required()
+    .display_with(|spec| spec.baseline.to_string()),
     CanaryKey::text(
         "candidate",
         "\"flow:order\"",
@@ -88,8 +88,8 @@ pub(super) const CANARY: &[CanaryKey] = &[
         },
     )
     .since(2)
-    .needed()
-    .shown(|spec| spec.candidate.to_string()),
+    .required()
+    .display_with(|spec| spec.candidate.to_string()),
     CanaryKey::number(
         "percent",
         "10",
@@ -98,7 +98,7 @@ pub(super) const CANARY: &[CanaryKey] = &[
         |spec| &mut spec.percent,
     )
     .since(2)
-    .needed(),
+    .required(),
     CanaryKey::flag(
         "sticky",
         "true",
@@ -119,16 +119,16 @@ pub(super) const CANARY: &[CanaryKey] = &[
         },
     )
     .since(2)
-    .needed()
-    .shown(|spec| words::list(&spec.targets)),
+    .required()
+    .display_with(|spec| words::list(&spec.targets)),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[target]]`, after the queues.
-    pub(super) fn kpi_target(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn kpi_target(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = TargetSpec::default();
         fill(&[TARGET], self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         let targets = &mut self.read.site.targets;
         if targets.len() >= TARGETS {
             return Err(too_many("targets", TARGETS, &name));
@@ -139,12 +139,12 @@ impl Reading<'_> {
     }
 
     /// Reads `[[canary]]`, after the targets and before the check for routing loops.
-    pub(super) fn canary(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn canary(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = CanarySpec::default();
         fill(&[CANARY], self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         let invalid = |what: &str, next: &str| {
-            Err(Fault::new(
+            Err(OperatorError::new(
                 code::SITE_VALUE,
                 format!("canary {} {what}", name.value),
                 next,
@@ -172,10 +172,10 @@ impl Reading<'_> {
             .map_or(Ok(()), |_| Err(duplicate("canary", &name)))
     }
 
-    fn canary_version(&self, text: &At<String>) -> Result<Script, Fault> {
+    fn canary_version(&self, text: &Located<String>) -> Result<Script, OperatorError> {
         let is_ivr = matches!(text.value.split_once(':'), Some(("menu" | "flow", _)));
         let Some(Target::Script(script)) = is_ivr.then(|| self.target(text)).transpose()? else {
-            return Err(wrong(
+            return Err(invalid_value(
                 text,
                 "an IVR menu or flow",
                 "use menu:NAME or flow:NAME",
@@ -186,7 +186,7 @@ impl Reading<'_> {
             Some((name, _)) => {
                 let what = format!("{script} is already part of canary {name}");
                 Err(
-                    Fault::new(code::SITE_VALUE, what, "run one canary at a time for it")
+                    OperatorError::new(code::SITE_VALUE, what, "run one canary at a time for it")
                         .at(text.place.clone()),
                 )
             }
@@ -194,9 +194,13 @@ impl Reading<'_> {
         }
     }
 
-    fn check_guard(&self, canary: &CanarySpec, name: &At<String>) -> Result<(), Fault> {
+    fn check_guard(
+        &self,
+        canary: &CanarySpec,
+        name: &Located<String>,
+    ) -> Result<(), OperatorError> {
         let targets = &self.read.site.targets;
-        referred(
+        check_reference(
             "target",
             &name.value,
             &name.place,
@@ -209,22 +213,26 @@ impl Reading<'_> {
             }
             _ => return Ok(()),
         };
-        Err(wrong(name, "a target that this canary can measure", next))
+        Err(invalid_value(
+            name,
+            "a target that this canary can measure",
+            next,
+        ))
     }
 }
 
 fn list<T>(
-    texts: &[At<String>],
-    read: fn(&At<String>) -> Result<T, Fault>,
-) -> Result<Vec<T>, Fault> {
+    texts: &[Located<String>],
+    read: fn(&Located<String>) -> Result<T, OperatorError>,
+) -> Result<Vec<T>, OperatorError> {
     match texts.get(LIST_MAX) {
         Some(extra) => Err(too_many("entries", LIST_MAX, extra)),
         None => texts.iter().map(read).collect(),
     }
 }
 
-fn too_many(things: &str, most: usize, at: &At<String>) -> Fault {
-    Fault::new(
+fn too_many(things: &str, most: usize, at: &Located<String>) -> OperatorError {
+    OperatorError::new(
         code::SITE_VALUE,
         format!("too many {things}"),
         format!("use at most {most}"),
@@ -232,21 +240,21 @@ fn too_many(things: &str, most: usize, at: &At<String>) -> Fault {
     .at(at.place.clone())
 }
 
-fn label(text: &At<String>) -> Result<String, Fault> {
+fn label(text: &Located<String>) -> Result<String, OperatorError> {
     let label = text.value.trim();
     if !(1..=LABEL_CHARS).contains(&label.chars().count()) || label.contains(char::is_control) {
         let next = format!("use one line of 1 to {LABEL_CHARS} characters");
         return Err(
-            Fault::new(code::SITE_VALUE, "invalid owner or process step", next)
+            OperatorError::new(code::SITE_VALUE, "invalid owner or process step", next)
                 .at(text.place.clone()),
         );
     }
     Ok(label.to_owned())
 }
 
-fn address(text: &At<String>) -> Result<String, Fault> {
+fn address(text: &Located<String>) -> Result<String, OperatorError> {
     if !mail_server::is_address(&text.value) {
-        return Err(wrong(
+        return Err(invalid_value(
             text,
             "a valid e-mail address",
             "use a value such as \"anna@example.com\"",

@@ -8,33 +8,33 @@ use std::rc::Rc;
 
 use strowger_api::SITE_WORD_SOUND;
 use strowger_core::ids::BlobId;
-use strowger_core::ivr::prompt_set::{OwnWord, OwnWords};
+use strowger_core::ivr::prompt_set::{CustomPrompt, CustomPromptSet};
 use strowger_core::ivr::speech::Language;
 use strowger_core::ivr::value::ValueKind;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
-use strowger_speech::lexicon::{self, Folder, Lexicon, WordsError};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
+use strowger_speech::lexicon::{self, PromptSet, PromptSetError, PromptSetFiles};
 use strowger_speech::system_prompts::NOT_SPOKEN;
 use strowger_speech::tts::Utterance;
 
 use super::keys::{NameKey, check};
-use super::read::{Part, Reading, duplicate, wrong};
+use super::read::{Part, SiteReader, duplicate, invalid_value};
 use crate::limits;
 
 pub(super) const LANGUAGE: &[NameKey] = &[
-    NameKey::apart(
+    NameKey::manual(
         "name",
         "\"fr\"",
         "language code, matching the prefix of its TTS voice names",
     ).since(1)
-    .needed(),
-    NameKey::apart(
+    .required(),
+    NameKey::manual(
         "words",
         "\"french\"",
         "directory with the language's words and rules, relative to the site file",
     ).since(1)
-    .needed(),
-    NameKey::apart(
+    .required(),
+    NameKey::manual(
         "voice",
         "\"fr\"",
         "TTS voice for system prompts without a recording; defaults to the tenant's if it speaks this language, else to `name`",
@@ -45,7 +45,7 @@ pub(super) const LANGUAGE: &[NameKey] = &[
 pub(super) const MEANING: &str = "system prompt language: `en`, `zh`, `de` or a `[[language]]`";
 
 /// The words of a language as they were read, before any of them was spoken.
-pub(super) struct Words {
+pub(super) struct PromptSetSource {
     /// The folder, as the site names it; `None` for one of the program.
     path: Option<String>,
     voice: Option<String>,
@@ -54,9 +54,9 @@ pub(super) struct Words {
     said: String,
 }
 
-impl Words {
-    fn folder(&self) -> Folder<'_> {
-        Folder {
+impl PromptSetSource {
+    fn folder(&self) -> PromptSetFiles<'_> {
+        PromptSetFiles {
             rules: &self.rules,
             words: &self.words,
             said: &self.said,
@@ -64,20 +64,20 @@ impl Words {
     }
 
     /// A mistake in one of its files.
-    fn fault(&self, why: &WordsError) -> Fault {
-        let WordsError { file, line, what } = why;
+    fn fault(&self, why: &PromptSetError) -> OperatorError {
+        let PromptSetError { file, line, what } = why;
         let path = self.path.as_deref().unwrap_or("built-in language");
         let next = "correct the file";
-        Fault::new(code::SITE_VALUE, what.clone(), next).at(format!("{path}/{file}:{line}"))
+        OperatorError::new(code::SITE_VALUE, what.clone(), next).at(format!("{path}/{file}:{line}"))
     }
 }
 
 /// The languages that have words without a site. Those with recordings in the program are not among them.
-pub(super) fn of_program() -> BTreeMap<String, Rc<Words>> {
+pub(super) fn built_in_prompt_sets() -> BTreeMap<String, Rc<PromptSetSource>> {
     let folders = lexicon::FOLDERS.into_iter();
     let others = folders.filter(|(code, _)| Language::parse(code).is_none());
     let words = others.map(|(code, folder)| {
-        let words = Words {
+        let words = PromptSetSource {
             path: None,
             voice: None,
             rules: folder.rules.to_owned(),
@@ -89,14 +89,14 @@ pub(super) fn of_program() -> BTreeMap<String, Rc<Words>> {
     words.collect()
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[language]]`.
-    pub(super) fn language(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn language(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[LANGUAGE], self, &mut part)?;
         let (name, folder) = (part.required("name")?, part.required("words")?);
         let is_code = |name: &str| name.bytes().all(|one| one.is_ascii_lowercase());
         if !(2..=3).contains(&name.value.len()) || !is_code(&name.value) {
-            return Err(wrong(
+            return Err(invalid_value(
                 &name,
                 "a valid language code",
                 "use two or three letters such as \"fr\"",
@@ -106,9 +106,9 @@ impl Reading<'_> {
         let is_beside = places.peek().is_some();
         if !is_beside || !places.all(|place| matches!(place, Component::Normal(_))) {
             let next = "put the directory next to the site file and give its name";
-            return Err(wrong(&folder, "a valid language directory", next));
+            return Err(invalid_value(&folder, "a valid language directory", next));
         }
-        let words = Words {
+        let words = PromptSetSource {
             rules: self.word_file(&folder, "rules")?,
             words: self.word_file(&folder, "words")?,
             said: self.word_file(&folder, "said")?,
@@ -118,13 +118,13 @@ impl Reading<'_> {
                 .transpose()?,
             path: Some(folder.value),
         };
-        Lexicon::read(&words.folder()).map_err(|why| words.fault(&why))?;
+        PromptSet::parse(&words.folder()).map_err(|why| words.fault(&why))?;
         // Voices for Chinese begin with `cmn` or `zh`, and have the same words.
         let voice = Utterance {
             voice: name.value.clone(),
             text: String::new(),
         };
-        let code = voice.code().to_owned();
+        let code = voice.language_code().to_owned();
         let known = self.languages.insert(code, Rc::new(words));
         if known.is_some_and(|known| known.path.is_some()) {
             return Err(duplicate("language", &name));
@@ -133,8 +133,8 @@ impl Reading<'_> {
     }
 
     /// The text of a file in a folder of words. Only `said` may be missing.
-    fn word_file(&self, folder: &At<String>, name: &str) -> Result<String, Fault> {
-        let path = At {
+    fn word_file(&self, folder: &Located<String>, name: &str) -> Result<String, OperatorError> {
+        let path = Located {
             value: format!("{}/{name}", folder.value),
             place: folder.place.clone(),
         };
@@ -142,7 +142,7 @@ impl Reading<'_> {
             return Ok(String::new());
         }
         let fault = |what: String, next: &str| {
-            Fault::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
+            OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
         };
         let bytes = self.attachment(&path)?;
         if bytes.len() > limits::WORD_FILE_BYTES_MAX {
@@ -162,13 +162,13 @@ impl Reading<'_> {
     }
 
     /// Prepares the words for values of this kind in the language of an utterance. False if there are none.
-    pub(super) fn has_words(
+    pub(super) fn prepare_value_prompts(
         &mut self,
         utterance: &Utterance,
         kind: ValueKind,
         place: &str,
-    ) -> Result<bool, Fault> {
-        let code = utterance.code();
+    ) -> Result<bool, OperatorError> {
+        let code = utterance.language_code();
         let Some(own) = self.languages.get(code).cloned() else {
             return Ok(false);
         };
@@ -179,8 +179,10 @@ impl Reading<'_> {
         {
             return Ok(true);
         }
-        let lexicon = Lexicon::read(&own.folder()).map_err(|why| own.fault(&why))?;
-        let mut needed = lexicon.needed(kind).map_err(|why| own.fault(&why))?;
+        let lexicon = PromptSet::parse(&own.folder()).map_err(|why| own.fault(&why))?;
+        let mut needed = lexicon
+            .required_words(kind)
+            .map_err(|why| own.fault(&why))?;
         // It is heard instead of a value that only a voice could read, if that is too slow.
         needed.extend(lexicon.text(NOT_SPOKEN).map(|text| (NOT_SPOKEN, text)));
         self.add_words((code, &own), needed, (utterance, place))?;
@@ -189,17 +191,24 @@ impl Reading<'_> {
     }
 
     /// Reads a `language` key, and prepares the system prompts of a prompt pack.
-    pub(super) fn prompt_language(&mut self, name: &At<String>) -> Result<Language, Fault> {
+    pub(super) fn prompt_language(
+        &mut self,
+        name: &Located<String>,
+    ) -> Result<Language, OperatorError> {
         let code = name.value.as_str();
         if let Some(built_in) = Language::parse(code) {
             return Ok(built_in);
         }
-        let Some((own, language)) = self.languages.get(code).cloned().zip(Language::pack(code))
+        let Some((own, language)) = self
+            .languages
+            .get(code)
+            .cloned()
+            .zip(Language::from_pack_code(code))
         else {
             let next = "use \"en\", \"zh\" or \"de\", or add a prompt pack with [[language]]";
-            return Err(wrong(name, "a supported language", next));
+            return Err(invalid_value(name, "a supported language", next));
         };
-        let lexicon = Lexicon::read(&own.folder()).map_err(|why| own.fault(&why))?;
+        let lexicon = PromptSet::parse(&own.folder()).map_err(|why| own.fault(&why))?;
         let needed = lexicon.prompt_pack().map_err(|why| own.fault(&why))?;
         let in_voice = |voice: &str| Utterance {
             voice: voice.to_owned(),
@@ -208,7 +217,7 @@ impl Reading<'_> {
         let tenants = self
             .voice
             .as_deref()
-            .filter(|voice| in_voice(voice).code() == code);
+            .filter(|voice| in_voice(voice).language_code() == code);
         let utterance = in_voice(own.voice.as_deref().or(tenants).unwrap_or(code));
         self.add_words((code, &own), needed, (&utterance, &name.place))?;
         Ok(language)
@@ -217,10 +226,10 @@ impl Reading<'_> {
     /// Adds words to the site, unless it has them.
     fn add_words(
         &mut self,
-        (code, own): (&str, &Rc<Words>),
+        (code, own): (&str, &Rc<PromptSetSource>),
         needed: BTreeMap<&str, &str>,
         (utterance, place): (&Utterance, &str),
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         for (name, text) in needed {
             let spec = self.read.site.own_words.get(code);
             if spec.is_some_and(|spec| spec.words.contains_key(name)) {
@@ -229,11 +238,12 @@ impl Reading<'_> {
             let sound = self.word(own, (name, text), (utterance, place))?;
             let text = text.to_owned();
             let spec = self.read.site.own_words.entry(code.to_owned());
-            let spec = spec.or_insert_with(|| OwnWords {
+            let spec = spec.or_insert_with(|| CustomPromptSet {
                 rules: own.rules.clone(),
                 words: BTreeMap::new(),
             });
-            spec.words.insert(name.to_owned(), OwnWord { text, sound });
+            spec.words
+                .insert(name.to_owned(), CustomPrompt { text, sound });
         }
         Ok(())
     }
@@ -241,30 +251,30 @@ impl Reading<'_> {
     /// The sound of a word: its recording, or else the voice of the text that needs it.
     fn word(
         &mut self,
-        own: &Words,
+        own: &PromptSetSource,
         (name, text): (&str, &str),
         (utterance, place): (&Utterance, &str),
-    ) -> Result<BlobId, Fault> {
+    ) -> Result<BlobId, OperatorError> {
         let recording = own.path.as_ref();
         let recording = recording.map(|path| format!("{path}/{name}{SITE_WORD_SOUND}"));
         if let Some(value) = recording.filter(|path| self.attachments.contains_key(path)) {
             let place = place.to_owned();
-            return self.sound(&At { value, place });
+            return self.audio(&Located { value, place });
         }
-        let spoken = self.spoken(&utterance.with_text(text), place)?;
+        let spoken = self.synthesize(&utterance.with_text(text), place)?;
         Ok(spoken.0)
     }
 }
 
 /// The folders of words that the `[[language]]` of a site's text name.
-pub(super) fn folders(languages: &toml::Value) -> Vec<&str> {
+pub(super) fn prompt_dirs(languages: &toml::Value) -> Vec<&str> {
     let entries = languages.as_array().into_iter().flatten();
     let folders = entries.filter_map(|entry| entry.get("words")?.as_str());
     folders.collect()
 }
 
 /// A hash of the words of a site in one language, with their rules.
-pub(super) fn content(own: &OwnWords) -> BlobId {
+pub(super) fn content_hash(own: &CustomPromptSet) -> BlobId {
     let mut hash = blake3::Hasher::new();
     hash.update(own.rules.as_bytes());
     for (name, word) in &own.words {
@@ -282,9 +292,9 @@ mod tests {
     use strowger_core::ivr::text::TextSpec;
     use strowger_core::site::{FlowStep, Site};
 
-    use super::super::{SiteRead, read, tests::wav};
-    use strowger_platform::fault::Fault;
-    use strowger_speech::system_prompts::in_writing_at;
+    use super::super::{ParsedSite, read, tests::wav};
+    use strowger_platform::fault::OperatorError;
+    use strowger_speech::system_prompts::render_site_text;
 
     const SITE: &str = r#"[cluster]
 service_addresses = ["192.0.2.1"]
@@ -307,7 +317,11 @@ steps = [
     const WORDS: &str = "zéro\nun\ndeux\ntrois\nquatre\ncinq\nsix\nsept\nhuit\nneuf\nle\njanvier\n\
                          février\nnot-spoken un texte illisible\n";
 
-    fn saying(voice: &str, text: &str, files: &[(&str, &str)]) -> Result<SiteRead, Fault> {
+    fn saying(
+        voice: &str,
+        text: &str,
+        files: &[(&str, &str)],
+    ) -> Result<ParsedSite, OperatorError> {
         let own = if files.is_empty() { "" } else { FRENCH };
         let site = SITE.replace("VOICE", voice).replace("TEXT", text);
         let files = files.iter().map(|(name, text)| {
@@ -329,7 +343,7 @@ steps = [
         };
         let text = prompt.text.clone().expect("a text");
         let values = BTreeMap::from([("it".to_owned(), value.to_owned())]);
-        let written = in_writing_at(site, &text, &values);
+        let written = render_site_text(site, &text, &values);
         (text, written)
     }
 

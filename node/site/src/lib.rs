@@ -1,8 +1,8 @@
 //! The site file: turns TOML, and the files it names, into a validated [`Site`], which can be applied
 //! without further checks.
 //!
-//! Every error names file and line. Passwords leave this module only in [`SiteRead`]. Nothing
-//! here seals, stores or applies anything. Texts are spoken by what the caller gives ([`read_aloud`]).
+//! Every error names file and line. Passwords leave this module only in [`ParsedSite`]. Nothing
+//! here seals, stores or applies anything. Texts are spoken by what the caller gives ([`read_with_tts`]).
 
 mod account;
 mod campaign;
@@ -93,16 +93,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::ids::{BlobId, Extension, LookUpName, TrunkName, WebhookName};
 use strowger_core::site::Site;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::{Codes, Section, Source};
-use strowger_speech::tts::of_site::{Speaks, Unheard};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::{Section, TomlErrorCodes, TomlSource};
+use strowger_speech::tts::of_site::{StubSynthesizer, Synthesizer};
 
 pub use self::keys::NewestKey;
-use self::mistakes::Mistakes;
+use self::mistakes::SiteErrors;
 
 /// A site as read from its files.
 #[derive(Clone, Debug)]
-pub struct SiteRead {
+pub struct ParsedSite {
     /// The validated site.
     pub site: Site,
     /// Its text.
@@ -125,11 +125,11 @@ pub struct SiteRead {
     pub blobs: BTreeMap<BlobId, Vec<u8>>,
 }
 
-const CODES: Codes = Codes {
+const CODES: TomlErrorCodes = TomlErrorCodes {
     syntax: code::SITE_SYNTAX,
     unknown: code::SITE_UNKNOWN_KEY,
     value: code::SITE_VALUE,
-    foreign: foreign::ours,
+    foreign: foreign::equivalent_key,
 };
 
 /// Reads a site. `file` is its name for messages. `attachments` are the files it refers to, by
@@ -141,8 +141,8 @@ pub fn read(
     file: &str,
     text: &str,
     attachments: &BTreeMap<String, Vec<u8>>,
-) -> Result<SiteRead, Fault> {
-    read_with(file, text, attachments, &BTreeMap::new())
+) -> Result<ParsedSite, OperatorError> {
+    read_with_imports(file, text, attachments, &BTreeMap::new())
 }
 
 /// Like [`read`], for an exchange that has these imported extensions: they stay, and the text
@@ -150,51 +150,53 @@ pub fn read(
 ///
 /// # Errors
 /// The first mistake found, with file and line.
-pub fn read_with(
+pub fn read_with_imports(
     file: &str,
     text: &str,
     attachments: &BTreeMap<String, Vec<u8>>,
-    imported: &import::Imported,
-) -> Result<SiteRead, Fault> {
-    read_all(file, text, attachments, imported).map_err(|mistakes| *mistakes.first)
+    imported: &import::ImportedExtensions,
+) -> Result<ParsedSite, OperatorError> {
+    read_collecting_errors(file, text, attachments, imported).map_err(|mistakes| *mistakes.first)
 }
 
-/// Like [`read_with`], but tells every mistake.
+/// Like [`read_with_imports`], but tells every mistake.
 ///
 /// # Errors
 /// The mistakes found, each with file and line.
-pub fn read_all(
+pub fn read_collecting_errors(
     file: &str,
     text: &str,
     attachments: &BTreeMap<String, Vec<u8>>,
-    imported: &import::Imported,
-) -> Result<SiteRead, Mistakes> {
-    read_aloud(file, text, attachments, imported, &Unheard)
+    imported: &import::ImportedExtensions,
+) -> Result<ParsedSite, SiteErrors> {
+    read_with_tts(file, text, attachments, imported, &StubSynthesizer)
 }
 
-/// Like [`read_all`], for a site that callers will hear: its texts are spoken. The other functions give
+/// Like [`read_collecting_errors`], for a site that callers will hear: its texts are spoken. The other functions give
 /// them a sound that stands for it.
 ///
 /// # Errors
 /// The mistakes found, each with file and line.
-pub fn read_aloud(
+pub fn read_with_tts(
     file: &str,
     text: &str,
     attachments: &BTreeMap<String, Vec<u8>>,
-    imported: &import::Imported,
-    speaks: &dyn Speaks,
-) -> Result<SiteRead, Mistakes> {
+    imported: &import::ImportedExtensions,
+    speaks: &dyn Synthesizer,
+) -> Result<ParsedSite, SiteErrors> {
     if text.len() > limits::SITE_TEXT_BYTES_MAX {
         let what = format!("the site file is too large ({} bytes)", text.len());
         let next = format!("use at most {}", limits::SITE_TEXT_BYTES_MAX);
-        return Err(Fault::new(code::SITE_VALUE, what, next).at(file).into());
+        return Err(OperatorError::new(code::SITE_VALUE, what, next)
+            .at(file)
+            .into());
     }
-    let source = Source::new(file, text, CODES, &[]);
+    let source = TomlSource::new(file, text, CODES, &[]);
     let parsed = source.parse()?;
     let root = Section::new(&source, "the site file", Some(parsed.get_ref()), 0);
-    let mut read = read::site(root, attachments, imported, speaks)?;
+    let mut read = read::read_site(root, attachments, imported, speaks)?;
     read.text = text.to_owned();
-    kept::keep(&mut read, attachments);
+    kept::store_attachments(&mut read, attachments);
     Ok(read)
 }
 

@@ -6,19 +6,19 @@ use std::fmt::Display;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use strowger_core::countries::{self, Dialled};
-use strowger_core::pbx::dial_plan::beyond;
+use strowger_core::countries::{self, LocalNumberLength};
+use strowger_core::pbx::dial_plan::outbound_route;
 use strowger_core::security::usage::ISLANDS;
 use strowger_core::site::{
     ClientSpec, ExtensionSpec, LimitSpec, NumberRule, RateSpec, Site, TrunkSpec,
 };
 use strowger_core::time::TimeMs;
 use strowger_dialplan::numbering;
-use strowger_platform::fault::Fault;
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::OperatorError;
+use strowger_platform::toml_reader::Located;
 
-use super::keys::{ExtensionKey, SiteKey, TrunkKey, WholeKey, fill};
-use super::read::{Part, Reading, duplicate, wrong};
+use super::keys::{ExtensionKey, GlobalKey, SiteKey, TrunkKey, fill};
+use super::read::{Part, SiteReader, duplicate, invalid_value};
 use super::{describe, premium, range, words};
 
 /// The greatest limit of calls or minutes.
@@ -45,7 +45,7 @@ macro_rules! limit_keys {
                 "maximum outbound calls in any hour. See [toll fraud](../operators/toll-fraud.md)",
                 |spec| &mut spec.limits.calls_per_hour,
             ).since(1)
-            .shown(|spec| most(spec.limits.calls_per_hour)),
+            .display_with(|spec| most(spec.limits.calls_per_hour)),
             SiteKey::<$spec>::number(
                 "minutes_per_day",
                 "600",
@@ -54,7 +54,7 @@ macro_rules! limit_keys {
                  call; calls are disconnected at the limit",
                 |spec| &mut spec.limits.minutes_per_day,
             ).since(1)
-            .shown(|spec| most(spec.limits.minutes_per_day)),
+            .display_with(|spec| most(spec.limits.minutes_per_day)),
             SiteKey::<$spec>::number(
                 "minutes_per_month",
                 "6000",
@@ -62,27 +62,27 @@ macro_rules! limit_keys {
                 "the same limit per month",
                 |spec| &mut spec.limits.minutes_per_month,
             ).since(1)
-            .shown(|spec| most(spec.limits.minutes_per_month)),
+            .display_with(|spec| most(spec.limits.minutes_per_month)),
             SiteKey::<$spec>::text(
                 "cost_per_day",
                 "\"20.00\"",
                 "daily outbound spending limit in the tenant's `currency`, priced by `[[rate]]`",
                 |_, spec, text| {
-                    spec.limits.cost_per_day = Some(money(&text)?);
+                    spec.limits.cost_per_day = Some(parse_money(&text)?);
                     Ok(())
                 },
             ).since(1)
-            .shown(|spec| most(spec.limits.cost_per_day.map(amount))),
+            .display_with(|spec| most(spec.limits.cost_per_day.map(format_amount))),
             SiteKey::<$spec>::text(
                 "cost_per_month",
                 "\"200.00\"",
                 "the same limit per month",
                 |_, spec, text| {
-                    spec.limits.cost_per_month = Some(money(&text)?);
+                    spec.limits.cost_per_month = Some(parse_money(&text)?);
                     Ok(())
                 },
             ).since(1)
-            .shown(|spec| most(spec.limits.cost_per_month.map(amount))),
+            .display_with(|spec| most(spec.limits.cost_per_month.map(format_amount))),
             SiteKey::<$spec>::texts(
                 "countries",
                 "[\"JP\", \"82\"]",
@@ -94,30 +94,30 @@ macro_rules! limit_keys {
                     Ok(())
                 },
             ).since(1)
-            .shown(|spec| countries_of(&spec.limits.numbers)),
+            .display_with(|spec| countries_of(&spec.limits.numbers)),
             SiteKey::<$spec>::texts(
                 "numbers_open",
                 "[\"+8190\"]",
                 "allowed number prefixes; the longest match wins",
                 |reading, spec, texts| {
-                    let rules = rules(&reading.read.site, &texts, NumberRule::open)?;
+                    let rules = rules(&reading.read.site, &texts, NumberRule::allow)?;
                     spec.limits.numbers.extend(rules);
                     spec.limits.is_free = false;
                     Ok(())
                 },
             ).since(1)
-            .shown(|spec| beginnings_of(&spec.limits.numbers, true)),
+            .display_with(|spec| beginnings_of(&spec.limits.numbers, true)),
             SiteKey::<$spec>::texts(
                 "numbers_closed",
                 "[\"+8610\"]",
                 "barred number prefixes",
                 |reading, spec, texts| {
-                    let rules = rules(&reading.read.site, &texts, NumberRule::closed)?;
+                    let rules = rules(&reading.read.site, &texts, NumberRule::deny)?;
                     spec.limits.numbers.extend(rules);
                     Ok(())
                 },
             ).since(1)
-            .shown(|spec| beginnings_of(&spec.limits.numbers, false)),
+            .display_with(|spec| beginnings_of(&spec.limits.numbers, false)),
             SiteKey::<$spec>::text(
                 "hours_out",
                 "\"office\"",
@@ -127,7 +127,7 @@ macro_rules! limit_keys {
                     Ok(())
                 },
             ).since(1)
-            .shown(|spec| words::optional(spec.limits.hours.as_ref())),
+            .display_with(|spec| words::optional(spec.limits.hours.as_ref())),
         ]
     };
 }
@@ -142,7 +142,7 @@ pub(super) const EXTENSION: &[ExtensionKey] = limit_keys!(ExtensionSpec:
             Ok(())
         },
     ).since(1)
-    .shown(|extension| words::optional(extension.client.as_ref()))
+    .display_with(|extension| words::optional(extension.client.as_ref()))
 );
 
 pub(super) const CLIENT: &[SiteKey<ClientSpec>] = limit_keys!(ClientSpec:
@@ -153,7 +153,7 @@ pub(super) const CLIENT: &[SiteKey<ClientSpec>] = limit_keys!(ClientSpec:
         "maximum concurrent outbound calls for the client",
         |client| &mut client.limits.calls,
     ).since(1)
-    .shown(|client| most(client.limits.calls))
+    .display_with(|client| most(client.limits.calls))
 );
 
 pub(super) const TRUNK: &[TrunkKey] = limit_keys!(TrunkSpec:
@@ -164,30 +164,30 @@ pub(super) const TRUNK: &[TrunkKey] = limit_keys!(TrunkSpec:
         "maximum concurrent outbound calls; `channels` also counts inbound calls",
         |trunk| &mut trunk.limits.calls,
     ).since(1)
-    .shown(|trunk| most(trunk.limits.calls))
+    .display_with(|trunk| most(trunk.limits.calls))
 );
 
 /// Keys of `[tenant]`, read after those that say how numbers are dialled.
-pub(super) const TENANT: &[WholeKey] = &[
-    WholeKey::text(
+pub(super) const TENANT: &[GlobalKey] = &[
+    GlobalKey::text(
         "currency",
         "\"CNY\"",
         "three-letter currency code for all prices and limits",
         |_, site, text| {
             if text.value.len() != 3 || !text.value.bytes().all(|one| one.is_ascii_uppercase()) {
                 let next = "use a three-letter code, such as \"EUR\"";
-                return Err(wrong(&text, "a currency code", next));
+                return Err(invalid_value(&text, "a currency code", next));
             }
             site.tariff.currency = text.value;
             Ok(())
         },
     )
     .since(1)
-    .shown(|site| {
+    .display_with(|site| {
         let own = Some(&site.tariff.currency);
         words::optional(own.filter(|own| !own.is_empty()))
     }),
-    WholeKey::texts(
+    GlobalKey::texts(
         "countries",
         "[\"HK\", \"853\"]",
         "countries that all extensions may call in addition to the home country: ISO code, \
@@ -199,53 +199,53 @@ pub(super) const TENANT: &[WholeKey] = &[
         },
     )
     .since(1)
-    .shown(|site| countries_of(&own_rules(site))),
-    WholeKey::texts(
+    .display_with(|site| countries_of(&custom_rules(site))),
+    GlobalKey::texts(
         "numbers_open",
         "[\"+852900\"]",
         "otherwise barred prefixes that all extensions may call",
         |_, site, texts| {
-            let rules = rules(site, &texts, NumberRule::open)?;
+            let rules = rules(site, &texts, NumberRule::allow)?;
             site.tariff.numbers.extend(rules);
             Ok(())
         },
     )
     .since(1)
-    .shown(|site| beginnings_of(&own_rules(site), true)),
-    WholeKey::texts(
+    .display_with(|site| beginnings_of(&custom_rules(site), true)),
+    GlobalKey::texts(
         "numbers_closed",
         "[\"12580\"]",
         "additional prefixes barred for all extensions",
         |_, site, texts| {
-            let rules = rules(site, &texts, NumberRule::closed)?;
+            let rules = rules(site, &texts, NumberRule::deny)?;
             site.tariff.numbers.extend(rules);
             Ok(())
         },
     )
     .since(1)
-    .shown(|site| beginnings_of(&own_rules(site), false)),
+    .display_with(|site| beginnings_of(&custom_rules(site), false)),
 ];
 
 pub(super) const RATE: &[SiteKey<RateSpec>] = &[
-    SiteKey::<RateSpec>::apart(
+    SiteKey::<RateSpec>::manual(
         "prefix",
         "\"+86\"",
         "number prefix; the longest match wins, and an empty prefix matches all numbers",
     )
     .since(1)
-    .needed(),
+    .required(),
     SiteKey::<RateSpec>::text(
         "per_minute",
         "\"0.10\"",
         "price per minute or part minute, in the tenant's `currency`",
         |_, rate, text| {
-            rate.per_minute = money(&text)?;
+            rate.per_minute = parse_money(&text)?;
             Ok(())
         },
     )
     .since(1)
-    .needed()
-    .shown(|rate| amount(rate.per_minute)),
+    .required()
+    .display_with(|rate| format_amount(rate.per_minute)),
 ];
 
 fn most(limit: Option<impl Display>) -> String {
@@ -253,14 +253,14 @@ fn most(limit: Option<impl Display>) -> String {
 }
 
 /// An amount in millionths, as people write it.
-pub fn amount(millionths: u64) -> String {
+pub fn format_amount(millionths: u64) -> String {
     let rest = format!("{:06}", millionths % 1_000_000);
     let rest = rest.trim_end_matches('0');
     format!("{}.{rest:0<2}", millionths / 1_000_000)
 }
 
 /// An amount of money such as `0.035`, in millionths.
-pub(super) fn money(text: &At<String>) -> Result<u64, Fault> {
+pub(super) fn parse_money(text: &Located<String>) -> Result<u64, OperatorError> {
     let amount = text.value.as_str();
     let (whole, rest) = amount.split_once('.').unwrap_or((amount, ""));
     let is_plain = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_digit());
@@ -268,17 +268,17 @@ pub(super) fn money(text: &At<String>) -> Result<u64, Fault> {
     let fits = (1..=before).contains(&whole.len()) && rest.len() <= behind;
     let millionths = format!("{whole}{rest:0<behind$}").parse::<u64>().ok();
     let millionths = millionths.filter(|_| fits && is_plain(whole) && is_plain(rest));
-    millionths.ok_or_else(|| wrong(text, "a valid amount", "use a value such as \"20.00\""))
+    millionths.ok_or_else(|| invalid_value(text, "a valid amount", "use a value such as \"20.00\""))
 }
 
 /// The ways in which numbers are compared that begin with these digits. Digits without any prefix may belong to
 /// a service, or to a whole number inside the country.
-fn beginnings(site: &Site, text: &At<String>) -> Result<Vec<String>, Fault> {
-    let plain = numbering::plain(&text.value);
+fn beginnings(site: &Site, text: &Located<String>) -> Result<Vec<String>, OperatorError> {
+    let plain = numbering::strip_separators(&text.value);
     let plain = plain.filter(|plain| plain.len() <= BEGINNING_DIGITS_MAX);
     let Some(written) = plain.as_deref() else {
         let next = "use digits, such as \"+8190\" or \"118\"";
-        return Err(wrong(text, "a valid number prefix", next));
+        return Err(invalid_value(text, "a valid number prefix", next));
     };
     let rules = &site.numbering;
     let behind = |prefix: &str| {
@@ -300,9 +300,9 @@ fn beginnings(site: &Site, text: &At<String>) -> Result<Vec<String>, Fault> {
 
 fn rules(
     site: &Site,
-    texts: &[At<String>],
+    texts: &[Located<String>],
     rule: fn(String) -> NumberRule,
-) -> Result<Vec<NumberRule>, Fault> {
+) -> Result<Vec<NumberRule>, OperatorError> {
     let mut rules = Vec::new();
     for text in texts {
         rules.extend(beginnings(site, text)?.into_iter().map(rule));
@@ -311,27 +311,27 @@ fn rules(
 }
 
 /// Rules that open countries.
-fn countries_open(texts: &[At<String>]) -> Result<Vec<NumberRule>, Fault> {
+fn countries_open(texts: &[Located<String>]) -> Result<Vec<NumberRule>, OperatorError> {
     let mut rules = Vec::new();
     for text in texts {
         if text.value == "all" {
-            rules.push(NumberRule::open("+"));
-            rules.extend(islands().map(NumberRule::open));
+            rules.push(NumberRule::allow("+"));
+            rules.extend(islands().map(NumberRule::allow));
             continue;
         }
         let digits = text.value.strip_prefix('+').unwrap_or(&text.value);
         let is_code = (1..=4).contains(&digits.len())
             && digits.bytes().all(|byte| byte.is_ascii_digit())
             && !digits.starts_with('0');
-        let code = match countries::named(&text.value) {
+        let code = match countries::lookup(&text.value) {
             Some(country) => country.code,
             None if is_code => digits,
             None => {
                 let next = "use an ISO code or calling code, such as \"JP\" or \"81\", or \"all\"";
-                return Err(wrong(text, "a known country", next));
+                return Err(invalid_value(text, "a known country", next));
             }
         };
-        rules.push(NumberRule::open(format!("+{code}")));
+        rules.push(NumberRule::allow(format!("+{code}")));
     }
     Ok(rules)
 }
@@ -353,27 +353,29 @@ fn usual_rules(site: &Site) -> Vec<NumberRule> {
             !prefix.is_empty() && (digits.starts_with(prefix) || prefix.starts_with(digits))
         })
     };
-    let services = premium::services(home).iter();
+    let services = premium::short_code_prefixes(home).iter();
     let services = services.filter(|digits| !is_beyond(digits));
     let services = services.map(|digits| (*digits).to_owned());
     let closed = islands().chain(services);
-    let mut rules = vec![NumberRule::closed("+")];
+    let mut rules = vec![NumberRule::deny("+")];
     rules.push(if home.is_empty() {
-        NumberRule::closed(ABROAD_IN_AMERICA)
+        NumberRule::deny(ABROAD_IN_AMERICA)
     } else {
-        NumberRule::open(format!("+{home}"))
+        NumberRule::allow(format!("+{home}"))
     });
-    rules.extend(closed.map(NumberRule::closed));
+    rules.extend(closed.map(NumberRule::deny));
     rules.extend(premium::rules());
     rules.extend(reachable_premium_rules(site));
     // The site itself leads callers there.
-    let named = describe::reached(site).into_iter().filter_map(|target| {
-        let (_, number) = beyond(site, target.strip_prefix("outside:")?)?;
-        Some(site.whole_number(&number))
-    });
+    let named = describe::reachable_targets(site)
+        .into_iter()
+        .filter_map(|target| {
+            let (_, number) = outbound_route(site, target.strip_prefix("outside:")?)?;
+            Some(site.normalize_number(&number))
+        });
     let house = LimitSpec::default();
-    let named = named.filter(|number| !house.may_reach(&rules, number, true));
-    let named: Vec<NumberRule> = named.map(NumberRule::open).collect();
+    let named = named.filter(|number| !house.allows_number(&rules, number, true));
+    let named: Vec<NumberRule> = named.map(NumberRule::allow).collect();
     rules.extend(named);
     rules
 }
@@ -383,7 +385,7 @@ fn usual_rules(site: &Site) -> Vec<NumberRule> {
 fn reachable_premium_rules(site: &Site) -> Vec<NumberRule> {
     let country = &site.numbering.country;
     let home = (!country.is_empty()).then(|| format!("+{country}"));
-    let rules = all(site).flat_map(|limits| &limits.numbers);
+    let rules = all_limits(site).flat_map(|limits| &limits.numbers);
     let open = rules
         .chain(&site.tariff.numbers)
         .filter(|rule| rule.is_open);
@@ -400,15 +402,15 @@ fn reachable_premium_rules(site: &Site) -> Vec<NumberRule> {
 }
 
 /// The rules that the site itself has written for everybody.
-pub(super) fn own_rules(site: &Site) -> Vec<NumberRule> {
+pub(super) fn custom_rules(site: &Site) -> Vec<NumberRule> {
     let mut usual = usual_rules(site);
-    usual.extend(premium::RETIRED.iter().copied().map(NumberRule::closed));
+    usual.extend(premium::RETIRED.iter().copied().map(NumberRule::deny));
     let all = site.tariff.numbers.iter();
     all.filter(|rule| !usual.contains(rule)).cloned().collect()
 }
 
 /// The limits of all extensions, client companies and trunks.
-pub(super) fn all(site: &Site) -> impl Iterator<Item = &LimitSpec> {
+pub(super) fn all_limits(site: &Site) -> impl Iterator<Item = &LimitSpec> {
     let extensions = site.extensions.values().map(|spec| &spec.limits);
     let clients = site.clients.values().map(|spec| &spec.limits);
     let trunks = site.trunks.values().map(|spec| &spec.limits);
@@ -416,15 +418,15 @@ pub(super) fn all(site: &Site) -> impl Iterator<Item = &LimitSpec> {
 }
 
 /// Numbers that extensions may call outside, in words.
-pub(super) fn described(site: &Site) -> String {
+pub(super) fn describe_allowed(site: &Site) -> String {
     if site.tariff.numbers.is_empty() {
         return "extensions may call any external number, including premium-rate numbers: this site \
          configuration predates call barring"
             .to_owned();
     }
-    let own = own_rules(site);
+    let own = custom_rules(site);
     let has_country = !site.numbering.country.is_empty();
-    if own.contains(&NumberRule::open("+")) {
+    if own.contains(&NumberRule::allow("+")) {
         return if has_country {
             "premium-rate numbers are barred for extensions".to_owned()
         } else {
@@ -446,7 +448,7 @@ pub(super) fn described(site: &Site) -> String {
 }
 
 /// Numbers that only some extensions may call besides, in words.
-pub(super) fn described_of_some(site: &Site) -> Vec<String> {
+pub(super) fn describe_exceptions(site: &Site) -> Vec<String> {
     let mut all: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for (extension, spec) in &site.extensions {
         if let Some(opened) = opened(&spec.limits.numbers) {
@@ -454,7 +456,7 @@ pub(super) fn described_of_some(site: &Site) -> Vec<String> {
         }
     }
     let line = |(opened, extensions): (String, Vec<&str>)| {
-        let extensions = range::folded(extensions.into_iter()).join(", ");
+        let extensions = range::collapse(extensions.into_iter()).join(", ");
         format!("{extensions} may also call {opened}")
     };
     all.into_iter().map(line).collect()
@@ -468,20 +470,24 @@ fn opened(rules: &[NumberRule]) -> Option<String> {
 }
 
 /// Why extensions may not call this closed number outside, in words.
-pub fn closed_because(site: &Site, number: &str) -> &'static str {
-    let number = site.whole_number(number);
+pub fn barring_reason(site: &Site, number: &str) -> &'static str {
+    let number = site.normalize_number(number);
     let begins = |beginning: &str| number.starts_with(beginning);
-    let own = own_rules(site);
+    let own = custom_rules(site);
     let mut closed = own.iter().filter(|rule| !rule.is_open);
     // Where the house may call it, the site closes it to this party alone.
-    let is_open = LimitSpec::default().may_reach(&site.tariff.numbers, &number, true);
+    let is_open = LimitSpec::default().allows_number(&site.tariff.numbers, &number, true);
     if is_open || closed.any(|rule| begins(&rule.prefix)) {
         return "it is barred by the site configuration";
     }
     let home = &site.numbering.country;
-    let is_service = premium::services(home).iter().any(|one| begins(one));
-    let is_in_plan = premium::plan_rules().iter().any(|rule| rule.fits(&number));
-    if is_service || is_in_plan || premium::rules().any(|rule| rule.fits(&number)) {
+    let is_service = premium::short_code_prefixes(home)
+        .iter()
+        .any(|one| begins(one));
+    let is_in_plan = premium::plan_rules()
+        .iter()
+        .any(|rule| rule.matches(&number));
+    if is_service || is_in_plan || premium::rules().any(|rule| rule.matches(&number)) {
         return "it is a premium-rate number";
     }
     if home.is_empty() {
@@ -494,8 +500,8 @@ pub fn closed_because(site: &Site, number: &str) -> &'static str {
 }
 
 /// Parts that limits need and this site lacks.
-pub(super) fn missing(site: &Site) -> Option<String> {
-    let has_costs = all(site).any(LimitSpec::has_costs) && site.tariff.rates.is_empty();
+pub(super) fn missing_prerequisites(site: &Site) -> Option<String> {
+    let has_costs = all_limits(site).any(LimitSpec::limits_cost) && site.tariff.rates.is_empty();
     has_costs.then(|| {
         "no [[rate]]: calls cannot be priced, so outbound calls subject to a spending limit are blocked"
             .to_owned()
@@ -519,7 +525,7 @@ fn countries_of(rules: &[NumberRule]) -> String {
 /// The other beginnings in these rules, in the same way.
 fn beginnings_of(rules: &[NumberRule], is_open: bool) -> String {
     // The islands are opened together with all countries.
-    let has_all = rules.contains(&NumberRule::open("+"));
+    let has_all = rules.contains(&NumberRule::allow("+"));
     let is_island = |rule: &NumberRule| has_all && islands().any(|island| island == rule.prefix);
     let meant = rules.iter().filter(|rule| {
         let is_country = country_of(rule).is_some() || is_open && is_island(rule);
@@ -529,7 +535,7 @@ fn beginnings_of(rules: &[NumberRule], is_open: bool) -> String {
 }
 
 /// Adds what follows from the country and the time zone of a site.
-pub(super) fn complete(site: &mut Site) {
+pub(super) fn apply_defaults(site: &mut Site) {
     (site.tariff.local_digits, site.tariff.national_digits) = digits(&site.numbering.country);
     let mut rules = usual_rules(site);
     rules.append(&mut site.tariff.numbers);
@@ -557,8 +563,8 @@ fn digits(country: &str) -> (u8, u8) {
         return (0, 0);
     };
     let (local, national) = match known.dialled {
-        Dialled::Whole { longest, .. } => (6, longest),
-        Dialled::Local { longest, .. } => {
+        LocalNumberLength::Whole { longest, .. } => (6, longest),
+        LocalNumberLength::Local { longest, .. } => {
             let national = match country {
                 "1" | "7" | "54" | "91" => 10,
                 // Mobile numbers are dialled so.
@@ -572,9 +578,9 @@ fn digits(country: &str) -> (u8, u8) {
     (small(local), small(national))
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[rate]]`.
-    pub(super) fn rate(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn rate(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = RateSpec::default();
         fill(&[RATE], self, &mut part, &mut spec)?;
         let text = part.required("prefix")?;

@@ -5,35 +5,35 @@ use std::net::IpAddr;
 use axum::http::Uri;
 use strowger_core::ids::LookUpName;
 use strowger_core::limits::LOOK_UP_FIELDS;
-use strowger_core::site::{AnswersFrom, LookUpSpec};
+use strowger_core::site::{LookupSource, LookupSpec};
 use strowger_lookup::http::KEY;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::http_client::authorities;
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::http_client::parse_ca_certificates;
+use strowger_platform::toml_reader::Located;
 
 use super::credential::api_token;
 use super::keys::{SiteKey, fill};
-use super::read::{Part, Reading, checked, duplicate, named, wrong};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, validate_name};
 use super::words;
 use crate::limits;
 
-type LookUpKey = SiteKey<LookUpSpec>;
+type LookUpKey = SiteKey<LookupSpec>;
 
 pub(super) const LOOK_UP: &[LookUpKey] = &[
-    LookUpKey::apart("name", "\"orders\"", "lookup name, referenced by `look_up` in a flow").since(1).needed(),
+    LookUpKey::manual("name", "\"orders\"", "lookup name, referenced by `look_up` in a flow").since(1).required(),
     LookUpKey::text(
         "url",
         "\"https://crm.example/orders/{key}\"",
         "URL that returns a JSON object; `{key}` expands to the lookup key",
         |_, spec, text| {
             check_url(&text)?;
-            spec.from = AnswersFrom::Url(text.value);
+            spec.from = LookupSource::Url(text.value);
             Ok(())
         },
     ).since(1)
-    .shown(|spec| match &spec.from {
-        AnswersFrom::Url(url) => url.clone(),
-        AnswersFrom::Customers | AnswersFrom::Line(_) => "none".to_owned(),
+    .display_with(|spec| match &spec.from {
+        LookupSource::Url(url) => url.clone(),
+        LookupSource::Customers | LookupSource::Line(_) => "none".to_owned(),
     }),
     LookUpKey::text(
         "from",
@@ -42,27 +42,27 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
         |_, spec, text| {
             if text.value != "customers" {
                 let next = "set from = \"customers\", or use `url` or `line`";
-                return Err(wrong(&text, "a valid lookup source", next));
+                return Err(invalid_value(&text, "a valid lookup source", next));
             }
-            spec.from = AnswersFrom::Customers;
+            spec.from = LookupSource::Customers;
             Ok(())
         },
     ).since(1)
-    .instead_of("url"),
+    .alternative_to("url"),
     LookUpKey::text(
         "line",
         "\"192.0.2.70:4780\"",
         "host and port of a [line protocol](../integrators/line-protocol.md) server",
         |_, spec, text| {
             check_address(&text)?;
-            spec.from = AnswersFrom::Line(text.value);
+            spec.from = LookupSource::Line(text.value);
             Ok(())
         },
     ).since(1)
-    .instead_of("from")
-    .shown(|spec| match &spec.from {
-        AnswersFrom::Line(address) => address.clone(),
-        AnswersFrom::Customers | AnswersFrom::Url(_) => "none".to_owned(),
+    .alternative_to("from")
+    .display_with(|spec| match &spec.from {
+        LookupSource::Line(address) => address.clone(),
+        LookupSource::Customers | LookupSource::Url(_) => "none".to_owned(),
     }),
     LookUpKey::texts(
         "fields",
@@ -70,28 +70,28 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
         "response fields that become flow variables; `customer.name` is the field `name` nested in `customer`",
         |_, spec, texts| {
             for text in texts {
-                checked(&text)?;
+                validate_name(&text)?;
                 if spec.fields.contains(&text.value) {
                     return Err(duplicate("field", &text));
                 }
                 if spec.fields.len() >= LOOK_UP_FIELDS {
                     let next = format!("use at most {LOOK_UP_FIELDS}");
-                    return Err(Fault::new(code::SITE_VALUE, "too many fields", next).at(text.place));
+                    return Err(OperatorError::new(code::SITE_VALUE, "too many fields", next).at(text.place));
                 }
                 spec.fields.push(text.value);
             }
             Ok(())
         },
     ).since(1)
-    .needed()
-    .shown(|spec| words::list(&spec.fields)),
-    LookUpKey::apart(
+    .required()
+    .display_with(|spec| words::list(&spec.fields)),
+    LookUpKey::manual(
         "secret_file",
         "\"orders.secret\"",
         "file containing only the bearer token for `url` or the shared secret for `line`; stored \
          encrypted and never displayed",
     ).since(1)
-    .shown(|spec| words::secret(spec.has_secret)),
+    .display_with(|spec| words::secret(spec.has_secret)),
     LookUpKey::text(
         "ca_file",
         "\"company-ca.pem\"",
@@ -101,7 +101,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|spec| authority_words(spec.authorities.as_ref())),
+    .display_with(|spec| ca_fingerprint(spec.authorities.as_ref())),
     LookUpKey::number(
         "at_once",
         "8",
@@ -119,12 +119,12 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
 ];
 
 /// The first digits of the hash of certificates: enough to see that they changed.
-pub(super) fn authority_words(pem: Option<&String>) -> String {
-    words::optional(pem.map(|pem| words::mark(pem)))
+pub(super) fn ca_fingerprint(pem: Option<&String>) -> String {
+    words::optional(pem.map(|pem| words::short_hash(pem)))
 }
 
 /// Checks an address that is asked about keys. Nothing that callers type may choose the host.
-fn check_url(text: &At<String>) -> Result<(), Fault> {
+fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
     let (scheme, rest) = text.value.split_once("://").unwrap_or_default();
     let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
     let behind = rest.get(host.len()..).unwrap_or_default();
@@ -135,11 +135,11 @@ fn check_url(text: &At<String>) -> Result<(), Fault> {
         return Ok(());
     }
     let next = "use a URL such as https://crm.example/orders/{key}";
-    Err(wrong(text, "a URL with {key} after the host", next))
+    Err(invalid_value(text, "a URL with {key} after the host", next))
 }
 
 /// Checks `HOST:PORT`.
-pub(super) fn check_address(text: &At<String>) -> Result<(), Fault> {
+pub(super) fn check_address(text: &Located<String>) -> Result<(), OperatorError> {
     let is_host = |host: &str| {
         let bare = host
             .strip_prefix('[')
@@ -156,7 +156,7 @@ pub(super) fn check_address(text: &At<String>) -> Result<(), Fault> {
     if text.value.rsplit_once(':').is_some_and(fits) {
         return Ok(());
     }
-    Err(wrong(
+    Err(invalid_value(
         text,
         "a valid host:port",
         "use a value such as 192.0.2.70:4780",
@@ -164,17 +164,17 @@ pub(super) fn check_address(text: &At<String>) -> Result<(), Fault> {
 }
 
 /// The certificates in a file, as the site keeps them.
-pub(super) fn certificates(path: &At<String>, bytes: &[u8]) -> Result<String, Fault> {
+pub(super) fn certificates(path: &Located<String>, bytes: &[u8]) -> Result<String, OperatorError> {
     let fault = |why: &str| {
         let what = format!("invalid CA file \"{}\": {why}", path.value);
         let next = "provide the CA certificate in PEM format";
-        Fault::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
+        OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
     };
     if bytes.len() > limits::AUTHORITY_BYTES_MAX {
         return Err(fault("it is too large"));
     }
     let text = std::str::from_utf8(bytes).map_err(|_| fault("it is not a text file"))?;
-    let found = authorities(text).map_err(|why| fault(&why))?;
+    let found = parse_ca_certificates(text).map_err(|why| fault(&why))?;
     let mut roots = rustls::RootCertStore::empty();
     for certificate in found {
         roots
@@ -188,7 +188,7 @@ pub(super) fn certificates(path: &At<String>, bytes: &[u8]) -> Result<String, Fa
 }
 
 /// True if a secret can be read on the way to this address by others.
-pub(super) fn is_open(url: &str) -> bool {
+pub(super) fn is_cleartext(url: &str) -> bool {
     let uri = url.replace(KEY, "0").parse::<Uri>().unwrap_or_default();
     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
     let is_here = host
@@ -198,31 +198,31 @@ pub(super) fn is_open(url: &str) -> bool {
 }
 
 /// True for `HOST:PORT` at the machine itself.
-pub(super) fn is_here(address: &str) -> bool {
+pub(super) fn is_loopback(address: &str) -> bool {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let host = host.trim_matches(['[', ']']);
     let address = host.parse::<IpAddr>();
     host == "localhost" || address.is_ok_and(|address| address.is_loopback())
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[look_up]]`.
-    pub(super) fn look_up(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        let mut spec = LookUpSpec::default();
+    pub(super) fn lookup(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = LookupSpec::default();
         fill(&[LOOK_UP], self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         let fault = |what: &str, next: &str, place: String| {
-            Err(Fault::new(code::SITE_VALUE, what, next).at(place))
+            Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
         };
-        let own = ["secret_file", "ca_file"].map(|key| part.written(key));
+        let own = ["secret_file", "ca_file"].map(|key| part.key_location(key));
         if let Some(place) = own.into_iter().flatten().next()
-            && spec.from == AnswersFrom::Customers
+            && spec.from == LookupSource::Customers
         {
             let what = "`secret_file` and `ca_file` do not apply to the built-in CRM";
             return fault(what, "remove it, or use `url` or `line`", place);
         }
         if let Some(path) = part.text("secret_file")? {
-            if matches!(&spec.from, AnswersFrom::Url(url) if is_open(url)) {
+            if matches!(&spec.from, LookupSource::Url(url) if is_cleartext(url)) {
                 let what = "the secret would be sent unencrypted";
                 return fault(what, "use an https URL", path.place);
             }
@@ -230,7 +230,7 @@ impl Reading<'_> {
             let own = LookUpName::from(name.value.as_str());
             self.read.look_ups.insert(own, secret);
             spec.has_secret = true;
-        } else if let Some(place) = part.written("line") {
+        } else if let Some(place) = part.key_location("line") {
             let what = "`line` requires a shared secret";
             return fault(
                 what,
@@ -252,7 +252,7 @@ impl Reading<'_> {
 pub(super) mod tests {
     use std::collections::BTreeMap;
 
-    use super::super::{SiteRead, read};
+    use super::super::{ParsedSite, read};
     use super::*;
 
     /// The certificate of an authority.
@@ -287,7 +287,7 @@ steps = [
 "#;
 
     /// A site with a look-up that has these lines.
-    fn site(lines: &str) -> Result<SiteRead, Fault> {
+    fn site(lines: &str) -> Result<ParsedSite, OperatorError> {
         let files = [
             ("orders.secret", "geheim\n"),
             ("ca.pem", AUTHORITY),
@@ -303,15 +303,15 @@ steps = [
         let fields = "fields = [\"state\"]";
         let url = "https://crm.example/orders/{key}?short=1";
         for (lines, from, has_secret) in [
-            ("from = \"customers\"", AnswersFrom::Customers, false),
+            ("from = \"customers\"", LookupSource::Customers, false),
             (
                 "url = \"https://crm.example/orders/{key}?short=1\"",
-                AnswersFrom::Url(url.to_owned()),
+                LookupSource::Url(url.to_owned()),
                 false,
             ),
             (
                 "line = \"[::1]:4780\"\nsecret_file = \"orders.secret\"\nca_file = \"ca.pem\"",
-                AnswersFrom::Line("[::1]:4780".to_owned()),
+                LookupSource::Line("[::1]:4780".to_owned()),
                 true,
             ),
         ] {

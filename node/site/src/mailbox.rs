@@ -2,12 +2,12 @@
 
 use strowger_core::ids::Extension;
 use strowger_core::site::{Callback, MailboxOwner, MailboxSpec};
-use strowger_platform::fault::Fault;
+use strowger_platform::fault::OperatorError;
 use strowger_platform::mail_server;
-use strowger_platform::toml_reader::At;
+use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, WholeKey, fill};
-use super::read::{Part, Reading, duplicate, names, wrong};
+use super::keys::{GlobalKey, SiteKey, fill};
+use super::read::{Part, SiteReader, duplicate, expand_names, invalid_value};
 use super::{range, words};
 use crate::limits;
 
@@ -16,7 +16,7 @@ type MailboxKey = SiteKey<MailboxSpec>;
 /// Digits of a PIN. A shorter one is soon guessed.
 const PIN_LENGTH: std::ops::RangeInclusive<usize> = 4..=12;
 
-pub(super) const DAYS: WholeKey = WholeKey::number(
+pub(super) const DAYS: GlobalKey = GlobalKey::number(
     "mailbox_days",
     "30",
     1..=limits::RECORDS_DAYS_MAX,
@@ -26,22 +26,22 @@ pub(super) const DAYS: WholeKey = WholeKey::number(
 .since(1);
 
 pub(super) const MAILBOX: &[MailboxKey] = &[
-    MailboxKey::apart(
+    MailboxKey::manual(
         "extension",
         "\"1001\"",
         "extension whose unanswered calls go to this voicemail box. A range such as `1001-1020` \
          creates one box each",
     )
     .since(1),
-    MailboxKey::apart(
+    MailboxKey::manual(
         "queue",
         "\"main\"",
         "queue whose agents share this voicemail box and return its calls. Route to it with a \
          target such as `mailbox:main`, for example in the queue's `no_agents`",
     )
     .since(1)
-    .instead_of("extension"),
-    MailboxKey::sound(
+    .alternative_to("extension"),
+    MailboxKey::audio(
         "greeting",
         "\"hello.wav\"",
         "greeting, unless the owner has recorded one; defaults to the system prompt",
@@ -56,7 +56,7 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
         |_, mailbox, text| {
             let fits = PIN_LENGTH.contains(&text.value.len());
             if !fits || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
-                return Err(wrong(
+                return Err(invalid_value(
                     &text,
                     "a valid PIN",
                     "use 4 to 12 digits, such as \"4711\"",
@@ -67,7 +67,7 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
         },
     )
     .since(1)
-    .shown(|mailbox| words::optional(mailbox.pin.as_ref())),
+    .display_with(|mailbox| words::optional(mailbox.pin.as_ref())),
     MailboxKey::text(
         "language",
         "\"en\"",
@@ -78,7 +78,7 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
         },
     )
     .since(1)
-    .shown(|mailbox| mailbox.language.code()),
+    .display_with(|mailbox| mailbox.language.code()),
     MailboxKey::text(
         "email",
         "\"a@example.com\"",
@@ -87,33 +87,33 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
         |_, mailbox, text| {
             if !mail_server::is_address(&text.value) {
                 let next = "use a value such as \"a@example.com\"";
-                return Err(wrong(&text, "a valid e-mail address", next));
+                return Err(invalid_value(&text, "a valid e-mail address", next));
             }
             mailbox.email = Some(text.value);
             Ok(())
         },
     )
     .since(1)
-    .shown(|mailbox| words::optional(mailbox.email.as_ref())),
+    .display_with(|mailbox| words::optional(mailbox.email.as_ref())),
 ];
 
 /// The names of the mailboxes in a section, which other sections may refer to before it is read.
 pub(super) fn names_of(part: &Part<'_, '_>) -> Vec<String> {
-    let extensions = part.peek("extension").map(range::names);
+    let extensions = part.peek("extension").map(range::expand);
     let extensions = extensions.and_then(Result::ok).unwrap_or_default();
     let queue = part.peek("queue").map(str::to_owned);
     extensions.into_iter().chain(queue).collect()
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[mailbox]]`.
-    pub(super) fn mailbox(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        let mut spec = MailboxSpec::of(MailboxOwner::Extension(Extension::from("")));
+    pub(super) fn mailbox(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = MailboxSpec::for_owner(MailboxOwner::Extension(Extension::from("")));
         fill(&[MAILBOX], self, &mut part, &mut spec)?;
-        let place = part.place();
+        let place = part.location();
         for owner in self.owners(&mut part)? {
             let mailbox = owner.mailbox();
-            let name = At {
+            let name = Located {
                 value: mailbox.to_string(),
                 place: place.clone(),
             };
@@ -131,10 +131,10 @@ impl Reading<'_> {
         Ok(())
     }
 
-    fn owners(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<MailboxOwner>, Fault> {
+    fn owners(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<MailboxOwner>, OperatorError> {
         let mut owners = Vec::new();
         if let Some(text) = part.text("extension")? {
-            for name in names(&text)? {
+            for name in expand_names(&text)? {
                 let extension = self.extension_named(&name, &text.place)?;
                 owners.push(MailboxOwner::Extension(extension));
             }
@@ -143,7 +143,7 @@ impl Reading<'_> {
             // Its agents call back, also where waiting callers cannot ask for that.
             if let Some(spec) = self.read.site.queues.get_mut(&queue) {
                 let callback = &mut spec.treatment.callback;
-                callback.get_or_insert_with(Callback::for_messages);
+                callback.get_or_insert_with(Callback::for_voicemail);
             }
             owners.push(MailboxOwner::Queue(queue));
         }

@@ -1,20 +1,20 @@
 //! The mistakes of a site file. Reading goes on after a mistake, so that all are told at once.
 
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 use crate::limits;
 
 /// The mistakes of a site file: one or more.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mistakes {
+pub struct SiteErrors {
     /// The first one found.
-    pub first: Box<Fault>,
+    pub first: Box<OperatorError>,
     /// The others, in the order in which they were found.
-    pub others: Vec<Fault>,
+    pub others: Vec<OperatorError>,
 }
 
-impl From<Fault> for Mistakes {
-    fn from(first: Fault) -> Self {
+impl From<OperatorError> for SiteErrors {
+    fn from(first: OperatorError) -> Self {
         Self {
             first: Box::new(first),
             others: Vec::new(),
@@ -22,12 +22,12 @@ impl From<Fault> for Mistakes {
     }
 }
 
-impl Mistakes {
+impl SiteErrors {
     /// All of them by file and line.
-    pub fn by_line(self) -> Vec<Fault> {
+    pub fn into_sorted(self) -> Vec<OperatorError> {
         let mut all = vec![*self.first];
         all.extend(self.others);
-        let line = |fault: &Fault| {
+        let line = |fault: &OperatorError| {
             let (file, line) = fault.place.as_deref()?.rsplit_once(':')?;
             Some((file.to_owned(), line.parse::<usize>().ok()?))
         };
@@ -38,21 +38,21 @@ impl Mistakes {
 
 /// The mistakes found while a site is read.
 #[derive(Debug, Default)]
-pub(super) struct Noted {
-    faults: Vec<Fault>,
+pub(super) struct ErrorCollector {
+    faults: Vec<OperatorError>,
     /// Beginnings of messages about names that may be unknown only because their section could not
     /// be read.
     following: Vec<String>,
 }
 
-impl Noted {
+impl ErrorCollector {
     /// True if there was no mistake so far.
     pub(super) fn is_empty(&self) -> bool {
         self.faults.is_empty()
     }
 
     /// Notes a mistake, unless it is known or may follow from an earlier one.
-    pub(super) fn add(&mut self, fault: Fault) {
+    pub(super) fn add(&mut self, fault: OperatorError) {
         let is_full = self.faults.len() >= limits::SITE_MISTAKES_MAX;
         if !self.follows(&fault) && !is_full && !self.faults.contains(&fault) {
             self.faults.push(fault);
@@ -61,11 +61,11 @@ impl Noted {
 
     /// Notes the mistake of a section of this kind, if there is one. If the section has no name,
     /// any name of this kind may be unknown because of it.
-    pub(super) fn section(
+    pub(super) fn add_section_result(
         &mut self,
         kind: &'static str,
         name: Option<&str>,
-        read: Result<(), Fault>,
+        read: Result<(), OperatorError>,
     ) {
         if let Err(fault) = read {
             self.add(fault);
@@ -77,7 +77,7 @@ impl Noted {
     }
 
     /// True if a section of one of these kinds has a mistake.
-    pub(super) fn has_faulty(&self, kinds: &[&str]) -> bool {
+    pub(super) fn has_errors_in(&self, kinds: &[&str]) -> bool {
         let mut following = self.following.iter();
         following.any(|beginning| {
             let mut kinds = kinds.iter();
@@ -86,19 +86,19 @@ impl Noted {
     }
 
     /// Whether a name is unknown only because its own section has a mistake.
-    fn follows(&self, fault: &Fault) -> bool {
+    fn follows(&self, fault: &OperatorError) -> bool {
         let mut following = self.following.iter();
         fault.code == code::SITE_REFERENCE
             && following.any(|beginning| fault.what.starts_with(beginning))
     }
 
     /// All mistakes, if there are any. Sections may refer to some that are read after them.
-    pub(super) fn all(mut self) -> Option<Mistakes> {
+    pub(super) fn finish(mut self) -> Option<SiteErrors> {
         let all = std::mem::take(&mut self.faults);
         let (follow, own): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|fault| self.follows(fault));
         let mut faults = if own.is_empty() { follow } else { own }.into_iter();
-        Some(Mistakes {
+        Some(SiteErrors {
             first: Box::new(faults.next()?),
             others: faults.collect(),
         })

@@ -3,41 +3,47 @@
 use std::str::FromStr;
 
 use strowger_dialplan::numbering;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::{At, nearest};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::{Located, nearest};
 
 use super::read::Part;
 use super::{range, slips};
 use crate::limits;
 
-pub(super) fn names(text: &At<String>) -> Result<Vec<String>, Fault> {
-    slips::refuse(text)?;
-    range::names(&text.value).map_err(|why| {
+pub(super) fn expand_names(text: &Located<String>) -> Result<Vec<String>, OperatorError> {
+    slips::check_typo(text)?;
+    range::expand(&text.value).map_err(|why| {
         let what = format!("invalid range \"{}\": {why}", text.value);
         let next = "use first-last, such as 1001-1020 or b000-b099";
-        Fault::new(code::SITE_RANGE, what, next).at(text.place.clone())
+        OperatorError::new(code::SITE_RANGE, what, next).at(text.place.clone())
     })
 }
 
-pub(super) fn named(part: &mut Part<'_, '_>, key: &'static str) -> Result<At<String>, Fault> {
+pub(super) fn read_name(
+    part: &mut Part<'_, '_>,
+    key: &'static str,
+) -> Result<Located<String>, OperatorError> {
     let name = part.required(key)?;
-    checked(&name)?;
+    validate_name(&name)?;
     Ok(name)
 }
 
 /// A number as people write it, with blanks, dashes and brackets. Names such as `b000` stay as they are.
-pub(super) fn numbered(text: At<String>) -> Result<At<String>, Fault> {
-    let digits = numbering::plain(&text.value).filter(|digits| !digits.is_empty());
-    let number = At {
+pub(super) fn normalize_number(text: Located<String>) -> Result<Located<String>, OperatorError> {
+    let digits = numbering::strip_separators(&text.value).filter(|digits| !digits.is_empty());
+    let number = Located {
         value: digits.unwrap_or(text.value),
         place: text.place,
     };
-    checked(&number)?;
+    validate_name(&number)?;
     Ok(number)
 }
 
 /// A name that people read and that refers to nothing: it may have spaces and signs.
-pub(super) fn spoken(part: &mut Part<'_, '_>, key: &'static str) -> Result<At<String>, Fault> {
+pub(super) fn read_label(
+    part: &mut Part<'_, '_>,
+    key: &'static str,
+) -> Result<Located<String>, OperatorError> {
     let words = part.required(key)?;
     let text = &words.value;
     let fits = (1..=limits::NAME_LETTERS_MAX).contains(&text.chars().count());
@@ -45,17 +51,17 @@ pub(super) fn spoken(part: &mut Part<'_, '_>, key: &'static str) -> Result<At<St
         return Ok(words);
     }
     let wanted = format!("1 to {} printable characters", limits::NAME_LETTERS_MAX);
-    Err(wrong(
+    Err(invalid_value(
         &words,
         &wanted,
         "use a single line without leading or trailing spaces",
     ))
 }
 
-pub(super) fn checked(name: &At<String>) -> Result<(), Fault> {
+pub(super) fn validate_name(name: &Located<String>) -> Result<(), OperatorError> {
     check_name(&name.value).map_err(|why| {
         let next = "use letters, digits and . - _ + * #";
-        Fault::new(code::SITE_VALUE, why, next).at(name.place.clone())
+        OperatorError::new(code::SITE_VALUE, why, next).at(name.place.clone())
     })
 }
 
@@ -75,41 +81,44 @@ pub(super) fn check_name(name: &str) -> Result<(), String> {
     ))
 }
 
-pub(super) fn parsed<T: FromStr>(text: &At<String>, wanted: &str) -> Result<T, Fault> {
+pub(super) fn parse_value<T: FromStr>(
+    text: &Located<String>,
+    wanted: &str,
+) -> Result<T, OperatorError> {
     text.value
         .parse()
-        .map_err(|_| wrong(text, wanted, "correct the value"))
+        .map_err(|_| invalid_value(text, wanted, "correct the value"))
 }
 
-pub(super) fn wrong(text: &At<String>, wanted: &str, next: &str) -> Fault {
+pub(super) fn invalid_value(text: &Located<String>, wanted: &str, next: &str) -> OperatorError {
     let what = format!("\"{}\" is not {wanted}", text.value);
-    Fault::new(code::SITE_VALUE, what, next).at(text.place.clone())
+    OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone())
 }
 
-pub(super) fn duplicate(word: &str, name: &At<String>) -> Fault {
+pub(super) fn duplicate(word: &str, name: &Located<String>) -> OperatorError {
     let what = format!("{word} {} already exists", name.value);
-    Fault::new(code::SITE_DUPLICATE, what, "remove one of them").at(name.place.clone())
+    OperatorError::new(code::SITE_DUPLICATE, what, "remove one of them").at(name.place.clone())
 }
 
-pub(super) fn referred<'k>(
+pub(super) fn check_reference<'k>(
     word: &str,
     name: &str,
     place: &str,
     known: impl Iterator<Item = &'k str> + Clone,
-) -> Result<(), Fault> {
+) -> Result<(), OperatorError> {
     if known.clone().any(|one| one == name) {
         return Ok(());
     }
-    let meant = slips::meant(name);
+    let meant = slips::suggest_number(name);
     let meant = known.clone().find(|one| Some(*one) == meant.as_deref());
     let next = match meant.or_else(|| nearest(name, known.clone())) {
         Some(near) => format!("did you mean `{near}`?"),
-        None => match range::some(known) {
+        None => match range::summarize(known) {
             Some(there) => format!("add a [[{word}]] with this name, or use one of {there}"),
             None => format!("add a [[{word}]] with this name"),
         },
     };
-    Err(Fault::new(
+    Err(OperatorError::new(
         code::SITE_REFERENCE,
         format!("unknown {word} `{name}`"),
         next,

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use strowger_core::ids::Extension;
-use strowger_core::site::{Closed, Site, Target};
-use strowger_platform::fault::Fault;
+use strowger_core::site::{AfterHoursAction, Site, Target};
+use strowger_platform::fault::OperatorError;
 
-use super::{SiteRead, describe};
+use super::{ParsedSite, describe};
 use crate::read;
 
 /// A site in Berlin beside an old exchange with the numbers 1001 to 1020 and 4000 to 4009.
-fn site(rest: &str) -> Result<SiteRead, Fault> {
+fn site(rest: &str) -> Result<ParsedSite, OperatorError> {
     let text = format!(
         r#"{rest}
 [cluster]
@@ -98,7 +98,7 @@ fn target_outside_is_written_as_a_route_takes_it() {
         .hours
         .as_ref()
         .map(|(_, to)| to.clone());
-    assert_eq!(closed, Some(Closed::To(outside("0033123456789"))));
+    assert_eq!(closed, Some(AfterHoursAction::To(outside("0033123456789"))));
     let treatment = &site.queues[&"sales".into()].treatment;
     let exit = treatment.exit.as_ref().map(|(_, to)| to);
     assert_eq!(exit, Some(&outside("01711234567")));

@@ -2,17 +2,17 @@
 //! calls are written.
 
 use strowger_core::ids::{CrmName, LookUpName};
-use strowger_core::site::{AnswersFrom, CallsTo, CrmSpec};
+use strowger_core::site::{CallLogTarget, CrmSpec, LookupSource};
 use strowger_platform::egress::signing_key;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::{At, nearest};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::{Located, nearest};
 use strowger_table::crm::CustomerColumns;
 
-use super::carrier::password;
+use super::carrier::parse_password;
 use super::keys::{SiteKey, fill};
-use super::look_up::{authority_words, certificates, check_address};
-use super::read::{Part, Reading, duplicate, named, referred};
-use super::webhook::{check_url, refusal};
+use super::look_up::{ca_fingerprint, certificates, check_address};
+use super::read::{Part, SiteReader, check_reference, duplicate, read_name};
+use super::webhook::{check_url, rejection_reason};
 use super::words;
 use crate::limits;
 use crate::record_kind::customer_kind;
@@ -20,9 +20,9 @@ use crate::record_kind::customer_kind;
 type CrmKey = SiteKey<CrmSpec>;
 
 pub(super) const CRM: &[CrmKey] = &[
-    CrmKey::apart("name", "\"own\"", "name used in commands and alarms")
+    CrmKey::manual("name", "\"own\"", "name used in commands and alarms")
         .since(1)
-        .needed(),
+        .required(),
     CrmKey::text(
         "card",
         "\"orders\"",
@@ -31,14 +31,14 @@ pub(super) const CRM: &[CrmKey] = &[
         |reading, crm, text| {
             let known = reading.read.site.look_ups.keys();
             let known = known.map(LookUpName::as_str);
-            referred("look_up", &text.value, &text.place, known)?;
+            check_reference("look_up", &text.value, &text.place, known)?;
             crm.card = Some(LookUpName::from(text.value));
             Ok(())
         },
     )
     .since(1)
-    .shown(|crm| words::optional(crm.card.as_ref())),
-    CrmKey::own(
+    .display_with(|crm| words::optional(crm.card.as_ref())),
+    CrmKey::custom(
         "fields",
         "{tier = \"state\"}",
         "field mapping; the example reads the customer's tier from the CRM field `state`",
@@ -51,8 +51,8 @@ pub(super) const CRM: &[CrmKey] = &[
         },
     )
     .since(1)
-    .needs("card")
-    .shown(|crm| {
+    .requires("card")
+    .display_with(|crm| {
         let fields = crm.fields.iter();
         words::list(fields.map(|(here, there)| format!("{here}={there}")))
     }),
@@ -81,25 +81,25 @@ pub(super) const CRM: &[CrmKey] = &[
         |_, crm, text| {
             crm.calls = Some(if text.value.contains("://") {
                 check_url(&text)?;
-                CallsTo::Url(text.value)
+                CallLogTarget::Url(text.value)
             } else {
                 check_address(&text)?;
-                CallsTo::Line(text.value)
+                CallLogTarget::Line(text.value)
             });
             Ok(())
         },
     )
     .since(1)
-    .shown(|crm| words::optional(crm.calls.as_ref().map(CallsTo::address))),
-    CrmKey::apart(
+    .display_with(|crm| words::optional(crm.calls.as_ref().map(CallLogTarget::address))),
+    CrmKey::manual(
         "secret_file",
         "\"shop.secret\"",
         "file containing only the shared secret that authenticates write-back to `calls`; stored \
          encrypted and never displayed",
     )
     .since(1)
-    .needs("calls")
-    .shown(|crm| words::secret(crm.has_secret)),
+    .requires("calls")
+    .display_with(|crm| words::secret(crm.has_secret)),
     CrmKey::text(
         "ca_file",
         "\"company-ca.pem\"",
@@ -110,8 +110,8 @@ pub(super) const CRM: &[CrmKey] = &[
         },
     )
     .since(1)
-    .needs("calls")
-    .shown(|crm| authority_words(crm.authorities.as_ref())),
+    .requires("calls")
+    .display_with(|crm| ca_fingerprint(crm.authorities.as_ref())),
     CrmKey::flag(
         "inside",
         "false",
@@ -131,8 +131,8 @@ pub(super) const CRM: &[CrmKey] = &[
         },
     )
     .since(1)
-    .needs("calls")
-    .shown(|crm| words::optional(crm.links.as_ref())),
+    .requires("calls")
+    .display_with(|crm| words::optional(crm.links.as_ref())),
     CrmKey::number(
         "link_days",
         "30",
@@ -151,7 +151,7 @@ pub(super) const CRM: &[CrmKey] = &[
         },
     )
     .since(1)
-    .shown(|crm| words::optional(crm.client.as_ref())),
+    .display_with(|crm| words::optional(crm.client.as_ref())),
     CrmKey::texts(
         "queues",
         "[\"main\"]",
@@ -165,14 +165,14 @@ pub(super) const CRM: &[CrmKey] = &[
         },
     )
     .since(1)
-    .shown(|crm| words::list(&crm.queues)),
+    .display_with(|crm| words::list(&crm.queues)),
 ];
 
 /// A company's own system in words.
-pub(super) fn described((name, spec): (&CrmName, &CrmSpec)) -> String {
+pub(super) fn describe((name, spec): (&CrmName, &CrmSpec)) -> String {
     let card = spec.card.as_ref();
     let card = card.map(|card| format!("caller identification via lookup {card}"));
-    let calls = spec.calls.as_ref().map(CallsTo::address);
+    let calls = spec.calls.as_ref().map(CallLogTarget::address);
     let calls = calls.map(|place| format!("write-back to {place}"));
     let both: Vec<String> = card.into_iter().chain(calls).collect();
     let client = spec.client.iter().map(|client| format!("client {client}"));
@@ -186,16 +186,16 @@ pub(super) fn described((name, spec): (&CrmName, &CrmSpec)) -> String {
     format!("{name} ({of}): {}", both.join("; "))
 }
 
-fn fault(what: impl Into<String>, next: impl Into<String>, place: String) -> Fault {
-    Fault::new(code::SITE_VALUE, what, next).at(place)
+fn fault(what: impl Into<String>, next: impl Into<String>, place: String) -> OperatorError {
+    OperatorError::new(code::SITE_VALUE, what, next).at(place)
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[crm]]`.
-    pub(super) fn crm(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn crm(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = CrmSpec::default();
         fill(&[CRM], self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         if spec.card.is_none() && spec.calls.is_none() {
             let next = "add `card`, `calls` or both";
             return Err(fault(
@@ -211,7 +211,7 @@ impl Reading<'_> {
         let is_same = |other: &CrmSpec| {
             let is_clients = spec.client.is_some() && spec.client == other.client;
             let is_queues = spec.queues.iter().any(|one| other.queues.contains(one));
-            is_clients || is_queues || (!spec.is_for_some() && !other.is_for_some())
+            is_clients || is_queues || (!spec.is_scoped() && !other.is_scoped())
         };
         if let Some((other, _)) = crms.iter().find(|one| is_same(one.1) && *one.0 != own) {
             let what = format!("these calls are already assigned to CRM {other}");
@@ -227,18 +227,18 @@ impl Reading<'_> {
     }
 
     /// Refuses a card that would never become a customer.
-    fn check_card(&self, spec: &CrmSpec, part: &mut Part<'_, '_>) -> Result<(), Fault> {
+    fn check_card(&self, spec: &CrmSpec, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
         let look_up = spec.card.as_ref();
         let look_up = look_up.and_then(|name| self.read.site.look_ups.get(name));
         let Some(look_up) = look_up else {
             return Ok(());
         };
-        let place = part.written("card").unwrap_or_else(|| part.place());
-        if look_up.from == AnswersFrom::Customers {
+        let place = part.key_location("card").unwrap_or_else(|| part.location());
+        if look_up.from == LookupSource::Customers {
             let what = "this lookup queries the built-in CRM";
             return Err(fault(what, "use a lookup with `url` or `line`", place));
         }
-        for (_, At { value, place }) in part.named_texts("fields")? {
+        for (_, Located { value, place }) in part.named_texts("fields")? {
             if !look_up.fields.contains(&value) {
                 let what = format!("the lookup has no field `{value}`");
                 let known = look_up.fields.iter().map(String::as_str);
@@ -251,7 +251,7 @@ impl Reading<'_> {
         }
         let columns = spec.columns(&look_up.fields);
         let columns = columns.iter().map(|(here, _)| here);
-        CustomerColumns::of_names(columns, &customer_kind(&self.read.site))
+        CustomerColumns::from_names(columns, &customer_kind(&self.read.site))
             .map(drop)
             .map_err(|why| {
                 let what = format!("the lookup fields do not map to a customer: {why}");
@@ -266,13 +266,17 @@ impl Reading<'_> {
         name: &CrmName,
         spec: &mut CrmSpec,
         part: &mut Part<'_, '_>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         let Some(calls) = &spec.calls else {
             return Ok(());
         };
-        let place = part.written("calls").unwrap_or_else(|| part.place());
-        let is_url = matches!(calls, CallsTo::Url(_));
-        if let Some((what, next)) = refusal(calls.address(), spec.inside).filter(|_| is_url) {
+        let place = part
+            .key_location("calls")
+            .unwrap_or_else(|| part.location());
+        let is_url = matches!(calls, CallLogTarget::Url(_));
+        if let Some((what, next)) =
+            rejection_reason(calls.address(), spec.inside).filter(|_| is_url)
+        {
             return Err(fault(what, next, place));
         }
         let Some(path) = part.text("secret_file")? else {
@@ -280,11 +284,11 @@ impl Reading<'_> {
             let next = "add secret_file and configure the same secret in the CRM";
             return Err(fault(what, next, place));
         };
-        let secret = password(&path, self.attachment(&path)?)?;
+        let secret = parse_password(&path, self.attachment(&path)?)?;
         if is_url && signing_key(&secret).is_none() {
             let what = format!("the secret in \"{}\" is incomplete", path.value);
             let next = "copy it again: whsec_ must be followed by base64";
-            return Err(Fault::new(code::SITE_ATTACHMENT, what, next).at(path.place));
+            return Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place));
         }
         self.read.look_ups.insert(name.secret(), secret);
         spec.has_secret = true;
@@ -296,11 +300,11 @@ impl Reading<'_> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use super::super::{SiteRead, read};
+    use super::super::{ParsedSite, read};
     use super::*;
 
     /// A site with a system that has these lines.
-    fn site(lines: &str) -> Result<SiteRead, Fault> {
+    fn site(lines: &str) -> Result<ParsedSite, OperatorError> {
         let text = format!(
             "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
              domain = \"t.example\"\n[[client]]\nname = \"acme\"\n[[queue]]\nname = \"main\"\n\
@@ -321,12 +325,12 @@ mod tests {
         let read = site(&lines).expect("valid");
         let name = CrmName::from("own");
         let spec = &read.site.crms[&name];
-        let calls = CallsTo::Line("192.0.2.70:4780".to_owned());
+        let calls = CallLogTarget::Line("192.0.2.70:4780".to_owned());
         assert_eq!(spec.calls, Some(calls));
         assert_eq!(spec.card, Some(LookUpName::from("people")));
         assert!(spec.has_secret && read.look_ups.contains_key(&name.secret()));
         assert_eq!(read.site.hosts_with_secret().len(), 1);
-        let words = described((&name, spec));
+        let words = describe((&name, spec));
         assert!(words.contains("all calls"), "{words}");
     }
 

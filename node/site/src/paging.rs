@@ -6,19 +6,19 @@ use strowger_core::ids::Extension;
 use strowger_core::limits::PAGE_MEMBERS;
 use strowger_core::pbx::dial_plan::FeatureCode;
 use strowger_core::site::PageSpec;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::{ExtensionKey, SiteKey, fill};
-use super::read::{Part, Reading, checked, duplicate, names, numbered};
+use super::read::{Part, SiteReader, duplicate, expand_names, normalize_number, validate_name};
 use super::{emergency, words};
 
 type PageKey = SiteKey<PageSpec>;
 
 pub(super) const PAGE: &[PageKey] = &[
-    PageKey::apart("number", "\"650\"", "number that extensions dial to page")
+    PageKey::manual("number", "\"650\"", "number that extensions dial to page")
         .since(2)
-        .needed(),
+        .required(),
     PageKey::texts(
         "members",
         "[\"1001\"]",
@@ -29,8 +29,8 @@ pub(super) const PAGE: &[PageKey] = &[
         },
     )
     .since(2)
-    .needed()
-    .shown(|page| words::list(&page.members)),
+    .required()
+    .display_with(|page| words::list(&page.members)),
     PageKey::texts(
         "callers",
         "[\"1001\"]",
@@ -41,10 +41,10 @@ pub(super) const PAGE: &[PageKey] = &[
         },
     )
     .since(2)
-    .shown(|page| words::list(&page.callers)),
+    .display_with(|page| words::list(&page.callers)),
 ];
 
-pub(super) const INTERCOM: ExtensionKey = ExtensionKey::own(
+pub(super) const INTERCOM: ExtensionKey = ExtensionKey::custom(
     "intercom",
     "true",
     "whether intercom calls to it request auto-answer; otherwise they ring",
@@ -54,30 +54,36 @@ pub(super) const INTERCOM: ExtensionKey = ExtensionKey::own(
     },
 )
 .since(2)
-.shown(|extension| (!extension.no_intercom).to_string());
+.display_with(|extension| (!extension.no_intercom).to_string());
 
-fn extensions(reading: &Reading<'_>, texts: &[At<String>]) -> Result<BTreeSet<Extension>, Fault> {
+fn extensions(
+    reading: &SiteReader<'_>,
+    texts: &[Located<String>],
+) -> Result<BTreeSet<Extension>, OperatorError> {
     let mut all = BTreeSet::new();
     for text in texts {
-        for name in names(text)? {
+        for name in expand_names(text)? {
             all.insert(reading.extension_named(&name, &text.place)?);
         }
     }
     Ok(all)
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[page]]`, after everything else that has a number.
-    pub(super) fn paging_group(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn paging_group(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = PageSpec::default();
         fill(&[PAGE], self, &mut part, &mut spec)?;
-        let number = numbered(part.required("number")?)?;
-        checked(&number)?;
+        let number = normalize_number(part.required("number")?)?;
+        validate_name(&number)?;
         let (site, digits) = (&mut self.read.site, number.value.as_str());
-        emergency::refuse(site, &number)?;
+        emergency::check_conflict(site, &number)?;
         let uses = [
             ("paging group", site.pages.contains_key(digits)),
-            ("feature code", FeatureCode::of(site, digits).is_some()),
+            (
+                "feature code",
+                FeatureCode::for_site(site, digits).is_some(),
+            ),
             (
                 "extension",
                 site.extensions.contains_key(&Extension::from(digits)),
@@ -91,7 +97,7 @@ impl Reading<'_> {
         }
         if !(1..=PAGE_MEMBERS).contains(&spec.members.len()) {
             let what = format!("paging group {digits} has {} members", spec.members.len());
-            return Err(Fault::new(
+            return Err(OperatorError::new(
                 code::SITE_VALUE,
                 what,
                 format!("list 1 to {PAGE_MEMBERS} extensions"),

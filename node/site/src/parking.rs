@@ -2,18 +2,18 @@
 
 use strowger_core::ids::Extension;
 use strowger_core::pbx::parking::ParkSpec;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::emergency;
 use super::keys::{ParkKey, fill};
-use super::read::{Part, Reading, checked, duplicate, names};
+use super::read::{Part, SiteReader, duplicate, expand_names, validate_name};
 use crate::limits;
 
 pub(super) const PARK: &[ParkKey] = &[
-    ParkKey::apart("range", "\"701-720\"", "parking slot number or range")
+    ParkKey::manual("range", "\"701-720\"", "parking slot number or range")
         .since(1)
-        .needed(),
+        .required(),
     ParkKey::seconds(
         "return_s",
         "120",
@@ -24,20 +24,20 @@ pub(super) const PARK: &[ParkKey] = &[
     .since(1),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[park]]`.
-    pub(super) fn park(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn park(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = ParkSpec::default();
         fill(&[PARK], self, &mut part, &mut spec)?;
         let range = part.required("range")?;
-        for value in names(&range)? {
-            let place = At {
+        for value in expand_names(&range)? {
+            let place = Located {
                 value,
                 place: range.place.clone(),
             };
-            checked(&place)?;
+            validate_name(&place)?;
             let site = &mut self.read.site;
-            emergency::refuse(site, &place)?;
+            emergency::check_conflict(site, &place)?;
             if site
                 .extensions
                 .contains_key(&Extension::from(&*place.value))
@@ -46,7 +46,7 @@ impl Reading<'_> {
             }
             if site.parking.len() >= limits::PARKING_PLACES_MAX {
                 let next = format!("use at most {}", limits::PARKING_PLACES_MAX);
-                let fault = Fault::new(code::SITE_VALUE, "too many parking slots", next);
+                let fault = OperatorError::new(code::SITE_VALUE, "too many parking slots", next);
                 return Err(fault.at(place.place));
             }
             if site

@@ -128,7 +128,7 @@ pub(super) fn rules() -> impl Iterator<Item = NumberRule> {
                 };
                 beginnings.iter().map(move |digits| NumberRule {
                     longest: u8::try_from(most).unwrap_or(0),
-                    ..NumberRule::closed(format!("+{code}{digits}"))
+                    ..NumberRule::deny(format!("+{code}{digits}"))
                 })
             })
         })
@@ -148,7 +148,7 @@ pub(super) fn plan_rules() -> &'static [NumberRule] {
                         0 => 0,
                         _ => u8::try_from(code.len() + longest).unwrap_or(0),
                     },
-                    ..NumberRule::closed(format!("+{code}{prefix}"))
+                    ..NumberRule::deny(format!("+{code}{prefix}"))
                 }));
             }
         }
@@ -166,7 +166,7 @@ pub(super) fn plan_rules() -> &'static [NumberRule] {
 }
 
 /// The beginnings of short numbers at a premium in the country with this calling code.
-pub(super) fn services(country: &str) -> &'static [&'static str] {
+pub(super) fn short_code_prefixes(country: &str) -> &'static [&'static str] {
     let own = SERVICES.iter().find(|(code, _)| *code == country);
     own.map_or(&[], |(_, beginnings)| beginnings)
 }
@@ -192,7 +192,7 @@ mod tests {
     #[test]
     fn no_emergency_number_is_at_a_premium() {
         for (country, beginnings) in SERVICES {
-            for number in emergency::of_country(country) {
+            for number in emergency::numbers_for_country(country) {
                 let fits = beginnings.iter().any(|one| number.starts_with(one));
                 assert!(!fits, "{country}: {number}");
             }

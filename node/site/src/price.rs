@@ -2,12 +2,12 @@
 
 use strowger_core::conversation::Medium;
 use strowger_core::site::{ClientSpec, PriceSpec, PricedUnit};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, WholeKey, fill};
-use super::limit::{amount, money};
-use super::read::{Part, Reading, referred, wrong};
+use super::keys::{GlobalKey, SiteKey, fill};
+use super::limit::{format_amount, parse_money};
+use super::read::{Part, SiteReader, check_reference, invalid_value};
 use super::words;
 use crate::limits;
 
@@ -22,8 +22,8 @@ pub(super) struct Price {
     amount: u64,
 }
 
-pub(super) const TENANT: &[WholeKey] = &[
-    WholeKey::texts(
+pub(super) const TENANT: &[GlobalKey] = &[
+    GlobalKey::texts(
         "issuer",
         "[\"Example Ltd\", \"1 High Street\"]",
         "your company's name and address lines on statements; defaults to the tenant name",
@@ -33,8 +33,8 @@ pub(super) const TENANT: &[WholeKey] = &[
         },
     )
     .since(2)
-    .shown(|site| words::list(&site.issuer)),
-    WholeKey::texts(
+    .display_with(|site| words::list(&site.issuer)),
+    GlobalKey::texts(
         "statement_footer",
         "[\"Payable within 30 days.\"]",
         "closing lines of statements, such as payment terms and bank details",
@@ -44,23 +44,23 @@ pub(super) const TENANT: &[WholeKey] = &[
         },
     )
     .since(2)
-    .shown(|site| words::list(&site.statement_footer)),
+    .display_with(|site| words::list(&site.statement_footer)),
 ];
 
 /// Validates the lines of an address or footer.
-fn lines(texts: Vec<At<String>>) -> Result<Vec<String>, Fault> {
+fn lines(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
     let (most, longest) = (
         limits::STATEMENT_LINES_MAX,
         limits::STATEMENT_LINE_LETTERS_MAX,
     );
-    let line = |(index, text): (usize, At<String>)| {
+    let line = |(index, text): (usize, Located<String>)| {
         if index >= most
             || text.value.chars().count() > longest
             || text.value.contains(char::is_control)
         {
             let next =
                 format!("use at most {most} lines of {longest} characters, each a list item");
-            return Err(Fault::new(
+            return Err(OperatorError::new(
                 code::SITE_VALUE,
                 "the text does not fit on a statement",
                 next,
@@ -83,7 +83,7 @@ pub(super) const CLIENT: &[ClientKey] = &[
         },
     )
     .since(2)
-    .shown(|client| words::list(&client.address)),
+    .display_with(|client| words::list(&client.address)),
     ClientKey::seconds(
         "sl_s",
         "20",
@@ -101,14 +101,14 @@ pub(super) const CLIENT: &[ClientKey] = &[
         |client| &mut client.agreed.sl_percent,
     )
     .since(1),
-    ClientKey::word(
+    ClientKey::enumeration(
         "sl_formula",
         "\"SL-C\"",
         "service level formula; see a queue's `sl_formula`",
         |client| &mut client.agreed.sl_formula,
     )
     .since(1),
-    ClientKey::own(
+    ClientKey::custom(
         "price",
         "[{per = \"call\", amount = \"0.80\"}, {per = \"month\", amount = \"500\"}]",
         "prices billed to the client; see below",
@@ -118,19 +118,19 @@ pub(super) const CLIENT: &[ClientKey] = &[
         },
     )
     .since(1)
-    .shown(|client| words::list(client.prices.iter().map(price_words))),
+    .display_with(|client| words::list(client.prices.iter().map(price_words))),
     ClientKey::text(
         "agent_minute",
         "\"0.40\"",
         "internal cost per agent minute (talk, hold and wrap-up), in the tenant's `currency`; \
          hidden from the client",
         |_, client, text| {
-            client.agent_minute = Some(money(&text)?);
+            client.agent_minute = Some(parse_money(&text)?);
             Ok(())
         },
     )
     .since(1)
-    .shown(|client| words::optional(client.agent_minute.map(amount))),
+    .display_with(|client| words::optional(client.agent_minute.map(format_amount))),
 ];
 
 /// The keys of a price in `price`.
@@ -150,27 +150,27 @@ pub(super) const PRICE: &[PriceKey] = &[
                 other => {
                     let next = "use \"call\", \"minute\", \"outcome\", \"month\", \"sms_part\" \
                                 or a channel such as \"chat\"";
-                    let unit = Medium::named(other).map(PricedUnit::Conversation);
-                    unit.ok_or_else(|| wrong(&text, "a valid billing unit", next))?
+                    let unit = Medium::from_name(other).map(PricedUnit::Conversation);
+                    unit.ok_or_else(|| invalid_value(&text, "a valid billing unit", next))?
                 }
             });
             Ok(())
         },
     )
     .since(1)
-    .needed(),
-    PriceKey::apart("name", "\"order\"", "the billable `[[outcome]]`").since(1),
+    .required(),
+    PriceKey::manual("name", "\"order\"", "the billable `[[outcome]]`").since(1),
     PriceKey::text(
         "amount",
         "\"0.80\"",
         "unit price, in the tenant's `currency`",
         |_, price, text| {
-            price.amount = money(&text)?;
+            price.amount = parse_money(&text)?;
             Ok(())
         },
     )
     .since(1)
-    .needed(),
+    .required(),
 ];
 
 /// A price such as `call 0.80`.
@@ -179,25 +179,25 @@ fn price_words(price: &PriceSpec) -> String {
         PricedUnit::Outcome(name) => name.as_str(),
         other => other.as_str(),
     };
-    format!("{unit} {}", amount(price.amount))
+    format!("{unit} {}", format_amount(price.amount))
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `price` of a client company.
-    fn prices(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<PriceSpec>, Fault> {
+    fn prices(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<PriceSpec>, OperatorError> {
         let written = part.sections("price")?;
         if written.len() > limits::PRICES_MAX {
             let what = format!("a client has {} prices", written.len());
             let next = format!("use at most {}", limits::PRICES_MAX);
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()));
+            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()));
         }
         let mut prices: Vec<PriceSpec> = Vec::with_capacity(written.len());
         for one in written {
-            let place = one.place();
+            let place = one.location();
             let price = self.price(one)?;
             if prices.iter().any(|other| other.per == price.per) {
                 let what = format!("duplicate price for {}", price_words(&price));
-                let fault = Fault::new(code::SITE_DUPLICATE, what, "remove one of them");
+                let fault = OperatorError::new(code::SITE_DUPLICATE, what, "remove one of them");
                 return Err(fault.at(place));
             }
             prices.push(price);
@@ -205,12 +205,12 @@ impl Reading<'_> {
         Ok(prices)
     }
 
-    fn price(&mut self, mut part: Part<'_, '_>) -> Result<PriceSpec, Fault> {
+    fn price(&mut self, mut part: Part<'_, '_>) -> Result<PriceSpec, OperatorError> {
         let mut price = Price::default();
         fill(&[PRICE], self, &mut part, &mut price)?;
         let fault = |what: &str, next: &str| {
-            let fault = Fault::new(code::SITE_VALUE, what, next);
-            Err(fault.at(part.place()))
+            let fault = OperatorError::new(code::SITE_VALUE, what, next);
+            Err(fault.at(part.location()))
         };
         let name = part.peek("name").map(str::to_owned);
         let per = match (price.unit.unwrap_or(PricedUnit::Call), name) {
@@ -222,9 +222,9 @@ impl Reading<'_> {
             }
             (PricedUnit::Outcome(_), Some(name)) => {
                 // Outcomes are read later.
-                self.priced.push(At {
+                self.priced.push(Located {
                     value: name.clone(),
-                    place: part.place(),
+                    place: part.location(),
                 });
                 PricedUnit::Outcome(name)
             }
@@ -241,11 +241,11 @@ impl Reading<'_> {
     }
 
     /// Checks the outcomes that prices name, after all were read.
-    pub(super) fn priced_outcomes(&self) -> Result<(), Fault> {
+    pub(super) fn check_priced_outcomes(&self) -> Result<(), OperatorError> {
         let known = self.read.site.all_outcomes();
         let known = known.map(String::as_str);
         self.priced.iter().try_for_each(|outcome| {
-            referred("outcome", &outcome.value, &outcome.place, known.clone())
+            check_reference("outcome", &outcome.value, &outcome.place, known.clone())
         })
     }
 }
@@ -260,7 +260,7 @@ mod tests {
     use super::*;
 
     /// A site with a client company that has these keys, and with these sections more.
-    fn site(keys: &str, more: &str) -> Result<strowger_core::site::Site, Fault> {
+    fn site(keys: &str, more: &str) -> Result<strowger_core::site::Site, OperatorError> {
         let text = format!(
             r#"[cluster]
 service_addresses = ["192.0.2.1"]

@@ -1,15 +1,15 @@
 //! How much of people outside each role is shown, as a site file says it.
 
 use strowger_core::site::Privacy;
-use strowger_platform::fault::Fault;
+use strowger_platform::fault::OperatorError;
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, Reading};
+use super::read::{Part, SiteReader};
 
 type PrivacyKey = SiteKey<Privacy>;
 
 pub(super) const PRIVACY: &[PrivacyKey] = &[
-    PrivacyKey::word(
+    PrivacyKey::enumeration(
         "supervisor",
         "\"full\"",
         "what supervisors see of external parties: `full`, `last 4` (last four digits) or `none` \
@@ -17,14 +17,14 @@ pub(super) const PRIVACY: &[PrivacyKey] = &[
         |privacy| &mut privacy.supervisor,
     )
     .since(1),
-    PrivacyKey::word(
+    PrivacyKey::enumeration(
         "agent",
         "\"full\"",
         "number masking for agents, on screen and on their phones for queue calls",
         |privacy| &mut privacy.agent,
     )
     .since(1),
-    PrivacyKey::word(
+    PrivacyKey::enumeration(
         "reader",
         "\"last 4\"",
         "number masking for the reader role, such as wallboards and reports",
@@ -33,9 +33,9 @@ pub(super) const PRIVACY: &[PrivacyKey] = &[
     .since(1),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[privacy]`.
-    pub(super) fn privacy(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn privacy(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut privacy = Privacy::default();
         fill(&[PRIVACY], self, &mut part, &mut privacy)?;
         self.read.site.privacy = privacy;

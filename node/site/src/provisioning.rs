@@ -4,16 +4,16 @@
 use strowger_core::ids::BlobId;
 use strowger_core::limits::PHONE_LAMPS;
 use strowger_core::site::{PhoneModel, Provisioning, Target};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::{NameKey, ProvisioningKey, fill};
-use super::read::{Part, Reading, duplicate, named, wrong};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name};
 use super::sources::network;
 use super::words;
 use crate::limits;
 use crate::phones::models::{MODELS, Model, built_in};
-use crate::phones::{Settings, feature_keys, lamp, template};
+use crate::phones::{Settings, blf_target, feature_keys, template};
 
 pub(super) const PROVISIONING: &[ProvisioningKey] = &[
     ProvisioningKey::texts(
@@ -25,14 +25,14 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
                 let network = network(text)?;
                 if network.prefix_len() == 0 {
                     let next = "list only the networks that contain phones";
-                    return Err(wrong(text, "allowed: it matches every address", next));
+                    return Err(invalid_value(text, "allowed: it matches every address", next));
                 }
                 phones.networks.push(network);
             }
             Ok(())
         },
     ).since(1)
-    .shown(|phones| words::list(&phones.networks)),
+    .display_with(|phones| words::list(&phones.networks)),
     ProvisioningKey::texts(
         "lamps",
         "[\"extension:1001\", \"queue:main\"]",
@@ -40,7 +40,7 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
         |reading, phones, texts| {
             if let Some(text) = texts.get(PHONE_LAMPS) {
                 let what = format!("more than {PHONE_LAMPS} BLF keys");
-                let fault = Fault::new(code::SITE_VALUE, what, "remove some: no phone has that many keys");
+                let fault = OperatorError::new(code::SITE_VALUE, what, "remove some: no phone has that many keys");
                 return Err(fault.at(text.place.clone()));
             }
             for text in &texts {
@@ -49,37 +49,37 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|phones| words::list(phones.lamps.iter().map(ToString::to_string))),
+    .display_with(|phones| words::list(phones.lamps.iter().map(ToString::to_string))),
 ];
 
 /// Keys of a model of phones with a template of the site's own.
 pub(super) const PHONE_MODEL: &[NameKey] = &[
-    NameKey::apart(
+    NameKey::manual(
         "name",
         "\"reception\"",
         "model name for `strowger phone add`",
     )
     .since(1)
-    .needed(),
-    NameKey::apart(
+    .required(),
+    NameKey::manual(
         "like",
         "\"yealink-t4x\"",
         "built-in model that it is based on",
     )
     .since(1)
-    .needed(),
-    NameKey::apart(
+    .required(),
+    NameKey::manual(
         "template",
         "\"reception.cfg\"",
         "provisioning template file",
     )
     .since(1)
-    .needed(),
+    .required(),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[provisioning]`.
-    pub(super) fn provisioning(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn provisioning(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut phones = Provisioning::default();
         fill(&[PROVISIONING], self, &mut part, &mut phones)?;
         let all = &mut self.read.site.provisioning;
@@ -88,14 +88,14 @@ impl Reading<'_> {
     }
 
     /// Reads `[[phone_model]]`.
-    pub(super) fn phone_model(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn phone_model(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         fill(&[PHONE_MODEL], self, &mut part, &mut ())?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         let like = part.required("like")?;
         let Some(model) = built_in(&like.value) else {
             let names: Vec<&str> = MODELS.iter().map(|model| model.name).collect();
             let next = format!("use one of {}", names.join(", "));
-            return Err(wrong(&like, "a built-in model", &next));
+            return Err(invalid_value(&like, "a built-in model", &next));
         };
         let template = part.required("template")?;
         let own = PhoneModel {
@@ -108,26 +108,27 @@ impl Reading<'_> {
     }
 
     /// A target that a key can dial.
-    fn lamp(&self, text: &At<String>) -> Result<Target, Fault> {
+    fn lamp(&self, text: &Located<String>) -> Result<Target, OperatorError> {
         if let Some(key) = feature_keys::parse(&self.read.site, &text.value) {
             return key.map_err(|what| {
-                Fault::new(code::SITE_REFERENCE, what, feature_keys::REMEDY).at(text.place.clone())
+                OperatorError::new(code::SITE_REFERENCE, what, feature_keys::REMEDY)
+                    .at(text.place.clone())
             });
         }
         let target = self.target(text)?;
-        if lamp(&self.read.site, &target).is_some() {
+        if blf_target(&self.read.site, &target).is_some() {
             return Ok(target);
         }
         let what = format!("no number routes to {}", text.value);
         let next = format!("add a [[number]] with target = \"{}\"", text.value);
-        Err(Fault::new(code::SITE_REFERENCE, what, next).at(text.place.clone()))
+        Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(text.place.clone()))
     }
 
     /// A template, tried with settings that have everything, and with those that a phone gets later.
-    fn template(&mut self, path: &At<String>, model: &Model) -> Result<BlobId, Fault> {
+    fn template(&mut self, path: &Located<String>, model: &Model) -> Result<BlobId, OperatorError> {
         let bytes = self.attachment(path)?;
         let fault = |what: String, next: &str, place: String| {
-            Err(Fault::new(code::PHONE_TEMPLATE, what, next).at(place))
+            Err(OperatorError::new(code::PHONE_TEMPLATE, what, next).at(place))
         };
         let most = limits::PHONE_FILE_BYTES;
         if bytes.len() > most {
@@ -157,7 +158,7 @@ impl Reading<'_> {
                 "wrap the password in {% if password %}: it is served only once",
             ),
         ] {
-            let tried = template::render(text, model.maker.form(), &settings);
+            let tried = template::render(text, model.maker.escaping(), &settings);
             if let Err((line, why)) = tried {
                 let place = format!("{}:{line}", path.value);
                 return fault(format!("invalid template: {why}"), next, place);
@@ -185,7 +186,7 @@ mod tests {
         [[queue]]\nname = \"main\"\n[[queue]]\nname = \"lost\"\n\
         [[number]]\nnumber = \"4008\"\ntarget = \"queue:main\"\n";
 
-    fn with(more: &str, template: &str) -> Result<Site, Fault> {
+    fn with(more: &str, template: &str) -> Result<Site, OperatorError> {
         let files = BTreeMap::from([("own.cfg".to_owned(), template.as_bytes().to_vec())]);
         read("site.toml", &format!("{SITE}{more}"), &files).map(|read| read.site)
     }
@@ -229,7 +230,7 @@ mod tests {
             "~ phone 001565000002: extensions 1001,9 → 1001",
             "- phone 001565000003",
         ];
-        assert_eq!(diff::phones(phones.iter(), &site), lines);
+        assert_eq!(diff::phone_changes(phones.iter(), &site), lines);
     }
 
     #[test]

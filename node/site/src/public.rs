@@ -2,14 +2,14 @@
 
 use std::net::IpAddr;
 
-use strowger_core::site::Public;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_core::site::NatSpec;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::{PublicKey, fill};
-use super::read::{Part, Reading, parsed, wrong};
+use super::read::{Part, SiteReader, invalid_value, parse_value};
 use super::sources::network;
-use super::whole::unusable;
+use super::whole::unusable_reason;
 use super::words;
 
 pub(super) const PUBLIC: &[PublicKey] = &[
@@ -23,8 +23,8 @@ pub(super) const PUBLIC: &[PublicKey] = &[
         },
     )
     .since(1)
-    .needed()
-    .shown(|public| public.address.to_string()),
+    .required()
+    .display_with(|public| public.address.to_string()),
     PublicKey::texts(
         "inside",
         "[\"10.0.0.0/8\", \"192.168.0.0/16\"]",
@@ -35,7 +35,11 @@ pub(super) const PUBLIC: &[PublicKey] = &[
                 let network = network(text)?;
                 if network.prefix_len() == 0 {
                     let next = "list only the networks behind the NAT router";
-                    return Err(wrong(text, "allowed: it matches every address", next));
+                    return Err(invalid_value(
+                        text,
+                        "allowed: it matches every address",
+                        next,
+                    ));
                 }
                 public.inside.push(network);
             }
@@ -43,37 +47,39 @@ pub(super) const PUBLIC: &[PublicKey] = &[
         },
     )
     .since(1)
-    .shown(|public| words::list(&public.inside).replace(',', ", ")),
+    .display_with(|public| words::list(&public.inside).replace(',', ", ")),
 ];
 
-fn address(text: &At<String>, service_addresses: &[IpAddr]) -> Result<IpAddr, Fault> {
-    let address = parsed(text, "an IP address")?;
+fn address(text: &Located<String>, service_addresses: &[IpAddr]) -> Result<IpAddr, OperatorError> {
+    let address = parse_value(text, "an IP address")?;
     let why = if service_addresses.contains(&address) {
         Some("it is a service address")
     } else if address.is_ipv6() {
         Some("NAT does not apply to IPv6")
     } else {
-        unusable(address)
+        unusable_reason(address)
     };
     why.map_or(Ok(address), |why| {
         let what = format!("invalid public address {address}: {why}");
         let next = "use the address that carriers see, or remove [public] if there is no NAT";
-        Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()))
+        Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()))
     })
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[public]`.
-    pub(super) fn public(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        let mut public = Public::default();
+    pub(super) fn public(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let mut public = NatSpec::default();
         fill(&[PUBLIC], self, &mut part, &mut public)?;
         let own = public.address;
         if let Some(network) = public.inside.iter().find(|inside| inside.contains(&own)) {
             let what = format!("public address {own} is in the local network {network}");
             let next = "use the address that carriers see, or change `inside`";
-            let place = part.written("inside").or_else(|| part.written("address"));
-            let place = place.unwrap_or_else(|| part.place());
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(place));
+            let place = part
+                .key_location("inside")
+                .or_else(|| part.key_location("address"));
+            let place = place.unwrap_or_else(|| part.location());
+            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place));
         }
         self.read.site.public = Some(public);
         Ok(())
@@ -85,11 +91,11 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::super::diff::difference;
-    use super::super::{SiteRead, read};
+    use super::super::{ParsedSite, read};
     use super::*;
 
     /// A site whose section `[public]` begins in line 6.
-    fn site(public: &str) -> Result<SiteRead, Fault> {
+    fn site(public: &str) -> Result<ParsedSite, OperatorError> {
         let text = format!(
             "[cluster]\nservice_addresses = [\"192.168.1.10\"]\n[tenant]\nname = \"t\"\n\
              domain = \"t.example\"\n{public}"
@@ -102,9 +108,9 @@ mod tests {
         let usual = site("[public]\naddress = \"203.0.113.5\"\n").expect("valid");
         let usual = usual.site.public.expect("written");
         let address = IpAddr::from([203, 0, 113, 5]);
-        let expected = Public {
+        let expected = NatSpec {
             address,
-            ..Public::default()
+            ..NatSpec::default()
         };
         assert_eq!((&usual, usual.inside.len()), (&expected, 8));
         let own = site("[public]\naddress = \"203.0.113.5\"\ninside = [\"10.1.0.0/16\"]\n");

@@ -8,12 +8,12 @@ use strowger_core::ids::{AgentId, QueueName, TeamName};
 use strowger_core::limits::{SCORECARD_CRITERIA, SCORECARD_SCALE};
 use strowger_core::quality::review::VOICE;
 use strowger_core::quality::scorecard::{Criterion, SamplingRule, Scorecard};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, fill, one_of, told};
-use super::naming::{checked, duplicate, referred};
-use super::read::{Part, Reading};
+use super::keys::{SiteKey, fill, non_default_values, one_of};
+use super::naming::{check_reference, duplicate, validate_name};
+use super::read::{Part, SiteReader};
 use super::words;
 
 type CardKey = SiteKey<Scorecard>;
@@ -24,9 +24,9 @@ type RuleKey = SiteKey<SamplingRule>;
 const TEXT_CHARS_MAX: usize = 300;
 
 pub(super) const SCORECARD: &[CardKey] = &[
-    CardKey::apart("name", "\"service\"", "name of the scorecard")
+    CardKey::manual("name", "\"service\"", "name of the scorecard")
         .since(2)
-        .needed(),
+        .required(),
     CardKey::text(
         "title",
         "\"Customer service\"",
@@ -37,7 +37,7 @@ pub(super) const SCORECARD: &[CardKey] = &[
         },
     )
     .since(2)
-    .shown(|card| card.title.clone()),
+    .display_with(|card| card.title.clone()),
     CardKey::text(
         "client",
         "\"acme\"",
@@ -48,7 +48,7 @@ pub(super) const SCORECARD: &[CardKey] = &[
         },
     )
     .since(2)
-    .shown(|card| words::optional(card.client.as_ref())),
+    .display_with(|card| words::optional(card.client.as_ref())),
     CardKey::number(
         "pass_percent",
         "85",
@@ -64,7 +64,7 @@ pub(super) const SCORECARD: &[CardKey] = &[
         |card| &mut card.agent_playback,
     )
     .since(2),
-    CardKey::own(
+    CardKey::custom(
         "criteria",
         "[{name = \"solution\", weight = 3, scale = 5}, {name = \"identity\", critical = true}]",
         "1 to 50 questions; see below",
@@ -74,20 +74,22 @@ pub(super) const SCORECARD: &[CardKey] = &[
         },
     )
     .since(2)
-    .needed()
-    .shown(|card| {
-        words::list(
-            card.criteria
-                .iter()
-                .map(|one| format!("{} ({})", one.name, told(CRITERION, one).join(", "))),
-        )
+    .required()
+    .display_with(|card| {
+        words::list(card.criteria.iter().map(|one| {
+            format!(
+                "{} ({})",
+                one.name,
+                non_default_values(CRITERION, one).join(", ")
+            )
+        }))
     }),
 ];
 
 pub(super) const CRITERION: &[CriterionKey] = &[
-    CriterionKey::apart("name", "\"solution\"", "unique within the scorecard")
+    CriterionKey::manual("name", "\"solution\"", "unique within the scorecard")
         .since(2)
-        .needed(),
+        .required(),
     CriterionKey::text(
         "title",
         "\"Solves the problem\"",
@@ -98,7 +100,7 @@ pub(super) const CRITERION: &[CriterionKey] = &[
         },
     )
     .since(2)
-    .shown(|criterion| criterion.title.clone()),
+    .display_with(|criterion| criterion.title.clone()),
     CriterionKey::text(
         "help",
         "\"5 = solved and confirmed\"",
@@ -109,7 +111,7 @@ pub(super) const CRITERION: &[CriterionKey] = &[
         },
     )
     .since(2)
-    .shown(|criterion| criterion.help.clone()),
+    .display_with(|criterion| criterion.help.clone()),
     CriterionKey::number("weight", "3", 0..=1_000, "relative weight", |criterion| {
         &mut criterion.weight
     })
@@ -139,9 +141,9 @@ pub(super) const CRITERION: &[CriterionKey] = &[
 ];
 
 pub(super) const SAMPLING: &[RuleKey] = &[
-    RuleKey::apart("name", "\"weekly\"", "name of the rule")
+    RuleKey::manual("name", "\"weekly\"", "name of the rule")
         .since(2)
-        .needed(),
+        .required(),
     RuleKey::text(
         "scorecard",
         "\"service\"",
@@ -152,8 +154,8 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         },
     )
     .since(2)
-    .needed()
-    .shown(|rule| rule.scorecard.clone()),
+    .required()
+    .display_with(|rule| rule.scorecard.clone()),
     RuleKey::number(
         "percent",
         "5",
@@ -178,7 +180,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         |rule| &mut rule.days,
     )
     .since(2)
-    .needs("max_per_agent"),
+    .requires("max_per_agent"),
     RuleKey::texts(
         "queues",
         "[\"main\"]",
@@ -193,7 +195,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         },
     )
     .since(2)
-    .shown(|rule| words::list(&rule.queues)),
+    .display_with(|rule| words::list(&rule.queues)),
     RuleKey::texts(
         "agents",
         "[\"a1\"]",
@@ -208,7 +210,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         },
     )
     .since(2)
-    .shown(|rule| words::list(&rule.agents)),
+    .display_with(|rule| words::list(&rule.agents)),
     RuleKey::texts(
         "teams",
         "[\"night\"]",
@@ -229,7 +231,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         },
     )
     .since(2)
-    .shown(|rule| words::list(&rule.teams)),
+    .display_with(|rule| words::list(&rule.teams)),
     RuleKey::texts(
         "channels",
         "[\"voice\", \"chat\"]",
@@ -247,7 +249,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         },
     )
     .since(2)
-    .shown(|rule| words::list(&rule.channels)),
+    .display_with(|rule| words::list(&rule.channels)),
     RuleKey::text(
         "direction",
         "\"in\"",
@@ -263,7 +265,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         },
     )
     .since(2)
-    .shown(|rule| words::optional(rule.direction.map(Direction::as_str))),
+    .display_with(|rule| words::optional(rule.direction.map(Direction::as_str))),
     RuleKey::texts(
         "outcomes",
         "[\"complaint\"]",
@@ -278,7 +280,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         },
     )
     .since(2)
-    .shown(|rule| words::list(&rule.outcomes)),
+    .display_with(|rule| words::list(&rule.outcomes)),
     RuleKey::seconds(
         "min_duration_s",
         "30",
@@ -304,11 +306,11 @@ pub(super) const SAMPLING: &[RuleKey] = &[
     .since(2),
 ];
 
-fn short(text: At<String>) -> Result<String, Fault> {
+fn short(text: Located<String>) -> Result<String, OperatorError> {
     let length = text.value.chars().count();
     if length > TEXT_CHARS_MAX {
         let what = format!("the text has {length} characters");
-        return Err(Fault::new(
+        return Err(OperatorError::new(
             code::SITE_VALUE,
             what,
             format!("use at most {TEXT_CHARS_MAX}"),
@@ -321,22 +323,22 @@ fn short(text: At<String>) -> Result<String, Fault> {
 /// Names that refer to objects of a section.
 fn known<'k, T: Ord + From<String>>(
     section: &str,
-    texts: Vec<At<String>>,
+    texts: Vec<Located<String>>,
     names: impl Iterator<Item = &'k str> + Clone,
-) -> Result<BTreeSet<T>, Fault> {
+) -> Result<BTreeSet<T>, OperatorError> {
     for text in &texts {
-        referred(section, &text.value, &text.place, names.clone())?;
+        check_reference(section, &text.value, &text.place, names.clone())?;
     }
     Ok(texts.into_iter().map(|text| T::from(text.value)).collect())
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[scorecard]]`.
-    pub(super) fn scorecard(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn scorecard(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut card = Scorecard::default();
         fill(&[SCORECARD], self, &mut part, &mut card)?;
         let name = part.required("name")?;
-        checked(&name)?;
+        validate_name(&name)?;
         let replaced = self
             .read
             .site
@@ -346,19 +348,20 @@ impl Reading<'_> {
         replaced.map_or(Ok(()), |_| Err(duplicate("scorecard", &name)))
     }
 
-    fn criteria(&mut self, card: &mut Part<'_, '_>) -> Result<Vec<Criterion>, Fault> {
+    fn criteria(&mut self, card: &mut Part<'_, '_>) -> Result<Vec<Criterion>, OperatorError> {
         let mut criteria: Vec<Criterion> = Vec::new();
         for mut part in card.sections("criteria")? {
             if criteria.len() == SCORECARD_CRITERIA {
                 let next = format!("use at most {SCORECARD_CRITERIA}");
                 return Err(
-                    Fault::new(code::SITE_VALUE, "too many criteria", next).at(part.place())
+                    OperatorError::new(code::SITE_VALUE, "too many criteria", next)
+                        .at(part.location()),
                 );
             }
             let mut criterion = Criterion::default();
             fill(&[CRITERION], self, &mut part, &mut criterion)?;
             let name = part.required("name")?;
-            checked(&name)?;
+            validate_name(&name)?;
             if criteria.iter().any(|other| other.name == name.value) {
                 return Err(duplicate("criterion", &name));
             }
@@ -367,46 +370,46 @@ impl Reading<'_> {
         }
         if criteria.iter().all(|one| one.weight == 0) {
             let next = "add a criterion with a `weight` above 0";
-            return Err(Fault::new(
+            return Err(OperatorError::new(
                 code::SITE_VALUE,
                 "the scorecard has no weighted criteria",
                 next,
             )
-            .at(card.place()));
+            .at(card.location()));
         }
         Ok(criteria)
     }
 
     /// The name of an existing scorecard.
-    pub(super) fn scorecard_named(&self, text: &At<String>) -> Result<String, Fault> {
+    pub(super) fn scorecard_named(&self, text: &Located<String>) -> Result<String, OperatorError> {
         let names = self.read.site.quality.scorecards.keys().map(String::as_str);
-        referred("scorecard", &text.value, &text.place, names)?;
+        check_reference("scorecard", &text.value, &text.place, names)?;
         Ok(text.value.clone())
     }
 
     /// Reads `[[sampling]]`.
-    pub(super) fn sampling(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn sampling(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut rule = SamplingRule::default();
         fill(&[SAMPLING], self, &mut part, &mut rule)?;
         let name = part.required("name")?;
-        checked(&name)?;
+        validate_name(&name)?;
         let site = &mut self.read.site;
         if let Some(card) = site.quality.scorecards.get(&rule.scorecard)
             && let Some(queue) = rule
                 .queues
                 .iter()
-                .find(|queue| !card.serves(site.client_of_queue(queue)))
+                .find(|queue| !card.applies_to(site.client_of_queue(queue)))
         {
             let what = format!(
                 "queue {queue} does not belong to the client of scorecard {}",
                 rule.scorecard
             );
-            return Err(Fault::new(
+            return Err(OperatorError::new(
                 code::SITE_VALUE,
                 what,
                 "remove the queue, or use a shared scorecard",
             )
-            .at(part.place()));
+            .at(part.location()));
         }
         let replaced = site.quality.sampling.insert(name.value.clone(), rule);
         replaced.map_or(Ok(()), |_| Err(duplicate("sampling rule", &name)))

@@ -10,7 +10,7 @@ const RANGES_NAMED: usize = 8;
 ///
 /// # Errors
 /// The mistake, as a text.
-pub fn names(range: &str) -> Result<Vec<String>, String> {
+pub fn expand(range: &str) -> Result<Vec<String>, String> {
     // Other signs for "to" would make one name of the whole text.
     if let Some(sign) = ["..", "…", "–", "—"]
         .iter()
@@ -48,7 +48,7 @@ pub fn names(range: &str) -> Result<Vec<String>, String> {
 }
 
 /// The same names as ranges, where they count up.
-pub fn folded<'n>(names: impl Iterator<Item = &'n str>) -> Vec<String> {
+pub fn collapse<'n>(names: impl Iterator<Item = &'n str>) -> Vec<String> {
     let mut runs: Vec<(&str, &str)> = Vec::new();
     for name in names {
         match runs.last_mut() {
@@ -67,8 +67,8 @@ pub fn folded<'n>(names: impl Iterator<Item = &'n str>) -> Vec<String> {
 }
 
 /// The first of these names, for a message that says what there is; `None` if there are none.
-pub fn some<'n>(names: impl Iterator<Item = &'n str>) -> Option<String> {
-    let mut ranges = folded(names);
+pub fn summarize<'n>(names: impl Iterator<Item = &'n str>) -> Option<String> {
+    let mut ranges = collapse(names);
     if ranges.len() > RANGES_NAMED {
         ranges.truncate(RANGES_NAMED);
         ranges.push("…".to_owned());
@@ -101,29 +101,29 @@ mod tests {
     #[test]
     fn ranges_count_up_with_their_prefix_and_width() {
         assert_eq!(
-            names("1001-1003"),
+            expand("1001-1003"),
             Ok(["1001", "1002", "1003"].map(String::from).to_vec())
         );
-        assert_eq!(names("b098-b100").map(|all| all.len()), Ok(3));
+        assert_eq!(expand("b098-b100").map(|all| all.len()), Ok(3));
         assert_eq!(
-            names("b009-b010"),
+            expand("b009-b010"),
             Ok(["b009", "b010"].map(String::from).to_vec())
         );
-        assert_eq!(names("7"), Ok(vec![String::from("7")]));
+        assert_eq!(expand("7"), Ok(vec![String::from("7")]));
     }
 
     #[test]
     fn names_that_count_up_become_ranges() {
         let names = ["1001", "1002", "1003", "1005", "b08", "b09", "b10", "anna"];
-        let ranges = folded(names.into_iter());
+        let ranges = collapse(names.into_iter());
         assert_eq!(ranges, ["1001-1003", "1005", "b08-b10", "anna"]);
-        assert!(folded([].into_iter()).is_empty());
-        let told = some(names.into_iter());
+        assert!(collapse([].into_iter()).is_empty());
+        let told = summarize(names.into_iter());
         assert_eq!(told.as_deref(), Some("1001-1003, 1005, b08-b10, anna"));
         let many = ["a", "b", "c", "d", "e", "f", "g", "h", "i"];
-        let told = some(many.into_iter());
+        let told = summarize(many.into_iter());
         assert_eq!(told.as_deref(), Some("a, b, c, d, e, f, g, h, …"));
-        assert_eq!(some([].into_iter()), None);
+        assert_eq!(summarize([].into_iter()), None);
     }
 
     #[test]
@@ -140,7 +140,7 @@ mod tests {
             "1001..1020",
             "1001–1020",
         ] {
-            assert!(names(range).is_err(), "{range}");
+            assert!(expand(range).is_err(), "{range}");
         }
     }
 }

@@ -7,30 +7,31 @@ use std::rc::Rc;
 use strowger_core::ids::{BlobId, Extension, SpeechId, TenantId};
 use strowger_core::ivr::value::ValueKind;
 use strowger_core::pbx::dial_plan::emergency_service;
-use strowger_core::site::{Closed, ExtensionSpec, NumberSpec, Script, Site, Target};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::{At, Section};
-use strowger_speech::tts::of_site::Speaks;
+use strowger_core::site::{AfterHoursAction, ExtensionSpec, NumberSpec, Script, Site, Target};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::{Located, Section};
+use strowger_speech::tts::of_site::Synthesizer;
 use strowger_table::pbx::User;
 
-use super::centre::Named;
-use super::device::contact_of;
-use super::keys::{ExtensionKey, NumberKey, WholeKey, check, fill};
-use super::mistakes::{Mistakes, Noted};
+use super::centre::NameRefs;
+use super::device::expand_contact;
+use super::keys::{ExtensionKey, GlobalKey, NumberKey, check, fill};
+use super::mistakes::{ErrorCollector, SiteErrors};
 pub(super) use super::naming::{
-    check_name, checked, duplicate, named, names, numbered, parsed, referred, spoken, wrong,
+    check_name, check_reference, duplicate, expand_names, invalid_value, normalize_number,
+    parse_value, read_label, read_name, validate_name,
 };
-use super::whole::{LISTENING, digest, domain, service_addresses};
+use super::whole::{LISTENING, digest_algorithms, domain, service_addresses};
 use super::{
-    SiteRead, client, crm, emergency, hours, import, language, limit, mailbox, recording, say,
+    ParsedSite, client, crm, emergency, hours, import, language, limit, mailbox, recording, say,
     script, secure, slips, tables, users, words, workplace,
 };
 use crate::limits;
 
 pub(super) type Part<'d, 't> = Section<'d, 't>;
 
-pub(super) const CLUSTER: &[WholeKey] = &[
-    WholeKey::texts(
+pub(super) const CLUSTER: &[GlobalKey] = &[
+    GlobalKey::texts(
         "service_addresses",
         "[\"192.0.2.10\", \"192.0.2.20\"]",
         "floating IPs that phones and trunks connect to: unused addresses in your network, which \
@@ -41,8 +42,8 @@ pub(super) const CLUSTER: &[WholeKey] = &[
         },
     )
     .since(1)
-    .needed(),
-    WholeKey::word(
+    .required(),
+    GlobalKey::enumeration(
         "takeover",
         "\"address\"",
         "failover mode: `address` moves the service address to another node, `reinvite` redirects \
@@ -52,9 +53,9 @@ pub(super) const CLUSTER: &[WholeKey] = &[
     .since(1),
 ];
 
-pub(super) const TENANT: &[WholeKey] = &[
-    WholeKey::apart("name", "\"demo\"", "tenant (company) name").since(1).needed(),
-    WholeKey::text(
+pub(super) const TENANT: &[GlobalKey] = &[
+    GlobalKey::manual("name", "\"demo\"", "tenant (company) name").since(1).required(),
+    GlobalKey::text(
         "domain",
         "\"example.invalid\"",
         "SIP domain, which phones can use as their server",
@@ -63,20 +64,20 @@ pub(super) const TENANT: &[WholeKey] = &[
             Ok(())
         },
     ).since(1)
-    .needed()
-    .shown(|site| site.domain.clone()),
-    WholeKey::texts(
+    .required()
+    .display_with(|site| site.domain.clone()),
+    GlobalKey::texts(
         "digest",
         "[\"SHA-256\", \"MD5\"]",
         "digest authentication algorithms, in the order offered; many phones support only MD5 and \
          reject multiple challenges",
         |_, site, texts| {
-            site.digest = digest(&texts)?;
+            site.digest = digest_algorithms(&texts)?;
             Ok(())
         },
     ).since(1)
-    .shown(|site| words::list(site.digest.iter().map(|one| one.as_str()))),
-    WholeKey::text(
+    .display_with(|site| words::list(site.digest.iter().map(|one| one.as_str()))),
+    GlobalKey::text(
         "timezone",
         "\"Asia/Shanghai\"",
         "IANA time zone for business hours and reports",
@@ -85,8 +86,8 @@ pub(super) const TENANT: &[WholeKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|site| site.timezone.clone()),
-    WholeKey::number(
+    .display_with(|site| site.timezone.clone()),
+    GlobalKey::number(
         "records_days",
         "180",
         1..=limits::RECORDS_DAYS_MAX,
@@ -99,7 +100,7 @@ pub(super) const TENANT: &[WholeKey] = &[
     crm::INTERNATIONAL_PREFIX,
     emergency::EMERGENCY,
     emergency::HERE,
-    WholeKey::seconds(
+    GlobalKey::seconds(
         "max_call_s",
         "14400",
         0..=604_800,
@@ -107,7 +108,7 @@ pub(super) const TENANT: &[WholeKey] = &[
         |site| &mut site.max_call_ms,
     ).since(2),
     say::VOICE,
-    WholeKey::sound(
+    GlobalKey::audio(
         "music",
         "\"hold.wav\"",
         "music on hold for non-queue calls; defaults to that of the first queue, by name, that has music",
@@ -122,18 +123,18 @@ pub(super) const TENANT: &[WholeKey] = &[
 ];
 
 pub(super) const EXTENSION: &[ExtensionKey] = &[
-    ExtensionKey::apart(
+    ExtensionKey::manual(
         "range",
         "\"1001-1020\"",
         "extension number or range; passwords are generated",
     ).since(1),
-    ExtensionKey::apart(
+    ExtensionKey::manual(
         "file",
         "\"users.csv\"",
         "CSV file or workbook with `extension`, `password` and \
          [optional columns](../operators/extensions.md#columns). An empty password keeps the current one or generates one",
     ).since(1)
-    .instead_of("range"),
+    .alternative_to("range"),
     users::NAME,
     users::CALLER_ID,
 emergency::CALLER_ID,
@@ -149,7 +150,7 @@ super::paging::INTERCOM,
             Ok(())
         },
     ).since(1)
-    .shown(|extension| words::optional(extension.contact.as_ref())),
+    .display_with(|extension| words::optional(extension.contact.as_ref())),
     ExtensionKey::number(
         "qualify_s",
         "30",
@@ -157,7 +158,7 @@ super::paging::INTERCOM,
         "qualify (SIP OPTIONS) interval; 0 = off. By default, only signed-in agents' phones are qualified",
         |extension| &mut extension.qualify_s,
     ).since(1)
-    .shown(|extension| match extension.qualify_s {
+    .display_with(|extension| match extension.qualify_s {
         Some(seconds) => seconds.to_string(),
         None => "usual".to_owned(),
     }),
@@ -168,11 +169,11 @@ super::paging::INTERCOM,
         "maximum concurrent outbound calls, excluding emergency calls; static devices are unlimited by default",
         |extension| &mut extension.calls_out,
     ).since(1)
-    .shown(|extension| match extension.calls_out {
+    .display_with(|extension| match extension.calls_out {
         Some(calls) => calls.to_string(),
         None => "no limit".to_owned(),
     }),
-    ExtensionKey::own(
+    ExtensionKey::custom(
         "call_waiting",
         "true",
         "call waiting. When off, a second call gets busy or follows call forwarding on busy",
@@ -183,46 +184,46 @@ super::paging::INTERCOM,
             Ok(())
         },
     ).since(1)
-    .shown(|extension| (!extension.one_call).to_string()),
+    .display_with(|extension| (!extension.one_call).to_string()),
     ExtensionKey::text(
         "pickup",
         "\"office\"",
         "pickup group: only its members can pick up each other's calls, with `*8`. Without a \
          group, any extension can, with `*8` and the extension number",
         |_, extension, text| {
-            checked(&text)?;
+            validate_name(&text)?;
             extension.pickup = Some(text.value);
             Ok(())
         },
     ).since(1)
-    .shown(|extension| words::optional(extension.pickup.as_ref())),
+    .display_with(|extension| words::optional(extension.pickup.as_ref())),
     secure::EXTENSION,
 ];
 
 pub(super) const NUMBER: &[NumberKey] = &[
-    NumberKey::apart(
+    NumberKey::manual(
         "number",
         "\"4008\"",
         "internal number, or DID as sent by the carrier",
     )
     .since(1),
-    NumberKey::apart(
+    NumberKey::manual(
         "range",
         "\"4100-4199\"",
         "range of numbers with the same target, in which `{id}` expands to the number. Numbers \
          defined in other sections are skipped",
     )
     .since(1)
-    .instead_of("number"),
-    NumberKey::apart(
+    .alternative_to("number"),
+    NumberKey::manual(
         "target",
         "\"queue:main\"",
         "destination: `queue:NAME`, `extension:NUMBER`, `ring_group:NAME`, `menu:NAME`, \
          `flow:NAME`, `mailbox:NAME`, `fax:NAME`, or `outside:NUMBER` via an outbound route",
     )
     .since(1)
-    .needed()
-    .shown(|number| number.target.to_string()),
+    .required()
+    .display_with(|number| number.target.to_string()),
     NumberKey::flag(
         "public",
         "true",
@@ -237,30 +238,30 @@ pub(super) const NUMBER: &[NumberKey] = &[
         |reading, number, text| {
             if !matches!(number.target, Target::Queue(_)) {
                 let next = "remove it, or route the number to a queue";
-                return Err(wrong(
+                return Err(invalid_value(
                     &text,
                     "allowed: a greeting requires a queue target",
                     next,
                 ));
             }
-            number.greeting = Some(reading.sound(&text)?);
+            number.greeting = Some(reading.audio(&text)?);
             Ok(())
         },
     )
     .since(1)
-    .shown(|number| words::sound(number.greeting.as_ref())),
+    .display_with(|number| words::audio_hash(number.greeting.as_ref())),
     NumberKey::text(
         "hours",
         "\"office\"",
         "business hours (`[[hours]]`); `closed` applies outside them",
         |reading, number, text| {
-            let told = Closed::Told(Default::default());
+            let told = AfterHoursAction::Told(Default::default());
             number.hours = Some((reading.hours_named(&text)?, told));
             Ok(())
         },
     )
     .since(1)
-    .shown(|number| words::optional(number.hours.as_ref().map(|(hours, _)| hours))),
+    .display_with(|number| words::optional(number.hours.as_ref().map(|(hours, _)| hours))),
     hours::LANGUAGE,
     hours::CLOSED,
     recording::NUMBER,
@@ -269,53 +270,53 @@ pub(super) const NUMBER: &[NumberKey] = &[
 ];
 
 /// A site being read.
-pub(super) struct Reading<'a> {
+pub(super) struct SiteReader<'a> {
     pub(super) attachments: &'a BTreeMap<String, Vec<u8>>,
     /// Folders of words, by language.
-    pub(super) languages: BTreeMap<String, Rc<language::Words>>,
+    pub(super) languages: BTreeMap<String, Rc<language::PromptSetSource>>,
     /// The kinds of values for which the words of a language are ready.
     pub(super) worded: Vec<(String, ValueKind)>,
     /// Speaks the texts.
-    pub(super) speaks: &'a dyn Speaks,
+    pub(super) speaks: &'a dyn Synthesizer,
     /// The voice that the site names.
     pub(super) voice: Option<String>,
     /// The sounds of texts spoken so far.
     pub(super) spoken: BTreeMap<SpeechId, BlobId>,
     /// Sounds already read, with their lengths in ms, by path.
     pub(super) sounds: BTreeMap<String, (BlobId, u64)>,
-    pub(super) read: SiteRead,
-    pub(super) noted: Noted,
+    pub(super) read: ParsedSite,
+    pub(super) noted: ErrorCollector,
     /// Names that can be checked only after everything was read.
-    pub(super) named: Named,
+    pub(super) named: NameRefs,
     /// Queues that the ways out of other queues lead to.
-    pub(super) ways: Vec<At<String>>,
+    pub(super) ways: Vec<Located<String>>,
     /// Names of ring groups, which other sections may refer to before these are read.
-    pub(super) groups: Vec<At<String>>,
+    pub(super) groups: Vec<Located<String>>,
     /// The same for menus and flows.
-    pub(super) scripts: Vec<At<Script>>,
+    pub(super) scripts: Vec<Located<Script>>,
     /// The same for mailboxes.
     pub(super) mailboxes: Vec<String>,
     /// The same for fax lines.
-    pub(super) faxes: Vec<At<String>>,
+    pub(super) faxes: Vec<Located<String>>,
     /// Numbers that extensions show outside.
-    pub(super) shown: Vec<At<String>>,
+    pub(super) shown: Vec<Located<String>>,
     /// Screen pop URLs, whose placeholders may name variables of flows.
-    pub(super) pop_urls: Vec<At<String>>,
+    pub(super) pop_urls: Vec<Located<String>>,
     /// Outcomes for which client companies pay.
-    pub(super) priced: Vec<At<String>>,
+    pub(super) priced: Vec<Located<String>>,
     /// Scripts with the client that each names.
-    pub(super) script_owners: Vec<(String, At<String>)>,
+    pub(super) script_owners: Vec<(String, Located<String>)>,
 }
 
 /// Reads a whole site, to its end even if there are mistakes. A misspelt section is reported alone,
 /// rather than with the names that are undefined because of it.
-pub(super) fn site(
+pub(super) fn read_site(
     mut root: Part<'_, '_>,
     attachments: &BTreeMap<String, Vec<u8>>,
-    imported: &import::Imported,
-    speaks: &dyn Speaks,
-) -> Result<SiteRead, Mistakes> {
-    let place = root.place();
+    imported: &import::ImportedExtensions,
+    speaks: &dyn Synthesizer,
+) -> Result<ParsedSite, SiteErrors> {
+    let place = root.location();
     let cluster = root.section("cluster")?;
     let tenant = root.section("tenant")?;
     let mut parts = |key| several(&mut root, key);
@@ -351,15 +352,15 @@ pub(super) fn site(
     let (public, web) = (root.section("public")?, root.section("web")?);
     root.finish()?;
 
-    let mut reading = Reading {
+    let mut reading = SiteReader {
         attachments,
-        languages: language::of_program(),
+        languages: language::built_in_prompt_sets(),
         worded: Vec::new(),
         speaks,
         voice: None,
         spoken: BTreeMap::new(),
         sounds: BTreeMap::new(),
-        read: SiteRead {
+        read: ParsedSite {
             ineffective: Vec::new(),
             newest_key: None,
             site: Site::default(),
@@ -371,11 +372,11 @@ pub(super) fn site(
             generated: BTreeSet::new(),
             blobs: BTreeMap::new(),
         },
-        noted: Noted::default(),
-        named: Named::default(),
+        noted: ErrorCollector::default(),
+        named: NameRefs::default(),
         ways: Vec::new(),
         groups: ring_groups.iter().filter_map(name_of).collect(),
-        scripts: script::all_named(&menus, &flows),
+        scripts: script::declared_scripts(&menus, &flows),
         mailboxes: mailboxes.iter().flat_map(mailbox::names_of).collect(),
         faxes: faxes.iter().filter_map(name_of).collect(),
         shown: Vec::new(),
@@ -384,132 +385,142 @@ pub(super) fn site(
         script_owners: Vec::new(),
     };
     let read = reading.whole(cluster, tenant, &place);
-    reading.noted.section("tenant", None, read);
-    reading.each("public", public.into_iter().collect(), Reading::public);
-    reading.each("language", languages, Reading::language);
-    reading.each("web", web.into_iter().collect(), Reading::web);
-    reading.each("turn", turn, Reading::turn);
-    reading.each("tier", tiers, Reading::tier);
+    reading.noted.add_section_result("tenant", None, read);
+    reading.read_sections("public", public.into_iter().collect(), SiteReader::public);
+    reading.read_sections("language", languages, SiteReader::language);
+    reading.read_sections("web", web.into_iter().collect(), SiteReader::web);
+    reading.read_sections("turn", turn, SiteReader::turn);
+    reading.read_sections("tier", tiers, SiteReader::tier);
     reading.hours(hours, holidays);
     reading.fields_and_kinds(fields, kinds, cases);
-    reading.each("script", guides, Reading::guide);
-    reading.each("client", clients, Reading::client);
-    reading.each("rate", rates, Reading::rate);
-    reading.each("extension", extensions, Reading::extension);
+    reading.read_sections("script", guides, SiteReader::agent_script);
+    reading.read_sections("client", clients, SiteReader::client);
+    reading.read_sections("rate", rates, SiteReader::rate);
+    reading.read_sections("extension", extensions, SiteReader::extension);
     let carried = reading.carry_over(imported);
-    reading.noted.section("extension", None, carried);
-    reading.each("skill", skills, Reading::skill);
-    reading.each("team", teams, Reading::team);
-    reading.each("pause", pauses, Reading::pause);
-    reading.each("trunk", trunks, Reading::trunk);
-    reading.each("route", routes, Reading::route);
+    reading.noted.add_section_result("extension", None, carried);
+    reading.read_sections("skill", skills, SiteReader::skill);
+    reading.read_sections("team", teams, SiteReader::team);
+    reading.read_sections("pause", pauses, SiteReader::pause);
+    reading.read_sections("trunk", trunks, SiteReader::trunk);
+    reading.read_sections("route", routes, SiteReader::route);
     // Longest prefix first, as the look-up wants it; equal lengths in text order.
     reading.read.site.routes.sort_by(|a, b| {
         let longer = b.prefix.len().cmp(&a.prefix.len());
         longer.then_with(|| a.prefix.cmp(&b.prefix))
     });
     // Emergency numbers may be dialled behind the prefix of a route, and no place may have them.
-    reading.each("park", parks, Reading::park);
-    reading.each("room", rooms, Reading::room);
-    reading.each("outcome", outcomes, Reading::outcome);
-    reading.each("faq", faq, Reading::faq);
-    reading.each("city", cities, Reading::city);
-    reading.each("queue", queues, Reading::queue);
-    reading.each("mailbox", mailboxes, Reading::mailbox);
-    reading.each("ring_group", ring_groups, Reading::ring_group);
-    reading.each("fax", faxes, Reading::fax);
-    reading.each("look_up", look_ups, Reading::look_up);
-    reading.each("bot", bots, Reading::bot);
-    reading.each("stream", streams, Reading::stream);
-    reading.each("copy", copies, Reading::copy);
-    reading.each("crm", crms, Reading::crm);
-    reading.each("sms", sms, Reading::sms);
-    reading.each("menu", menus, Reading::menu);
-    reading.each("flow", flows, Reading::flow);
-    reading.each("target", targets, Reading::kpi_target);
-    reading.each("canary", canaries, Reading::canary);
+    reading.read_sections("park", parks, SiteReader::park);
+    reading.read_sections("room", rooms, SiteReader::room);
+    reading.read_sections("outcome", outcomes, SiteReader::outcome);
+    reading.read_sections("faq", faq, SiteReader::faq);
+    reading.read_sections("city", cities, SiteReader::city);
+    reading.read_sections("queue", queues, SiteReader::queue);
+    reading.read_sections("mailbox", mailboxes, SiteReader::mailbox);
+    reading.read_sections("ring_group", ring_groups, SiteReader::ring_group);
+    reading.read_sections("fax", faxes, SiteReader::fax);
+    reading.read_sections("look_up", look_ups, SiteReader::lookup);
+    reading.read_sections("bot", bots, SiteReader::bot);
+    reading.read_sections("stream", streams, SiteReader::stream);
+    reading.read_sections("copy", copies, SiteReader::crm_sync);
+    reading.read_sections("crm", crms, SiteReader::crm);
+    reading.read_sections("sms", sms, SiteReader::sms);
+    reading.read_sections("menu", menus, SiteReader::menu);
+    reading.read_sections("flow", flows, SiteReader::flow);
+    reading.read_sections("target", targets, SiteReader::kpi_target);
+    reading.read_sections("canary", canaries, SiteReader::canary);
     // A range takes what the other sections leave.
     let (ranges, numbers) = numbers
         .into_iter()
-        .partition(|part| part.written("range").is_some());
-    reading.each("number", numbers, Reading::number);
-    reading.each("number", ranges, Reading::number);
-    reading.each("agent", agents, Reading::agent);
-    reading.each("scorecard", scorecards, Reading::scorecard);
-    reading.each("sampling", sampling, Reading::sampling);
-    reading.each("email", emails, Reading::email_account);
-    reading.each("connector", connectors, Reading::connector_account);
-    reading.each("report", reports, Reading::report);
-    reading.each("webhook", webhooks, Reading::webhook);
-    reading.each("transcription", transcription, Reading::transcription);
-    reading.each("keyword", keywords, Reading::keyword_rule);
-    reading.each("training", training, Reading::training_scenario);
-    reading.each("credential", credentials, Reading::credential);
+        .partition(|part| part.key_location("range").is_some());
+    reading.read_sections("number", numbers, SiteReader::number);
+    reading.read_sections("number", ranges, SiteReader::number);
+    reading.read_sections("agent", agents, SiteReader::agent);
+    reading.read_sections("scorecard", scorecards, SiteReader::scorecard);
+    reading.read_sections("sampling", sampling, SiteReader::sampling);
+    reading.read_sections("email", emails, SiteReader::email_account);
+    reading.read_sections("connector", connectors, SiteReader::connector_account);
+    reading.read_sections("report", reports, SiteReader::report);
+    reading.read_sections("webhook", webhooks, SiteReader::webhook);
+    reading.read_sections("transcription", transcription, SiteReader::transcription);
+    reading.read_sections("keyword", keywords, SiteReader::keyword_rule);
+    reading.read_sections("training", training, SiteReader::training_scenario);
+    reading.read_sections("credential", credentials, SiteReader::credential);
     // Their formulas may name everything that the sections before have.
-    reading.each("value", values, Reading::customer_value);
-    reading.each("segment", segments, Reading::customer_segment);
-    reading.each("campaign", campaigns, Reading::campaign);
-    let names = [reading.named_by_queues(), reading.ways_lead_somewhere()];
+    reading.read_sections("value", values, SiteReader::customer_value);
+    reading.read_sections("segment", segments, SiteReader::customer_segment);
+    reading.read_sections("campaign", campaigns, SiteReader::campaign);
+    let names = [
+        reading.check_queue_references(),
+        reading.check_exit_targets(),
+    ];
     let more = [
-        reading.refuse_endless_groups(),
-        reading.shown_are_own(),
+        reading.check_group_cycles(),
+        reading.check_caller_ids(),
         reading.check_email_logins(),
-        reading.owners_are_there(),
-        reading.campaigns_are_there(),
+        reading.check_case_owners(),
+        reading.check_case_campaigns(),
     ];
     let names = names.into_iter().chain(more).chain([
         reading.check_scripts(),
         reading
-            .priced_outcomes()
-            .and_then(|()| reading.client_content()),
+            .check_priced_outcomes()
+            .and_then(|()| reading.resolve_client_content()),
     ]);
     let unknown = names.filter_map(Result::err);
     unknown.for_each(|fault| reading.noted.add(fault));
     let provisioning = provisioning.into_iter().collect();
-    reading.each("codes", codes.into_iter().collect(), Reading::codes);
-    reading.each("page", pages, Reading::paging_group);
-    reading.each("secret", secrets, Reading::secret);
-    reading.each("chat", chats, Reading::chat);
-    reading.each("privacy", privacy.into_iter().collect(), Reading::privacy);
-    reading.each("provisioning", provisioning, Reading::provisioning);
-    reading.each("phone_model", phone_models, Reading::phone_model);
+    reading.read_sections("codes", codes.into_iter().collect(), SiteReader::codes);
+    reading.read_sections("page", pages, SiteReader::paging_group);
+    reading.read_sections("secret", secrets, SiteReader::secret);
+    reading.read_sections("chat", chats, SiteReader::chat);
+    reading.read_sections(
+        "privacy",
+        privacy.into_iter().collect(),
+        SiteReader::privacy,
+    );
+    reading.read_sections("provisioning", provisioning, SiteReader::provisioning);
+    reading.read_sections("phone_model", phone_models, SiteReader::phone_model);
     reading.flow_tests(flow_tests);
     let (read, noted) = reading.finished();
-    noted.all().map_or(Ok(read), Err)
+    noted.finish().map_or(Ok(read), Err)
 }
 
 /// The `name` in a section, and where the section begins.
-pub(super) fn name_of(part: &Part<'_, '_>) -> Option<At<String>> {
-    Some(At {
+pub(super) fn name_of(part: &Part<'_, '_>) -> Option<Located<String>> {
+    Some(Located {
         value: part.peek("name")?.to_owned(),
-        place: part.place(),
+        place: part.location(),
     })
 }
 
 /// The entries of a list of sections.
-fn several<'d, 't>(root: &mut Part<'d, 't>, key: &'static str) -> Result<Vec<Part<'d, 't>>, Fault> {
-    let place = root.place();
+fn several<'d, 't>(
+    root: &mut Part<'d, 't>,
+    key: &'static str,
+) -> Result<Vec<Part<'d, 't>>, OperatorError> {
+    let place = root.location();
     let parts = root.sections(key)?;
     if parts.len() > limits::ENTRIES_MAX {
         let what = format!("too many [[{key}]] sections ({})", parts.len());
         let next = format!("use at most {}", limits::ENTRIES_MAX);
-        return Err(Fault::new(code::SITE_VALUE, what, next).at(place));
+        return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place));
     }
     Ok(parts)
 }
 
-impl<'a> Reading<'a> {
+impl<'a> SiteReader<'a> {
     /// Reads all sections of one kind. A mistake in one does not keep the others from being read.
-    pub(super) fn each<'d, 't>(
+    pub(super) fn read_sections<'d, 't>(
         &mut self,
         kind: &'static str,
         parts: Vec<Part<'d, 't>>,
-        read: fn(&mut Self, Part<'d, 't>) -> Result<(), Fault>,
+        read: fn(&mut Self, Part<'d, 't>) -> Result<(), OperatorError>,
     ) {
         for part in parts {
             let name = part.peek("name");
             let read = read(self, part);
-            self.noted.section(kind, name, read);
+            self.noted.add_section_result(kind, name, read);
         }
     }
 
@@ -519,12 +530,12 @@ impl<'a> Reading<'a> {
         cluster: Option<Part<'_, '_>>,
         tenant: Option<Part<'_, '_>>,
         place: &str,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         let mut site = Site::default();
         let missing = |place: String| {
             let what = "`service_addresses` is missing";
             let next = "add [cluster] with service_addresses = [\"192.0.2.10\"]";
-            Fault::new(code::SITE_VALUE, what, next).at(place)
+            OperatorError::new(code::SITE_VALUE, what, next).at(place)
         };
         // The tenant is read all the same, so that the mistakes of both are told.
         let read = match cluster {
@@ -533,30 +544,30 @@ impl<'a> Reading<'a> {
                 let read = fill(&[CLUSTER], self, &mut cluster, &mut site);
                 let is_empty = site.service_addresses.is_empty();
                 read.and(if is_empty {
-                    Err(missing(cluster.place()))
+                    Err(missing(cluster.location()))
                 } else {
                     Ok(())
                 })
             }
         };
-        self.noted.section("cluster", None, read);
+        self.noted.add_section_result("cluster", None, read);
         let mut tenant = tenant.ok_or_else(|| {
             let next = "add [tenant] with name and domain";
-            Fault::new(code::SITE_VALUE, "[tenant] is missing", next).at(place.to_owned())
+            OperatorError::new(code::SITE_VALUE, "[tenant] is missing", next).at(place.to_owned())
         })?;
         let read = fill(tables::TENANT, self, &mut tenant, &mut site);
         // Trunks ask for it. They must not complain because of another mistake here.
         self.read.site.numbering = site.numbering.clone();
         read?;
-        site.tenant = TenantId::from(named(&mut tenant, "name")?.value);
+        site.tenant = TenantId::from(read_name(&mut tenant, "name")?.value);
         self.read.site = site;
         Ok(())
     }
 
     /// The site with what follows from all its sections.
-    fn finished(self) -> (SiteRead, Noted) {
+    fn finished(self) -> (ParsedSite, ErrorCollector) {
         let mut read = self.read;
-        workplace::set_questions_apart(&mut read);
+        workplace::extract_faqs(&mut read);
         let size = |bytes: &Vec<u8>| u64::try_from(bytes.len()).unwrap_or(u64::MAX);
         let site = &mut read.site;
         site.blobs = read
@@ -571,46 +582,47 @@ impl<'a> Reading<'a> {
         site.files = files.map(|(path, (id, _))| (path, id)).collect();
         let of_a_queue = || site.queues.values().find_map(|queue| queue.music);
         site.music = site.music.or_else(of_a_queue);
-        limit::complete(site);
+        limit::apply_defaults(site);
         (read, self.noted)
     }
 
-    fn extension(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    fn extension(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = ExtensionSpec::default();
         fill(tables::EXTENSION, self, &mut part, &mut spec)?;
-        let mut named: Vec<(At<String>, Option<User>)> = Vec::new();
+        let mut named: Vec<(Located<String>, Option<User>)> = Vec::new();
         if let Some(range) = part.text("range")? {
             let place = || range.place.clone();
             let name = |value| {
                 (
-                    At {
+                    Located {
                         value,
                         place: place(),
                     },
                     None,
                 )
             };
-            named.extend(names(&range)?.into_iter().map(name));
+            named.extend(expand_names(&range)?.into_iter().map(name));
         } else if let Some(file) = part.text("file")? {
             let users = self.users(&file)?;
             named.extend(users.into_iter().map(|user| {
-                let name = At {
+                let name = Located {
                     value: user.extension.clone(),
                     place: format!("{}:{}", file.value, user.line),
                 };
                 (name, Some(user))
             }));
         }
-        let place = part.written("contact");
+        let place = part.key_location("contact");
         for (name, user) in named {
             let contact = spec.contact.as_ref();
-            let contact = contact.map(|contact| contact_of(contact, &name.value, place.as_ref()));
+            let contact =
+                contact.map(|contact| expand_contact(contact, &name.value, place.as_ref()));
             let mut own = ExtensionSpec {
                 contact: contact.transpose()?,
                 ..spec.clone()
             };
             if let Some(user) = &user {
-                self.user(user, &name.place, &mut own)?;
+                self.apply_user_row(user, &name.place, &mut own)?;
             }
             let extension = self.add_extension(&name, own)?;
             if let Some(password) = user.and_then(|user| user.password) {
@@ -624,10 +636,10 @@ impl<'a> Reading<'a> {
 
     fn add_extension(
         &mut self,
-        name: &At<String>,
+        name: &Located<String>,
         spec: ExtensionSpec,
-    ) -> Result<Extension, Fault> {
-        slips::refuse(name)?;
+    ) -> Result<Extension, OperatorError> {
+        slips::check_typo(name)?;
         if let Err(why) = check_name(&name.value) {
             // A bad name in a CSV line is an error of the CSV.
             let in_table = !name.place.is_empty() && name.place.contains(".csv:");
@@ -637,13 +649,13 @@ impl<'a> Reading<'a> {
                 code::SITE_VALUE
             };
             let next = "use letters, digits and . - _ + * #";
-            return Err(Fault::new(code, why, next).at(name.place.clone()));
+            return Err(OperatorError::new(code, why, next).at(name.place.clone()));
         }
         let extension = Extension::from(name.value.as_str());
         let extensions = &mut self.read.site.extensions;
         if extensions.len() >= limits::EXTENSIONS_MAX {
             let next = format!("use at most {}", limits::EXTENSIONS_MAX);
-            let fault = Fault::new(code::SITE_VALUE, "too many extensions", next);
+            let fault = OperatorError::new(code::SITE_VALUE, "too many extensions", next);
             return Err(fault.at(name.place.clone()));
         }
         if extensions.insert(extension.clone(), spec).is_some() {
@@ -652,13 +664,13 @@ impl<'a> Reading<'a> {
         Ok(extension)
     }
 
-    fn number(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    fn number(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[NUMBER], self, &mut part)?;
         let target = part.required("target")?;
         let range = part.text("range")?;
         let mut numbers = match &range {
-            Some(range) => names(range)?,
-            None => vec![numbered(part.required("number")?)?.value],
+            Some(range) => expand_names(range)?,
+            None => vec![normalize_number(part.required("number")?)?.value],
         };
         let site = &self.read.site;
         let is_extension = |number: &str| site.extensions.contains_key(&Extension::from(number));
@@ -671,7 +683,7 @@ impl<'a> Reading<'a> {
             });
         }
         let targets = numbers.iter().map(|number| {
-            self.target(&At {
+            self.target(&Located {
                 value: target.value.replace("{id}", number),
                 place: target.place.clone(),
             })
@@ -688,20 +700,22 @@ impl<'a> Reading<'a> {
         };
         fill(&[NUMBER], self, &mut part, &mut spec)?;
         let cost = part.text("cost_per_minute")?;
-        let cost = cost.as_ref().map(limit::money).transpose()?;
+        let cost = cost.as_ref().map(limit::parse_money).transpose()?;
         let client = part.text("client")?;
-        let place = part.written("number").unwrap_or_else(|| part.place());
+        let place = part
+            .key_location("number")
+            .unwrap_or_else(|| part.location());
         for (number, target) in numbers.into_iter().zip(targets) {
             let mut own = NumberSpec {
                 target,
                 ..spec.clone()
             };
-            self.client_of_number(client.as_ref(), &number, &mut own)?;
+            self.assign_number_client(client.as_ref(), &number, &mut own)?;
             let inbound = &mut self.read.site.tariff.inbound;
             inbound.extend(cost.map(|cost| (number.clone(), cost)));
             let place = place.clone();
             self.add_number(
-                &At {
+                &Located {
                     value: number,
                     place,
                 },
@@ -713,21 +727,21 @@ impl<'a> Reading<'a> {
 
     pub(super) fn add_number(
         &mut self,
-        number: &At<String>,
+        number: &Located<String>,
         spec: NumberSpec,
-    ) -> Result<(), Fault> {
-        checked(number)?;
-        slips::refuse(number)?;
+    ) -> Result<(), OperatorError> {
+        validate_name(number)?;
+        slips::check_typo(number)?;
         if let Some(fault) = import::check_number(number, &self.read.site.imported) {
             return Err(fault);
         }
         let site = &mut self.read.site;
         if !site.emergency_here.contains(&number.value) {
-            emergency::refuse(site, number)?;
+            emergency::check_conflict(site, number)?;
         }
         if site.numbers.len() >= limits::EXTENSIONS_MAX {
             let next = format!("use at most {}", limits::EXTENSIONS_MAX);
-            let fault = Fault::new(code::SITE_VALUE, "too many numbers", next);
+            let fault = OperatorError::new(code::SITE_VALUE, "too many numbers", next);
             return Err(fault.at(number.place.clone()));
         }
         let extension = Extension::from(&*number.value);
@@ -744,9 +758,9 @@ impl<'a> Reading<'a> {
         known.map_or(Ok(()), |_| Err(duplicate("number", number)))
     }
 
-    pub(super) fn attachment(&self, path: &At<String>) -> Result<&'a [u8], Fault> {
+    pub(super) fn attachment(&self, path: &Located<String>) -> Result<&'a [u8], OperatorError> {
         let fault = |what: String, next: &str| {
-            Fault::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
+            OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
         };
         let bytes = self.attachments.get(&path.value).ok_or_else(|| {
             let next = "create the file or correct the path, which is relative to the site file";

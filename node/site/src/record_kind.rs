@@ -1,7 +1,7 @@
 //! Kinds of records as the interface shows them.
 
 use strowger_api as api;
-use strowger_core::crm::{FieldForm, FieldSpec};
+use strowger_core::crm::{FieldSpec, FieldType};
 use strowger_core::site::Site;
 
 /// A kind of record with its fields.
@@ -16,10 +16,10 @@ pub fn kind(name: &str, title: &str, fields: &[FieldSpec]) -> api::Kind {
             key: field.key,
             ask: Some(field.ask.clone()).filter(|ask| !ask.is_empty()),
         };
-        if let FieldForm::Choice(words) = &field.form {
+        if let FieldType::Choice(words) = &field.form {
             shown.choices.clone_from(words);
         }
-        if let FieldForm::Link(kind) = &field.form {
+        if let FieldType::Link(kind) = &field.form {
             shown.link = Some(kind.to_string());
         }
         shown

@@ -1,18 +1,18 @@
 //! Keys of a site file for recordings of calls.
 
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::site::{QueueSpec, Site};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
-use super::keys::{AgentKey, NumberKey, QueueKey, WholeKey};
+use super::keys::{AgentKey, GlobalKey, NumberKey, QueueKey};
 use super::read::Part;
-use super::treatment::key_of;
+use super::treatment::parse_dtmf;
 use super::words;
 use crate::limits;
 
 const EXAMPLE: &str = "\"on-demand\"";
 
-pub(super) const NUMBER: NumberKey = NumberKey::word(
+pub(super) const NUMBER: NumberKey = NumberKey::enumeration(
     "record",
     EXAMPLE,
     "[recording policy](../supervisors/call-recording.md#recording-policy) for calls to the \
@@ -21,7 +21,7 @@ pub(super) const NUMBER: NumberKey = NumberKey::word(
 )
 .since(1);
 
-pub(super) const QUEUE: QueueKey = QueueKey::word(
+pub(super) const QUEUE: QueueKey = QueueKey::enumeration(
     "record",
     EXAMPLE,
     "recording policy; with `on-demand`, an internal party starts the recording",
@@ -29,7 +29,7 @@ pub(super) const QUEUE: QueueKey = QueueKey::word(
 )
 .since(1);
 
-pub(super) const AGENT: AgentKey = AgentKey::word(
+pub(super) const AGENT: AgentKey = AgentKey::enumeration(
     "record",
     EXAMPLE,
     "recording policy for the agent's calls, including non-queue calls",
@@ -37,7 +37,7 @@ pub(super) const AGENT: AgentKey = AgentKey::word(
 )
 .since(1);
 
-pub(super) const DAYS: WholeKey = WholeKey::number(
+pub(super) const DAYS: GlobalKey = GlobalKey::number(
     "recordings_days",
     "90",
     1..=limits::RECORDS_DAYS_MAX,
@@ -46,7 +46,7 @@ pub(super) const DAYS: WholeKey = WholeKey::number(
 )
 .since(1);
 
-pub(super) const NOTICE: WholeKey = WholeKey::sound(
+pub(super) const NOTICE: GlobalKey = GlobalKey::audio(
     "recording_notice",
     "\"recorded.wav\"",
     "announcement played to the parties before recording starts",
@@ -54,20 +54,24 @@ pub(super) const NOTICE: WholeKey = WholeKey::sound(
 )
 .since(1);
 
-pub(super) const REFUSE_KEY: WholeKey = WholeKey::text(
+pub(super) const REFUSE_KEY: GlobalKey = GlobalKey::text(
     "recording_refuse_key",
     "\"9\"",
     "DTMF digit with which an external caller opts out of recording; mention it in `recording_notice`",
     |_, site, text| {
-        site.recordings.refuse_key = Some(key_of(&text)?);
+        site.recordings.refuse_key = Some(parse_dtmf(&text)?);
         Ok(())
     },
 ).since(1)
-.needs("recording_notice")
-.shown(|site| words::optional(site.recordings.refuse_key.map(Key::as_char)));
+.requires("recording_notice")
+.display_with(|site| words::optional(site.recordings.refuse_key.map(DtmfDigit::as_char)));
 
 /// Checks that the key which refuses a recording means nothing else to callers of a queue.
-pub(super) fn check(site: &Site, queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), Fault> {
+pub(super) fn check(
+    site: &Site,
+    queue: &QueueSpec,
+    part: &Part<'_, '_>,
+) -> Result<(), OperatorError> {
     let treatment = &queue.treatment;
     let keys = [
         ("advert_key", treatment.advert.as_ref().map(|(key, _)| *key)),
@@ -85,8 +89,8 @@ pub(super) fn check(site: &Site, queue: &QueueSpec, part: &Part<'_, '_>) -> Resu
         return Ok(());
     };
     let what = format!("`{name}` conflicts with the tenant's `recording_refuse_key`");
-    let place = part.written(name).unwrap_or_else(|| part.place());
-    Err(Fault::new(code::SITE_VALUE, what, "use different digits").at(place))
+    let place = part.key_location(name).unwrap_or_else(|| part.location());
+    Err(OperatorError::new(code::SITE_VALUE, what, "use different digits").at(place))
 }
 
 #[cfg(test)]
@@ -110,7 +114,7 @@ mod tests {
         let site = with(&format!("{notice}{queue}")).expect("valid").site;
         let main = site.queues.values().next().expect("a queue");
         assert_eq!(main.record, Some(RecordRule::Always));
-        assert_eq!(site.recordings.refuse_key, Key::parse('9'));
+        assert_eq!(site.recordings.refuse_key, DtmfDigit::parse('9'));
         assert_eq!(site.recordings.days, 90);
         let mistakes = [
             ("recording_refuse_key = \"9\"\n".to_owned(), "requires"),

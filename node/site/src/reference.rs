@@ -4,14 +4,15 @@ use strowger_core::crm::{CaseSpec, FieldSpec, KindSpec};
 use strowger_core::pbx::business_hours::HoursSpec;
 use strowger_core::pbx::parking::ParkSpec;
 use strowger_core::site::{
-    AgentSpec, CampaignSpec, ClientSpec, Codes, CopySpec, CrmSpec, ExtensionSpec, FlowSpec,
-    GuideSpec, GuideStep, LookUpSpec, MailboxOwner, MailboxSpec, MenuSpec, NumberSpec, PauseSpec,
-    Privacy, Provisioning, Public, QueueSpec, RateSpec, RelaxStep, ReportSpec, RingGroupSpec,
-    RoomSpec, RouteSpec, SecretSpec, SegmentSpec, Site, Target, TrunkSpec, ValueSpec, WebhookSpec,
+    AgentScriptSpec, AgentScriptStep, AgentSpec, CampaignSpec, ClientSpec, CrmSpec, ExtensionSpec,
+    FeatureCodes, FlowSpec, LookupSpec, MailboxOwner, MailboxSpec, MenuSpec, NatSpec, NumberSpec,
+    PauseSpec, Privacy, Provisioning, QueueSpec, RateSpec, RelaxStep, ReportSpec, RingGroupSpec,
+    RoomSpec, RouteSpec, SecureDtmfSpec, SegmentSpec, Site, SyncSpec, Target, TrunkSpec, ValueSpec,
+    WebhookSpec,
 };
 
 use super::edit::schema::Section;
-use super::keys::{SiteKey, others};
+use super::keys::{SiteKey, alternatives};
 use super::{
     campaign, campaign_content, cases, centre, codes, copy, flow_test, hours, kinds, language,
     limit, look_up, mailbox, own_crm, parking, price, privacy, provisioning, public, read, report,
@@ -76,7 +77,7 @@ fn build() -> Reference {
         "A NAT router in front of all service addresses. Omit it if carriers reach them directly. \
          See [NAT](../operators/nat.md).",
         &[public::PUBLIC],
-        &Public::default(),
+        &NatSpec::default(),
     );
     section(
         into,
@@ -221,7 +222,7 @@ fn build() -> Reference {
          `set`, `look_up`, `bot` or `go`):\n",
     );
     let steps = &[script::STEP, script::record::KEYS];
-    table(into, steps, &script::Draft::default());
+    table(into, steps, &script::FlowStepDraft::default());
     let server = strowger_core::site::StreamSpec::default();
     section(
         into,
@@ -258,14 +259,14 @@ fn build() -> Reference {
         "[[look_up]]",
         "Lookups (data dips) for IVR flows. See [lookups](../integrators/lookups.md).",
         &[look_up::LOOK_UP],
-        &LookUpSpec::default(),
+        &LookupSpec::default(),
     );
     section(
         into,
         "[[copy]]",
         "Periodic customer imports. See [CRM sync](../integrators/crm-sync.md).",
         &[copy::COPY],
-        &CopySpec::default(),
+        &SyncSpec::default(),
     );
     section(
         into,
@@ -280,7 +281,7 @@ fn build() -> Reference {
         "[[mailbox]]",
         "Voicemail boxes. See [voicemail](../operators/voicemail.md).",
         &[mailbox::MAILBOX],
-        &MailboxSpec::of(MailboxOwner::Extension("1001".into())),
+        &MailboxSpec::for_owner(MailboxOwner::Extension("1001".into())),
     );
     workplace(into);
     section(
@@ -404,7 +405,7 @@ fn build() -> Reference {
         "[codes]",
         "Feature codes; an empty string disables a code. See [call features](../operators/call-features.md).",
         &[codes::CODES],
-        &Codes::default(),
+        &FeatureCodes::default(),
     );
     section(
         into,
@@ -539,12 +540,12 @@ fn workplace(into: &mut Reference) {
         "[[script]]",
         "Scripts that guide agents through a call. See [agent scripts](../supervisors/agent-scripts.md).",
         &[workplace::GUIDE],
-        &GuideSpec::default(),
+        &AgentScriptSpec::default(),
     );
     into.push_str(
         "\nEach entry in `steps` (its `choices` each have a `label` and the next step in `go`):\n",
     );
-    table(into, &[workplace::GUIDE_STEP], &GuideStep::default());
+    table(into, &[workplace::GUIDE_STEP], &AgentScriptStep::default());
     section(
         into,
         "[[scorecard]]",
@@ -574,7 +575,7 @@ fn workplace(into: &mut Reference) {
         "Sensitive input, such as a card number, that agents can request during a call. See \
          [secure DTMF capture](../supervisors/secure-dtmf.md).",
         &[secret::SECRET],
-        &SecretSpec::default(),
+        &SecureDtmfSpec::default(),
     );
     section(
         into,
@@ -605,7 +606,7 @@ fn section<S: Clone>(
     }
     text.push_str("```\n\n| Key | Type | Default | Description |\n|---|---|---|---|\n");
     for key in keys.iter().copied().flatten() {
-        let (form, without) = (key.form(usual), unless_written(keys, key, usual));
+        let (form, without) = (key.describe_type(usual), unless_written(keys, key, usual));
         row(text, key, &[&form, &without, key.meaning]);
     }
 }
@@ -615,7 +616,7 @@ fn table<S: Clone>(text: &mut Reference, keys: &[&[SiteKey<S>]], usual: &S) {
     text.push_str("\n| Key | Type | Default | Example | Description |\n|---|---|---|---|---|\n");
     for key in keys.iter().copied().flatten() {
         let example = format!("`{} = {}`", key.name, key.example);
-        let (form, without) = (key.form(usual), unless_written(keys, key, usual));
+        let (form, without) = (key.describe_type(usual), unless_written(keys, key, usual));
         row(text, key, &[&form, &without, &example, key.meaning]);
     }
 }
@@ -631,12 +632,12 @@ fn row<S>(text: &mut Reference, key: &SiteKey<S>, cells: &[&str]) {
 
 /// The value that holds without this key, which `usual` has, or the keys that must be there then.
 fn unless_written<S: Clone>(keys: &[&[SiteKey<S>]], key: &SiteKey<S>, usual: &S) -> String {
-    let others = others(keys, key.name);
+    let others = alternatives(keys, key.name);
     if !others.is_empty() {
         let others: Vec<String> = others.iter().map(|other| format!("`{other}`")).collect();
-        return format!("required unless {} is set", words::either(&others));
+        return format!("required unless {} is set", words::join_or(&others));
     }
-    match key.show(usual) {
+    match key.format_value(usual) {
         _ if key.needed => "required".to_owned(),
         Some(shown) if !shown.is_empty() => shown,
         _ => "none".to_owned(),

@@ -2,24 +2,24 @@
 
 use strowger_core::ids::ReportName;
 use strowger_core::site::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::mail_server;
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, Reading, checked, duplicate, named, wrong};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, validate_name};
 use super::words;
 use crate::limits;
 
 type ReportKey = SiteKey<ReportSpec>;
 
 pub(super) const REPORT: &[ReportKey] = &[
-    ReportKey::apart(
+    ReportKey::manual(
         "name",
         "\"daily\"",
         "report name, used as the file name prefix",
     ).since(1)
-    .needed(),
-    ReportKey::word(
+    .required(),
+    ReportKey::enumeration(
         "of",
         "\"queue\"",
         "report type: statistics by `queue`, `channel`, `agent`, `team`, `client` or `tenant`; CDRs \
@@ -27,19 +27,19 @@ pub(super) const REPORT: &[ReportKey] = &[
          (`statement`), as a printable page and an Excel workbook",
         |report| &mut report.of,
     ).since(1),
-    ReportKey::word(
+    ReportKey::enumeration(
         "by",
         "\"hour\"",
         "interval per row: `quarter` (15 minutes), `hour`, `day`, or `whole` for a single row",
         |report| &mut report.by,
     ).since(1),
-    ReportKey::word(
+    ReportKey::enumeration(
         "every",
         "\"day\"",
         "reporting period; the report runs after each `day`, `week` (Monday to Sunday) or `month`",
         |report| &mut report.every,
     ).since(1),
-    ReportKey::word(
+    ReportKey::enumeration(
         "format",
         "\"xlsx\"",
         "file format: `xlsx` (Excel), `csv`, or `html` for the [report with charts](../supervisors/reports.md)",
@@ -54,22 +54,22 @@ pub(super) const REPORT: &[ReportKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|report| words::optional(report.client.as_ref())),
+    .display_with(|report| words::optional(report.client.as_ref())),
     ReportKey::text(
         "folder",
         "\"acme\"",
         "output directory, under `reports` in the data directory of the node that runs the report",
         |_, report, text| {
-            checked(&text)?;
+            validate_name(&text)?;
             if text.value.starts_with('.') {
                 let next = "use a name such as \"acme\"";
-                return Err(wrong(&text, "a valid report directory name", next));
+                return Err(invalid_value(&text, "a valid report directory name", next));
             }
             report.folder = Some(text.value);
             Ok(())
         },
     ).since(1)
-    .shown(|report| words::optional(report.folder.as_ref())),
+    .display_with(|report| words::optional(report.folder.as_ref())),
     ReportKey::texts(
         "email",
         "[\"boss@example.com\"]",
@@ -79,11 +79,11 @@ pub(super) const REPORT: &[ReportKey] = &[
             for text in texts {
                 if !mail_server::is_address(&text.value) {
                     let next = "use a value such as \"boss@example.com\"";
-                    return Err(wrong(&text, "a valid e-mail address", next));
+                    return Err(invalid_value(&text, "a valid e-mail address", next));
                 }
                 if report.email.len() >= limits::REPORT_READERS_MAX {
                     let next = format!("use at most {}", limits::REPORT_READERS_MAX);
-                    let fault = Fault::new(code::SITE_VALUE, "too many recipients", next);
+                    let fault = OperatorError::new(code::SITE_VALUE, "too many recipients", next);
                     return Err(fault.at(text.place));
                 }
                 report.email.push(text.value);
@@ -91,8 +91,8 @@ pub(super) const REPORT: &[ReportKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|report| words::list(&report.email)),
-    ReportKey::word(
+    .display_with(|report| words::list(&report.email)),
+    ReportKey::enumeration(
         "shows",
         "\"full\"",
         "external numbers in CDRs (`calls`): `full`, `last 4` (last four digits) or `none`",
@@ -100,21 +100,21 @@ pub(super) const REPORT: &[ReportKey] = &[
     ).since(1),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[report]]`.
-    pub(super) fn report(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn report(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = ReportSpec::default();
         fill(&[REPORT], self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         if spec.folder.is_none() && spec.email.is_empty() {
             let what = format!("report {} has no destination", name.value);
             let next = "add folder = \"reports\" or email = [\"boss@example.com\"]";
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(name.place));
+            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(name.place));
         }
         if spec.client.is_some() && matches!(spec.of, ReportOf::Team | ReportOf::Tenant) {
             let what = "team and tenant statistics cannot be filtered by client";
             let next = "set of = \"client\", or remove `client`";
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(name.place));
+            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(name.place));
         }
         if spec.of == ReportOf::Statement {
             self.statement(&part, &mut spec)?;
@@ -124,29 +124,31 @@ impl Reading<'_> {
         let reports = &mut self.read.site.reports;
         if reports.len() >= limits::REPORTS_MAX {
             let next = format!("use at most {}", limits::REPORTS_MAX);
-            return Err(Fault::new(code::SITE_VALUE, "too many reports", next).at(name.place));
+            return Err(
+                OperatorError::new(code::SITE_VALUE, "too many reports", next).at(name.place),
+            );
         }
         let known = reports.insert(ReportName::from(name.value.as_str()), spec);
         known.map_or(Ok(()), |_| Err(duplicate("report", &name)))
     }
 
     /// Completes a report with statements. Each tells of a month of one client company.
-    fn statement(&self, part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), Fault> {
+    fn statement(&self, part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
         let fault = |what: &str, next: &str| {
-            let fault = Fault::new(code::SITE_VALUE, what, next);
-            Err(fault.at(part.place()))
+            let fault = OperatorError::new(code::SITE_VALUE, what, next);
+            Err(fault.at(part.location()))
         };
         if spec.client.is_none() {
             let what = "a statement report requires `client`";
             return fault(what, "add client = \"acme\"");
         }
-        if part.written("every").is_some() && spec.every != ReportEvery::Month {
+        if part.key_location("every").is_some() && spec.every != ReportEvery::Month {
             let next = "set every = \"month\", or remove `every`";
             return fault("statements are always monthly", next);
         }
         if ["by", "format"]
             .iter()
-            .any(|key| part.written(key).is_some())
+            .any(|key| part.key_location(key).is_some())
         {
             let next = "remove `by` and `format`";
             return fault(
@@ -167,12 +169,13 @@ impl Reading<'_> {
 }
 
 /// Completes an HTML report. Without `by` it is stored as `whole`, and its period decides the interval.
-fn html(part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), Fault> {
-    let fault =
-        |what: &str, next: &str| Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()));
+fn html(part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
+    let fault = |what: &str, next: &str| {
+        Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()))
+    };
     if ["of", "shows"]
         .iter()
-        .any(|key| part.written(key).is_some())
+        .any(|key| part.key_location(key).is_some())
     {
         return fault(
             "an HTML report covers all subjects and lists no callers",
@@ -185,7 +188,7 @@ fn html(part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), Fault> {
             "remove `by`, or use quarter, hour or day",
         );
     }
-    if part.written("by").is_none() {
+    if part.key_location("by").is_none() {
         spec.by = ReportBy::Whole;
     }
     spec.of = match spec.client {

@@ -2,25 +2,27 @@
 
 use strowger_core::ids::GroupName;
 use strowger_core::limits::RING_GROUP_MEMBERS;
-use strowger_core::site::{NumberSpec, RingGroupSpec, Target, endless_groups};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_core::site::{NumberSpec, RingGroupSpec, Target, find_group_loop};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, Reading, duplicate, named, names, numbered, referred};
+use super::read::{
+    Part, SiteReader, check_reference, duplicate, expand_names, normalize_number, read_name,
+};
 use super::words;
 
 type GroupKey = SiteKey<RingGroupSpec>;
 
 pub(super) const RING_GROUP: &[GroupKey] = &[
-    GroupKey::apart(
+    GroupKey::manual(
         "name",
         "\"office\"",
         "group name, referenced as `ring_group:NAME`",
     )
     .since(1)
-    .needed(),
-    GroupKey::apart(
+    .required(),
+    GroupKey::manual(
         "numbers",
         "[\"600\"]",
         "the group's numbers, reachable from extensions and trunks",
@@ -32,10 +34,10 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
         "member extensions or ranges, such as `1001-1005`",
         |reading, group, texts| {
             for text in &texts {
-                for name in names(text)? {
+                for name in expand_names(text)? {
                     let member = reading.extension_named(&name, &text.place)?;
                     if group.members.contains(&member) {
-                        let name = At {
+                        let name = Located {
                             value: name,
                             place: text.place.clone(),
                         };
@@ -46,16 +48,18 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
                 if group.members.len() > RING_GROUP_MEMBERS {
                     let what = format!("a ring group has more than {RING_GROUP_MEMBERS} members");
                     let next = "use a queue instead";
-                    return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()));
+                    return Err(
+                        OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone())
+                    );
                 }
             }
             Ok(())
         },
     )
     .since(1)
-    .needed()
-    .shown(|group| words::list(&group.members)),
-    GroupKey::word(
+    .required()
+    .display_with(|group| words::list(&group.members)),
+    GroupKey::enumeration(
         "ring",
         "\"all\"",
         "ring strategy: `all` (simultaneous) or `in_turn` (sequential, in the order listed)",
@@ -80,15 +84,15 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
         },
     )
     .since(1)
-    .shown(|group| words::optional(group.otherwise.as_ref())),
+    .display_with(|group| words::optional(group.otherwise.as_ref())),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[ring_group]]`.
-    pub(super) fn ring_group(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn ring_group(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = RingGroupSpec::default();
         fill(&[RING_GROUP], self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         let group = GroupName::from(name.value.as_str());
         let groups = &mut self.read.site.ring_groups;
         if groups.insert(group.clone(), spec).is_some() {
@@ -102,21 +106,21 @@ impl Reading<'_> {
                 hours: None,
                 record: None,
             };
-            self.add_number(&numbered(number)?, own)?;
+            self.add_number(&normalize_number(number)?, own)?;
         }
         Ok(())
     }
 
     /// The ring group with this name. It is also found while its own section has not been read yet.
-    pub(super) fn group_named(&self, name: &str, place: &str) -> Result<GroupName, Fault> {
+    pub(super) fn group_named(&self, name: &str, place: &str) -> Result<GroupName, OperatorError> {
         let known = self.groups.iter().map(|group| group.value.as_str());
-        referred("ring_group", name, place, known)?;
+        check_reference("ring_group", name, place, known)?;
         Ok(GroupName::from(name))
     }
 
     /// Refuses ring groups that lead to each other in a circle, which no call would ever leave.
-    pub(super) fn refuse_endless_groups(&self) -> Result<(), Fault> {
-        let Some(way) = endless_groups(&self.read.site.ring_groups) else {
+    pub(super) fn check_group_cycles(&self) -> Result<(), OperatorError> {
+        let Some(way) = find_group_loop(&self.read.site.ring_groups) else {
             return Ok(());
         };
         let names: Vec<&str> = way.iter().map(GroupName::as_str).collect();
@@ -125,7 +129,7 @@ impl Reading<'_> {
         let mut groups = self.groups.iter();
         let place = groups.find(|group| Some(&*group.value) == names.first().copied());
         let place = place.map(|group| group.place.clone());
-        Err(Fault::new(code::SITE_VALUE, what, next).at(place.unwrap_or_default()))
+        Err(OperatorError::new(code::SITE_VALUE, what, next).at(place.unwrap_or_default()))
     }
 }
 

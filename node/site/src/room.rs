@@ -3,11 +3,11 @@
 use strowger_core::ids::Extension;
 use strowger_core::limits::CONFERENCE_PARTIES;
 use strowger_core::site::RoomSpec;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, Reading, duplicate, numbered, wrong};
+use super::read::{Part, SiteReader, duplicate, invalid_value, normalize_number};
 use super::{emergency, import, slips, words};
 use crate::limits;
 
@@ -17,26 +17,26 @@ type RoomKey = SiteKey<RoomSpec>;
 const PIN_LENGTH_MAX: usize = 12;
 
 pub(super) const ROOM: &[RoomKey] = &[
-    RoomKey::apart(
+    RoomKey::manual(
         "number",
         "\"7000\"",
         "room number, reachable from extensions and trunks",
     )
     .since(1)
-    .needed(),
+    .required(),
     RoomKey::texts(
         "numbers",
         "[\"7001\"]",
         "additional numbers, such as a DID",
         |_, room, texts| {
-            let numbers = texts.into_iter().map(numbered);
+            let numbers = texts.into_iter().map(normalize_number);
             let numbers = numbers.map(|number| number.map(|number| number.value));
             room.numbers = numbers.collect::<Result<_, _>>()?;
             Ok(())
         },
     )
     .since(1)
-    .shown(|room| words::list(&room.numbers)),
+    .display_with(|room| words::list(&room.numbers)),
     RoomKey::text(
         "pin",
         "\"1234\"",
@@ -44,7 +44,7 @@ pub(super) const ROOM: &[RoomKey] = &[
         |_, room, text| {
             let fits = (1..=PIN_LENGTH_MAX).contains(&text.value.len());
             if !fits || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
-                return Err(wrong(
+                return Err(invalid_value(
                     &text,
                     "a valid PIN",
                     "use 1 to 12 digits, such as \"1234\"",
@@ -55,15 +55,15 @@ pub(super) const ROOM: &[RoomKey] = &[
         },
     )
     .since(1)
-    .shown(|room| words::optional(room.pin.as_ref())),
-    RoomKey::sound(
+    .display_with(|room| words::optional(room.pin.as_ref())),
+    RoomKey::audio(
         "greeting",
         "\"hello.wav\"",
         "PIN prompt; defaults to the system prompt",
         |room| &mut room.greeting,
     )
     .since(1)
-    .needs("pin"),
+    .requires("pin"),
     RoomKey::text(
         "language",
         "\"en\"",
@@ -74,7 +74,7 @@ pub(super) const ROOM: &[RoomKey] = &[
         },
     )
     .since(1)
-    .shown(|room| room.language.code()),
+    .display_with(|room| room.language.code()),
     RoomKey::flag(
         "tones",
         "true",
@@ -100,24 +100,26 @@ pub(super) const ROOM: &[RoomKey] = &[
     .since(1),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[room]]`.
-    pub(super) fn room(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn room(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = RoomSpec::default();
         fill(&[ROOM], self, &mut part, &mut spec)?;
-        if let Some(place) = part.written("pin").filter(|_| spec.personal) {
+        if let Some(place) = part.key_location("pin").filter(|_| spec.personal) {
             // A caller whom the button of a phone brings there does not know it.
             let what = "a `personal` room cannot have a `pin`";
             let next = "remove one of the two; only the room's owner can add participants";
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(place));
+            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place));
         }
-        let number = numbered(part.required("number")?)?;
-        let place = part.written("numbers").unwrap_or_else(|| part.place());
-        let others = spec.numbers.iter().map(|value| At {
+        let number = normalize_number(part.required("number")?)?;
+        let place = part
+            .key_location("numbers")
+            .unwrap_or_else(|| part.location());
+        let others = spec.numbers.iter().map(|value| Located {
             value: value.clone(),
             place: place.clone(),
         });
-        for number in others.chain([At {
+        for number in others.chain([Located {
             value: number.value.clone(),
             place: number.place.clone(),
         }]) {
@@ -126,7 +128,7 @@ impl Reading<'_> {
         let site = &mut self.read.site;
         if site.rooms.len() >= limits::ROOMS_MAX {
             let next = format!("use at most {}", limits::ROOMS_MAX);
-            let fault = Fault::new(code::SITE_VALUE, "too many conference rooms", next);
+            let fault = OperatorError::new(code::SITE_VALUE, "too many conference rooms", next);
             return Err(fault.at(number.place));
         }
         site.rooms.insert(number.value, spec);
@@ -134,10 +136,10 @@ impl Reading<'_> {
     }
 
     /// Refuses a number of a room that something else has.
-    fn refuse_taken(&self, number: &At<String>) -> Result<(), Fault> {
+    fn refuse_taken(&self, number: &Located<String>) -> Result<(), OperatorError> {
         let site = &self.read.site;
-        slips::refuse(number)?;
-        emergency::refuse(site, number)?;
+        slips::check_typo(number)?;
+        emergency::check_conflict(site, number)?;
         if let Some(fault) = import::check_number(number, &site.imported) {
             return Err(fault);
         }

@@ -7,17 +7,17 @@ use strowger_core::ivr::text::{TextPart, TextSpec};
 use strowger_core::ivr::value::ValueKind;
 use strowger_core::site::{Prompt, Script, Site};
 use strowger_media::Clip;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::{At, nearest};
-use strowger_speech::tts::{Utterance, is_voice};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::{Located, nearest};
+use strowger_speech::tts::{Utterance, is_valid_voice_name};
 
-use super::keys::WholeKey;
-use super::read::{Reading, check_name, wrong};
-use super::sound::check_room;
+use super::keys::GlobalKey;
+use super::read::{SiteReader, check_name, invalid_value};
+use super::sound::check_total_size;
 use super::words;
 use crate::limits;
 
-pub(super) const VOICE: WholeKey = WholeKey::text(
+pub(super) const VOICE: GlobalKey = GlobalKey::text(
     "voice",
     "\"en-gb\"",
     "[TTS](../operators/text-to-speech.md) voice, as listed by `espeak-ng --voices`. Defaults to \
@@ -29,24 +29,24 @@ pub(super) const VOICE: WholeKey = WholeKey::text(
     },
 )
 .since(1)
-.shown(|site| words::optional(site.voice.as_ref()));
+.display_with(|site| words::optional(site.voice.as_ref()));
 
-pub(super) fn voice_name(text: At<String>) -> Result<String, Fault> {
-    if !is_voice(&text.value) {
+pub(super) fn voice_name(text: Located<String>) -> Result<String, OperatorError> {
+    if !is_valid_voice_name(&text.value) {
         let next = "use a name such as \"en-gb\" or \"de\"";
-        return Err(wrong(&text, "a valid TTS voice name", next));
+        return Err(invalid_value(&text, "a valid TTS voice name", next));
     }
     Ok(text.value)
 }
 
 /// A prompt as the list of changes shows it under `play`.
-pub(super) fn played(prompt: &Prompt) -> String {
+pub(super) fn format_play(prompt: &Prompt) -> String {
     let is_sound = prompt.text.is_none() && !prompt.file.is_empty();
-    words::sound(Some(&prompt.sound).filter(|_| is_sound))
+    words::audio_hash(Some(&prompt.sound).filter(|_| is_sound))
 }
 
 /// A prompt as the list of changes shows it under `say`.
-pub(super) fn said(prompt: &Prompt) -> String {
+pub(super) fn format_say(prompt: &Prompt) -> String {
     words::optional(Some(prompt).filter(|prompt| prompt.text.is_some()))
 }
 
@@ -112,24 +112,29 @@ fn readable(name: &str, kind: ValueKind) -> Result<(), (String, String)> {
     Err((what, next))
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// The sound of an utterance, with its length in ms.
-    pub(super) fn spoken(
+    pub(super) fn synthesize(
         &mut self,
         utterance: &Utterance,
         place: &str,
-    ) -> Result<(BlobId, u64), Fault> {
+    ) -> Result<(BlobId, u64), OperatorError> {
         // No name of a file begins like this.
         let name = format!("\0{} {}", utterance.voice, utterance.text);
         if let Some(known) = self.sounds.get(&name) {
             return Ok(*known);
         }
-        let fault = |fault: Fault| fault.at(place);
-        let said = self.speaks.speak(utterance);
-        let said = said.map_err(|why| fault(why.fault(&utterance.text)))?;
+        let fault = |fault: OperatorError| fault.at(place);
+        let said = self.speaks.synthesize(utterance);
+        let said = said.map_err(|why| fault(why.to_diagnostic(&utterance.text)))?;
         let others = self.read.blobs.values().map(Vec::len).sum();
-        check_room(others, said.wav.len())
-            .map_err(|why| fault(Fault::new(code::SITE_SOUND, why, "shorten the TTS prompts")))?;
+        check_total_size(others, said.wav.len()).map_err(|why| {
+            fault(OperatorError::new(
+                code::SITE_SOUND,
+                why,
+                "shorten the TTS prompts",
+            ))
+        })?;
         let ms = Clip::from_wav(&said.wav).map_or(0, |clip| clip.duration_ms());
         let id = BlobId(*blake3::hash(&said.wav).as_bytes());
         self.spoken.insert(said.speech, id);
@@ -139,21 +144,25 @@ impl Reading<'_> {
     }
 
     /// The sound of a text that stands in the place of a file, with its length in ms.
-    pub(super) fn said_alone(&mut self, text: &str, place: &str) -> Result<(BlobId, u64), Fault> {
+    pub(super) fn synthesize_static(
+        &mut self,
+        text: &str,
+        place: &str,
+    ) -> Result<(BlobId, u64), OperatorError> {
         check_length(text, place)?;
         if text.contains(['{', '}']) {
             let what = "variables are only allowed in IVR menu and flow prompts";
             let next = "remove the braces, or route the number to a [[menu]] or [[flow]]";
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(place));
+            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place));
         }
         let utterance = Utterance::new(self.voice.as_deref(), text);
-        self.spoken(&utterance, place)
+        self.synthesize(&utterance, place)
     }
 
     /// A text of a menu or flow.
-    pub(super) fn spoken_prompt(&mut self, text: &At<String>) -> Result<Prompt, Fault> {
+    pub(super) fn tts_prompt(&mut self, text: &Located<String>) -> Result<Prompt, OperatorError> {
         let fault = |(what, next): (String, String)| {
-            Fault::new(code::SITE_VALUE, what, next).at(text.place.clone())
+            OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone())
         };
         check_length(&text.value, &text.place)?;
         let whole = Utterance::new(self.voice.as_deref(), &text.value);
@@ -170,7 +179,7 @@ impl Reading<'_> {
             parts.push(match part {
                 Written::Value(written) => {
                     let (name, kind) = value(written).map_err(fault)?;
-                    let is_own = self.has_words(&whole, kind, &text.place)?;
+                    let is_own = self.prepare_value_prompts(&whole, kind, &text.place)?;
                     has_own |= is_own;
                     if language.is_none() && !is_own {
                         readable(&name, kind).map_err(fault)?;
@@ -180,7 +189,7 @@ impl Reading<'_> {
                 Written::Words(words) => {
                     let is_said = words.contains(char::is_alphanumeric);
                     let utterance = whole.with_text(words);
-                    let sound = is_said.then(|| self.spoken(&utterance, &text.place));
+                    let sound = is_said.then(|| self.synthesize(&utterance, &text.place));
                     TextPart::Fixed {
                         words: words.to_owned(),
                         sound: sound.transpose()?.map(|(sound, _)| sound),
@@ -205,14 +214,14 @@ impl Reading<'_> {
             text: Some(TextSpec {
                 voice: self.voice.clone(),
                 language,
-                own_words: has_own.then(|| whole.code().to_owned()),
+                own_words: has_own.then(|| whole.language_code().to_owned()),
                 parts,
             }),
         })
     }
 }
 
-fn check_length(text: &str, place: &str) -> Result<(), Fault> {
+fn check_length(text: &str, place: &str) -> Result<(), OperatorError> {
     let most = limits::TEXT_LETTERS_MAX;
     let is_said = text.contains(char::is_alphanumeric);
     if is_said && text.chars().count() <= most {
@@ -224,13 +233,13 @@ fn check_length(text: &str, place: &str) -> Result<(), Fault> {
         "TTS text contains no words"
     };
     let next = format!("use a sentence of at most {most} characters");
-    Err(Fault::new(code::SITE_VALUE, what, next).at(place))
+    Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
 }
 
 /// The values that menus and flows say, each with its menu or flow.
-pub(super) fn values(site: &Site) -> impl Iterator<Item = (Script, &str)> {
+pub(super) fn spoken_variables(site: &Site) -> impl Iterator<Item = (Script, &str)> {
     site.prompts().flat_map(|(script, prompt)| {
-        let values = prompt.text.iter().flat_map(TextSpec::values);
+        let values = prompt.text.iter().flat_map(TextSpec::variable_names);
         values.map(move |name| (script.clone(), name))
     })
 }

@@ -7,9 +7,9 @@
 use std::collections::BTreeSet;
 
 use strowger_core::call::data::is_private;
-use strowger_core::ivr::flow::lookup::{CALLER, names_in};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_core::ivr::flow::lookup::{CALLER, placeholders};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 /// The built-in placeholders. They take precedence over variables of the call data.
 pub const NAMES: [&str; 6] = ["number", "call", "customer", "queue", "agent", "to"];
@@ -47,16 +47,16 @@ pub fn check(address: &str) -> Result<(), String> {
 
 /// Checks that each placeholder is built in, or one of the `variables` that stay with a call.
 pub(crate) fn check_placeholders(
-    urls: &[At<String>],
+    urls: &[Located<String>],
     variables: &BTreeSet<&str>,
-) -> Result<(), Fault> {
+) -> Result<(), OperatorError> {
     let attached = variables
         .iter()
         .copied()
         .filter(|name| *name != CALLER && !is_private(name));
     let known: Vec<&str> = NAMES.into_iter().chain(attached).collect();
     for url in urls {
-        if let Some(name) = names_in(&url.value)
+        if let Some(name) = placeholders(&url.value)
             .flatten()
             .find(|name| !known.contains(name))
         {
@@ -65,7 +65,7 @@ pub(crate) fn check_placeholders(
                 url.value
             );
             let next = format!("use one of {}", known.join(", "));
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(url.place.clone()));
+            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(url.place.clone()));
         }
     }
     Ok(())
@@ -73,7 +73,7 @@ pub(crate) fn check_placeholders(
 
 /// The address with the values for its names, each escaped (RFC 3986 §2.1). A name without a value
 /// becomes nothing.
-pub fn filled(address: &str, value: impl Fn(&str) -> Option<String>) -> String {
+pub fn expand(address: &str, value: impl Fn(&str) -> Option<String>) -> String {
     let mut text = String::with_capacity(address.len());
     let mut rest = address;
     while let Some((before, behind)) = rest.split_once('{') {
@@ -115,10 +115,10 @@ mod tests {
         };
         let wanted = "https://crm.example/card?phone=%2B86%2010%26admin%3D1&\
                       name=%E7%8E%8B%2F..%2F%23&call=#x";
-        assert_eq!(filled(address, value), wanted);
+        assert_eq!(expand(address, value), wanted);
         let up = |_: &str| Some("..".to_owned());
         assert_eq!(
-            filled("https://crm.example/a/{to}", up),
+            expand("https://crm.example/a/{to}", up),
             "https://crm.example/a/"
         );
     }

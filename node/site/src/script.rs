@@ -10,32 +10,34 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::call::data::FROM_CARRIER;
 use strowger_core::ids::{AccountId, FlowName, HoursName, LookUpName, MenuName};
-use strowger_core::ivr::flow::lookup::{CALLER, names_in};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::flow::lookup::{CALLER, placeholders};
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::limits::{ANSWER_DIGITS, ANSWER_TRIES, ANSWER_WAIT_MS, LOOK_UP_MS};
 use strowger_core::site::{
-    AskSpec, AskedDigits, Attribute, BotStep, FlowSpec, FlowStep, LookUpStep, MenuSpec, Onward,
-    Prompt, RecordingOwner, Script, Target, endless_way,
+    Attribute, BotStep, CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupStep,
+    MenuSpec, Prompt, RecordingOwner, Script, Target, find_routing_loop,
 };
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::{At, nearest};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::{Located, nearest};
 
-use self::values::{steps, values_set, values_used};
+use self::values::{steps, variables_set, variables_used};
 use super::keys::{SiteKey, fill};
-use super::read::{Part, Reading, checked, duplicate, name_of, named, referred, wrong};
+use super::read::{
+    Part, SiteReader, check_reference, duplicate, invalid_value, name_of, read_name, validate_name,
+};
 use super::{say, secret, words};
 use crate::{limits, screen_pop_url};
 
 type MenuKey = SiteKey<MenuSpec>;
 type FlowKey = SiteKey<FlowSpec>;
-type DraftKey = SiteKey<Draft>;
+type DraftKey = SiteKey<FlowStepDraft>;
 
 const OTHERWISE: &str = "\"queue:main\"";
 
 pub(super) const MENU: &[MenuKey] = &[
-    MenuKey::apart("name", "\"main\"", "menu name, referenced as `menu:NAME`")
+    MenuKey::manual("name", "\"main\"", "menu name, referenced as `menu:NAME`")
         .since(1)
-        .needed(),
+        .required(),
     MenuKey::text(
         "play",
         "\"hello.wav\"",
@@ -46,20 +48,20 @@ pub(super) const MENU: &[MenuKey] = &[
         },
     )
     .since(1)
-    .shown(|menu| say::played(&menu.prompt)),
+    .display_with(|menu| say::format_play(&menu.prompt)),
     MenuKey::text(
         "say",
         "\"For orders press 1.\"",
         "[TTS](../operators/text-to-speech.md) prompt, instead of an audio file",
         |reading, menu, text| {
-            menu.prompt = reading.spoken_prompt(&text)?;
+            menu.prompt = reading.tts_prompt(&text)?;
             Ok(())
         },
     )
     .since(1)
-    .instead_of("play")
-    .shown(|menu| say::said(&menu.prompt)),
-    MenuKey::own(
+    .alternative_to("play")
+    .display_with(|menu| say::format_say(&menu.prompt)),
+    MenuKey::custom(
         "keys",
         "{1 = \"queue:main\", 9 = \"repeat\"}",
         "destination for each DTMF digit: any number `target`, `repeat`, `back` (to the previous \
@@ -70,8 +72,8 @@ pub(super) const MENU: &[MenuKey] = &[
         },
     )
     .since(1)
-    .needed()
-    .shown(|menu| {
+    .required()
+    .display_with(|menu| {
         let keys = menu.keys.iter();
         words::list(keys.map(|(key, way)| format!("{}={way}", key.as_char())))
     }),
@@ -101,15 +103,15 @@ pub(super) const MENU: &[MenuKey] = &[
         },
     )
     .since(1)
-    .needed()
-    .shown(|menu| menu.otherwise.to_string()),
+    .required()
+    .display_with(|menu| menu.otherwise.to_string()),
 ];
 
 pub(super) const FLOW: &[FlowKey] = &[
-    FlowKey::apart("name", "\"order\"", "flow name, referenced as `flow:NAME`")
+    FlowKey::manual("name", "\"order\"", "flow name, referenced as `flow:NAME`")
         .since(1)
-        .needed(),
-    FlowKey::own(
+        .required(),
+    FlowKey::custom(
         "steps",
         "[{play = \"hello.wav\", digits = \"6-10\", into = \"order\", otherwise = \"queue:main\"}, \
          {go = \"menu:main\"}]",
@@ -120,33 +122,33 @@ pub(super) const FLOW: &[FlowKey] = &[
         },
     )
     .since(1)
-    .needed()
-    .shown(|flow| words::list(flow.steps.iter().map(step_words))),
+    .required()
+    .display_with(|flow| words::list(flow.steps.iter().map(step_words))),
 ];
 
 /// A step of a flow as it is written.
 #[derive(Clone, Debug)]
-pub(super) struct Draft {
+pub(super) struct FlowStepDraft {
     prompt: Option<Prompt>,
     digits: Option<(usize, usize)>,
     into: Option<String>,
     secret: bool,
-    is: Option<At<String>>,
+    is: Option<Located<String>>,
     check_digit: bool,
     wait_ms: u64,
     tries: u32,
-    otherwise: Option<Onward>,
+    otherwise: Option<IvrTarget>,
     when: Option<String>,
     hours: Option<HoursName>,
     set: Option<String>,
     to: Option<String>,
-    go: Option<Onward>,
+    go: Option<IvrTarget>,
     look_up: Option<LookUpName>,
     key: Option<String>,
     timeout_ms: u64,
-    unknown: Option<Onward>,
+    unknown: Option<IvrTarget>,
     bot: Option<String>,
-    handover: Vec<Onward>,
+    handover: Vec<IvrTarget>,
     record: Option<String>,
     owner: Option<RecordingOwner>,
     again: Option<Prompt>,
@@ -157,7 +159,7 @@ pub(super) struct Draft {
     text: Option<String>,
 }
 
-impl Default for Draft {
+impl Default for FlowStepDraft {
     fn default() -> Self {
         Self {
             prompt: None,
@@ -208,7 +210,7 @@ pub(super) const STEP: &[DraftKey] = &[
         "\"You ordered {order:digits}.\"",
         "plays a [TTS](../operators/text-to-speech.md) prompt",
         |reading, step, text| {
-            step.prompt = Some(reading.spoken_prompt(&text)?);
+            step.prompt = Some(reading.tts_prompt(&text)?);
             Ok(())
         },
     ).since(1),
@@ -217,7 +219,7 @@ pub(super) const STEP: &[DraftKey] = &[
         "\"Please enter your order number.\"",
         "TTS prompt for a step that collects input",
         |reading, step, text| {
-            step.prompt = Some(reading.spoken_prompt(&text)?);
+            step.prompt = Some(reading.tts_prompt(&text)?);
             Ok(())
         },
     ).since(1),
@@ -226,7 +228,7 @@ pub(super) const STEP: &[DraftKey] = &[
         "\"6-10\"",
         "number of digits to collect: a range, or an exact count such as `4`",
         |_, step, text| {
-            step.digits = Some(digits_of(&text)?);
+            step.digits = Some(parse_digit_range(&text)?);
             Ok(())
         },
     ).since(1),
@@ -235,7 +237,7 @@ pub(super) const STEP: &[DraftKey] = &[
         "\"order\"",
         "variable that stores the digits; also saved in the CDR",
         |_, step, text| {
-            checked(&text)?;
+            validate_name(&text)?;
             step.into = Some(text.value);
             Ok(())
         },
@@ -252,7 +254,7 @@ pub(super) const STEP: &[DraftKey] = &[
         "\"4711\"",
         "value that `when` compares against, or the expected PIN",
         |_, step, text| {
-            checked(&text)?;
+            validate_name(&text)?;
             step.is = Some(text);
             Ok(())
         },
@@ -305,13 +307,13 @@ pub(super) const STEP: &[DraftKey] = &[
         "\"language\"",
         "variable to set to `to`",
         |_, step, text| {
-            checked(&text)?;
+            validate_name(&text)?;
             step.set = Some(text.value);
             Ok(())
         },
     ).since(1),
     DraftKey::text("to", "\"en\"", "value for `set`", |_, step, text| {
-        checked(&text)?;
+        validate_name(&text)?;
         step.to = Some(text.value);
         Ok(())
     }).since(1),
@@ -320,8 +322,8 @@ pub(super) const STEP: &[DraftKey] = &[
         "\"{order}\"",
         "attaches the customer with this ID to the call; an unknown ID changes nothing",
         |_, step, text| {
-            if text.value.is_empty() || names_in(&text.value).any(|name| name.is_none()) {
-                return Err(wrong(
+            if text.value.is_empty() || placeholders(&text.value).any(|name| name.is_none()) {
+                return Err(invalid_value(
                     &text,
                     "a customer ID",
                     "use a value such as \"{account}\"",
@@ -337,7 +339,7 @@ pub(super) const STEP: &[DraftKey] = &[
         "skill expression for this call, in addition to the queue's; waived at the first `relax` step, \
          and while no agent at work matches it",
         |reading, step, text| {
-            step.attribute = Some(Attribute::Skill(reading.rule(&text)?));
+            step.attribute = Some(Attribute::Skill(reading.skill_rule(&text)?));
             Ok(())
         },
     ).since(2),
@@ -373,7 +375,7 @@ pub(super) const STEP: &[DraftKey] = &[
          the lookup finds a match",
         |reading, step, text| {
             let known = reading.read.site.look_ups.keys();
-            referred(
+            check_reference(
                 "look_up",
                 &text.value,
                 &text.place,
@@ -389,8 +391,8 @@ pub(super) const STEP: &[DraftKey] = &[
         "lookup key: `{order}` expands to the variable `order`, `{caller}` to the caller ID if \
          trusted and not withheld, `{digits}` to the secure input",
         |_, step, text| {
-            if text.value.is_empty() || names_in(&text.value).any(|name| name.is_none()) {
-                return Err(wrong(
+            if text.value.is_empty() || placeholders(&text.value).any(|name| name.is_none()) {
+                return Err(invalid_value(
                     &text,
                     "a valid lookup key",
                     "use a value such as \"{order}\"",
@@ -418,7 +420,7 @@ pub(super) const STEP: &[DraftKey] = &[
         "connects the caller to this `[[bot]]`; the flow continues when the bot closes the stream",
         |reading, step, text| {
             let known = reading.read.site.bots.keys().map(String::as_str);
-            referred("bot", &text.value, &text.place, known)?;
+            check_reference("bot", &text.value, &text.place, known)?;
             step.bot = Some(text.value);
             Ok(())
         },
@@ -500,7 +502,7 @@ const KINDS: &[Kind] = &[
 
 /// True if a step asks for digits.
 fn is_question(part: &Part<'_, '_>) -> bool {
-    let is_written = |name: &str| part.written(name).is_some();
+    let is_written = |name: &str| part.key_location(name).is_some();
     let mut own = QUESTION.takes.iter();
     let is_heard = is_written("play") || is_written("say");
     if is_written(record::KIND.name) {
@@ -510,24 +512,24 @@ fn is_question(part: &Part<'_, '_>) -> bool {
 }
 
 /// Checks that a step does one thing, and has the keys for that.
-fn check_kind(part: &Part<'_, '_>) -> Result<(), Fault> {
+fn check_kind(part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let fault = |what: String, next: String, place: String| {
-        Err(Fault::new(code::SITE_VALUE, what, next).at(place))
+        Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
     };
     let mut kinds = KINDS.iter();
-    let kind = kinds.find(|kind| part.written(kind.name).is_some());
+    let kind = kinds.find(|kind| part.key_location(kind.name).is_some());
     let Some(Kind { name: own, .. }) = kind else {
         let next = "add `play`, `say`, `ask`, `record`, `when`, `hours`, `set`, `customer`, `skill`, \
                     `priority`, `sms`, `look_up`, `bot` or `go`";
         let what = "a flow step has no action";
-        return fault(what.to_owned(), next.to_owned(), part.place());
+        return fault(what.to_owned(), next.to_owned(), part.location());
     };
     let rules = kind.filter(|_| !is_question(part)).unwrap_or(&QUESTION);
     for key in STEP.iter().chain(record::KEYS) {
         let name = key.name;
         let is_needed = rules.needs.contains(&name);
         let fits = is_needed || name == *own || rules.takes.contains(&name);
-        match part.written(name) {
+        match part.key_location(name) {
             Some(place) if !fits => {
                 let what = format!("`{name}` cannot be combined with `{own}`");
                 let next = "remove it, or move it to a separate step";
@@ -535,7 +537,11 @@ fn check_kind(part: &Part<'_, '_>) -> Result<(), Fault> {
             }
             None if is_needed => {
                 let what = format!("a step with `{own}` is missing `{name}`");
-                return fault(what, format!("add {name} = {}", key.example), part.place());
+                return fault(
+                    what,
+                    format!("add {name} = {}", key.example),
+                    part.location(),
+                );
             }
             _ => {}
         }
@@ -544,12 +550,12 @@ fn check_kind(part: &Part<'_, '_>) -> Result<(), Fault> {
 }
 
 /// The step that a draft describes, once its keys were checked.
-fn step_of(draft: Draft, part: &Part<'_, '_>) -> Result<FlowStep, Fault> {
+fn step_of(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, OperatorError> {
     if draft.record.is_some() {
-        return record::step_of(draft, part);
+        return record::build_step(draft, part);
     }
     let priority = part
-        .written("priority")
+        .key_location("priority")
         .map(|_| Attribute::Priority(draft.priority.into()));
     let sms = draft.sms.zip(draft.text);
     let sms = sms.map(|(account, text)| Attribute::Sms(account, text));
@@ -571,15 +577,15 @@ fn step_of(draft: Draft, part: &Part<'_, '_>) -> Result<FlowStep, Fault> {
                 key: draft.key,
                 timeout_ms: draft.timeout_ms,
             };
-            AskedDigits::Checked(check.read(part)?)
+            DigitRule::Checked(check.read(part)?)
         } else {
-            secret::refuse_keys(part)?;
+            secret::reject_check_keys(part)?;
             match draft.secret {
                 true => secret::secret_code(is, digits.is_none() && into.is_none(), part)?,
                 false => any_digits(digits, into, is.is_none(), part)?,
             }
         };
-        return Ok(FlowStep::Ask(AskSpec {
+        return Ok(FlowStep::Ask(CollectSpec {
             prompt,
             digits,
             wait_ms: draft.wait_ms,
@@ -591,7 +597,7 @@ fn step_of(draft: Draft, part: &Part<'_, '_>) -> Result<FlowStep, Fault> {
         return Ok(FlowStep::During { hours, go });
     }
     if let Some((look_up, key)) = draft.look_up.zip(draft.key) {
-        return Ok(FlowStep::LookUp(LookUpStep {
+        return Ok(FlowStep::LookUp(LookupStep {
             look_up,
             key,
             timeout_ms: draft.timeout_ms,
@@ -616,19 +622,19 @@ fn any_digits(
     into: Option<String>,
     is_open: bool,
     part: &Part<'_, '_>,
-) -> Result<AskedDigits, Fault> {
+) -> Result<DigitRule, OperatorError> {
     match digits.zip(into) {
-        Some(((least, most), into)) if is_open => Ok(AskedDigits::Any { least, most, into }),
+        Some(((least, most), into)) if is_open => Ok(DigitRule::Any { least, most, into }),
         _ => {
             let what = "an input step requires `digits` and `into`, or `secret` and `is`";
             let next = "set digits = \"6-10\", into = \"order\"";
-            Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()))
+            Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()))
         }
     }
 }
 
 /// The least and the largest number of digits that a text names.
-pub(super) fn digits_of(text: &At<String>) -> Result<(usize, usize), Fault> {
+pub(super) fn parse_digit_range(text: &Located<String>) -> Result<(usize, usize), OperatorError> {
     let (least, most) = text
         .value
         .split_once('-')
@@ -639,7 +645,7 @@ pub(super) fn digits_of(text: &At<String>) -> Result<(usize, usize), Fault> {
         .filter(|(_, most)| *most <= ANSWER_DIGITS)
         .ok_or_else(|| {
             let next = format!("use a value such as \"6-10\" or \"4\", up to {ANSWER_DIGITS}");
-            wrong(text, "a valid digit count", &next)
+            invalid_value(text, "a valid digit count", &next)
         })
 }
 
@@ -649,9 +655,9 @@ fn step_words(step: &FlowStep) -> String {
         FlowStep::Play(prompt) => heard_words(prompt),
         FlowStep::Ask(ask) => {
             let wanted = match &ask.digits {
-                AskedDigits::Any { least, most, into } => format!("{least}-{most} into {into}"),
-                AskedDigits::Code(code) => format!("for {code}"),
-                AskedDigits::Checked(check) => secret::check_words(check),
+                DigitRule::Any { least, most, into } => format!("{least}-{most} into {into}"),
+                DigitRule::Code(code) => format!("for {code}"),
+                DigitRule::Checked(check) => secret::format_check(check),
             };
             let (heard, seconds) = (heard_words(&ask.prompt), ask.wait_ms / 1_000);
             let (tries, otherwise) = (ask.tries, &ask.otherwise);
@@ -663,7 +669,7 @@ fn step_words(step: &FlowStep) -> String {
         FlowStep::Set { name, to } => format!("set {name} to {to}"),
         FlowStep::LookUp(step) => {
             let (look_up, key, ms) = (&step.look_up, &step.key, step.timeout_ms);
-            let (unknown, otherwise) = (step.if_unknown(), &step.otherwise);
+            let (unknown, otherwise) = (step.not_found_target(), &step.otherwise);
             format!(
                 "look_up {look_up} key {key} timeout_ms {ms} unknown {unknown} otherwise {otherwise}"
             )
@@ -672,7 +678,7 @@ fn step_words(step: &FlowStep) -> String {
             let (bot, handover) = (&step.bot, words::list(&step.handover));
             format!("bot {bot} handover {handover} otherwise {}", step.otherwise)
         }
-        FlowStep::Record(step) => record::step_words(step),
+        FlowStep::Record(step) => record::format_step(step),
         FlowStep::Go(go) => format!("go {go}"),
     }
 }
@@ -680,27 +686,30 @@ fn step_words(step: &FlowStep) -> String {
 fn heard_words(prompt: &Prompt) -> String {
     match &prompt.text {
         Some(_) => format!("say {prompt}"),
-        None => format!("play {}", words::sound(Some(&prompt.sound))),
+        None => format!("play {}", words::audio_hash(Some(&prompt.sound))),
     }
 }
 
 /// The names of all menus and flows, which other sections may refer to before these are read.
-pub(super) fn all_named(menus: &[Part<'_, '_>], flows: &[Part<'_, '_>]) -> Vec<At<Script>> {
-    let menus = menus.iter().filter_map(name_of).map(|name| At {
+pub(super) fn declared_scripts(
+    menus: &[Part<'_, '_>],
+    flows: &[Part<'_, '_>],
+) -> Vec<Located<Script>> {
+    let menus = menus.iter().filter_map(name_of).map(|name| Located {
         value: Script::Menu(MenuName::from(name.value)),
         place: name.place,
     });
-    let flows = flows.iter().filter_map(name_of).map(|name| At {
+    let flows = flows.iter().filter_map(name_of).map(|name| Located {
         value: Script::Flow(FlowName::from(name.value)),
         place: name.place,
     });
     menus.chain(flows).collect()
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[menu]]`.
-    pub(super) fn menu(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        let name = named(&mut part, "name")?;
+    pub(super) fn menu(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let name = read_name(&mut part, "name")?;
         let mut spec = MenuSpec::default();
         fill(&[MENU], self, &mut part, &mut spec)?;
         self.refuse_too_many(&name)?;
@@ -710,8 +719,8 @@ impl Reading<'_> {
     }
 
     /// Reads `[[flow]]`.
-    pub(super) fn flow(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        let name = named(&mut part, "name")?;
+    pub(super) fn flow(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let name = read_name(&mut part, "name")?;
         let mut spec = FlowSpec::default();
         fill(&[FLOW], self, &mut part, &mut spec)?;
         self.refuse_too_many(&name)?;
@@ -720,84 +729,94 @@ impl Reading<'_> {
         known.map_or(Ok(()), |_| Err(duplicate("flow", &name)))
     }
 
-    fn refuse_too_many(&self, name: &At<String>) -> Result<(), Fault> {
+    fn refuse_too_many(&self, name: &Located<String>) -> Result<(), OperatorError> {
         if self.read.site.scripts().count() < limits::SCRIPTS_MAX {
             return Ok(());
         }
         let next = format!("use at most {}", limits::SCRIPTS_MAX);
-        let fault = Fault::new(code::SITE_VALUE, "too many IVR menus and flows", next);
+        let fault = OperatorError::new(code::SITE_VALUE, "too many IVR menus and flows", next);
         Err(fault.at(name.place.clone()))
     }
 
-    fn prompt(&mut self, text: &At<String>) -> Result<Prompt, Fault> {
+    fn prompt(&mut self, text: &Located<String>) -> Result<Prompt, OperatorError> {
         Ok(Prompt {
-            sound: self.sound(text)?,
+            sound: self.audio(text)?,
             file: text.value.clone(),
             text: None,
         })
     }
 
     /// Where a menu or flow leads a caller who has pressed nothing.
-    fn onward(&self, text: &At<String>) -> Result<Onward, Fault> {
+    fn onward(&self, text: &Located<String>) -> Result<IvrTarget, OperatorError> {
         match text.value.as_str() {
-            "back" => Ok(Onward::Back),
-            "hang_up" => Ok(Onward::HangUp),
+            "back" => Ok(IvrTarget::Back),
+            "hang_up" => Ok(IvrTarget::HangUp),
             "repeat" => {
                 let next = "use another destination; `tries` sets how often the prompt repeats";
-                Err(wrong(text, "allowed here: it would loop forever", next))
+                Err(invalid_value(
+                    text,
+                    "allowed here: it would loop forever",
+                    next,
+                ))
             }
-            _ => self.target(text).map(Onward::To),
+            _ => self.target(text).map(IvrTarget::To),
         }
     }
 
     /// Reads `keys` of a menu.
-    fn choices(&self, part: &mut Part<'_, '_>) -> Result<BTreeMap<Key, Onward>, Fault> {
+    fn choices(
+        &self,
+        part: &mut Part<'_, '_>,
+    ) -> Result<BTreeMap<DtmfDigit, IvrTarget>, OperatorError> {
         let mut keys = BTreeMap::new();
         for (name, text) in part.named_texts("keys")? {
             let mut chars = name.value.chars();
-            let key = chars.next().and_then(Key::parse);
+            let key = chars.next().and_then(DtmfDigit::parse);
             let key = key.filter(|key| !key.as_char().is_ascii_alphabetic());
             let key = key.filter(|_| chars.next().is_none()).ok_or_else(|| {
                 let next = "use a digit, \"*\" or \"#\"";
-                wrong(&name, "a DTMF digit", next)
+                invalid_value(&name, "a DTMF digit", next)
             })?;
             let way = match text.value.as_str() {
-                "repeat" => Onward::Repeat,
+                "repeat" => IvrTarget::Repeat,
                 _ => self.onward(&text)?,
             };
             keys.insert(key, way);
         }
-        match part.written("keys") {
+        match part.key_location("keys") {
             Some(place) if keys.is_empty() => {
                 let next = "add an entry to `keys`, or use a [[flow]] instead";
-                Err(Fault::new(code::SITE_VALUE, "an IVR menu has no options", next).at(place))
+                Err(
+                    OperatorError::new(code::SITE_VALUE, "an IVR menu has no options", next)
+                        .at(place),
+                )
             }
             _ => Ok(keys),
         }
     }
 
     /// Reads `steps` of a flow.
-    fn flow_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<FlowStep>, Fault> {
+    fn flow_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<FlowStep>, OperatorError> {
         let flow = part.peek("name").unwrap_or_default();
         let fault = |what: String, next: &str, place: String| {
-            Err(Fault::new(code::SITE_VALUE, what, next).at(place))
+            Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
         };
         let parts = part.sections("steps")?;
         if parts.len() > limits::FLOW_STEPS_MAX {
             let next = format!("use at most {}", limits::FLOW_STEPS_MAX);
             let what = format!("flow {flow} has {} steps", parts.len());
-            return fault(what, &next, part.place());
+            return fault(what, &next, part.location());
         }
         let mut steps: Vec<FlowStep> = Vec::with_capacity(parts.len());
         for step in parts {
             if matches!(steps.last(), Some(FlowStep::Go(_))) {
                 let what = format!("unreachable step in flow {flow}");
                 let next = "remove it, or the `go` before it";
-                return fault(what, next, step.place());
+                return fault(what, next, step.location());
             }
             steps.push(self.flow_step(step)?);
         }
-        match part.written("steps") {
+        match part.key_location("steps") {
             Some(place) if !matches!(steps.last(), Some(FlowStep::Go(_))) => {
                 let what = format!("flow {flow} ends without a destination");
                 let next = "add {go = \"hang_up\"} or another `go` as its last step";
@@ -807,8 +826,8 @@ impl Reading<'_> {
         }
     }
 
-    fn flow_step(&mut self, mut part: Part<'_, '_>) -> Result<FlowStep, Fault> {
-        let mut draft = Draft::default();
+    fn flow_step(&mut self, mut part: Part<'_, '_>) -> Result<FlowStep, OperatorError> {
+        let mut draft = FlowStepDraft::default();
         fill(&[STEP, record::KEYS], self, &mut part, &mut draft)?;
         check_kind(&part)?;
         if let Some(bot) = draft.bot {
@@ -820,23 +839,23 @@ impl Reading<'_> {
         }
         let step = step_of(draft, &part)?;
         if let FlowStep::Ask(ask) = &step
-            && let AskedDigits::Checked(check) = &ask.digits
+            && let DigitRule::Checked(check) = &ask.digits
         {
-            secret::is_safe(&self.read.site, check, &part)?;
+            secret::require_secure_lookup(&self.read.site, check, &part)?;
         }
         Ok(step)
     }
 
     /// Checks all menus and flows together: callers who press nothing must not be led in circles, and
     /// values must be set by somebody.
-    pub(super) fn check_scripts(&self) -> Result<(), Fault> {
+    pub(super) fn check_scripts(&self) -> Result<(), OperatorError> {
         let place = |script: &Script| {
             let mut all = self.scripts.iter();
             let found = all.find(|one| one.value == *script);
             found.map(|one| one.place.clone()).unwrap_or_default()
         };
         let site = &self.read.site;
-        if let Some(way) = endless_way(site) {
+        if let Some(way) = find_routing_loop(site) {
             let names: Vec<String> = way.iter().map(ToString::to_string).collect();
             let what = format!("routing loop on no input: {}", names.join(" → "));
             let next = "make one of them hang up or route to an extension";
@@ -844,24 +863,28 @@ impl Reading<'_> {
                 Target::Script(script) => Some(place(script)),
                 _ => None,
             });
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(first.unwrap_or_default()));
+            return Err(
+                OperatorError::new(code::SITE_VALUE, what, next).at(first.unwrap_or_default())
+            );
         }
         if site.scripts().count() < self.scripts.len() {
             // Values of those that could not be read are unknown.
             return Ok(());
         }
-        if let Some((script, name)) = record::said_aloud(site) {
+        if let Some((script, name)) = record::find_spoken_recording_id(site) {
             let what = format!("{script} cannot speak `{name}`, which is a recording");
             let next = "use `again` to offer playback";
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(place(&script)));
+            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place(&script)));
         }
-        let set = steps(site).flat_map(|(_, step)| values_set(site, step));
+        let set = steps(site).flat_map(|(_, step)| variables_set(site, step));
         let mut set: BTreeSet<&str> = set.chain([CALLER]).collect();
         if set.len() > limits::VALUES_MAX {
             let next = format!("use at most {}", limits::VALUES_MAX);
             let what = format!("the flows set {} different variables", set.len());
             let last = self.scripts.last().map(|one| one.place.clone());
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(last.unwrap_or_default()));
+            return Err(
+                OperatorError::new(code::SITE_VALUE, what, next).at(last.unwrap_or_default())
+            );
         }
         set.extend(FROM_CARRIER);
         set.extend(
@@ -872,17 +895,17 @@ impl Reading<'_> {
         );
         screen_pop_url::check_placeholders(&self.pop_urls, &set)?;
         let used = steps(site).flat_map(|(flow, step)| {
-            let used = values_used(step).into_iter();
+            let used = variables_used(step).into_iter();
             used.map(move |name| (Script::Flow(flow.clone()), name))
         });
-        for (script, name) in used.chain(say::values(site)) {
+        for (script, name) in used.chain(say::spoken_variables(site)) {
             if !set.contains(name) {
                 let what = format!("{script} uses variable `{name}`, which no step sets");
                 let next = match nearest(name, set.iter().copied()) {
                     Some(near) => format!("did you mean `{near}`?"),
                     None => "collect it with `digits` and `into`, or `set` it".to_owned(),
                 };
-                return Err(Fault::new(code::SITE_REFERENCE, what, next).at(place(&script)));
+                return Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(place(&script)));
             }
         }
         Ok(())

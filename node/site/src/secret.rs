@@ -1,20 +1,22 @@
 //! Secret digits in a site file: what callers type in a flow or a talk so that nobody hears, records or stores it.
 
 use strowger_core::ids::LookUpName;
-use strowger_core::ivr::flow::lookup::{CALLER, CUSTOMER, names_in};
+use strowger_core::ivr::flow::lookup::{CALLER, CUSTOMER, placeholders};
 use strowger_core::ivr::flow::secure_dtmf::DIGITS;
 use strowger_core::limits::SECRET_CHECK_MS;
-use strowger_core::site::{AnswersFrom, AskedDigits, SecretCheck, SecretLookUp, SecretSpec, Site};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_core::site::{
+    DigitRule, LookupSource, SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec, Site,
+};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, Reading, duplicate, named, referred, wrong};
-use super::script::digits_of;
+use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
+use super::script::parse_digit_range;
 use super::{codes, look_up, words};
 use crate::limits;
 
-type SecretKey = SiteKey<SecretSpec>;
+type SecretKey = SiteKey<SecureDtmfSpec>;
 
 /// Digits of a secret code.
 const CODE_LENGTH_MAX: usize = 12;
@@ -23,9 +25,9 @@ const CODE_LENGTH_MAX: usize = 12;
 const USUAL_KEY: &str = "{digits}";
 
 pub(super) const SECRET: &[SecretKey] = &[
-    SecretKey::apart("name", "\"card\"", "name used in commands")
+    SecretKey::manual("name", "\"card\"", "name used in commands")
         .since(1)
-        .needed(),
+        .required(),
     SecretKey::text(
         "title",
         "\"Card number\"",
@@ -34,48 +36,48 @@ pub(super) const SECRET: &[SecretKey] = &[
             let most = limits::NAME_LETTERS_MAX;
             if text.value.chars().count() > most || text.value.contains(char::is_control) {
                 let wanted = format!("a title of at most {most} characters");
-                return Err(wrong(&text, &wanted, "use a single line"));
+                return Err(invalid_value(&text, &wanted, "use a single line"));
             }
             spec.title = text.value;
             Ok(())
         },
     )
     .since(1)
-    .shown(|spec| spec.title.clone()),
+    .display_with(|spec| spec.title.clone()),
     SecretKey::text(
         "play",
         "\"hello.wav\"",
         "prompt, played only to the caller",
         |reading, spec, text| {
-            spec.sound = reading.sound(&text)?;
+            spec.sound = reading.audio(&text)?;
             Ok(())
         },
     )
     .since(1)
-    .shown(|spec| words::sound(Some(&spec.sound).filter(|sound| sound.0 != [0; 32]))),
+    .display_with(|spec| words::audio_hash(Some(&spec.sound).filter(|sound| sound.0 != [0; 32]))),
     SecretKey::text(
         "ask",
         "\"Please type the number of your card, and press the hash key.\"",
         "TTS prompt, instead of an audio file",
         |reading, spec, text| {
-            spec.sound = reading.said_alone(&text.value, &text.place)?.0;
+            spec.sound = reading.synthesize_static(&text.value, &text.place)?.0;
             Ok(())
         },
     )
     .since(1)
-    .instead_of("play"),
+    .alternative_to("play"),
     SecretKey::text(
         "digits",
         "\"12-19\"",
         "number of digits to collect: a range, or an exact count such as `4`",
         |_, spec, text| {
-            (spec.check.least, spec.check.most) = digits_of(&text)?;
+            (spec.check.least, spec.check.most) = parse_digit_range(&text)?;
             Ok(())
         },
     )
     .since(1)
-    .needed()
-    .shown(|spec| format!("{}-{}", spec.check.least, spec.check.most)),
+    .required()
+    .display_with(|spec| format!("{}-{}", spec.check.least, spec.check.most)),
     SecretKey::flag(
         "check_digit",
         "true",
@@ -89,7 +91,7 @@ pub(super) const SECRET: &[SecretKey] = &[
         "`[[look_up]]` that validates the digits: they are valid if it finds a match",
         |reading, spec, text| {
             let look_up = known_place(reading, &text)?;
-            spec.check.look_up = Some(SecretLookUp {
+            spec.check.look_up = Some(SecureDtmfLookup {
                 look_up,
                 key: USUAL_KEY.to_owned(),
                 timeout_ms: SECRET_CHECK_MS,
@@ -98,7 +100,7 @@ pub(super) const SECRET: &[SecretKey] = &[
         },
     )
     .since(1)
-    .shown(|spec| words::optional(spec.check.look_up.as_ref().map(|place| &place.look_up))),
+    .display_with(|spec| words::optional(spec.check.look_up.as_ref().map(|place| &place.look_up))),
     SecretKey::text(
         "key",
         "\"{caller}/{digits}\"",
@@ -113,9 +115,9 @@ pub(super) const SECRET: &[SecretKey] = &[
         },
     )
     .since(1)
-    .needs("look_up")
-    .shown(|spec| words::optional(spec.check.look_up.as_ref().map(|place| &place.key))),
-    SecretKey::own(
+    .requires("look_up")
+    .display_with(|spec| words::optional(spec.check.look_up.as_ref().map(|place| &place.key))),
+    SecretKey::custom(
         "timeout_ms",
         "3000",
         "lookup timeout, 100 to 5000; defaults to 3000",
@@ -128,8 +130,10 @@ pub(super) const SECRET: &[SecretKey] = &[
         },
     )
     .since(1)
-    .needs("look_up")
-    .shown(|spec| words::optional(spec.check.look_up.as_ref().map(|place| place.timeout_ms))),
+    .requires("look_up")
+    .display_with(|spec| {
+        words::optional(spec.check.look_up.as_ref().map(|place| place.timeout_ms))
+    }),
     SecretKey::seconds("wait_s", "15", 1..=60, "first-digit timeout", |spec| {
         &mut spec.wait_ms
     })
@@ -143,30 +147,33 @@ pub(super) const SECRET: &[SecretKey] = &[
         "\"*5\"",
         "in-call feature code that starts the capture; dial it again to cancel",
         |_, spec, text| {
-            spec.code = codes::one(text)?;
+            spec.code = codes::parse_code(text)?;
             Ok(())
         },
     )
     .since(1)
-    .shown(|spec| words::optional(Some(&spec.code).filter(|code| !code.is_empty()))),
+    .display_with(|spec| words::optional(Some(&spec.code).filter(|code| !code.is_empty()))),
 ];
 
 /// The `[[look_up]]` that a text names.
-fn known_place(reading: &Reading<'_>, text: &At<String>) -> Result<LookUpName, Fault> {
+fn known_place(
+    reading: &SiteReader<'_>,
+    text: &Located<String>,
+) -> Result<LookUpName, OperatorError> {
     let known = reading.read.site.look_ups.keys();
     let known = known.map(LookUpName::as_str);
-    referred("look_up", &text.value, &text.place, known)?;
+    check_reference("look_up", &text.value, &text.place, known)?;
     Ok(LookUpName::from(text.value.as_str()))
 }
 
 /// Checks a key in which the digits stand, and perhaps some of these values.
-fn check_key(text: &At<String>, values: &[&str]) -> Result<(), Fault> {
+fn check_key(text: &Located<String>, values: &[&str]) -> Result<(), OperatorError> {
     let mut has_digits = false;
-    for name in names_in(&text.value) {
+    for name in placeholders(&text.value) {
         has_digits |= name == Some(DIGITS);
         if !name.is_some_and(|name| name == DIGITS || values.contains(&name)) {
             let next = "use a value such as \"{caller}/{digits}\"";
-            return Err(wrong(
+            return Err(invalid_value(
                 text,
                 "a valid lookup key for secure DTMF capture",
                 next,
@@ -176,7 +183,7 @@ fn check_key(text: &At<String>, values: &[&str]) -> Result<(), Fault> {
     if has_digits {
         return Ok(());
     }
-    Err(wrong(
+    Err(invalid_value(
         text,
         "a valid lookup key for secure DTMF capture",
         "include {digits} in the key",
@@ -185,21 +192,21 @@ fn check_key(text: &At<String>, values: &[&str]) -> Result<(), Fault> {
 
 /// The secret code that answers a question. `is_alone` says that the step asks for no value besides.
 pub(super) fn secret_code(
-    code: Option<At<String>>,
+    code: Option<Located<String>>,
     is_alone: bool,
     part: &Part<'_, '_>,
-) -> Result<AskedDigits, Fault> {
+) -> Result<DigitRule, OperatorError> {
     let Some(code) = code.filter(|_| is_alone) else {
         let what = "secure input is never stored: it can only be compared with `is` or looked up";
         let next = "set is = \"4711\" alone, or digits = \"4\" and look_up = \"pins\"";
-        return Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()));
+        return Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()));
     };
     let fits = (1..=CODE_LENGTH_MAX).contains(&code.value.len());
     if fits && code.value.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Ok(AskedDigits::Code(code.value));
+        return Ok(DigitRule::Code(code.value));
     }
     let next = format!("use 1 to {CODE_LENGTH_MAX} digits, such as \"4711\"");
-    Err(wrong(&code, "a valid PIN", &next))
+    Err(invalid_value(&code, "a valid PIN", &next))
 }
 
 /// The keys with which a step of a flow says how secret digits are checked.
@@ -213,19 +220,19 @@ pub(super) struct StepCheck {
 
 impl StepCheck {
     /// The same as the core reads it.
-    pub(super) fn read(self, part: &Part<'_, '_>) -> Result<SecretCheck, Fault> {
+    pub(super) fn read(self, part: &Part<'_, '_>) -> Result<SecureDtmfCheck, OperatorError> {
         let key = self.key.unwrap_or_else(|| USUAL_KEY.to_owned());
-        let has_digits = names_in(&key).any(|name| name == Some(DIGITS));
+        let has_digits = placeholders(&key).any(|name| name == Some(DIGITS));
         if !has_digits {
             let what = "the lookup key does not include the secure input";
-            let fault = Fault::new(code::SITE_VALUE, what, "include {digits} in the key");
-            return Err(fault.at(part.written("key").unwrap_or_else(|| part.place())));
+            let fault = OperatorError::new(code::SITE_VALUE, what, "include {digits} in the key");
+            return Err(fault.at(part.key_location("key").unwrap_or_else(|| part.location())));
         }
-        let check = SecretCheck {
+        let check = SecureDtmfCheck {
             least: self.digits.0,
             most: self.digits.1,
             has_check_digit: self.has_check_digit,
-            look_up: self.look_up.map(|look_up| SecretLookUp {
+            look_up: self.look_up.map(|look_up| SecureDtmfLookup {
                 look_up,
                 key,
                 timeout_ms: self.timeout_ms,
@@ -237,29 +244,29 @@ impl StepCheck {
 }
 
 /// Refuses keys in a question that only checked secret digits have.
-pub(super) fn refuse_keys(part: &Part<'_, '_>) -> Result<(), Fault> {
+pub(super) fn reject_check_keys(part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let own = ["look_up", "key", "timeout_ms", "check_digit"].into_iter();
-    let mut written = own.filter_map(|key| Some((key, part.written(key)?)));
+    let mut written = own.filter_map(|key| Some((key, part.key_location(key)?)));
     let Some((key, place)) = written.next() else {
         return Ok(());
     };
     let what = format!("`{key}` does not apply to this input step");
     let next = "move it to a separate step, or use only secret = true and `digits`";
-    Err(Fault::new(code::SITE_VALUE, what, next).at(place))
+    Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
 }
 
 /// Refuses secret digits with which nothing would be done.
-fn is_checked(check: &SecretCheck, part: &Part<'_, '_>) -> Result<(), Fault> {
+fn is_checked(check: &SecureDtmfCheck, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     if check.has_check_digit || check.look_up.is_some() {
         return Ok(());
     }
     let what = "secure DTMF capture has no validation";
     let next = "add look_up = \"cards\" or check_digit = true";
-    Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()))
+    Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()))
 }
 
 /// Secret digits as the list of changes shows them.
-pub(super) fn check_words(check: &SecretCheck) -> String {
+pub(super) fn format_check(check: &SecureDtmfCheck) -> String {
     let place = check.look_up.as_ref();
     let place = place.map(|place| {
         let (look_up, key, ms) = (&place.look_up, &place.key, place.timeout_ms);
@@ -273,38 +280,44 @@ pub(super) fn check_words(check: &SecretCheck) -> String {
 }
 
 /// Refuses a look-up if others could read secret digits on the way there.
-pub(super) fn is_safe(site: &Site, check: &SecretCheck, part: &Part<'_, '_>) -> Result<(), Fault> {
+pub(super) fn require_secure_lookup(
+    site: &Site,
+    check: &SecureDtmfCheck,
+    part: &Part<'_, '_>,
+) -> Result<(), OperatorError> {
     let place = check.look_up.as_ref().map(|place| &place.look_up);
     let Some(spec) = place.and_then(|place| site.look_ups.get(place)) else {
         return Ok(());
     };
     let is_open = match &spec.from {
-        AnswersFrom::Customers => false,
-        AnswersFrom::Url(url) => look_up::is_open(url),
-        AnswersFrom::Line(address) => spec.authorities.is_none() && !look_up::is_here(address),
+        LookupSource::Customers => false,
+        LookupSource::Url(url) => look_up::is_cleartext(url),
+        LookupSource::Line(address) => spec.authorities.is_none() && !look_up::is_loopback(address),
     };
     if !is_open {
         return Ok(());
     }
     let what = "secure input would be sent to this lookup unencrypted";
     let next = "use https in its `url`, or add `ca_file` to its `line`";
-    let place = part.written("look_up").unwrap_or_else(|| part.place());
-    Err(Fault::new(code::SITE_VALUE, what, next).at(place))
+    let place = part
+        .key_location("look_up")
+        .unwrap_or_else(|| part.location());
+    Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[secret]]`.
-    pub(super) fn secret(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        let mut spec = SecretSpec::default();
+    pub(super) fn secret(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = SecureDtmfSpec::default();
         fill(&[SECRET], self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         is_checked(&spec.check, &part)?;
-        is_safe(&self.read.site, &spec.check, &part)?;
+        require_secure_lookup(&self.read.site, &spec.check, &part)?;
         self.refuse_code_twice(&spec.code, &part)?;
         let secrets = &mut self.read.site.workplace.secrets;
         if secrets.len() >= limits::SECRETS_MAX {
             let next = format!("use at most {}", limits::SECRETS_MAX);
-            let fault = Fault::new(code::SITE_VALUE, "too many [[secret]] sections", next);
+            let fault = OperatorError::new(code::SITE_VALUE, "too many [[secret]] sections", next);
             return Err(fault.at(name.place));
         }
         let known = secrets.insert(name.value.clone(), spec);
@@ -312,9 +325,9 @@ impl Reading<'_> {
     }
 
     /// Refuses a code that cannot be told from another one that phones dial in a talk.
-    fn refuse_code_twice(&self, own: &str, part: &Part<'_, '_>) -> Result<(), Fault> {
+    fn refuse_code_twice(&self, own: &str, part: &Part<'_, '_>) -> Result<(), OperatorError> {
         let site = &self.read.site;
-        let all = codes::in_talk(&site.codes).into_iter();
+        let all = codes::in_call_codes(&site.codes).into_iter();
         let secrets = site.workplace.secrets.iter();
         let secrets = secrets.map(|(name, spec)| (name.as_str(), spec.code.as_str()));
         let mut all = all.chain(secrets).filter(|(_, code)| !code.is_empty());
@@ -323,8 +336,8 @@ impl Reading<'_> {
             Some((other, code)) => {
                 let what = format!("in-call feature code {own} conflicts with {code} ({other})");
                 let next = "change one so that no code is a prefix of another";
-                let place = part.written("code").unwrap_or_else(|| part.place());
-                Err(Fault::new(code::SITE_VALUE, what, next).at(place))
+                let place = part.key_location("code").unwrap_or_else(|| part.location());
+                Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
             }
             None => Ok(()),
         }
@@ -337,7 +350,7 @@ mod tests {
 
     use strowger_core::site::FlowStep;
 
-    use super::super::{SiteRead, read};
+    use super::super::{ParsedSite, read};
     use super::*;
 
     const SITE: &str = r#"[cluster]
@@ -368,7 +381,7 @@ steps = [
 ]
 "#;
 
-    fn site(text: &str) -> Result<SiteRead, Fault> {
+    fn site(text: &str) -> Result<ParsedSite, OperatorError> {
         let files = [("hello.wav".to_owned(), super::super::tests::wav())];
         read("site.toml", text, &BTreeMap::from(files))
     }
@@ -383,7 +396,7 @@ steps = [
         let FlowStep::Ask(ask) = step else {
             panic!("{step:?}");
         };
-        let AskedDigits::Checked(check) = &ask.digits else {
+        let DigitRule::Checked(check) = &ask.digits else {
             panic!("{ask:?}");
         };
         let place = check.look_up.as_ref().expect("it names one");

@@ -3,15 +3,15 @@
 
 use std::net::Ipv6Addr;
 
-use strowger_core::site::{Secure, TrunkSpec};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_core::site::{EncryptionPolicy, TrunkSpec};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 use strowger_sip::message::Uri;
 use strowger_sip::transport::Protocol;
 
-use super::keys::{ExtensionKey, TrunkKey, WholeKey, one_of};
-use super::look_up::{authority_words, certificates};
-use super::read::{Part, wrong};
+use super::keys::{ExtensionKey, GlobalKey, TrunkKey, one_of};
+use super::look_up::{ca_fingerprint, certificates};
+use super::read::{Part, invalid_value};
 use super::words;
 use crate::limits;
 
@@ -23,18 +23,18 @@ pub(super) const EXTENSION: ExtensionKey = ExtensionKey::text(
      signalling transport",
     |_, extension, text| {
         extension.secure = secure(&text)?;
-        if extension.secure == Secure::Required && extension.contact.is_some() {
+        if extension.secure == EncryptionPolicy::Required && extension.contact.is_some() {
             let next = "register the device, or set secure = \"wanted\"";
-            return Err(wrong(&text, "allowed for a static device", next));
+            return Err(invalid_value(&text, "allowed for a static device", next));
         }
         Ok(())
     },
 )
 .since(1)
-.shown(|extension| extension.secure.as_str().to_owned());
+.display_with(|extension| extension.secure.as_str().to_owned());
 
 pub(super) const TRUNK: &[TrunkKey] = &[
-    TrunkKey::word(
+    TrunkKey::enumeration(
         "secure",
         "\"wanted\"",
         "encryption. `required`: TLS and SRTP only. `wanted`: SRTP if the peer supports it. \
@@ -50,7 +50,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|trunk| authority_words(trunk.authorities.as_ref())),
+    .display_with(|trunk| ca_fingerprint(trunk.authorities.as_ref())),
     TrunkKey::flag(
         "shows_certificate",
         "false",
@@ -59,20 +59,20 @@ pub(super) const TRUNK: &[TrunkKey] = &[
     ).since(1),
 ];
 
-pub(super) const ORIGINS: WholeKey = WholeKey::texts(
+pub(super) const ORIGINS: GlobalKey = GlobalKey::texts(
     "origins",
     "[\"crm.example\"]",
     "allowed origin hosts for WebRTC softphones, in addition to the cluster and its domain",
     |_, site, texts| {
         if let Some(text) = texts.get(limits::ORIGINS_MAX) {
             let next = format!("list at most {}", limits::ORIGINS_MAX);
-            let fault = Fault::new(code::SITE_VALUE, "too many web origins", next);
+            let fault = OperatorError::new(code::SITE_VALUE, "too many web origins", next);
             return Err(fault.at(text.place.clone()));
         }
         for text in texts {
             if !is_host(&text.value) {
                 let next = "use only the host name, such as crm.example";
-                return Err(wrong(&text, "a valid origin host", next));
+                return Err(invalid_value(&text, "a valid origin host", next));
             }
             site.origins.insert(text.value.to_ascii_lowercase());
         }
@@ -80,7 +80,7 @@ pub(super) const ORIGINS: WholeKey = WholeKey::texts(
     },
 )
 .since(1)
-.shown(|site| words::list(&site.origins));
+.display_with(|site| words::list(&site.origins));
 
 /// True for a host as browsers write it into an origin, without its port.
 fn is_host(text: &str) -> bool {
@@ -94,27 +94,27 @@ fn is_host(text: &str) -> bool {
     }
 }
 
-fn secure(text: &At<String>) -> Result<Secure, Fault> {
+fn secure(text: &Located<String>) -> Result<EncryptionPolicy, OperatorError> {
     one_of(
         text,
         "a valid encryption mode",
-        &Secure::ALL,
-        Secure::as_str,
+        &EncryptionPolicy::ALL,
+        EncryptionPolicy::as_str,
     )
 }
 
 /// Refuses a trunk whose calls have to be encrypted and would be sent in the clear, and one whose far end could show
 /// no certificate.
-pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), Fault> {
+pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), OperatorError> {
     let has_host = spec.registrar().is_some() || !spec.destinations.is_empty();
-    if spec.shows_certificate && !(has_host && spec.secure == Secure::Required) {
+    if spec.shows_certificate && !(has_host && spec.secure == EncryptionPolicy::Required) {
         let what = "`shows_certificate` requires a host to verify the certificate against, and mandatory encryption";
         let next = "also set destinations = [\"sips:HOST\"] and secure = \"required\"";
-        let place = part.written("shows_certificate");
-        let fault = Fault::new(code::SITE_VALUE, what, next);
-        return Err(fault.at(place.unwrap_or_else(|| part.place())));
+        let place = part.key_location("shows_certificate");
+        let fault = OperatorError::new(code::SITE_VALUE, what, next);
+        return Err(fault.at(place.unwrap_or_else(|| part.location())));
     }
-    if spec.secure != Secure::Required {
+    if spec.secure != EncryptionPolicy::Required {
         return Ok(());
     }
     let destinations = spec
@@ -124,7 +124,7 @@ pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), F
     let registrar = spec.registrar().map(|registrar| ("registrar", registrar));
     let is_open = |(_, uri): &(&str, &str)| {
         let uri = Uri::parse(uri);
-        uri.is_some_and(|uri| Protocol::of(&uri) != Some(Protocol::Tls))
+        uri.is_some_and(|uri| Protocol::from_uri(&uri) != Some(Protocol::Tls))
     };
     let open = match spec.outbound_proxy.as_deref() {
         Some(proxy) => Some(("outbound_proxy", proxy)).filter(is_open),
@@ -135,9 +135,11 @@ pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), F
         Some((key, uri)) => {
             let what = format!("`secure` is \"required\", but {uri} does not use TLS");
             let next = format!("use sips:HOST or ;transport=tls in `{key}`");
-            let place = part.written(key).or_else(|| part.written("secure"));
-            let place = place.unwrap_or_else(|| part.place());
-            Err(Fault::new(code::SITE_VALUE, what, next).at(place))
+            let place = part
+                .key_location(key)
+                .or_else(|| part.key_location("secure"));
+            let place = place.unwrap_or_else(|| part.location());
+            Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
         }
     }
 }
@@ -147,10 +149,10 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::super::look_up::tests::AUTHORITY;
-    use super::super::{SiteRead, read};
+    use super::super::{ParsedSite, read};
     use super::*;
 
-    fn site(rest: &str) -> Result<SiteRead, Fault> {
+    fn site(rest: &str) -> Result<ParsedSite, OperatorError> {
         let text = format!(
             "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
              domain = \"t.example\"\n{rest}"
@@ -168,10 +170,14 @@ mod tests {
                     shows_certificate = true\n";
         let site = site(rest).expect("valid").site;
         let secure = site.extensions.values().map(|spec| spec.secure);
-        let expected = [Secure::Required, Secure::Required, Secure::Off];
+        let expected = [
+            EncryptionPolicy::Required,
+            EncryptionPolicy::Required,
+            EncryptionPolicy::Off,
+        ];
         assert_eq!(Vec::from_iter(secure), expected);
         let trunk = site.trunks.values().next().expect("there");
-        assert_eq!(trunk.secure, Secure::Required);
+        assert_eq!(trunk.secure, EncryptionPolicy::Required);
         assert_eq!(trunk.authorities.as_deref(), Some(AUTHORITY));
         assert!(trunk.shows_certificate);
         assert!(site.origins.contains("crm.example"));

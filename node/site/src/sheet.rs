@@ -2,7 +2,7 @@
 
 use strowger_api::CustomerReject;
 use strowger_core::site::Site;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_table::{Error, Locale, Options, Row, Schema, Source, Table, pbx};
 
 /// A CSV file or workbook.
@@ -18,15 +18,15 @@ pub struct Sheet<'s> {
 
 /// Why a table was refused.
 #[derive(Debug)]
-pub struct Invalid {
+pub struct InvalidSheet {
     /// The first error.
-    pub fault: Box<Fault>,
+    pub fault: Box<OperatorError>,
     /// Every invalid row; empty if the error concerns the whole table.
     pub rows: Vec<CustomerReject>,
 }
 
-impl From<Fault> for Invalid {
-    fn from(fault: Fault) -> Self {
+impl From<OperatorError> for InvalidSheet {
+    fn from(fault: OperatorError) -> Self {
         Self {
             fault: Box::new(fault),
             rows: Vec::new(),
@@ -34,8 +34,8 @@ impl From<Fault> for Invalid {
     }
 }
 
-impl From<Invalid> for Fault {
-    fn from(invalid: Invalid) -> Self {
+impl From<InvalidSheet> for OperatorError {
+    fn from(invalid: InvalidSheet) -> Self {
         *invalid.fault
     }
 }
@@ -58,7 +58,7 @@ impl<'s> Sheet<'s> {
         require: fn(&Table) -> Result<(), Error>,
         limit: usize,
         mut read: impl FnMut(&Table, &Row) -> Result<T, Error>,
-    ) -> Result<(Vec<T>, Vec<String>), Invalid> {
+    ) -> Result<(Vec<T>, Vec<String>), InvalidSheet> {
         let locale = Locale {
             country: site.numbering.country.clone(),
             timezone: site.timezone.clone(),
@@ -84,7 +84,7 @@ impl<'s> Sheet<'s> {
                 );
                 return Err(self.fault(error.at(row.line)).into());
             }
-            match pbx::intact(&row).and_then(|()| read(&table, &row)) {
+            match pbx::check_row(&row).and_then(|()| read(&table, &row)) {
                 Ok(value) => values.push(value),
                 Err(error) => {
                     rows.push(CustomerReject {
@@ -96,7 +96,7 @@ impl<'s> Sheet<'s> {
             }
         }
         match first {
-            Some(error) => Err(Invalid {
+            Some(error) => Err(InvalidSheet {
                 fault: Box::new(self.fault(error)),
                 rows,
             }),
@@ -105,14 +105,14 @@ impl<'s> Sheet<'s> {
     }
 
     /// The reader's advice may name CLI flags, which do not exist here.
-    fn fault(self, error: Error) -> Fault {
-        let place = error.place(self.file);
+    fn fault(self, error: Error) -> OperatorError {
+        let place = error.location(self.file);
         let next = match error.next.split_once(", or ") {
             Some((next, flag)) if flag.contains("--map") => next,
             _ if error.next.contains("--sheet") => "hide or remove one of them",
             _ => error.next.as_str(),
         };
-        Fault::new(code::SITE_CSV, error.what, next).at(place)
+        OperatorError::new(code::SITE_CSV, error.what, next).at(place)
     }
 
     fn warnings(self, table: &Table) -> Vec<String> {

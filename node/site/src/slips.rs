@@ -4,8 +4,8 @@
 //! Names such as `b000` or `12b` are right, so a letter counts as a slip only if it stands behind a digit,
 //! looks like one, and so does everything else. A part behind `_` or `.` is a name of its own: `1_O20`.
 
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 /// Digits of a telephone number: with so many, a letter at the beginning is no name either.
 const NUMBER_DIGITS: usize = 7;
@@ -33,7 +33,7 @@ fn digit(sign: char) -> Option<char> {
 }
 
 /// The number that was meant, if digits and letters were mixed up in it.
-pub(super) fn meant(text: &str) -> Option<String> {
+pub(super) fn suggest_number(text: &str) -> Option<String> {
     let is_sign = |one: char| "+*#.-_".contains(one);
     let read = text
         .chars()
@@ -52,8 +52,8 @@ pub(super) fn meant(text: &str) -> Option<String> {
 }
 
 /// Refuses a number in which digits and letters were mixed up.
-pub(super) fn refuse(text: &At<String>) -> Result<(), Fault> {
-    let Some(meant) = meant(&text.value) else {
+pub(super) fn check_typo(text: &Located<String>) -> Result<(), OperatorError> {
+    let Some(meant) = suggest_number(&text.value) else {
         return Ok(());
     };
     let code = if text.place.contains(".csv:") {
@@ -63,12 +63,12 @@ pub(super) fn refuse(text: &At<String>) -> Result<(), Fault> {
     };
     let what = format!("\"{}\" has a letter in place of a digit", text.value);
     let next = format!("use {meant}; if the letter is intended, prefix it with _");
-    Err(Fault::new(code, what, next).at(text.place.clone()))
+    Err(OperatorError::new(code, what, next).at(text.place.clone()))
 }
 
 /// Names with a letter between digits that may have been meant as another digit, such as `10S0`. They may
 /// also be right, as that of a room on floor S. Says of the first ones which numbers they look like.
-pub(super) fn doubtful<'n>(names: impl Iterator<Item = &'n str>) -> Vec<String> {
+pub(super) fn typo_warnings<'n>(names: impl Iterator<Item = &'n str>) -> Vec<String> {
     let other = |one: char| match one {
         'S' => Some('5'),
         'B' => Some('8'),
@@ -104,7 +104,7 @@ mod tests {
             ("\u{ff11}\u{ff10}\u{ff12}\u{ff10}", "1020"),
             ("1\u{41e}20", "1020"),
         ] {
-            assert_eq!(meant(text).as_deref(), Some(wanted), "{text}");
+            assert_eq!(suggest_number(text).as_deref(), Some(wanted), "{text}");
         }
         for name in [
             "1020",
@@ -124,14 +124,14 @@ mod tests {
             "東京1",
             "+4930123450",
         ] {
-            assert_eq!(meant(name), None, "{name}");
+            assert_eq!(suggest_number(name), None, "{name}");
         }
     }
 
     #[test]
     fn letters_that_may_be_right_are_asked_for() {
         let names = ["1020", "10S0", "1B20", "2B", "a1B2", "b1"];
-        let asked = doubtful(names.into_iter());
+        let asked = typo_warnings(names.into_iter());
         let told = [
             "10S0 has a letter between its digits: did you mean 1050?",
             "1B20 has a letter between its digits: did you mean 1820?",

@@ -3,18 +3,18 @@
 use axum::http::Uri;
 use strowger_core::conversation::Medium;
 use strowger_core::ids::AccountId;
-use strowger_core::ivr::flow::lookup::names_in;
+use strowger_core::ivr::flow::lookup::placeholders;
 use strowger_core::limits::SMS_CHARACTERS;
 use strowger_core::site::{AccountSpec, SmsProtocol, SmsSpec};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::account::AccountKey;
 use super::credential::single_line;
 use super::keys::one_of;
-use super::look_up::{authority_words, certificates};
-use super::read::{Part, Reading, referred, wrong};
-use super::webhook::{check_url, refusal};
+use super::look_up::{ca_fingerprint, certificates};
+use super::read::{Part, SiteReader, check_reference, invalid_value};
+use super::webhook::{check_url, rejection_reason};
 use super::words;
 
 /// So many keys at the end of [`SMS`] apply only to HTTP gateways.
@@ -22,18 +22,18 @@ pub(super) const GATEWAY_KEYS: usize = 4;
 const FIELDS: [&str; 6] = ["from", "text", "id", "status", "error", "sent_id"];
 
 pub(super) const SMS: &[AccountKey] = &[
-    AccountKey::word(
+    AccountKey::enumeration(
         "protocol",
         "\"smpp\"",
         "how the [carrier](../operators/sms.md) is reached",
         |spec| &mut spec.sms.protocol,
     ).since(2),
-    AccountKey::apart(
+    AccountKey::manual(
         "url",
         "\"smpps://smsc.example:3550\"",
         "`smpp://` or `smpps://` (TLS) address, or the gateway's URL; optional for `twilio`",
     ).since(2)
-    .shown(|spec| spec.endpoint.clone()),
+    .display_with(|spec| spec.endpoint.clone()),
     AccountKey::text(
         "user",
         "\"pbx\"",
@@ -43,13 +43,13 @@ pub(super) const SMS: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| spec.sms.user.clone()),
-    AccountKey::apart(
+    .display_with(|spec| spec.sms.user.clone()),
+    AccountKey::manual(
         "password_file",
         "\"shop.secret\"",
         "file containing only the password or auth token; stored encrypted",
     ).since(2)
-    .needed(),
+    .required(),
     AccountKey::text(
         "from",
         "\"+493055540\"",
@@ -59,8 +59,8 @@ pub(super) const SMS: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .needed()
-    .shown(|spec| spec.sms.from.clone()),
+    .required()
+    .display_with(|spec| spec.sms.from.clone()),
     AccountKey::number(
         "per_second",
         "10",
@@ -77,7 +77,7 @@ pub(super) const SMS: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| words::list(&spec.sms.destinations)),
+    .display_with(|spec| words::list(&spec.sms.destinations)),
     AccountKey::texts(
         "stop_words",
         "[\"STOP\"]",
@@ -90,7 +90,7 @@ pub(super) const SMS: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| words::list(&spec.sms.stop_words)),
+    .display_with(|spec| words::list(&spec.sms.stop_words)),
     AccountKey::text(
         "ca_file",
         "\"company-ca.pem\"",
@@ -100,7 +100,7 @@ pub(super) const SMS: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| authority_words(spec.sms.authorities.as_ref())),
+    .display_with(|spec| ca_fingerprint(spec.sms.authorities.as_ref())),
     AccountKey::text(
         "system_type",
         "\"CP\"",
@@ -110,14 +110,14 @@ pub(super) const SMS: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| spec.sms.system_type.clone()),
-    AccountKey::word(
+    .display_with(|spec| spec.sms.system_type.clone()),
+    AccountKey::enumeration(
         "alphabet",
         "\"gsm\"",
         "SMPP: the SMSC's default alphabet",
         |spec| &mut spec.sms.alphabet,
     ).since(2),
-    AccountKey::word(
+    AccountKey::enumeration(
         "receipt_ids",
         "\"same\"",
         "SMPP: `decimal` if receipts quote hexadecimal message IDs in decimal, `hex` for the reverse",
@@ -133,7 +133,7 @@ pub(super) const SMS: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| words::optional(spec.sms.callback_url.as_ref())),
+    .display_with(|spec| words::optional(spec.sms.callback_url.as_ref())),
     AccountKey::flag(
         "inside",
         "false",
@@ -149,8 +149,8 @@ pub(super) const SMS: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| spec.sms.request.clone()),
-    AccountKey::own(
+    .display_with(|spec| spec.sms.request.clone()),
+    AccountKey::custom(
         "fields",
         "{from = \"msisdn\"}",
         "`http`: the gateway's names for `from`, `text`, `id`, `status`, `error` and `sent_id`",
@@ -162,7 +162,7 @@ pub(super) const SMS: &[AccountKey] = &[
             Ok(())
         },
     ).since(2)
-    .shown(|spec| {
+    .display_with(|spec| {
         words::list(
             spec.sms
                 .fields
@@ -176,7 +176,7 @@ fn is_digits(text: &str) -> bool {
     (1..=20).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-fn sender(text: At<String>) -> Result<String, Fault> {
+fn sender(text: Located<String>) -> Result<String, OperatorError> {
     let value = text.value.as_str();
     let is_name = (1..=11).contains(&value.len())
         && value
@@ -185,25 +185,25 @@ fn sender(text: At<String>) -> Result<String, Fault> {
     if is_name || is_digits(value.strip_prefix('+').unwrap_or(value)) {
         return Ok(text.value);
     }
-    Err(wrong(
+    Err(invalid_value(
         &text,
         "a valid SMS sender",
         "use a number such as +493055540, or up to 11 ASCII letters and digits",
     ))
 }
 
-fn prefix(text: At<String>) -> Result<String, Fault> {
+fn prefix(text: Located<String>) -> Result<String, OperatorError> {
     if text.value.strip_prefix('+').is_some_and(is_digits) {
         return Ok(text.value);
     }
-    Err(wrong(
+    Err(invalid_value(
         &text,
         "an E.164 prefix",
         "use a value such as \"+49\"",
     ))
 }
 
-fn template(text: At<String>) -> Result<String, Fault> {
+fn template(text: Located<String>) -> Result<String, OperatorError> {
     let (value, mut has_unknown) = (text.value.trim(), false);
     let sample = SmsSpec::expand(value, |name| {
         let is_name = !name.is_empty()
@@ -230,11 +230,11 @@ fn template(text: At<String>) -> Result<String, Fault> {
     } else {
         return Ok(value.to_owned());
     };
-    Err(wrong(&text, "a valid request template", &next))
+    Err(invalid_value(&text, "a valid request template", &next))
 }
 
 /// Rejects keys of other protocols, and requires those of this one.
-fn check_keys(protocol: SmsProtocol, part: &mut Part<'_, '_>) -> Result<(), Fault> {
+fn check_keys(protocol: SmsProtocol, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
     let (is_smpp, is_http) = (protocol == SmsProtocol::Smpp, protocol == SmsProtocol::Http);
     for (keys, applies) in [
         ("system_type alphabet receipt_ids", is_smpp),
@@ -243,24 +243,27 @@ fn check_keys(protocol: SmsProtocol, part: &mut Part<'_, '_>) -> Result<(), Faul
     ] {
         let written = keys
             .split(' ')
-            .find_map(|key| Some((key, part.written(key)?)));
+            .find_map(|key| Some((key, part.key_location(key)?)));
         if let Some((key, place)) = written.filter(|_| !applies) {
             let what = format!(
                 "`{key}` does not apply to protocol \"{}\"",
                 protocol.as_str()
             );
-            return Err(
-                Fault::new(code::SITE_VALUE, what, "remove it, or change `protocol`").at(place),
-            );
+            return Err(OperatorError::new(
+                code::SITE_VALUE,
+                what,
+                "remove it, or change `protocol`",
+            )
+            .at(place));
         }
     }
     part.required(if is_http { "request" } else { "user" })
         .map(drop)
 }
 
-fn endpoint(spec: &AccountSpec, part: &mut Part<'_, '_>) -> Result<String, Fault> {
+fn endpoint(spec: &AccountSpec, part: &mut Part<'_, '_>) -> Result<String, OperatorError> {
     let sms = &spec.sms;
-    if sms.protocol == SmsProtocol::Twilio && part.written("url").is_none() {
+    if sms.protocol == SmsProtocol::Twilio && part.key_location("url").is_none() {
         return Ok(format!(
             "https://api.twilio.com/2010-04-01/Accounts/{}/Messages.json",
             sms.user
@@ -271,14 +274,14 @@ fn endpoint(spec: &AccountSpec, part: &mut Part<'_, '_>) -> Result<String, Fault
         let uri: Uri = url.value.parse().unwrap_or_default();
         let is_smpp = matches!(uri.scheme_str(), Some("smpp" | "smpps"));
         if !is_smpp || uri.port_u16().is_none() || url.value.contains('@') {
-            return Err(wrong(
+            return Err(invalid_value(
                 &url,
                 "an SMPP address",
                 "use smpp://HOST:PORT or smpps://HOST:PORT, or set `protocol`",
             ));
         }
         if sms.authorities.is_some() && uri.scheme_str() == Some("smpp") {
-            return Err(wrong(
+            return Err(invalid_value(
                 &url,
                 "encrypted",
                 "use smpps://, or remove `ca_file`",
@@ -286,8 +289,8 @@ fn endpoint(spec: &AccountSpec, part: &mut Part<'_, '_>) -> Result<String, Fault
         }
     } else {
         check_url(&url)?;
-        if let Some((what, _)) = refusal(&url.value, sms.inside) {
-            return Err(Fault::new(
+        if let Some((what, _)) = rejection_reason(&url.value, sms.inside) {
+            return Err(OperatorError::new(
                 code::SITE_VALUE,
                 what,
                 "use a public https URL, or add inside = true",
@@ -299,21 +302,21 @@ fn endpoint(spec: &AccountSpec, part: &mut Part<'_, '_>) -> Result<String, Fault
 }
 
 /// The `text` of a flow's `sms` step.
-pub(super) fn flow_text(text: At<String>) -> Result<String, Fault> {
+pub(super) fn flow_text(text: Located<String>) -> Result<String, OperatorError> {
     let fits = (1..=SMS_CHARACTERS).contains(&text.value.trim().chars().count());
-    if fits && names_in(&text.value).all(|name| name.is_some()) {
+    if fits && placeholders(&text.value).all(|name| name.is_some()) {
         return Ok(text.value);
     }
-    Err(wrong(
+    Err(invalid_value(
         &text,
         "a valid SMS text",
         &format!("use 1 to {SMS_CHARACTERS} characters, with variables such as {{order}}"),
     ))
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[sms]]`.
-    pub(super) fn sms(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn sms(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let (id, mut spec) = self.account(Medium::Sms, SMS, &mut part)?;
         check_keys(spec.sms.protocol, &mut part)?;
         spec.endpoint = endpoint(&spec, &mut part)?;
@@ -326,14 +329,14 @@ impl Reading<'_> {
     }
 
     /// The SMS account with this name.
-    pub(super) fn sms_named(&self, name: &At<String>) -> Result<AccountId, Fault> {
+    pub(super) fn sms_named(&self, name: &Located<String>) -> Result<AccountId, OperatorError> {
         let known = self
             .read
             .site
             .accounts
             .keys()
             .filter(|id| id.medium() == Medium::Sms);
-        referred("sms", &name.value, &name.place, known.map(AccountId::name))?;
+        check_reference("sms", &name.value, &name.place, known.map(AccountId::name))?;
         Ok(AccountId::new(Medium::Sms, &name.value))
     }
 }

@@ -6,14 +6,14 @@
 use strowger_api::SITE_SPOKEN;
 use strowger_core::ids::BlobId;
 use strowger_media::{Clip, ClipError, wav};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
-use super::read::Reading;
+use super::read::SiteReader;
 use crate::limits;
 
 /// Refuses a sound for which there is no room beside the others of the site.
-pub(super) fn check_room(others: usize, own: usize) -> Result<(), String> {
+pub(super) fn check_total_size(others: usize, own: usize) -> Result<(), String> {
     let (all, most) = (others.saturating_add(own), limits::SITE_SOUNDS_BYTES_MAX);
     if all <= most {
         return Ok(());
@@ -22,9 +22,13 @@ pub(super) fn check_room(others: usize, own: usize) -> Result<(), String> {
     Err(format!("{needs}, over the limit of {} MiB", most >> 20))
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// A sound that may last at most `most_ms`.
-    pub(super) fn short_sound(&mut self, path: &At<String>, most_ms: u64) -> Result<BlobId, Fault> {
+    pub(super) fn short_audio(
+        &mut self,
+        path: &Located<String>,
+        most_ms: u64,
+    ) -> Result<BlobId, OperatorError> {
         let (id, ms) = self.measured(path)?;
         if ms <= most_ms {
             return Ok(id);
@@ -36,28 +40,28 @@ impl Reading<'_> {
             seconds(ms)
         );
         let next = format!("shorten it to at most {}", seconds(most_ms));
-        Err(Fault::new(code::SITE_SOUND, what, next).at(path.place.clone()))
+        Err(OperatorError::new(code::SITE_SOUND, what, next).at(path.place.clone()))
     }
 
-    pub(super) fn sound(&mut self, path: &At<String>) -> Result<BlobId, Fault> {
+    pub(super) fn audio(&mut self, path: &Located<String>) -> Result<BlobId, OperatorError> {
         self.measured(path).map(|(id, _)| id)
     }
 
     /// A sound with its length, ms. A text may stand in the place of its file.
-    fn measured(&mut self, path: &At<String>) -> Result<(BlobId, u64), Fault> {
+    fn measured(&mut self, path: &Located<String>) -> Result<(BlobId, u64), OperatorError> {
         if let Some(known) = self.sounds.get(&path.value) {
             return Ok(*known);
         }
         if let Some(words) = path.value.strip_prefix(SITE_SPOKEN) {
-            return self.said_alone(words, &path.place);
+            return self.synthesize_static(words, &path.place);
         }
         if !self.attachments.contains_key(&path.value) && strowger_api::is_sentence(&path.value) {
-            return self.said_alone(&path.value, &path.place);
+            return self.synthesize_static(&path.value, &path.place);
         }
         let bytes = self.attachment(path)?;
         let fault = |why: String, next: &str| {
             let what = format!("cannot use audio file \"{}\": {why}", path.value);
-            Fault::new(code::SITE_SOUND, what, next).at(path.place.clone())
+            OperatorError::new(code::SITE_SOUND, what, next).at(path.place.clone())
         };
         let clip = Clip::from_named_file(&path.value, bytes)
             .map_err(|error| fault(error.to_string(), &remedy(&path.value, &error)))?;
@@ -67,7 +71,7 @@ impl Reading<'_> {
             // A small file can hold much sound.
             let stored = clip.to_wav();
             let others = self.read.blobs.values().map(Vec::len).sum();
-            check_room(others, stored.len())
+            check_total_size(others, stored.len())
                 .map_err(|why| fault(why, "use shorter audio files"))?;
             stored
         };
@@ -83,9 +87,9 @@ impl Reading<'_> {
 ///
 /// # Errors
 /// The format is unsupported, or the file is damaged.
-pub fn decode(name: &str, bytes: &[u8]) -> Result<Clip, Fault> {
+pub fn decode(name: &str, bytes: &[u8]) -> Result<Clip, OperatorError> {
     Clip::from_named_file(name, bytes).map_err(|error| {
-        Fault::new(
+        OperatorError::new(
             code::SITE_SOUND,
             format!("cannot use audio file \"{name}\": {error}"),
             remedy(name, &error),
@@ -167,8 +171,8 @@ mod tests {
     #[test]
     fn sounds_of_a_site_have_a_limit_together() {
         let most = limits::SITE_SOUNDS_BYTES_MAX;
-        assert_eq!(check_room(most - 5, 5), Ok(()));
-        let refused = check_room(most - 5, 6).expect_err("too much");
+        assert_eq!(check_total_size(most - 5, 5), Ok(()));
+        let refused = check_total_size(most - 5, 6).expect_err("too much");
         assert_eq!(
             refused,
             "audio files total 257 MiB, over the limit of 256 MiB"

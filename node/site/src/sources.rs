@@ -5,13 +5,13 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use strowger_core::ids::Extension;
-use strowger_core::site::{Public, Site, TrunkSpec};
+use strowger_core::site::{NatSpec, Site, TrunkSpec};
 use strowger_core::state::State;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::TrunkKey;
-use super::read::{Part, wrong};
+use super::read::{Part, invalid_value};
 use super::{range, words};
 
 /// The longest prefixes of public networks that count as wide, IPv4 and IPv6: more than 256 addresses, and more
@@ -19,26 +19,26 @@ use super::{range, words};
 const WIDE: (u8, u8) = (23, 63);
 
 /// Read by [`check`]. It changes nothing: it only says that somebody has thought about it.
-pub(super) const ANYBODY: TrunkKey = TrunkKey::apart(
+pub(super) const ANYBODY: TrunkKey = TrunkKey::manual(
     "anybody_may_dial_out",
     "true",
     "accepts the toll fraud risk of `may_dial_out` with a public network of more than 256 \
      addresses, which is otherwise rejected: any host in it can place calls at your cost",
 )
 .since(1)
-.needs("may_dial_out");
+.requires("may_dial_out");
 
 /// A network, or a single address, which is written without `/32` too.
-pub(super) fn network(text: &At<String>) -> Result<IpNet, Fault> {
+pub(super) fn network(text: &Located<String>) -> Result<IpNet, OperatorError> {
     let address = text.value.parse::<IpAddr>().ok().map(IpNet::from);
     address.or_else(|| text.value.parse().ok()).ok_or_else(|| {
         let next = "use a value such as \"192.0.2.50\" or \"192.0.2.0/24\"";
-        wrong(text, "an IP address or CIDR network", next)
+        invalid_value(text, "an IP address or CIDR network", next)
     })
 }
 
 /// Refuses a trunk over which half the world could call at the cost of the house.
-pub(super) fn check(part: &mut Part<'_, '_>, trunk: &TrunkSpec) -> Result<(), Fault> {
+pub(super) fn check(part: &mut Part<'_, '_>, trunk: &TrunkSpec) -> Result<(), OperatorError> {
     let is_meant = part.flag("anybody_may_dial_out")?.unwrap_or(false);
     let mut sources = trunk.sources.iter();
     let Some(network) = sources.find(|network| is_wide(network)) else {
@@ -52,8 +52,10 @@ pub(super) fn check(part: &mut Part<'_, '_>, trunk: &TrunkSpec) -> Result<(), Fa
     );
     let next = "restrict `sources` to the peer's addresses, or remove `may_dial_out`; to accept the risk, \
      add anybody_may_dial_out = true";
-    let place = part.written("sources").unwrap_or_else(|| part.place());
-    Err(Fault::new(code::SITE_VALUE, what, next).at(place))
+    let place = part
+        .key_location("sources")
+        .unwrap_or_else(|| part.location());
+    Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
 }
 
 /// True for a public network with many addresses.
@@ -63,13 +65,13 @@ fn is_wide(network: &IpNet) -> bool {
     } else {
         WIDE.1
     };
-    let private = Public::default().inside;
+    let private = NatSpec::default().inside;
     network.prefix_len() <= most && !private.iter().any(|own| own.contains(network))
 }
 
 /// Warnings about trunks whose networks hold phones that are registered now, or service addresses; and about phones that
 /// would lose their service address.
-pub fn doubts(state: &State, site: &Site) -> Vec<String> {
+pub fn warnings(state: &State, site: &Site) -> Vec<String> {
     let rows = state.registrations.values();
     let own = rows.filter(|row| row.tenant == site.tenant);
     let phones = own.flat_map(|row| {
@@ -96,7 +98,7 @@ fn stranded(state: &State, site: &Site) -> Vec<String> {
         }
     }
     let told = stranded.into_iter().filter_map(|(address, extensions)| {
-        let phones = range::some(extensions.into_iter())?;
+        let phones = range::summarize(extensions.into_iter())?;
         Some(format!(
             "extensions {phones} are registered at {address}, which is not in this site \
              configuration: their phones cannot call until they are pointed at another service \
@@ -113,7 +115,7 @@ fn shared(site: &Site, phones: &[(&Extension, IpAddr)]) -> Vec<String> {
             let there = phones.iter().filter(|(_, at)| network.contains(at));
             let mut there: Vec<&str> = there.map(|(extension, _)| extension.as_str()).collect();
             there.dedup();
-            let phones = range::some(there.into_iter());
+            let phones = range::summarize(there.into_iter());
             let own = site.service_addresses.iter();
             let own: Vec<&IpAddr> = own.filter(|own| network.contains(*own)).collect();
             let own = (!own.is_empty()).then(|| words::list(own).replace(',', ", "));
@@ -142,7 +144,7 @@ mod tests {
     use super::super::read;
     use super::*;
 
-    fn site(trunk: &str) -> Result<Site, Fault> {
+    fn site(trunk: &str) -> Result<Site, OperatorError> {
         let text = format!(
             "[cluster]\nservice_addresses = [\"10.77.0.21\"]\n[tenant]\nname = \"t\"\n\
              domain = \"t.example\"\n[[extension]]\nrange = \"1001-1003\"\n\

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::crm::formula::{self, Formula, Names, Type};
-use strowger_core::crm::segmentation::{Given, SEGMENTS};
+use strowger_core::crm::formula::{self, Formula, FormulaSchema, Type};
+use strowger_core::crm::segmentation::{BaseSchema, SEGMENTS};
 use strowger_core::site::{SegmentSpec, Site, TierSpec, ValueForm, ValueSpec};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
 use super::kinds::{identifier, title};
-use super::read::{Part, Reading, duplicate, named, referred, wrong};
+use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
 use super::words;
 use crate::limits;
 
@@ -31,7 +31,7 @@ pub(super) struct Tier {
 }
 
 pub(super) const TIER: &[TierKey] = &[
-    TierKey::apart("name", "\"vip\"", "tier name, as in customer records").since(1).needed(),
+    TierKey::manual("name", "\"vip\"", "tier name, as in customer records").since(1).required(),
     TierKey::number(
         "weight",
         "100",
@@ -54,7 +54,7 @@ pub(super) const TIER: &[TierKey] = &[
          [statistics](../supervisors/statistics.md)",
         |tier| &mut tier.spec.goal_ms,
     ).since(1),
-    TierKey::sound(
+    TierKey::audio(
         "greeting",
         "\"hello.wav\"",
         "queue greeting for the tier's customers; overrides the number's greeting",
@@ -63,14 +63,14 @@ pub(super) const TIER: &[TierKey] = &[
 ];
 
 pub(super) const VALUE: &[ValueKey] = &[
-    ValueKey::apart(
+    ValueKey::manual(
         "name",
         "\"worth\"",
         "name used in formulas: letters, digits and `_`. `recency`, `frequency` and `money` are \
          built in; redeclaring one replaces its formula",
     )
     .since(1)
-    .needed(),
+    .required(),
     ValueKey::text(
         "title",
         "\"Spent in three years\"",
@@ -81,22 +81,22 @@ pub(super) const VALUE: &[ValueKey] = &[
         },
     )
     .since(1)
-    .shown(|value| value.title.clone()),
+    .display_with(|value| value.title.clone()),
     ValueKey::text(
         "formula",
         "'sum(purchase.price, age < 3 years)'",
         "[formula](formulas.md) that computes the value",
         |reading, value, text| {
             value.formula = reading.formula("formula", &text, |formula, site| {
-                formula.check(&Given(site))
+                formula.check(&BaseSchema(site))
             })?;
             value.form = form(&value.formula, &reading.read.site, &text)?;
             Ok(())
         },
     )
     .since(1)
-    .needed()
-    .shown(|value| value.formula.text().to_owned()),
+    .required()
+    .display_with(|value| value.formula.text().to_owned()),
     ValueKey::text(
         "example",
         "\"898 after purchases for 499 and for 399\"",
@@ -107,17 +107,17 @@ pub(super) const VALUE: &[ValueKey] = &[
         },
     )
     .since(1)
-    .needed()
-    .shown(|value| value.example.clone()),
+    .required()
+    .display_with(|value| value.example.clone()),
 ];
 
 pub(super) const SEGMENT: &[SegmentKey] = &[
-    SegmentKey::apart(
+    SegmentKey::manual(
         "name",
         "\"regular\"",
         "name used in commands and formulas: letters, digits and `_`",
     ).since(1)
-    .needed(),
+    .required(),
     SegmentKey::text(
         "title",
         "\"Regular customers\"",
@@ -127,7 +127,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|segment| segment.title.clone()),
+    .display_with(|segment| segment.title.clone()),
     SegmentKey::text(
         "when",
         "'region == \"north\" and frequency >= 2'",
@@ -138,7 +138,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|segment| words::optional(segment.when.as_ref().map(Formula::text))),
+    .display_with(|segment| words::optional(segment.when.as_ref().map(Formula::text))),
     SegmentKey::number(
         "top_percent",
         "20",
@@ -146,28 +146,28 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
         "keeps only this top percentage of matches, ranked by `by`",
         |segment| &mut segment.top_percent,
     ).since(1)
-    .needs("by"),
+    .requires("by"),
     SegmentKey::text(
         "by",
         "\"worth\"",
         "computed value to rank by",
         |reading, segment, text| {
-            let values = reading.read.site.values();
+            let values = reading.read.site.computed_values();
             let names = values.iter().map(|value| value.name.as_str());
-            referred("value", &text.value, &text.place, names)?;
+            check_reference("value", &text.value, &text.place, names)?;
             let is_number = |value: &&ValueSpec| {
                 value.name == text.value && value.form == ValueForm::Number
             };
             if !values.iter().any(is_number) {
                 let next = "use a numeric value, such as by = \"money\"";
-                return Err(wrong(&text, "numeric", next));
+                return Err(invalid_value(&text, "numeric", next));
             }
             segment.by = text.value;
             Ok(())
         },
     ).since(1)
-    .needs("top_percent")
-    .shown(|segment| segment.by.clone()),
+    .requires("top_percent")
+    .display_with(|segment| segment.by.clone()),
     SegmentKey::text(
         "tier",
         "\"vip\"",
@@ -175,12 +175,12 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
          first matching segment with a tier",
         |reading, segment, text| {
             let known = reading.read.site.tiers.keys().map(String::as_str);
-            referred("tier", &text.value, &text.place, known)?;
+            check_reference("tier", &text.value, &text.place, known)?;
             segment.tier = Some(text.value);
             Ok(())
         },
     ).since(1)
-    .shown(|segment| words::optional(segment.tier.as_ref())),
+    .display_with(|segment| words::optional(segment.tier.as_ref())),
     SegmentKey::text(
         "offer",
         "\"Offer the warranty for five years\"",
@@ -190,7 +190,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|segment| segment.offer.clone()),
+    .display_with(|segment| segment.offer.clone()),
     SegmentKey::text(
         "script",
         "\"order\"",
@@ -198,17 +198,17 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
         |reading, segment, text| {
             let known = reading.read.site.workplace.guides.keys();
             let known = known.map(String::as_str);
-            referred("script", &text.value, &text.place, known)?;
+            check_reference("script", &text.value, &text.place, known)?;
             segment.guide = Some(text.value);
             Ok(())
         },
     ).since(1)
-    .needs("offer")
-    .shown(|segment| words::optional(segment.guide.as_ref())),
+    .requires("offer")
+    .display_with(|segment| words::optional(segment.guide.as_ref())),
 ];
 
 /// A sentence that people read at a glance.
-fn line(text: At<String>, wanted: &str) -> Result<String, Fault> {
+fn line(text: Located<String>, wanted: &str) -> Result<String, OperatorError> {
     let most = limits::OFFER_LETTERS_MAX;
     let fits = (1..=most).contains(&text.value.chars().count());
     if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
@@ -216,21 +216,25 @@ fn line(text: At<String>, wanted: &str) -> Result<String, Fault> {
     }
     let wanted = format!("{wanted} of 1 to {most} characters");
     let next = "use a single line without leading or trailing spaces";
-    Err(wrong(&text, &wanted, next))
+    Err(invalid_value(&text, &wanted, next))
 }
 
 /// A fault in the formula that stands at `key`.
-fn told(key: &str, fault: formula::Fault, text: &At<String>) -> Fault {
+fn told(key: &str, fault: formula::FormulaError, text: &Located<String>) -> OperatorError {
     let what = format!("`{key}`, character {}: {}", fault.at, fault.what);
-    Fault::new(code::SITE_VALUE, what, fault.next).at(text.place.clone())
+    OperatorError::new(code::SITE_VALUE, what, fault.next).at(text.place.clone())
 }
 
 /// The form of what a formula gives. If it has a fault that was told already, any will do.
-fn form(formula: &Formula, site: &Site, text: &At<String>) -> Result<ValueForm, Fault> {
-    let Some(kind) = formula.kind(&Given(site)) else {
+fn form(
+    formula: &Formula,
+    site: &Site,
+    text: &Located<String>,
+) -> Result<ValueForm, OperatorError> {
+    let Some(kind) = formula.result_type(&BaseSchema(site)) else {
         return Ok(ValueForm::default());
     };
-    ValueForm::of(&kind).ok_or_else(|| {
+    ValueForm::from_type(&kind).ok_or_else(|| {
         let (what, next) = if kind == Type::Span {
             let next = "use the date itself, such as last_purchase";
             ("`formula` must not return a duration", next)
@@ -238,34 +242,37 @@ fn form(formula: &Formula, site: &Site, text: &At<String>) -> Result<ValueForm, 
             let next = "use a condition, such as tags contains \"pets\"";
             ("`formula` must not return a list", next)
         };
-        Fault::new(code::SITE_VALUE, what, next).at(text.place.clone())
+        OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone())
     })
 }
 
 /// Refuses more of a kind than a site may have.
-fn few(count: usize, most: usize, what: &str, name: &At<String>) -> Result<(), Fault> {
+fn few(count: usize, most: usize, what: &str, name: &Located<String>) -> Result<(), OperatorError> {
     if count < most {
         return Ok(());
     }
     let next = format!("use at most {most}");
-    Err(Fault::new(code::SITE_VALUE, format!("too many {what}"), next).at(name.place.clone()))
+    Err(
+        OperatorError::new(code::SITE_VALUE, format!("too many {what}"), next)
+            .at(name.place.clone()),
+    )
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads the formula at `key`. All faults in it are noted, and the first one is returned.
     pub(super) fn formula(
         &mut self,
         key: &str,
-        text: &At<String>,
-        check: impl FnOnce(&Formula, &Site) -> Vec<formula::Fault>,
-    ) -> Result<Formula, Fault> {
+        text: &Located<String>,
+        check: impl FnOnce(&Formula, &Site) -> Vec<formula::FormulaError>,
+    ) -> Result<Formula, OperatorError> {
         let formula = Formula::parse(&text.value).map_err(|fault| told(key, fault, text))?;
-        if self.noted.has_faulty(&NAMING) {
+        if self.noted.has_errors_in(&NAMING) {
             // A name may be unknown only because its section has a mistake.
             return Ok(formula);
         }
         let faults = check(&formula, &self.read.site).into_iter();
-        let faults: Vec<Fault> = faults.map(|fault| told(key, fault, text)).collect();
+        let faults: Vec<OperatorError> = faults.map(|fault| told(key, fault, text)).collect();
         for fault in &faults {
             self.noted.add(fault.clone());
         }
@@ -273,10 +280,10 @@ impl Reading<'_> {
     }
 
     /// Reads `[[tier]]`.
-    pub(super) fn tier(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn tier(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut tier = Tier::default();
         fill(&[TIER], self, &mut part, &mut tier)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         let site = &mut self.read.site;
         if tier.spec != TierSpec::default() {
             let tiers = &mut site.standing.tiers;
@@ -287,7 +294,7 @@ impl Reading<'_> {
     }
 
     /// Reads `[[value]]`.
-    pub(super) fn customer_value(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn customer_value(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut value = ValueSpec::default();
         fill(&[VALUE], self, &mut part, &mut value)?;
         let name = identifier(&mut part)?;
@@ -296,10 +303,10 @@ impl Reading<'_> {
         if values.iter().any(|known| known.name == name.value) {
             return Err(duplicate("value", &name));
         }
-        let fields = Given(site).fields(None).unwrap_or_default();
+        let fields = BaseSchema(site).fields(None).unwrap_or_default();
         if name.value == SEGMENTS || fields.contains_key(&name.value) {
             let wanted = "allowed as a value name: it conflicts with a customer field";
-            return Err(wrong(&name, wanted, "use another name"));
+            return Err(invalid_value(&name, wanted, "use another name"));
         }
         few(values.len(), limits::CUSTOMER_VALUES_MAX, "values", &name)?;
         if value.title.is_empty() {
@@ -311,7 +318,7 @@ impl Reading<'_> {
     }
 
     /// Reads `[[segment]]`.
-    pub(super) fn customer_segment(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn customer_segment(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut segment = SegmentSpec::default();
         fill(&[SEGMENT], self, &mut part, &mut segment)?;
         let name = identifier(&mut part)?;
@@ -348,7 +355,7 @@ pub(super) fn tiers(site: &Site) -> BTreeMap<String, Tier> {
 }
 
 /// The segments of a site, for people.
-pub(super) fn described(site: &Site) -> Vec<String> {
+pub(super) fn describe(site: &Site) -> Vec<String> {
     let line = |segment: &SegmentSpec| {
         let when = segment.when.as_ref();
         let when = when.map_or("all customers".to_owned(), |when| {
@@ -372,7 +379,7 @@ pub(super) fn described(site: &Site) -> Vec<String> {
 #[cfg(test)]
 mod tests {
 
-    use super::super::{diff, read, read_all};
+    use super::super::{diff, read, read_collecting_errors};
     use super::*;
 
     const SITE: &str = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n\
@@ -403,7 +410,7 @@ mod tests {
             .collect();
         assert_eq!(names, ["best", "lost"]);
         assert_eq!(one.standing.segments[0].top_percent, Some(20));
-        let lines = described(&one);
+        let lines = describe(&one);
         assert_eq!(
             lines[0],
             "best: top 20% by worth of all customers; tier vip"
@@ -467,7 +474,8 @@ mod tests {
             ),
         ] {
             let text = format!("{SITE}{lines}\n");
-            let read = read_all("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
+            let read =
+                read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
             let mistakes = read.map(drop).expect_err(&lines);
             let told = mistakes.first.to_string();
             let place = format!("site.toml:{place}:");
@@ -485,7 +493,7 @@ mod tests {
             "{SITE}[[field]]\nname = \"region\"\nform = \"tekst\"\n\
              [[segment]]\nname = \"a\"\nwhen = 'region == \"north\"'\n"
         );
-        let read = read_all("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
+        let read = read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
         let mistakes = read.map(drop).expect_err("the form is none");
         assert!(mistakes.others.is_empty(), "{mistakes:?}");
     }

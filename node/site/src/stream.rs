@@ -6,13 +6,13 @@ use axum::http::Uri;
 use strowger_core::call::data::FROM_CARRIER;
 use strowger_core::ivr::flow::lookup::CALLER;
 use strowger_core::site::{FlowStep, RecordRule, Site, StreamSpec};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::credential::single_line;
 use super::keys::{SiteKey, fill};
-use super::look_up::{authority_words, certificates, is_open};
-use super::read::{Part, Reading, checked, duplicate, named, wrong};
+use super::look_up::{ca_fingerprint, certificates, is_cleartext};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, validate_name};
 use super::words;
 use crate::limits;
 
@@ -22,9 +22,9 @@ pub(super) const BOT: &[&[StreamKey]] = &[SERVER, SESSION];
 pub(super) const STREAM: &[&[StreamKey]] = &[SERVER, CALLS];
 
 const SERVER: &[StreamKey] = &[
-    StreamKey::apart("name", "\"assistant\"", "unique name")
+    StreamKey::manual("name", "\"assistant\"", "unique name")
         .since(2)
-        .needed(),
+        .required(),
     StreamKey::text(
         "url",
         "\"wss://voice.example/ws\"",
@@ -35,8 +35,8 @@ const SERVER: &[StreamKey] = &[
         },
     )
     .since(2)
-    .needed()
-    .shown(|spec| spec.url.clone()),
+    .required()
+    .display_with(|spec| spec.url.clone()),
     StreamKey::text(
         "ca_file",
         "\"company-ca.pem\"",
@@ -47,8 +47,8 @@ const SERVER: &[StreamKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| authority_words(spec.authorities.as_ref())),
-    StreamKey::own(
+    .display_with(|spec| ca_fingerprint(spec.authorities.as_ref())),
+    StreamKey::custom(
         "parameters",
         "{language = \"en\"}",
         "fixed `customParameters` of the `start` message",
@@ -62,7 +62,7 @@ const SERVER: &[StreamKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| {
+    .display_with(|spec| {
         words::list(
             spec.parameters
                 .iter()
@@ -86,10 +86,10 @@ const SESSION: &[StreamKey] = &[
         "variables that the bot may set",
         |_, spec, texts| {
             for text in texts {
-                checked(&text)?;
+                validate_name(&text)?;
                 check_room(spec.fields.len(), limits::STREAM_VARIABLES_MAX, &text)?;
                 if text.value == CALLER || FROM_CARRIER.contains(&text.value.as_str()) {
-                    return Err(wrong(
+                    return Err(invalid_value(
                         &text,
                         "a variable that a bot may set",
                         "use another name",
@@ -101,7 +101,7 @@ const SESSION: &[StreamKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::list(&spec.fields)),
+    .display_with(|spec| words::list(&spec.fields)),
     StreamKey::seconds(
         "first_audio_s",
         "5",
@@ -137,7 +137,7 @@ const CALLS: &[StreamKey] = &[StreamKey::texts(
     },
 )
 .since(2)
-.shown(|spec| words::list(&spec.queues))];
+.display_with(|spec| words::list(&spec.queues))];
 
 /// Bots and streams that get no audio, or get it unencrypted.
 pub(super) fn warnings(site: &Site) -> Vec<String> {
@@ -160,7 +160,7 @@ pub(super) fn warnings(site: &Site) -> Vec<String> {
         }
     }
     for (kind, all) in [("bot", &site.bots), ("stream", &site.streams)] {
-        let open = all.iter().filter(|(_, spec)| is_open(&spec.url));
+        let open = all.iter().filter(|(_, spec)| is_cleartext(&spec.url));
         found.extend(
             open.map(|(name, _)| {
                 format!("{kind} {name} gets call audio unencrypted: use a wss URL")
@@ -170,7 +170,7 @@ pub(super) fn warnings(site: &Site) -> Vec<String> {
     found
 }
 
-fn websocket_url(text: At<String>) -> Result<String, Fault> {
+fn websocket_url(text: Located<String>) -> Result<String, OperatorError> {
     let uri: Uri = text.value.parse().unwrap_or_default();
     let host = uri.host().unwrap_or_default();
     // This excludes a login and an invalid port.
@@ -187,18 +187,18 @@ fn websocket_url(text: At<String>) -> Result<String, Fault> {
     if is_valid {
         return Ok(text.value);
     }
-    Err(wrong(
+    Err(invalid_value(
         &text,
         "a valid WebSocket URL",
         "use a URL such as wss://voice.example/ws, and a [[credential]] for a login",
     ))
 }
 
-fn check_room(count: usize, max: usize, name: &At<String>) -> Result<(), Fault> {
+fn check_room(count: usize, max: usize, name: &Located<String>) -> Result<(), OperatorError> {
     if count < max {
         return Ok(());
     }
-    Err(Fault::new(
+    Err(OperatorError::new(
         code::SITE_VALUE,
         "too many entries",
         format!("use at most {max}"),
@@ -211,37 +211,43 @@ fn insert(
     kind: &str,
     spec: StreamSpec,
     mut part: Part<'_, '_>,
-) -> Result<(), Fault> {
-    let name = named(&mut part, "name")?;
+) -> Result<(), OperatorError> {
+    let name = read_name(&mut part, "name")?;
     if let Some(place) = part
-        .written("ca_file")
+        .key_location("ca_file")
         .filter(|_| spec.url.starts_with("ws:"))
     {
-        return Err(
-            Fault::new(code::SITE_VALUE, "`ca_file` requires TLS", "use a wss URL").at(place),
-        );
+        return Err(OperatorError::new(
+            code::SITE_VALUE,
+            "`ca_file` requires TLS",
+            "use a wss URL",
+        )
+        .at(place));
     }
     check_room(all.len(), limits::STREAMS_MAX, &name)?;
     all.insert(name.value.clone(), spec)
         .map_or(Ok(()), |_| Err(duplicate(kind, &name)))
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[bot]]`.
-    pub(super) fn bot(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn bot(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = StreamSpec::default();
         fill(BOT, self, &mut part, &mut spec)?;
         insert(&mut self.read.site.bots, "bot", spec, part)
     }
 
     /// Reads `[[stream]]`.
-    pub(super) fn stream(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn stream(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = StreamSpec::default();
         fill(STREAM, self, &mut part, &mut spec)?;
         // Removing the last queue must not widen a stream to all calls.
-        if let Some(place) = part.written("queues").filter(|_| spec.queues.is_empty()) {
+        if let Some(place) = part
+            .key_location("queues")
+            .filter(|_| spec.queues.is_empty())
+        {
             let next = "list a queue, or remove the key to stream all recorded calls";
-            return Err(Fault::new(code::SITE_VALUE, "`queues` is empty", next).at(place));
+            return Err(OperatorError::new(code::SITE_VALUE, "`queues` is empty", next).at(place));
         }
         insert(&mut self.read.site.streams, "stream", spec, part)
     }

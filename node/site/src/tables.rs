@@ -3,11 +3,11 @@
 
 use strowger_core::site::ClientSpec;
 
-use super::keys::{ExtensionKey, QueueKey, SiteKey, TrunkKey, WholeKey};
+use super::keys::{ExtensionKey, GlobalKey, QueueKey, SiteKey, TrunkKey};
 use super::{carrier, carrier_cost, centre, client, limit, price, read, secure, treatment, trunk};
 
 /// `[tenant]`.
-pub(super) const TENANT: &[&[WholeKey]] = &[read::TENANT, limit::TENANT, price::TENANT];
+pub(super) const TENANT: &[&[GlobalKey]] = &[read::TENANT, limit::TENANT, price::TENANT];
 
 /// `[[extension]]`.
 pub(super) const EXTENSION: &[&[ExtensionKey]] = &[read::EXTENSION, limit::EXTENSION];

@@ -2,14 +2,14 @@
 
 use strowger_core::ids::{Extension, FlowName, MailboxName, MenuName, QueueName};
 use strowger_core::site::{Script, Target};
-use strowger_platform::fault::Fault;
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::OperatorError;
+use strowger_platform::toml_reader::Located;
 
-use super::read::{Reading, referred};
+use super::read::{SiteReader, check_reference};
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// The target of a number, menu or flow.
-    pub(super) fn target(&self, text: &At<String>) -> Result<Target, Fault> {
+    pub(super) fn target(&self, text: &Located<String>) -> Result<Target, OperatorError> {
         match text.value.split_once(':') {
             Some(("queue", name)) => Ok(Target::Queue(self.queue_named(name, &text.place)?)),
             _ => self.target_but_queue(text, "a valid target"),
@@ -17,18 +17,22 @@ impl Reading<'_> {
     }
 
     /// The target of a way out of a queue. Queues may be defined later in the file.
-    pub(super) fn way(&mut self, text: &At<String>) -> Result<Target, Fault> {
+    pub(super) fn exit_target(&mut self, text: &Located<String>) -> Result<Target, OperatorError> {
         let Some(("queue", name)) = text.value.split_once(':') else {
             return self.target_but_queue(text, "a valid destination");
         };
-        self.ways.push(At {
+        self.ways.push(Located {
             value: name.to_owned(),
             place: text.place.clone(),
         });
         Ok(Target::Queue(QueueName::from(name)))
     }
 
-    fn target_but_queue(&self, text: &At<String>, wanted: &str) -> Result<Target, Fault> {
+    fn target_but_queue(
+        &self,
+        text: &Located<String>,
+        wanted: &str,
+    ) -> Result<Target, OperatorError> {
         let place = &text.place;
         match text.value.split_once(':') {
             Some(("extension", name)) => self.extension_named(name, place).map(Target::Extension),
@@ -39,12 +43,12 @@ impl Reading<'_> {
             Some(("mailbox", name)) => {
                 self.script_named(Script::Mailbox(MailboxName::from(name)), place)
             }
-            _ => self.outside(text, wanted),
+            _ => self.external_target(text, wanted),
         }
     }
 
     /// How to write a target, first of all the ones that have this name.
-    pub(super) fn targets_like(&self, name: &str) -> String {
+    pub(super) fn target_hint(&self, name: &str) -> String {
         let name = name.trim();
         let site = &self.read.site;
         let is_extension = site.extensions.contains_key(&Extension::from(name));
@@ -70,7 +74,7 @@ impl Reading<'_> {
     }
 
     /// A menu, flow or mailbox. It is also found while its own section has not been read yet.
-    fn script_named(&self, script: Script, place: &str) -> Result<Target, Fault> {
+    fn script_named(&self, script: Script, place: &str) -> Result<Target, OperatorError> {
         let known = self.scripts.iter().map(|one| &one.value);
         match &script {
             Script::Menu(name) => {
@@ -78,17 +82,17 @@ impl Reading<'_> {
                     Script::Menu(name) => Some(name.as_str()),
                     Script::Flow(_) | Script::Mailbox(_) | Script::Fax(_) => None,
                 });
-                referred("menu", name.as_str(), place, known)?;
+                check_reference("menu", name.as_str(), place, known)?;
             }
             Script::Flow(name) => {
                 let known = known.filter_map(|one| match one {
                     Script::Flow(name) => Some(name.as_str()),
                     Script::Menu(_) | Script::Mailbox(_) | Script::Fax(_) => None,
                 });
-                referred("flow", name.as_str(), place, known)?;
+                check_reference("flow", name.as_str(), place, known)?;
             }
             Script::Fax(name) => {
-                referred(
+                check_reference(
                     "fax line",
                     name,
                     place,
@@ -97,31 +101,35 @@ impl Reading<'_> {
             }
             Script::Mailbox(name) => {
                 let known = self.mailboxes.iter().map(String::as_str);
-                referred("mailbox", name.as_str(), place, known)?;
+                check_reference("mailbox", name.as_str(), place, known)?;
             }
         }
         Ok(Target::Script(script))
     }
 
     /// A flow. It is also found while its own section has not been read yet.
-    pub(super) fn flow_named(&self, text: &At<String>) -> Result<FlowName, Fault> {
+    pub(super) fn flow_named(&self, text: &Located<String>) -> Result<FlowName, OperatorError> {
         let name = FlowName::from(text.value.as_str());
         self.script_named(Script::Flow(name.clone()), &text.place)?;
         Ok(name)
     }
 
-    pub(super) fn queue_named(&self, name: &str, place: &str) -> Result<QueueName, Fault> {
+    pub(super) fn queue_named(&self, name: &str, place: &str) -> Result<QueueName, OperatorError> {
         let known = self.read.site.queues.keys().map(QueueName::as_str);
-        referred("queue", name, place, known)?;
+        check_reference("queue", name, place, known)?;
         Ok(QueueName::from(name))
     }
 
-    pub(super) fn extension_named(&self, name: &str, place: &str) -> Result<Extension, Fault> {
+    pub(super) fn extension_named(
+        &self,
+        name: &str,
+        place: &str,
+    ) -> Result<Extension, OperatorError> {
         let extension = Extension::from(name);
         if self.read.site.extensions.contains_key(&extension) {
             return Ok(extension);
         }
         let known = self.read.site.extensions.keys().map(Extension::as_str);
-        referred("extension", name, place, known).map(|()| extension)
+        check_reference("extension", name, place, known).map(|()| extension)
     }
 }

@@ -1,10 +1,10 @@
 //! `[[training]]`: the scripts of training calls.
 
 use strowger_core::site::ScenarioSpec;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, Reading, duplicate, named};
+use super::read::{Part, SiteReader, duplicate, read_name};
 use super::words;
 
 /// More turns would not fit into the maximum duration of a training call.
@@ -13,24 +13,24 @@ const TURNS_MAX: usize = 100;
 type ScenarioKey = SiteKey<ScenarioSpec>;
 
 pub(super) const TRAINING: &[ScenarioKey] = &[
-    ScenarioKey::apart("name", "\"late-order\"", "name of the scenario")
+    ScenarioKey::manual("name", "\"late-order\"", "name of the scenario")
         .since(2)
-        .needed(),
-    ScenarioKey::own(
+        .required(),
+    ScenarioKey::custom(
         "turns",
         "[{ play = \"hello.wav\" }]",
         "what the caller says, in order; each `play` is an audio file or TTS text",
         |reading, spec, part| {
             for mut turn in part.sections("turns")? {
-                turn.only(["play"])?;
-                spec.turns.push(reading.sound(&turn.required("play")?)?);
+                turn.allow_only(["play"])?;
+                spec.turns.push(reading.audio(&turn.required("play")?)?);
             }
             Ok(())
         },
     )
     .since(2)
-    .needed()
-    .shown(|spec| words::list(spec.turns.iter().map(|turn| words::sound(Some(turn))))),
+    .required()
+    .display_with(|spec| words::list(spec.turns.iter().map(|turn| words::audio_hash(Some(turn))))),
     ScenarioKey::seconds(
         "silence_s",
         "2",
@@ -57,25 +57,31 @@ pub(super) const TRAINING: &[ScenarioKey] = &[
         },
     )
     .since(2)
-    .needed()
-    .shown(|spec| words::optional(spec.scorecard.as_ref())),
+    .required()
+    .display_with(|spec| words::optional(spec.scorecard.as_ref())),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[training]]`, after the scorecards.
-    pub(super) fn training_scenario(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn training_scenario(
+        &mut self,
+        mut part: Part<'_, '_>,
+    ) -> Result<(), OperatorError> {
         let mut spec = ScenarioSpec::default();
         fill(&[TRAINING], self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         if !(1..=TURNS_MAX).contains(&spec.turns.len()) {
             let what = format!(
                 "training scenario {} has {} turns",
                 name.value,
                 spec.turns.len()
             );
-            return Err(
-                Fault::new(code::SITE_VALUE, what, format!("list 1 to {TURNS_MAX}")).at(name.place),
-            );
+            return Err(OperatorError::new(
+                code::SITE_VALUE,
+                what,
+                format!("list 1 to {TURNS_MAX}"),
+            )
+            .at(name.place));
         }
         let known = self.read.site.training.insert(name.value.clone(), spec);
         known.map_or(Ok(()), |_| Err(duplicate("training scenario", &name)))

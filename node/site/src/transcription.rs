@@ -6,14 +6,14 @@ use strowger_core::ids::QueueName;
 use strowger_core::site::{KeywordSpec, TranscriptionSpec};
 use strowger_core::transcript::Speaker;
 use strowger_core::transcript::text::Phrase;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::credential::single_line;
 use super::keys::{SiteKey, fill, one_of};
-use super::look_up::{authority_words, certificates, is_open};
-use super::read::{Part, Reading, duplicate, named, wrong};
-use super::webhook::{check_url, refusal};
+use super::look_up::{ca_fingerprint, certificates, is_cleartext};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name};
+use super::webhook::{check_url, rejection_reason};
 use super::words;
 
 /// Each phrase of a rule costs one pass over each transcript.
@@ -24,9 +24,9 @@ type EndpointKey = SiteKey<TranscriptionSpec>;
 type KeywordKey = SiteKey<KeywordSpec>;
 
 pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
-    EndpointKey::apart("name", "\"whisper\"", "name shown in alarms")
+    EndpointKey::manual("name", "\"whisper\"", "name shown in alarms")
         .since(2)
-        .needed(),
+        .required(),
     EndpointKey::text(
         "url",
         "\"https://stt.example/v1/audio/transcriptions\"",
@@ -42,8 +42,8 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
         },
     )
     .since(2)
-    .needed()
-    .shown(|spec| spec.url.clone()),
+    .required()
+    .display_with(|spec| spec.url.clone()),
     EndpointKey::text(
         "model",
         "\"whisper-large-v3\"",
@@ -54,7 +54,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| spec.model.clone()),
+    .display_with(|spec| spec.model.clone()),
     EndpointKey::text(
         "language",
         "\"en\"",
@@ -63,7 +63,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
             if !(2..=8).contains(&text.value.len())
                 || !text.value.bytes().all(|byte| byte.is_ascii_lowercase())
             {
-                return Err(wrong(
+                return Err(invalid_value(
                     &text,
                     "a language code",
                     "use a code such as en or zh",
@@ -74,7 +74,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::optional(spec.language.as_ref())),
+    .display_with(|spec| words::optional(spec.language.as_ref())),
     EndpointKey::text(
         "prompt",
         "\"Acme, SEPA\"",
@@ -85,7 +85,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::optional(spec.prompt.as_ref())),
+    .display_with(|spec| words::optional(spec.prompt.as_ref())),
     EndpointKey::texts(
         "queues",
         "[\"main\"]",
@@ -96,7 +96,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::list(&spec.queues)),
+    .display_with(|spec| words::list(&spec.queues)),
     EndpointKey::number(
         "mask_digits",
         "12",
@@ -109,13 +109,13 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
         &mut spec.concurrency
     })
     .since(2),
-    EndpointKey::apart(
+    EndpointKey::manual(
         "secret_file",
         "\"shop.secret\"",
         "file containing only the API key, sent as a bearer token; stored encrypted",
     )
     .since(2)
-    .shown(|spec| words::secret(spec.has_secret)),
+    .display_with(|spec| words::secret(spec.has_secret)),
     EndpointKey::flag(
         "inside",
         "false",
@@ -133,13 +133,13 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| authority_words(spec.authorities.as_ref())),
+    .display_with(|spec| ca_fingerprint(spec.authorities.as_ref())),
 ];
 
 pub(super) const KEYWORD: &[KeywordKey] = &[
-    KeywordKey::apart("name", "\"churn\"", "name shown in reviews and transcripts")
+    KeywordKey::manual("name", "\"churn\"", "name shown in reviews and transcripts")
         .since(2)
-        .needed(),
+        .required(),
     KeywordKey::texts(
         "phrases",
         "[\"cancel*\", \"my lawyer\"]",
@@ -147,7 +147,7 @@ pub(super) const KEYWORD: &[KeywordKey] = &[
         |_, spec, texts| {
             for text in texts {
                 if text.value.len() > PHRASE_BYTES || Phrase::new(&text.value).is_none() {
-                    return Err(wrong(
+                    return Err(invalid_value(
                         &text,
                         "a phrase",
                         &format!("use words of at most {PHRASE_BYTES} bytes in total"),
@@ -159,8 +159,8 @@ pub(super) const KEYWORD: &[KeywordKey] = &[
         },
     )
     .since(2)
-    .needed()
-    .shown(|spec| words::list(&spec.phrases)),
+    .required()
+    .display_with(|spec| words::list(&spec.phrases)),
     KeywordKey::text(
         "speaker",
         "\"customer\"",
@@ -171,7 +171,7 @@ pub(super) const KEYWORD: &[KeywordKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::optional(spec.speaker.map(Speaker::as_str))),
+    .display_with(|spec| words::optional(spec.speaker.map(Speaker::as_str))),
     KeywordKey::texts(
         "queues",
         "[\"main\"]",
@@ -182,7 +182,7 @@ pub(super) const KEYWORD: &[KeywordKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::list(&spec.queues)),
+    .display_with(|spec| words::list(&spec.queues)),
     KeywordKey::text(
         "scorecard",
         "\"service\"",
@@ -193,26 +193,29 @@ pub(super) const KEYWORD: &[KeywordKey] = &[
         },
     )
     .since(2)
-    .needed()
-    .shown(|spec| words::optional(spec.scorecard.as_ref())),
+    .required()
+    .display_with(|spec| words::optional(spec.scorecard.as_ref())),
 ];
 
-fn queues(reading: &Reading<'_>, texts: &[At<String>]) -> Result<BTreeSet<QueueName>, Fault> {
+fn queues(
+    reading: &SiteReader<'_>,
+    texts: &[Located<String>],
+) -> Result<BTreeSet<QueueName>, OperatorError> {
     texts
         .iter()
         .map(|text| reading.queue_named(&text.value, &text.place))
         .collect()
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[transcription]]`.
-    pub(super) fn transcription(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn transcription(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = TranscriptionSpec::default();
         fill(&[TRANSCRIPTION], self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
-        let url = part.written("url").unwrap_or_else(|| part.place());
-        if let Some((what, _)) = refusal(&spec.url, spec.inside) {
-            return Err(Fault::new(
+        let name = read_name(&mut part, "name")?;
+        let url = part.key_location("url").unwrap_or_else(|| part.location());
+        if let Some((what, _)) = rejection_reason(&spec.url, spec.inside) {
+            return Err(OperatorError::new(
                 code::SITE_VALUE,
                 what,
                 "use a public https URL, or add inside = true",
@@ -220,8 +223,8 @@ impl Reading<'_> {
             .at(url));
         }
         if let Some(path) = part.text("secret_file")? {
-            if is_open(&spec.url) {
-                return Err(Fault::new(
+            if is_cleartext(&spec.url) {
+                return Err(OperatorError::new(
                     code::SITE_VALUE,
                     "the API key would be sent unencrypted",
                     "use an https URL",
@@ -240,7 +243,8 @@ impl Reading<'_> {
                 name.value
             );
             return Err(
-                Fault::new(code::SITE_VALUE, what, "give them different `queues`").at(name.place),
+                OperatorError::new(code::SITE_VALUE, what, "give them different `queues`")
+                    .at(name.place),
             );
         }
         all.insert(name.value.clone(), spec)
@@ -248,10 +252,10 @@ impl Reading<'_> {
     }
 
     /// Reads `[[keyword]]`, after the endpoints and scorecards.
-    pub(super) fn keyword_rule(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn keyword_rule(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = KeywordSpec::default();
         fill(&[KEYWORD], self, &mut part, &mut spec)?;
-        let (name, site) = (named(&mut part, "name")?, &mut self.read.site);
+        let (name, site) = (read_name(&mut part, "name")?, &mut self.read.site);
         let (what, next) = if !(1..=PHRASES_MAX).contains(&spec.phrases.len()) {
             (
                 format!("has {} phrases", spec.phrases.len()),
@@ -268,7 +272,7 @@ impl Reading<'_> {
                 .insert(name.value.clone(), spec)
                 .map_or(Ok(()), |_| Err(duplicate("keyword rule", &name)));
         };
-        Err(Fault::new(
+        Err(OperatorError::new(
             code::SITE_VALUE,
             format!("keyword rule {} {what}", name.value),
             next,

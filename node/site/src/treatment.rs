@@ -1,15 +1,15 @@
 //! Queue treatment in a site file: announcements, marketing messages, keys
 //! and callbacks.
 
-use strowger_core::acd::rules::treatment::overflow_loop;
+use strowger_core::acd::rules::treatment::find_overflow_loop;
 use strowger_core::ids::QueueName;
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::site::{Callback, QueueSpec};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::QueueKey;
-use super::read::{Part, Reading, wrong};
+use super::read::{Part, SiteReader, invalid_value};
 use super::words;
 
 /// The treatment of waiting callers, and the ways out.
@@ -18,7 +18,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         queue.treatment.language = reading.prompt_language(&text)?;
         Ok(())
     }).since(1)
-    .shown(|queue| queue.treatment.language.code()),
+    .display_with(|queue| queue.treatment.language.code()),
     QueueKey::seconds(
         "announce_s",
         "30",
@@ -38,69 +38,69 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "whether to announce the estimated wait time",
         |queue| &mut queue.treatment.expected_wait,
     ).since(1),
-    QueueKey::own(
+    QueueKey::custom(
         "advert",
         "\"news.wav\"",
         "message played when a caller presses `advert_key`; the queue position is kept",
         |reading, queue, part| {
             if let (Some(file), Some(key)) = (part.text("advert")?, part.text("advert_key")?) {
-                queue.treatment.advert = Some((key_of(&key)?, reading.sound(&file)?));
+                queue.treatment.advert = Some((parse_dtmf(&key)?, reading.audio(&file)?));
             }
             Ok(())
         },
     ).since(1)
-    .needs("advert_key")
-    .shown(|queue| match &queue.treatment.advert {
-        Some((key, blob)) => format!("{} {}", key.as_char(), words::sound(Some(blob))),
-        None => words::sound(None),
+    .requires("advert_key")
+    .display_with(|queue| match &queue.treatment.advert {
+        Some((key, blob)) => format!("{} {}", key.as_char(), words::audio_hash(Some(blob))),
+        None => words::audio_hash(None),
     }),
-    QueueKey::apart("advert_key", "\"2\"", "DTMF digit that plays `advert`").since(1).needs("advert"),
-    QueueKey::own(
+    QueueKey::manual("advert_key", "\"2\"", "DTMF digit that plays `advert`").since(1).requires("advert"),
+    QueueKey::custom(
         "exit",
         "\"extension:1001\"",
         "destination for `exit_key`: any number `target`",
         |reading, queue, part| {
             if let (Some(to), Some(key)) = (part.text("exit")?, part.text("exit_key")?) {
-                queue.treatment.exit = Some((key_of(&key)?, reading.way(&to)?));
+                queue.treatment.exit = Some((parse_dtmf(&key)?, reading.exit_target(&to)?));
             }
             Ok(())
         },
     ).since(1)
-    .needs("exit_key")
-    .shown(|queue| {
+    .requires("exit_key")
+    .display_with(|queue| {
         let exit = queue.treatment.exit.as_ref();
         words::optional(exit.map(|(key, to)| format!("{} {to}", key.as_char())))
     }),
-    QueueKey::apart(
+    QueueKey::manual(
         "exit_key",
         "\"0\"",
         "DTMF digit that exits the queue",
     ).since(1)
-    .needs("exit"),
+    .requires("exit"),
     QueueKey::text(
         "overflow",
         "\"extension:1001\"",
         "overflow destination for `max_wait_s` and `max_length`: any number `target`",
-        |reading, _, text| reading.way(&text).map(drop),
+        |reading, _, text| reading.exit_target(&text).map(drop),
     ).since(1),
-    QueueKey::own(
+    QueueKey::custom(
         "max_wait_s",
         "300",
         "maximum wait before routing to `overflow`, up to 86400",
         |reading, queue, part| {
             let seconds = part.number("max_wait_s", 1..=86_400)?;
             if let (Some(seconds), Some(to)) = (seconds, part.text("overflow")?) {
-                queue.treatment.max_wait = Some((seconds.value * 1_000, reading.way(&to)?));
+                queue.treatment.max_wait = Some((seconds.value * 1_000, reading.exit_target(&to)?));
             }
             Ok(())
         },
     ).since(1)
-    .needs("overflow")
-    .shown(|queue| {
+    .requires("overflow")
+    .display_with(|queue| {
         let limit = queue.treatment.max_wait.as_ref();
         words::optional(limit.map(|(ms, to)| format!("{} {to}", ms / 1_000)))
     }),
-    QueueKey::own(
+    QueueKey::custom(
         "max_length",
         "50",
         "maximum waiting callers, up to 100000; further callers go straight to `overflow`",
@@ -108,13 +108,13 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             let most = part.number("max_length", 1..=100_000)?;
             if let (Some(most), Some(to)) = (most, part.text("overflow")?) {
                 let most = u32::try_from(most.value).unwrap_or(u32::MAX);
-                queue.treatment.max_length = Some((most, reading.way(&to)?));
+                queue.treatment.max_length = Some((most, reading.exit_target(&to)?));
             }
             Ok(())
         },
     ).since(1)
-    .needs("overflow")
-    .shown(|queue| {
+    .requires("overflow")
+    .display_with(|queue| {
         let limit = queue.treatment.max_length.as_ref();
         words::optional(limit.map(|(most, to)| format!("{most} {to}")))
     }),
@@ -123,11 +123,11 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "\"extension:1001\"",
         "destination when no eligible agent is on duty: any number `target`",
         |reading, queue, text| {
-            queue.treatment.unstaffed = Some(reading.way(&text)?);
+            queue.treatment.unstaffed = Some(reading.exit_target(&text)?);
             Ok(())
         },
     ).since(1)
-    .shown(|queue| words::optional(queue.treatment.unstaffed.as_ref())),
+    .display_with(|queue| words::optional(queue.treatment.unstaffed.as_ref())),
     QueueKey::seconds(
         "redial_s",
         "60",
@@ -140,11 +140,11 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "\"1\"",
         "DTMF digit that requests a callback, keeping the queue position",
         |_, queue, text| {
-            queue.treatment.callback = Some(Callback::usual(key_of(&text)?));
+            queue.treatment.callback = Some(Callback::with_defaults(parse_dtmf(&text)?));
             Ok(())
         },
     ).since(1)
-    .shown(|queue| {
+    .display_with(|queue| {
         let callback = queue.treatment.callback.as_ref();
         let callback = callback.filter(|rule| !rule.messages_only);
         words::optional(callback.map(|rule| rule.key.as_char()))
@@ -156,7 +156,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "wait time before a callback is offered and its digit accepted",
         |queue| &mut callback(queue).after_ms,
     ).since(1)
-    .needs("callback_key"),
+    .requires("callback_key"),
     QueueKey::number(
         "callback_attempts",
         "3",
@@ -164,7 +164,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "maximum callback attempts",
         |queue| &mut callback(queue).attempts,
     ).since(1)
-    .needs("callback_key"),
+    .requires("callback_key"),
     QueueKey::seconds(
         "callback_pause_s",
         "600",
@@ -172,7 +172,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "callback retry interval",
         |queue| &mut callback(queue).pause_ms,
     ).since(1)
-    .needs("callback_key"),
+    .requires("callback_key"),
     QueueKey::text(
         "callback_prefix",
         "\"9\"",
@@ -180,14 +180,14 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         |_, queue, text| {
             if text.value.len() > 8 || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
                 let next = "use at most 8 digits, such as \"0\"";
-                return Err(wrong(&text, "a valid prefix", next));
+                return Err(invalid_value(&text, "a valid prefix", next));
             }
             callback(queue).prefix = text.value;
             Ok(())
         },
     ).since(1)
-    .needs("callback_key")
-    .shown(|queue| {
+    .requires("callback_key")
+    .display_with(|queue| {
         let callback = queue.treatment.callback.as_ref();
         let prefix = callback.map(|rule| &rule.prefix);
         words::optional(prefix.filter(|prefix| !prefix.is_empty()))
@@ -201,32 +201,32 @@ pub(super) const TREATMENT: &[QueueKey] = &[
             Ok(())
         },
     ).since(1)
-    .needs("callback_key")
-    .shown(|queue| {
+    .requires("callback_key")
+    .display_with(|queue| {
         let callback = queue.treatment.callback.as_ref();
         words::optional(callback.and_then(|rule| rule.hours.as_ref()))
     }),
-    QueueKey::word(
+    QueueKey::enumeration(
         "callback_first",
         "\"customer\"",
         "which party a callback dials first",
         |queue| &mut callback(queue).first,
     ).since(1)
-    .needs("callback_key"),
+    .requires("callback_key"),
 ];
 
 /// The callback rule of a queue.
 fn callback(queue: &mut QueueSpec) -> &mut Callback {
-    let usual = || Callback::usual(Key::default());
+    let usual = || Callback::with_defaults(DtmfDigit::default());
     queue.treatment.callback.get_or_insert_with(usual)
 }
 
 /// Checks what the keys of a queue say together.
-pub(super) fn check(queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), Fault> {
+pub(super) fn check(queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let treatment = &queue.treatment;
     let fault = |key: &str, what: &str, next: &str| {
-        let place = part.written(key).unwrap_or_else(|| part.place());
-        Err(Fault::new(code::SITE_VALUE, what, next).at(place))
+        let place = part.key_location(key).unwrap_or_else(|| part.location());
+        Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
     };
     let told = treatment.position || treatment.expected_wait;
     let offered =
@@ -253,7 +253,7 @@ pub(super) fn check(queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), Fault>
 }
 
 /// Warns about keys that need another key. Released versions accept these sites, so they are not errors.
-pub(super) fn ineffective(queue: &QueueSpec, part: &Part<'_, '_>) -> Vec<String> {
+pub(super) fn ineffective_key_warnings(queue: &QueueSpec, part: &Part<'_, '_>) -> Vec<String> {
     let treatment = &queue.treatment;
     let is_silent = treatment.announce_ms == 0;
     let is_unlimited = treatment.max_wait.is_none() && treatment.max_length.is_none();
@@ -273,25 +273,25 @@ pub(super) fn ineffective(queue: &QueueSpec, part: &Part<'_, '_>) -> Vec<String>
     let warnings = keys
         .into_iter()
         .filter_map(|(key, is_ineffective, needed)| {
-            let place = part.written(key).filter(|_| is_ineffective)?;
+            let place = part.key_location(key).filter(|_| is_ineffective)?;
             Some(format!("{place}: `{key}` has no effect without {needed}"))
         });
     warnings.collect()
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Checks the targets of all ways out, after all queues were read.
-    pub(super) fn ways_lead_somewhere(&self) -> Result<(), Fault> {
+    pub(super) fn check_exit_targets(&self) -> Result<(), OperatorError> {
         for way in &self.ways {
             self.queue_named(&way.value, &way.place)?;
         }
-        let Some(round) = overflow_loop(&self.read.site) else {
+        let Some(round) = find_overflow_loop(&self.read.site) else {
             return Ok(());
         };
         let names: Vec<&str> = round.iter().map(QueueName::as_str).collect();
         let what = format!("routing loop between queues: {}", names.join(" → "));
         let next = "remove the destination from one of these queues, or route it to an extension";
-        let fault = Fault::new(code::SITE_VALUE, what, next);
+        let fault = OperatorError::new(code::SITE_VALUE, what, next);
         let second = round.get(1).map(QueueName::as_str);
         let place = self
             .ways
@@ -305,9 +305,9 @@ impl Reading<'_> {
 }
 
 /// The digit that a text names.
-pub(super) fn key_of(text: &At<String>) -> Result<Key, Fault> {
+pub(super) fn parse_dtmf(text: &Located<String>) -> Result<DtmfDigit, OperatorError> {
     let mut chars = text.value.chars();
-    let key = chars.next().and_then(Key::parse);
+    let key = chars.next().and_then(DtmfDigit::parse);
     key.filter(|key| chars.next().is_none() && key.as_char().is_ascii_digit())
-        .ok_or_else(|| wrong(text, "a DTMF digit", "use one digit, such as \"0\""))
+        .ok_or_else(|| invalid_value(text, "a DTMF digit", "use one digit, such as \"0\""))
 }

@@ -3,19 +3,19 @@
 use strowger_core::codec::Codec;
 use strowger_core::ids::TrunkName;
 use strowger_core::pbx::dial_plan::emergency_service;
-use strowger_core::site::{CallerId, Choice, RouteSpec, Target, TrunkSpec};
-use strowger_dialplan::directory::way_out;
+use strowger_core::site::{CallerId, RouteSpec, Target, TrunkSpec, WeightedEntry};
+use strowger_dialplan::directory::routable_number;
 use strowger_dialplan::numbering;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::keys::{RouteKey, TrunkKey, fill, one_of};
-use super::read::{Part, Reading, duplicate, named, referred, wrong};
+use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
 use super::{carrier, secure, slips, sources, tables, words};
 use crate::limits;
 
 pub(super) const TRUNK: &[TrunkKey] = &[
-    TrunkKey::apart("name", "\"carrier\"", "trunk name").since(1).needed(),
+    TrunkKey::manual("name", "\"carrier\"", "trunk name").since(1).required(),
     TrunkKey::texts(
         "destinations",
         "[\"sip:192.0.2.50:5060\"]",
@@ -30,7 +30,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|trunk| words::list(trunk.destinations.iter().map(words::choice))),
+    .display_with(|trunk| words::list(trunk.destinations.iter().map(words::choice))),
     TrunkKey::texts(
         "sources",
         "[\"192.0.2.48/29\"]",
@@ -43,7 +43,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|trunk| words::list(&trunk.sources)),
+    .display_with(|trunk| words::list(&trunk.sources)),
     TrunkKey::number(
         "channels",
         "30",
@@ -77,7 +77,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|trunk| caller_id_words(&trunk.caller_id)),
+    .display_with(|trunk| caller_id_words(&trunk.caller_id)),
     TrunkKey::text(
         "forwarded_caller_id",
         "\"original\"",
@@ -87,12 +87,12 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             trunk.forwards_original_caller = match text.value.as_str() {
                 "own" => false,
                 "original" => true,
-                _ => return Err(wrong(&text, "a caller ID mode", "use \"own\" or \"original\"")),
+                _ => return Err(invalid_value(&text, "a caller ID mode", "use \"own\" or \"original\"")),
             };
             Ok(())
         },
     ).since(2)
-    .shown(|trunk| String::from(if trunk.forwards_original_caller { "original" } else { "own" })),
+    .display_with(|trunk| String::from(if trunk.forwards_original_caller { "original" } else { "own" })),
     TrunkKey::flag(
         "may_dial_out",
         "true",
@@ -124,11 +124,11 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|trunk| match trunk.codecs.len() {
+    .display_with(|trunk| match trunk.codecs.len() {
         0 => "all except opus".to_owned(),
         _ => words::list(trunk.codecs.iter().map(|codec| words::codec(*codec))),
     }),
-    TrunkKey::word(
+    TrunkKey::enumeration(
         "keys",
         "\"events\"",
         "DTMF mode: `events` (RFC 4733), `info` (SIP INFO) or `sound` (in-band)",
@@ -145,13 +145,13 @@ pub(super) const ROUTE: &[RouteKey] = &[
             let digits = |byte: u8| byte.is_ascii_digit() || byte == b'+';
             let fits = (1..=limits::NAME_LETTERS_MAX).contains(&text.value.len());
             if !fits || !text.value.bytes().all(digits) {
-                return Err(wrong(&text, "a valid prefix", "use digits only"));
+                return Err(invalid_value(&text, "a valid prefix", "use digits only"));
             }
             route.prefix = text.value;
             Ok(())
         },
     ).since(1)
-    .needed(),
+    .required(),
     RouteKey::number(
         "strip",
         "1",
@@ -171,16 +171,16 @@ pub(super) const ROUTE: &[RouteKey] = &[
         "trunks in failover order; adjacent entries ending in ` weight=N` share one position, chosen by weight",
         |reading, route, texts| reading.trunks_of(route, &texts),
     ).since(1)
-    .instead_of("trunk")
-    .shown(|route| words::list(route.trunks.iter().map(words::choice))),
+    .alternative_to("trunk")
+    .display_with(|route| words::list(route.trunks.iter().map(words::choice))),
 ];
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[trunk]]`.
-    pub(super) fn trunk(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn trunk(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = TrunkSpec::default();
         fill(tables::TRUNK, self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         self.trunk_account(&mut part, &name, &mut spec)?;
         secure::check_trunk(&part, &spec)?;
         sources::check(&mut part, &spec)?;
@@ -191,13 +191,15 @@ impl Reading<'_> {
     }
 
     /// Reads `[[route]]`.
-    pub(super) fn route(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn route(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = RouteSpec::default();
         fill(&[ROUTE], self, &mut part, &mut spec)?;
         if spec.trunks.is_empty() {
             let next = "set trunk = \"NAME\" or trunks = [\"NAME\", \"NAME\"]";
-            let fault = Fault::new(code::SITE_VALUE, "the route has no trunk", next);
-            return Err(fault.at(part.written("trunks").unwrap_or_else(|| part.place())));
+            let fault = OperatorError::new(code::SITE_VALUE, "the route has no trunk", next);
+            return Err(fault.at(part
+                .key_location("trunks")
+                .unwrap_or_else(|| part.location())));
         }
         let prefix = part.required("prefix")?;
         let routes = &mut self.read.site.routes;
@@ -209,11 +211,15 @@ impl Reading<'_> {
     }
 
     /// The target `outside:NUMBER`, with the number as a route takes it.
-    pub(super) fn outside(&self, text: &At<String>, wanted: &str) -> Result<Target, Fault> {
+    pub(super) fn external_target(
+        &self,
+        text: &Located<String>,
+        wanted: &str,
+    ) -> Result<Target, OperatorError> {
         let Some(number) = text.value.strip_prefix("outside:") else {
-            return Err(wrong(text, wanted, &self.targets_like(&text.value)));
+            return Err(invalid_value(text, wanted, &self.target_hint(&text.value)));
         };
-        slips::refuse(&At {
+        slips::check_typo(&Located {
             value: number.to_owned(),
             place: text.place.clone(),
         })?;
@@ -221,26 +227,32 @@ impl Reading<'_> {
         if emergency_service(site, number).is_some() {
             let what = format!("{number} is an emergency number and cannot be a target");
             let next = "remove it: extensions can dial it directly";
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()));
+            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()));
         }
-        way_out(site, number).map(Target::Outside).ok_or_else(|| {
-            let what = format!("unknown route `{number}`");
-            let next = "add a [[route]] whose prefix matches this number";
-            Fault::new(code::SITE_REFERENCE, what, next).at(text.place.clone())
-        })
+        routable_number(site, number)
+            .map(Target::Outside)
+            .ok_or_else(|| {
+                let what = format!("unknown route `{number}`");
+                let next = "add a [[route]] whose prefix matches this number";
+                OperatorError::new(code::SITE_REFERENCE, what, next).at(text.place.clone())
+            })
     }
 
-    fn trunks_of(&self, route: &mut RouteSpec, texts: &[At<String>]) -> Result<(), Fault> {
+    fn trunks_of(
+        &self,
+        route: &mut RouteSpec,
+        texts: &[Located<String>],
+    ) -> Result<(), OperatorError> {
         let known = self.read.site.trunks.keys().map(TrunkName::as_str);
         route.trunks = choices(texts, |text| {
-            referred("trunk", &text.value, &text.place, known.clone())?;
+            check_reference("trunk", &text.value, &text.place, known.clone())?;
             let name = TrunkName::from(text.value.as_str());
             let spec = self.read.site.trunks.get(&name);
             if spec.is_some_and(|spec| spec.destinations.is_empty()) {
                 let what =
                     format!("trunk {name} cannot place outbound calls: it has no `destinations`");
                 let next = "add destinations = [\"sip:HOST\"] to the trunk, or remove the trunk from the route";
-                return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()));
+                return Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()));
             }
             Ok(name)
         })?;
@@ -254,14 +266,14 @@ impl Reading<'_> {
 /// A bad weight, an entry that `read` refuses, or one that is there twice, each with its
 /// line.
 fn choices<T: PartialEq>(
-    texts: &[At<String>],
-    read: impl Fn(&At<String>) -> Result<T, Fault>,
-) -> Result<Vec<Choice<T>>, Fault> {
-    let mut choices: Vec<Choice<T>> = Vec::with_capacity(texts.len());
+    texts: &[Located<String>],
+    read: impl Fn(&Located<String>) -> Result<T, OperatorError>,
+) -> Result<Vec<WeightedEntry<T>>, OperatorError> {
+    let mut choices: Vec<WeightedEntry<T>> = Vec::with_capacity(texts.len());
     for text in texts {
         if choices.len() == limits::CHOICES_MAX {
             let next = format!("list at most {}", limits::CHOICES_MAX);
-            let fault = Fault::new(code::SITE_VALUE, "too many entries", next);
+            let fault = OperatorError::new(code::SITE_VALUE, "too many entries", next);
             return Err(fault.at(text.place.clone()));
         }
         let (value, weight) = match text.value.split_once(' ') {
@@ -274,12 +286,12 @@ fn choices<T: PartialEq>(
                     .filter(|weight| (1..=limits::WEIGHT_MAX).contains(weight));
                 let Some(weight) = weight else {
                     let next = "use \"ENTRY weight=N\" with N from 1 to 1000";
-                    return Err(wrong(text, "a valid weighted entry", next));
+                    return Err(invalid_value(text, "a valid weighted entry", next));
                 };
                 (value, weight)
             }
         };
-        let text = At {
+        let text = Located {
             value: value.to_owned(),
             place: text.place.clone(),
         };
@@ -287,7 +299,7 @@ fn choices<T: PartialEq>(
         if choices.iter().any(|choice| choice.what == what) {
             return Err(duplicate("entry", &text));
         }
-        choices.push(Choice { what, weight });
+        choices.push(WeightedEntry { what, weight });
     }
     Ok(choices)
 }
@@ -296,7 +308,7 @@ fn choices<T: PartialEq>(
 ///
 /// # Errors
 /// Anything else, with its line.
-fn caller_id(text: &At<String>) -> Result<CallerId, Fault> {
+fn caller_id(text: &Located<String>) -> Result<CallerId, OperatorError> {
     let is_number = |digits: &str| {
         let letters = |one: char| one.is_ascii_digit() || "+*#".contains(one);
         !digits.is_empty()
@@ -306,17 +318,19 @@ fn caller_id(text: &At<String>) -> Result<CallerId, Fault> {
     let refused = || {
         let next = "use a number such as \"+4930123450\", \"pass\", \"strip:N\", \"prepend:DIGITS\" or \
                     \"strip:N prepend:DIGITS\"";
-        wrong(text, "a valid caller ID rule", next)
+        invalid_value(text, "a valid caller ID rule", next)
     };
     if text.value == "pass" {
         return Ok(CallerId::default());
     }
     // As for an extension.
-    if let Some(number) = numbering::plain(&text.value).filter(|number| is_number(number)) {
+    if let Some(number) =
+        numbering::strip_separators(&text.value).filter(|number| is_number(number))
+    {
         return Ok(CallerId::Fixed(number));
     }
     if let Some(number) = text.value.strip_prefix("fixed:") {
-        let number = numbering::plain(number).unwrap_or_else(|| number.to_owned());
+        let number = numbering::strip_separators(number).unwrap_or_else(|| number.to_owned());
         let fixed = is_number(&number).then_some(CallerId::Fixed(number));
         return fixed.ok_or_else(refused);
     }

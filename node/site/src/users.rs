@@ -6,30 +6,30 @@ use strowger_core::ids::Extension;
 use strowger_core::site::{CallerId, ExtensionSpec, MailboxOwner, MailboxSpec, Site};
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::{self, Subscriber};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 use strowger_table::pbx::{self, User};
 
 use super::keys::ExtensionKey;
-use super::read::{Reading, spoken, wrong};
+use super::read::{SiteReader, invalid_value, read_label};
 use super::sheet::Sheet;
 use super::words;
 use crate::limits;
 
 /// The name of an extension as a key of the site file.
-pub(super) const NAME: ExtensionKey = ExtensionKey::own(
+pub(super) const NAME: ExtensionKey = ExtensionKey::custom(
     "name",
     "\"Anna Meyer\"",
     "display name on internal calls; defaults to the name that the phone sends",
     |_, extension, part| {
-        if part.written("name").is_some() {
-            extension.name = Some(spoken(part, "name")?.value);
+        if part.key_location("name").is_some() {
+            extension.name = Some(read_label(part, "name")?.value);
         }
         Ok(())
     },
 )
 .since(1)
-.shown(|extension| words::optional(extension.name.as_ref()));
+.display_with(|extension| words::optional(extension.name.as_ref()));
 
 /// The number that an extension shows outside, as a key of the site file.
 pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::text(
@@ -39,16 +39,16 @@ pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::text(
      format. Must match a `[[number]]` or a trunk's caller ID. Trunks without a `caller_id` still \
      send the extension number",
     |reading, extension, text| {
-        extension.caller_id = Some(reading.shown_outside(text)?);
+        extension.caller_id = Some(reading.external_caller_id(text)?);
         Ok(())
     },
 )
 .since(1)
-.shown(|extension| words::optional(extension.caller_id.as_ref()));
+.display_with(|extension| words::optional(extension.caller_id.as_ref()));
 
 /// The same table as CSV, without the passwords; `None` if it cannot be read.
 pub(super) fn without_passwords(site: &Site, bytes: &[u8]) -> Option<Vec<u8>> {
-    let (mut users, _) = table(site, "", bytes).ok()?;
+    let (mut users, _) = read_table(site, "", bytes).ok()?;
     users.iter_mut().for_each(|user| user.password = None);
     to_csv(&users)
 }
@@ -62,11 +62,11 @@ pub(super) fn to_csv(users: &[User]) -> Option<Vec<u8>> {
 }
 
 /// The rows of a table, and warnings.
-pub(super) fn table(
+pub(super) fn read_table(
     site: &Site,
     file: &str,
     bytes: &[u8],
-) -> Result<(Vec<User>, Vec<String>), Fault> {
+) -> Result<(Vec<User>, Vec<String>), OperatorError> {
     let sheet = Sheet::new(file, bytes);
     Ok(sheet.read(
         site,
@@ -83,7 +83,7 @@ pub(super) fn mailbox(user: &User) -> MailboxSpec {
     MailboxSpec {
         pin: user.pin.clone(),
         email: user.email.clone(),
-        ..MailboxSpec::of(owner)
+        ..MailboxSpec::for_owner(owner)
     }
 }
 
@@ -96,7 +96,7 @@ pub(super) fn is_own_number(site: &Site, directory: &Directory, number: &str) ->
     if trunks.any(|one| matches!(&one.caller_id, CallerId::Fixed(own) if is_same(own))) {
         return true;
     }
-    let own = directory.find(
+    let own = directory.resolve(
         site,
         &Subscriber {
             text: number.to_owned(),
@@ -107,10 +107,11 @@ pub(super) fn is_own_number(site: &Site, directory: &Directory, number: &str) ->
     site.numbers.contains_key(&own) || is_extension && own != number
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads an extension table and adds its voicemail boxes, unless a `[[mailbox]]` defines them.
-    pub(super) fn users(&mut self, file: &At<String>) -> Result<Vec<User>, Fault> {
-        let (mut users, warnings) = table(&self.read.site, &file.value, self.attachment(file)?)?;
+    pub(super) fn users(&mut self, file: &Located<String>) -> Result<Vec<User>, OperatorError> {
+        let (mut users, warnings) =
+            read_table(&self.read.site, &file.value, self.attachment(file)?)?;
         self.read.ineffective.extend(warnings);
         let defined: BTreeSet<String> = self.mailboxes.iter().cloned().collect();
         for user in &mut users {
@@ -132,40 +133,43 @@ impl Reading<'_> {
     }
 
     /// Overrides the section's settings with those of a row.
-    pub(super) fn user(
+    pub(super) fn apply_user_row(
         &mut self,
         user: &User,
         place: &str,
         spec: &mut ExtensionSpec,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         spec.name = user.name.clone().or(spec.name.take());
         spec.pickup = user.pickup.clone().or(spec.pickup.take());
         if let Some(number) = &user.emergency_caller_id {
             spec.emergency_caller_id = Some(super::emergency::caller_id(number, place)?);
         }
         if let Some(number) = &user.caller_id {
-            let number = At {
+            let number = Located {
                 value: number.clone(),
                 place: place.to_owned(),
             };
-            spec.caller_id = Some(self.shown_outside(number)?);
+            spec.caller_id = Some(self.external_caller_id(number)?);
         }
         Ok(())
     }
 
     /// The digits of a number that people outside are shown. Whether it is one of the company is checked
     /// when all are known.
-    pub(super) fn shown_outside(&mut self, text: At<String>) -> Result<String, Fault> {
-        let digits = numbering::plain(&text.value);
+    pub(super) fn external_caller_id(
+        &mut self,
+        text: Located<String>,
+    ) -> Result<String, OperatorError> {
+        let digits = numbering::strip_separators(&text.value);
         let digits = digits.filter(|digits| numbering::is_number(digits));
         let digits = digits.ok_or_else(|| {
-            wrong(
+            invalid_value(
                 &text,
                 "a valid phone number",
                 "use a number such as +4930123450",
             )
         })?;
-        self.shown.push(At {
+        self.shown.push(Located {
             value: digits.clone(),
             place: text.place,
         });
@@ -173,13 +177,13 @@ impl Reading<'_> {
     }
 
     /// Checks that extensions show numbers of the company, so that nobody is shown somebody else's.
-    pub(super) fn shown_are_own(&self) -> Result<(), Fault> {
+    pub(super) fn check_caller_ids(&self) -> Result<(), OperatorError> {
         let site = &self.read.site;
         // The directory takes time to build, and most sites need none.
         if self.shown.is_empty() {
             return Ok(());
         }
-        let directory = Directory::of(site);
+        let directory = Directory::from_site(site);
         let other = self
             .shown
             .iter()
@@ -189,7 +193,7 @@ impl Reading<'_> {
         };
         let what = format!("unknown number `{}`", other.value);
         let next = "use a number from a [[number]] or a trunk's caller_id";
-        Err(Fault::new(code::SITE_REFERENCE, what, next).at(other.place.clone()))
+        Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(other.place.clone()))
     }
 }
 
@@ -247,7 +251,7 @@ mod tests {
             ("extension,password\n1001,a,b\n", "u.csv:2", "3 fields"),
             ("extension,password\n1001,\"a\n1002,b\n", "u.csv:2", "quote"),
         ] {
-            let fault = table(&Site::default(), "u.csv", text.as_bytes()).expect_err(place);
+            let fault = read_table(&Site::default(), "u.csv", text.as_bytes()).expect_err(place);
             assert_eq!(
                 (&*fault.code, fault.place.as_deref()),
                 ("SW0209", Some(place))

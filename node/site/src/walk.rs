@@ -4,17 +4,17 @@ use strowger_api as api;
 use strowger_core::call::data::Variables;
 use strowger_core::ids::RecordingId;
 use strowger_core::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
-use strowger_core::ivr::flow::dtmf::{Answering, Given};
-use strowger_core::ivr::flow::lookup::Question;
-use strowger_core::ivr::flow::record::{Take, Taken};
-use strowger_core::ivr::flow::secure_dtmf::{Judged, SecretDigits, SecretQuestion};
-use strowger_core::ivr::flow::{Expects, IsOpen, MenuAnswer, Next, ScriptRun};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::flow::dtmf::{CollectedInput, DigitCollector};
+use strowger_core::ivr::flow::lookup::LookupRequest;
+use strowger_core::ivr::flow::record::{RecordPhase, RecordResult};
+use strowger_core::ivr::flow::secure_dtmf::{SecretCheckRequest, SecretDigits, SecretVerdict};
+use strowger_core::ivr::flow::{ExpectedInput, IsOpen, IvrAction, MenuAnswer, ScriptRun};
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::site::{Script, Site};
-use strowger_speech::system_prompts::in_writing_at;
+use strowger_speech::system_prompts::render_site_text;
 
 /// The menu or flow with this name. `menu:` or `flow:` may stand before it; a menu is found first.
-pub fn named(site: &Site, name: &str) -> Option<Script> {
+pub fn find_script(site: &Site, name: &str) -> Option<Script> {
     site.scripts().find(|script| {
         let full = script.to_string();
         let short = full.split_once(':').map(|(_, short)| short);
@@ -27,19 +27,19 @@ const SILENCE: &str = "silence";
 
 /// Something that is looked up for a caller.
 #[derive(Clone, Debug)]
-pub enum Asked {
+pub enum SimulatedLookup {
     /// By a step of a flow.
-    Value(Question),
+    Value(LookupRequest),
     /// To check secret digits.
-    Secret(SecretQuestion),
+    Secret(SecretCheckRequest),
 }
 
 /// Answers what is looked up for a caller.
-pub type LookUp<'a> = &'a dyn Fn(&Asked) -> MenuAnswer;
+pub type LookupFn<'a> = &'a dyn Fn(&SimulatedLookup) -> MenuAnswer;
 
 /// A caller who is only thought of.
 #[derive(Clone, Debug, Default)]
-pub struct Walker {
+pub struct SimulatedCaller {
     /// The number, if it is known.
     pub number: Option<String>,
     /// The keys that the caller presses, and nothing more behind them. A comma stands for a pause.
@@ -65,19 +65,19 @@ pub fn bot_result(text: &str) -> Option<BotStatus> {
     }
 }
 
-/// True if the text is what a [`Walker`] can press: keys of a telephone, with commas for pauses.
-pub fn are_keys(text: &str) -> bool {
-    let is_key = |key: char| [',', ' '].contains(&key) || Key::parse(key).is_some();
+/// True if the text is what a [`SimulatedCaller`] can press: keys of a telephone, with commas for pauses.
+pub fn is_dtmf_sequence(text: &str) -> bool {
+    let is_key = |key: char| [',', ' '].contains(&key) || DtmfDigit::parse(key).is_some();
     text.chars().all(is_key)
 }
 
 /// Leads a caller through a menu or flow. Secret codes are not shown, and texts with their values in
 /// words.
-pub fn walk(
+pub fn simulate(
     site: &Site,
     script: Script,
-    walker: Walker,
-    (is_open, look_up): (IsOpen<'_>, LookUp<'_>),
+    walker: SimulatedCaller,
+    (is_open, look_up): (IsOpen<'_>, LookupFn<'_>),
 ) -> api::FlowTest {
     let mut given = walker.keys.split(',');
     let begins = script.to_string();
@@ -89,33 +89,35 @@ pub fn walk(
         site,
         is_open,
     );
-    let (mut answering, mut steps) = (Answering::default(), Vec::new());
-    while matches!(next, Next::Hears | Next::LooksUp | Next::Bot) {
+    let (mut answering, mut steps) = (DigitCollector::default(), Vec::new());
+    while matches!(next, IvrAction::Hears | IvrAction::LooksUp | IvrAction::Bot) {
         if let Some((step, after)) = mock_bot(&mut run, &walker.bot, (site, is_open)) {
             steps.push(step);
-            (next, answering) = (after, Answering::default());
+            (next, answering) = (after, DigitCollector::default());
             continue;
         }
-        if let Some(question) = run.asks(site) {
+        if let Some(question) = run.pending_lookup(site) {
             let asked = format!("{} {}", question.look_up, question.key);
-            let answer = look_up(&Asked::Value(question));
+            let answer = look_up(&SimulatedLookup::Value(question));
             steps.push(looked_up(&run.script, &asked, &answer));
-            next = run.answer(site, is_open, &answer).next;
+            next = run.handle_input(site, is_open, &answer).next;
             continue;
         }
-        let heard = run.heard(site).map(|(prompt, _)| match &prompt.text {
-            Some(text) => in_writing_at(site, text, &run.values),
-            None => prompt.file.clone(),
-        });
+        let heard = run
+            .current_prompt(site)
+            .map(|(prompt, _)| match &prompt.text {
+                Some(text) => render_site_text(site, text, &run.values),
+                None => prompt.file.clone(),
+            });
         let place = run.script.to_string();
         answering.next_prompt();
-        let expects = run.expects(site);
+        let expects = run.expected_input(site);
         let (answer, secret) = match answer(&mut answering, &expects, &mut given) {
-            Given::Answer(answer) => (answer, None),
-            Given::Secret(digits) => checked((&run.script, &expects), &digits, look_up),
+            CollectedInput::Answer(answer) => (answer, None),
+            CollectedInput::Secret(digits) => checked((&run.script, &expects), &digits, look_up),
         };
-        let is_recorded = run.records(site).is_some();
-        let answered = run.answer(site, is_open, &answer);
+        let is_recorded = run.record_step(site).is_some();
+        let answered = run.handle_input(site, is_open, &answer);
         let is_taken = answered.chosen.is_some() || is_recorded;
         let (after, speaks) = spoken(&mut run, answered.next, walker.is_silent, (site, is_open));
         next = after;
@@ -137,10 +139,13 @@ pub fn walk(
         steps.extend(secret);
     }
     let ends = match next {
-        Next::Leaves(target) => target.to_string(),
-        Next::Ends | Next::Gone | Next::Hears | Next::LooksUp | Next::Speaks | Next::Bot => {
-            "hang_up".to_owned()
-        }
+        IvrAction::Leaves(target) => target.to_string(),
+        IvrAction::Ends
+        | IvrAction::Gone
+        | IvrAction::Hears
+        | IvrAction::LooksUp
+        | IvrAction::Speaks
+        | IvrAction::Bot => "hang_up".to_owned(),
     };
     api::FlowTest {
         begins,
@@ -154,7 +159,7 @@ fn mock_bot(
     run: &mut ScriptRun,
     report: &BotReport,
     (site, is_open): (&Site, IsOpen<'_>),
-) -> Option<(api::FlowTestStep, Next)> {
+) -> Option<(api::FlowTestStep, IvrAction)> {
     let (place, bot) = (run.script.to_string(), &run.bot_step(site)?.bot);
     let (status, next) = run.apply_bot_report(site, is_open, bot, report.clone());
     let mut result = format!("bot {bot} {status} (simulated)");
@@ -172,26 +177,26 @@ fn mock_bot(
         looked_up: Some(result),
         ..api::FlowTestStep::default()
     };
-    Some((step, next.unwrap_or(Next::Ends)))
+    Some((step, next.unwrap_or(IvrAction::Ends)))
 }
 
 /// Leads the caller on where the own words are recorded or heard. Returns what comes next, and whether the
 /// caller has said something.
 fn spoken(
     run: &mut ScriptRun,
-    mut next: Next,
+    mut next: IvrAction,
     is_silent: bool,
     (site, is_open): (&Site, IsOpen<'_>),
-) -> (Next, bool) {
+) -> (IvrAction, bool) {
     let mut speaks = false;
-    while next == Next::Speaks {
-        let answered = if run.take == Take::Hears {
-            run.answer(site, is_open, &MenuAnswer::Silence)
+    while next == IvrAction::Speaks {
+        let answered = if run.take == RecordPhase::Hears {
+            run.handle_input(site, is_open, &MenuAnswer::Silence)
         } else if is_silent {
-            run.taken(site, is_open, Taken::Nothing)
+            run.finish_recording(site, is_open, RecordResult::Nothing)
         } else {
             speaks = true;
-            run.taken(site, is_open, Taken::Kept(RecordingId::default()))
+            run.finish_recording(site, is_open, RecordResult::Kept(RecordingId::default()))
         };
         next = answered.next;
     }
@@ -219,46 +224,46 @@ fn looked_up(script: &Script, asked: &str, answer: &MenuAnswer) -> api::FlowTest
 
 /// Checks secret digits. Returns the answer that a flow learns, and the step of a look-up, if there was one.
 fn checked(
-    (script, expects): (&Script, &Expects),
+    (script, expects): (&Script, &ExpectedInput),
     digits: &SecretDigits,
-    look_up: LookUp<'_>,
+    look_up: LookupFn<'_>,
 ) -> (MenuAnswer, Option<api::FlowTestStep>) {
-    let Expects::Secret(asked) = expects else {
+    let ExpectedInput::Secret(asked) = expects else {
         return (MenuAnswer::Unchecked, None);
     };
-    match asked.judge(digits) {
-        Judged::Known(answer) => (answer, None),
-        Judged::Asks(question) => {
+    match asked.validate(digits) {
+        SecretVerdict::Known(answer) => (answer, None),
+        SecretVerdict::Asks(question) => {
             let place = format!("{} with secure input", question.look_up);
-            let answer = look_up(&Asked::Secret(question));
+            let answer = look_up(&SimulatedLookup::Secret(question));
             let step = looked_up(script, &place, &answer);
-            (asked.kept(answer), Some(step))
+            (asked.filter_response(answer), Some(step))
         }
     }
 }
 
 /// The answer to a prompt that the next keys make.
 fn answer<'k>(
-    answering: &mut Answering,
-    expects: &Expects,
+    answering: &mut DigitCollector,
+    expects: &ExpectedInput,
     given: &mut impl Iterator<Item = &'k str>,
-) -> Given {
-    let mut answer = answering.catch_up(expects);
-    if answer.is_none() && *expects != Expects::Nothing {
-        let keys = if answering.is_begun() {
+) -> CollectedInput {
+    let mut answer = answering.drain_type_ahead(expects);
+    if answer.is_none() && *expects != ExpectedInput::Nothing {
+        let keys = if answering.has_partial_input() {
             ""
         } else {
             given.next().unwrap_or_default()
         };
-        answering.heard_all();
-        for key in keys.chars().filter_map(Key::parse) {
+        answering.prompt_finished();
+        for key in keys.chars().filter_map(DtmfDigit::parse) {
             // Keys behind an answer are kept for the next question.
-            let complete = answering.press(key, Some(expects));
+            let complete = answering.push_digit(key, Some(expects));
             answer = answer.or(complete);
         }
-        answer = answer.or_else(|| answering.pause(expects));
+        answer = answer.or_else(|| answering.on_timeout(expects));
     }
-    answer.unwrap_or(Given::Answer(MenuAnswer::Silence))
+    answer.unwrap_or(CollectedInput::Answer(MenuAnswer::Silence))
 }
 
 #[cfg(test)]
@@ -343,11 +348,11 @@ steps = [
         let files = files.map(|name| (name.to_owned(), sound.to_vec()));
         let site = crate::read("site.toml", SITE, &BTreeMap::from(files));
         let site = site.expect("valid").site;
-        let script = named(&site, name).expect(name);
-        let look_up = |asked: &Asked| {
+        let script = find_script(&site, name).expect(name);
+        let look_up = |asked: &SimulatedLookup| {
             let key = match asked {
-                Asked::Value(question) => question.key.as_str(),
-                Asked::Secret(question) => question.key.reveal(),
+                SimulatedLookup::Value(question) => question.key.as_str(),
+                SimulatedLookup::Secret(question) => question.key.reveal(),
             };
             match key {
                 "+491" | "+491/4711" => {
@@ -358,14 +363,14 @@ steps = [
             }
         };
         let (number, keys) = keys.split_once(' ').unwrap_or(("", keys));
-        let walker = Walker {
+        let walker = SimulatedCaller {
             bot: Default::default(),
             data: Default::default(),
             number: Some(number.to_owned()),
             keys: keys.to_owned(),
             is_silent: number == "silent",
         };
-        let walked = walk(&site, script, walker, (&|_| is_open, &look_up));
+        let walked = simulate(&site, script, walker, (&|_| is_open, &look_up));
         let steps = walked.steps.iter().map(|step| {
             if let Some(looked_up) = &step.looked_up {
                 assert_eq!(step.hears, "silence", "{looked_up}");

@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use strowger_core::cluster::address::leads;
+use strowger_core::cluster::address::dual_stack_pairs;
 use strowger_core::ids::Extension;
 use strowger_core::pbx::dial_plan::emergency_service;
-use strowger_core::site::{CallerId, DialAs, RouteSpec, Site, TrunkSpec};
+use strowger_core::site::{CallerId, DialFormat, RouteSpec, Site, TrunkSpec};
 use strowger_dialplan::numbering;
 
 use super::{describe, limit, range, slips};
@@ -31,12 +31,12 @@ pub fn warnings(site: &Site) -> Vec<String> {
     let extensions = site.extensions.keys().map(Extension::as_str);
     let places = site.parking.keys().chain(site.rooms.keys());
     let numbers = site.numbers.keys().chain(places).map(String::as_str);
-    found.extend(slips::doubtful(extensions.chain(numbers)));
+    found.extend(slips::typo_warnings(extensions.chain(numbers)));
     found
 }
 
 /// Addresses that wait for e-mails in vain where the node file names no mail server.
-pub fn unsent(site: &Site) -> Option<String> {
+pub fn missing_smtp_warning(site: &Site) -> Option<String> {
     let reports = site.reports.values().flat_map(|report| &report.email);
     let mailboxes = site.mailboxes.all.values();
     let mailboxes = mailboxes.filter_map(|mailbox| mailbox.email.as_ref());
@@ -70,7 +70,7 @@ fn helpless(site: &Site) -> Option<String> {
 
 /// Ring groups that nobody can call. Their names are no numbers, though they may look so.
 fn unled(site: &Site) -> Vec<String> {
-    let reached = describe::reached(site);
+    let reached = describe::reachable_targets(site);
     let groups = site.ring_groups.keys();
     let unled = groups.filter(|name| !reached.contains(&format!("ring_group:{name}")));
     let told = unled.map(|name| {
@@ -93,10 +93,9 @@ fn not_called_back(site: &Site) -> Vec<String> {
         &numbering.trunk_prefix,
         &numbering.international_prefix,
     ];
-    let leads_out = site
-        .routes
-        .iter()
-        .any(|route| route.gets_line() || usual.iter().any(|beginning| may_take(route, beginning)));
+    let leads_out = site.routes.iter().any(|route| {
+        route.strips_access_code() || usual.iter().any(|beginning| may_take(route, beginning))
+    });
     let told = site.queues.iter().filter_map(|(name, queue)| {
         let prefix = &queue.treatment.callback.as_ref()?.prefix;
         let why = if prefix.is_empty() {
@@ -123,7 +122,7 @@ fn not_called_back(site: &Site) -> Vec<String> {
 /// premium inside the country are open, because nobody knows them.
 fn nowhere(site: &Site) -> Option<String> {
     let is_nowhere = site.numbering.country.is_empty() && !site.routes.is_empty();
-    (is_nowhere && limit::own_rules(site).is_empty()).then(|| {
+    (is_nowhere && limit::custom_rules(site).is_empty()).then(|| {
         "extensions cannot call numbers starting with +, 00 or 011, but can call all others, \
          including premium-rate numbers: set `country` in [tenant] to allow domestic calls and \
          bar premium-rate numbers"
@@ -140,7 +139,7 @@ fn incomplete(site: &Site) -> Vec<String> {
         .collect();
     // A trunk without a rule leads to another exchange of the house, which is shown extensions.
     let wants = |trunk: &TrunkSpec| {
-        let has_form = trunk.dial_as != DialAs::AsDialled;
+        let has_form = trunk.dial_as != DialFormat::AsDialled;
         has_form && !trunk.destinations.is_empty() && trunk.caller_id != CallerId::default()
     };
     let trunks = site.trunks.iter().filter(|(_, trunk)| wants(trunk));
@@ -151,10 +150,10 @@ fn incomplete(site: &Site) -> Vec<String> {
         };
         let shown: BTreeSet<&String> = own.iter().copied().chain(fixed).collect();
         let complete = TrunkSpec {
-            dial_as: DialAs::E164,
+            dial_as: DialFormat::E164,
             ..trunk.clone()
         };
-        let whole = |number: &str| numbering::shown_over(site, &complete, number);
+        let whole = |number: &str| numbering::format_caller_id(site, &complete, number);
         let open = shown
             .into_iter()
             .filter(|number| !whole(number).starts_with('+'));
@@ -174,7 +173,7 @@ fn incomplete(site: &Site) -> Vec<String> {
 /// that has only IPv6.
 fn unaccompanied(site: &Site) -> Option<String> {
     let all = &site.service_addresses;
-    let led: BTreeSet<IpAddr> = leads(all).map(|(_, lead)| lead).collect();
+    let led: BTreeSet<IpAddr> = dual_stack_pairs(all).map(|(_, lead)| lead).collect();
     let alone = all
         .iter()
         .filter(|one| one.is_ipv4() && !led.contains(*one));
@@ -194,7 +193,7 @@ fn unaccompanied(site: &Site) -> Option<String> {
 fn unreachable(site: &Site) -> Option<String> {
     let extensions = site.extensions.keys().map(Extension::as_str);
     let taken = extensions.filter(|extension| emergency_service(site, extension).is_some());
-    let taken = range::folded(taken).join(", ");
+    let taken = range::collapse(taken).join(", ");
     let once = if site.trunks.is_empty() {
         ", once a trunk is configured"
     } else {
@@ -381,14 +380,14 @@ mod tests {
     #[test]
     fn readers_who_get_no_mail_are_told() {
         let mut site = Site::default();
-        assert_eq!(unsent(&site), None);
+        assert_eq!(missing_smtp_warning(&site), None);
         let readers = ["boss@a.example", "accounts@a.example"];
         let report = ReportSpec {
             email: readers.map(str::to_owned).to_vec(),
             ..ReportSpec::default()
         };
         site.reports.insert("bill".into(), report);
-        let told = unsent(&site).expect("a warning");
+        let told = missing_smtp_warning(&site).expect("a warning");
         assert!(told.contains("accounts@a.example and 1 more"), "{told}");
     }
 

@@ -2,13 +2,13 @@
 
 use rustls::pki_types::DnsName;
 use strowger_core::site::{TurnSpec, Web};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
 use super::credential::single_line;
 use super::keys::{SiteKey, fill};
 use super::look_up::check_address;
-use super::read::{Part, Reading, duplicate, named, wrong};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name};
 use super::words;
 use crate::limits;
 
@@ -22,7 +22,7 @@ pub(super) const WEB: &[WebKey] = &[
         "DNS name that resolves to the service addresses, or to the NAT router",
         |_, web, text| {
             if DnsName::try_from(text.value.as_str()).is_err() {
-                return Err(wrong(
+                return Err(invalid_value(
                     &text,
                     "a DNS name",
                     "use a name such as pbx.example.com",
@@ -33,8 +33,8 @@ pub(super) const WEB: &[WebKey] = &[
         },
     )
     .since(2)
-    .needed()
-    .shown(|web| web.name.clone()),
+    .required()
+    .display_with(|web| web.name.clone()),
     WebKey::number(
         "port",
         "443",
@@ -46,9 +46,9 @@ pub(super) const WEB: &[WebKey] = &[
 ];
 
 pub(super) const TURN: &[TurnKey] = &[
-    TurnKey::apart("name", "\"relay\"", "TURN server name")
+    TurnKey::manual("name", "\"relay\"", "TURN server name")
         .since(2)
-        .needed(),
+        .required(),
     TurnKey::texts(
         "urls",
         "[\"turn:turn.example.com\", \"turns:turn.example.com:443?transport=tcp\"]",
@@ -59,15 +59,15 @@ pub(super) const TURN: &[TurnKey] = &[
         },
     )
     .since(2)
-    .needed()
-    .shown(|spec| words::list(&spec.urls)),
-    TurnKey::apart(
+    .required()
+    .display_with(|spec| words::list(&spec.urls)),
+    TurnKey::manual(
         "secret_file",
         "\"shop.secret\"",
         "file containing only coturn's `static-auth-secret`, or the password of `user`",
     )
     .since(2)
-    .needed(),
+    .required(),
     TurnKey::text(
         "user",
         "\"agents\"",
@@ -78,18 +78,18 @@ pub(super) const TURN: &[TurnKey] = &[
         },
     )
     .since(2)
-    .shown(|spec| words::optional(spec.user.as_ref())),
+    .display_with(|spec| words::optional(spec.user.as_ref())),
 ];
 
 /// Validates by RFC 7065 §3.1. One invalid URI would make browsers fail every call.
-fn turn_uri(text: At<String>) -> Result<String, Fault> {
+fn turn_uri(text: Located<String>) -> Result<String, OperatorError> {
     let (scheme, rest) = text.value.split_once(':').unwrap_or_default();
     let server = rest
         .strip_suffix("?transport=udp")
         .or(rest.strip_suffix("?transport=tcp"))
         .unwrap_or(rest);
     let is_address = |value: String| {
-        check_address(&At {
+        check_address(&Located {
             value,
             place: String::new(),
         })
@@ -100,16 +100,16 @@ fn turn_uri(text: At<String>) -> Result<String, Fault> {
     {
         return Ok(text.value);
     }
-    Err(wrong(
+    Err(invalid_value(
         &text,
         "a TURN URI",
         "use a URI such as turn:turn.example.com:3478?transport=tcp",
     ))
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[web]`.
-    pub(super) fn web(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn web(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut web = Web::default();
         fill(&[WEB], self, &mut part, &mut web)?;
         self.read.site.web = Some(web);
@@ -117,10 +117,10 @@ impl Reading<'_> {
     }
 
     /// Reads `[[turn]]`.
-    pub(super) fn turn(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn turn(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = TurnSpec::default();
         fill(&[TURN], self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         let others: usize = self
             .read
             .site
@@ -133,9 +133,12 @@ impl Reading<'_> {
                 "list at least one per server, and at most {} in all",
                 limits::TURN_URLS_MAX
             );
-            return Err(
-                Fault::new(code::SITE_VALUE, "invalid number of TURN `urls`", next).at(name.place),
-            );
+            return Err(OperatorError::new(
+                code::SITE_VALUE,
+                "invalid number of TURN `urls`",
+                next,
+            )
+            .at(name.place));
         }
         self.store_secret(
             TurnSpec::secret(&name.value),

@@ -5,21 +5,21 @@ use std::net::IpAddr;
 use axum::http::Uri;
 use strowger_core::ids::WebhookName;
 use strowger_core::site::WebhookSpec;
-use strowger_platform::egress::{is_inside, signing_key};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::egress::{is_internal, signing_key};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
-use super::carrier::password;
+use super::carrier::parse_password;
 use super::keys::{SiteKey, fill};
-use super::look_up::{authority_words, certificates};
-use super::read::{Part, Reading, duplicate, named, wrong};
+use super::look_up::{ca_fingerprint, certificates};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name};
 use super::words;
 use crate::limits;
 
 type WebhookKey = SiteKey<WebhookSpec>;
 
 pub(super) const WEBHOOK: &[WebhookKey] = &[
-    WebhookKey::apart("name", "\"shop\"", "webhook name").since(1).needed(),
+    WebhookKey::manual("name", "\"shop\"", "webhook name").since(1).required(),
     WebhookKey::text(
         "url",
         "\"https://shop.example/calls\"",
@@ -30,8 +30,8 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
             Ok(())
         },
     ).since(1)
-    .needed()
-    .shown(|hook| hook.url.clone()),
+    .required()
+    .display_with(|hook| hook.url.clone()),
     WebhookKey::texts(
         "events",
         "[\"call.ended\", \"callback.*\"]",
@@ -41,7 +41,7 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
                 check_kind(&text)?;
                 if hook.events.len() >= limits::WEBHOOK_EVENTS_MAX {
                     let next = "use a wildcard such as call.*";
-                    let fault = Fault::new(code::SITE_VALUE, "too many event types", next);
+                    let fault = OperatorError::new(code::SITE_VALUE, "too many event types", next);
                     return Err(fault.at(text.place));
                 }
                 hook.events.push(text.value);
@@ -49,14 +49,14 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
             Ok(())
         },
     ).since(1)
-    .needed()
-    .shown(|hook| words::list(&hook.events)),
-    WebhookKey::apart(
+    .required()
+    .display_with(|hook| words::list(&hook.events)),
+    WebhookKey::manual(
         "secret_file",
         "\"shop.secret\"",
         "file containing only the secret that signs each request; stored encrypted and never displayed",
     ).since(1)
-    .needed(),
+    .required(),
     WebhookKey::text(
         "client",
         "\"acme\"",
@@ -66,7 +66,7 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|hook| words::optional(hook.client.as_ref())),
+    .display_with(|hook| words::optional(hook.client.as_ref())),
     WebhookKey::text(
         "ca_file",
         "\"company-ca.pem\"",
@@ -76,7 +76,7 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
             Ok(())
         },
     ).since(1)
-    .shown(|hook| authority_words(hook.authorities.as_ref())),
+    .display_with(|hook| ca_fingerprint(hook.authorities.as_ref())),
     WebhookKey::flag(
         "inside",
         "false",
@@ -84,7 +84,7 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
          and `http:`. Otherwise these are blocked",
         |hook| &mut hook.inside,
     ).since(1),
-    WebhookKey::word(
+    WebhookKey::enumeration(
         "shows",
         "\"full\"",
         "external parties in events: `full`, `last 4` (last four digits) or `none` (no numbers or names)",
@@ -92,7 +92,7 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
     ).since(1),
 ];
 
-pub(super) fn check_url(text: &At<String>) -> Result<(), Fault> {
+pub(super) fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
     let uri: Option<Uri> = text.value.parse().ok();
     let is_meant = uri.as_ref().is_some_and(|uri| {
         let is_web = matches!(uri.scheme_str(), Some("https" | "http"));
@@ -105,14 +105,14 @@ pub(super) fn check_url(text: &At<String>) -> Result<(), Fault> {
         return Ok(());
     }
     let next = "use a URL such as https://shop.example/calls";
-    Err(wrong(text, "a valid destination URL", next))
+    Err(invalid_value(text, "a valid destination URL", next))
 }
 
 /// Why nothing is sent to an address, and what to do about that. `inside` as in [`WebhookSpec`].
-pub(super) fn refusal(url: &str, inside: bool) -> Option<(&'static str, &'static str)> {
+pub(super) fn rejection_reason(url: &str, inside: bool) -> Option<(&'static str, &'static str)> {
     let uri: Uri = url.parse().unwrap_or_default();
     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-    let is_near = host == "localhost" || host.parse::<IpAddr>().is_ok_and(is_inside);
+    let is_near = host == "localhost" || host.parse::<IpAddr>().is_ok_and(is_internal);
     if inside {
         None
     } else if uri.scheme_str() == Some("http") {
@@ -126,7 +126,7 @@ pub(super) fn refusal(url: &str, inside: bool) -> Option<(&'static str, &'static
     }
 }
 
-fn check_kind(text: &At<String>) -> Result<(), Fault> {
+fn check_kind(text: &Located<String>) -> Result<(), OperatorError> {
     let plain = text.value.strip_suffix('*').unwrap_or(&text.value);
     let is_word = |one: char| one.is_ascii_lowercase() || matches!(one, '.' | '_');
     let is_family = plain.ends_with('.') && plain.len() > 1;
@@ -135,28 +135,28 @@ fn check_kind(text: &At<String>) -> Result<(), Fault> {
         return Ok(());
     }
     let next = "use a type such as call.ended or call.*; see `strowger events`";
-    Err(wrong(text, "a valid event type", next))
+    Err(invalid_value(text, "a valid event type", next))
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Reads `[[webhook]]`.
-    pub(super) fn webhook(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn webhook(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = WebhookSpec::default();
         fill(&[WEBHOOK], self, &mut part, &mut spec)?;
-        let name = named(&mut part, "name")?;
-        let place = part.written("url").unwrap_or_else(|| part.place());
+        let name = read_name(&mut part, "name")?;
+        let place = part.key_location("url").unwrap_or_else(|| part.location());
         let fault = |what: &str, next: &str| {
-            Err(Fault::new(code::SITE_VALUE, what, next).at(place.clone()))
+            Err(OperatorError::new(code::SITE_VALUE, what, next).at(place.clone()))
         };
-        if let Some((what, next)) = refusal(&spec.url, spec.inside) {
+        if let Some((what, next)) = rejection_reason(&spec.url, spec.inside) {
             return fault(what, next);
         }
         let path = part.required("secret_file")?;
-        let secret = password(&path, self.attachment(&path)?)?;
+        let secret = parse_password(&path, self.attachment(&path)?)?;
         if signing_key(&secret).is_none() {
             let what = format!("the secret in \"{}\" is incomplete", path.value);
             let next = "copy it again: whsec_ must be followed by base64";
-            return Err(Fault::new(code::SITE_ATTACHMENT, what, next).at(path.place));
+            return Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place));
         }
         let own = WebhookName::from(name.value.as_str());
         self.read.webhooks.insert(own.clone(), secret);

@@ -4,13 +4,13 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use strowger_core::site::{DigestAlgorithm, Site};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
-use super::keys::{WholeKey, one_of};
-use super::read::{duplicate, parsed, wrong};
+use super::keys::{GlobalKey, one_of};
+use super::read::{duplicate, invalid_value, parse_value};
 
-pub(super) const LISTENING: WholeKey = WholeKey::word(
+pub(super) const LISTENING: GlobalKey = GlobalKey::enumeration(
     "listening",
     "\"shown\"",
     "whether agents can see, on their phones and in lists, that a supervisor is monitoring them",
@@ -18,17 +18,17 @@ pub(super) const LISTENING: WholeKey = WholeKey::word(
 )
 .since(1);
 
-pub(super) fn service_addresses(texts: &[At<String>]) -> Result<Vec<IpAddr>, Fault> {
+pub(super) fn service_addresses(texts: &[Located<String>]) -> Result<Vec<IpAddr>, OperatorError> {
     let mut addresses: Vec<IpAddr> = Vec::with_capacity(texts.len());
     for text in texts {
-        let address = parsed(text, "an IP address")?;
+        let address = parse_value(text, "an IP address")?;
         if addresses.contains(&address) {
             return Err(duplicate("service address", text));
         }
-        if let Some(why) = unusable(address) {
+        if let Some(why) = unusable_reason(address) {
             let what = format!("{address} cannot be a service address: {why}");
             let next = "use an unassigned IP address in the nodes' network";
-            return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()));
+            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()));
         }
         addresses.push(address);
     }
@@ -38,13 +38,13 @@ pub(super) fn service_addresses(texts: &[At<String>]) -> Result<Vec<IpAddr>, Fau
     if let Some((address, text)) = six.nth(four).filter(|_| four > 0) {
         let what = format!("{address} has no IPv4 address to pair with");
         let next = "list an IPv4 address for each IPv6 address, or only IPv6 addresses";
-        return Err(Fault::new(code::SITE_VALUE, what, next).at(text.place.clone()));
+        return Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()));
     }
     Ok(addresses)
 }
 
 /// Why no machine could ever have this address, or no phone would reach it there.
-pub(super) fn unusable(address: IpAddr) -> Option<&'static str> {
+pub(super) fn unusable_reason(address: IpAddr) -> Option<&'static str> {
     let v4 = match address {
         IpAddr::V4(v4) => v4,
         IpAddr::V6(v6) => return unusable_v6(v6),
@@ -76,20 +76,22 @@ fn unusable_v6(v6: Ipv6Addr) -> Option<&'static str> {
     }
 }
 
-pub(super) fn domain(text: &At<String>) -> Result<String, Fault> {
+pub(super) fn domain(text: &Located<String>) -> Result<String, OperatorError> {
     let letters = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
     if text.value.is_empty() || text.value.len() > 253 || !text.value.bytes().all(letters) {
         let next = "use a host name such as example.invalid";
-        return Err(wrong(text, "a valid domain", next));
+        return Err(invalid_value(text, "a valid domain", next));
     }
     Ok(text.value.to_ascii_lowercase())
 }
 
 /// The algorithms of a list; the usual one when it is empty.
-pub(super) fn digest(texts: &[At<String>]) -> Result<Vec<DigestAlgorithm>, Fault> {
+pub(super) fn digest_algorithms(
+    texts: &[Located<String>],
+) -> Result<Vec<DigestAlgorithm>, OperatorError> {
     let mut digest = Vec::with_capacity(texts.len());
     for text in texts {
-        let capital = At {
+        let capital = Located {
             value: text.value.to_ascii_uppercase(),
             place: text.place.clone(),
         };

@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use strowger_core::codec::Codec;
 use strowger_core::ids::BlobId;
-use strowger_core::site::Choice;
+use strowger_core::site::WeightedEntry;
 
 pub(super) fn optional<T: Display>(value: Option<T>) -> String {
     value.map_or_else(|| "none".to_owned(), |value| value.to_string())
@@ -20,7 +20,7 @@ pub(super) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
 }
 
 /// The one or the other, such as `a, b or c`.
-pub(super) fn either(words: &[String]) -> String {
+pub(super) fn join_or(words: &[String]) -> String {
     match words.split_last() {
         Some((last, [])) => last.clone(),
         Some((last, others)) => format!("{} or {last}", others.join(", ")),
@@ -29,7 +29,7 @@ pub(super) fn either(words: &[String]) -> String {
 }
 
 /// The first digits of the hash of a long text: enough to see that it changed.
-pub(super) fn mark(text: &str) -> String {
+pub(super) fn short_hash(text: &str) -> String {
     let hash = blake3::hash(text.as_bytes()).to_hex();
     hash.chars().take(8).collect()
 }
@@ -50,11 +50,11 @@ pub(super) fn codec(codec: Codec) -> &'static str {
 }
 
 /// The first digits of a sound's hash: enough to see that it changed.
-pub(super) fn sound(blob: Option<&BlobId>) -> String {
+pub(super) fn audio_hash(blob: Option<&BlobId>) -> String {
     optional(blob.map(|blob| blob.to_string().chars().take(13).collect::<String>()))
 }
 
-pub(super) fn choice<T: Display>(choice: &Choice<T>) -> String {
+pub(super) fn choice<T: Display>(choice: &WeightedEntry<T>) -> String {
     match choice.weight {
         0 => choice.what.to_string(),
         weight => format!("{} weight={weight}", choice.what),

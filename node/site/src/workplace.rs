@@ -5,40 +5,44 @@ use std::collections::BTreeSet;
 
 use strowger_core::desktop::notes::NONE_GIVEN;
 use strowger_core::ids::{BlobId, KindName};
-use strowger_core::site::{FaqEntry, FaqFile, GuideChoice, GuideSpec, GuideStep, OutcomeRule};
+use strowger_core::site::{
+    AgentScriptChoice, AgentScriptSpec, AgentScriptStep, FaqEntry, FaqFile, OutcomeRule,
+};
 use strowger_dialplan::numbering;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 use strowger_table::{Error, Field, Row, Schema, Table};
 
 use super::keys::{NameKey, QueueKey, SiteKey, check, fill, one_of};
-use super::read::{Part, Reading, duplicate, named, referred, spoken, wrong};
+use super::read::{
+    Part, SiteReader, check_reference, duplicate, invalid_value, read_label, read_name,
+};
 use super::sheet::Sheet;
-use super::{SiteRead, words};
+use super::{ParsedSite, words};
 use crate::limits;
 use crate::screen_pop_url;
 
-type GuideKey = SiteKey<GuideSpec>;
-type GuideStepKey = SiteKey<GuideStep>;
-type GuideChoiceKey = SiteKey<GuideChoice>;
+type GuideKey = SiteKey<AgentScriptSpec>;
+type GuideStepKey = SiteKey<AgentScriptStep>;
+type GuideChoiceKey = SiteKey<AgentScriptChoice>;
 
 pub(super) const OUTCOME: &[NameKey] = &[
-    NameKey::apart(
+    NameKey::manual(
         "name",
         "\"complaint/late delivery\"",
         "outcome name, with up to three levels separated by `/`; only leaf outcomes can be \
          selected. On a phone, agents select by position in the file: `*161` is the first",
     )
     .since(1)
-    .needed(),
-    NameKey::apart(
+    .required(),
+    NameKey::manual(
         "case",
         "\"complaint\"",
         "case type to open, unless the call already has a case. Lets phone-only agents open a \
          case with the outcome's feature code",
     )
     .since(1),
-    NameKey::apart(
+    NameKey::manual(
         "client",
         "\"acme\"",
         "[client](../supervisors/clients.md) that the outcome belongs to; shared by default",
@@ -47,20 +51,20 @@ pub(super) const OUTCOME: &[NameKey] = &[
 ];
 
 pub(super) const GUIDE: &[GuideKey] = &[
-    GuideKey::apart(
+    GuideKey::manual(
         "name",
         "\"order\"",
         "script name, referenced by `script` in queues",
     )
     .since(1)
-    .needed(),
-    GuideKey::apart(
+    .required(),
+    GuideKey::manual(
         "client",
         "\"acme\"",
         "the only client that may use the script; shared by default",
     )
     .since(2),
-    GuideKey::own(
+    GuideKey::custom(
         "steps",
         "[{id = \"hello\", say = \"Your number?\", choices = [{label = \"no\", go = \"hello\"}]}]",
         "script steps, starting with the first; see below",
@@ -70,20 +74,20 @@ pub(super) const GUIDE: &[GuideKey] = &[
         },
     )
     .since(1)
-    .needed()
-    .shown(|guide| words::list(guide.steps.iter().map(step_words))),
+    .required()
+    .display_with(|guide| words::list(guide.steps.iter().map(step_words))),
 ];
 
 /// A step as the list of changes shows it. What the agent says there may be long.
-fn step_words(step: &GuideStep) -> String {
-    format!("{} {}", step.id, words::mark(&format!("{step:?}")))
+fn step_words(step: &AgentScriptStep) -> String {
+    format!("{} {}", step.id, words::short_hash(&format!("{step:?}")))
 }
 
 /// The keys of a step of such a script.
 pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
-    GuideStepKey::apart("id", "\"hello\"", "step ID, unique within the script")
+    GuideStepKey::manual("id", "\"hello\"", "step ID, unique within the script")
         .since(1)
-        .needed(),
+        .required(),
     GuideStepKey::text(
         "say",
         "\"May I have your number?\"",
@@ -92,7 +96,7 @@ pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
             let most = limits::GUIDE_TEXT_BYTES_MAX;
             if text.value.trim().is_empty() || text.value.len() > most {
                 let wanted = format!("1 to {most} bytes of text");
-                return Err(wrong(
+                return Err(invalid_value(
                     &text,
                     &wanted,
                     "enter the text for the agent to read",
@@ -103,8 +107,8 @@ pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
         },
     )
     .since(1)
-    .needed(),
-    GuideStepKey::own(
+    .required(),
+    GuideStepKey::custom(
         "choices",
         "[{label = \"no\", go = \"hello\"}]",
         "branches, each with a `label` and the next step in `go`; omit in a final step",
@@ -118,35 +122,35 @@ pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
 
 /// The keys of an answer of such a step.
 const GUIDE_CHOICE: &[GuideChoiceKey] = &[
-    GuideChoiceKey::apart("label", "\"no\"", "choice label")
+    GuideChoiceKey::manual("label", "\"no\"", "choice label")
         .since(1)
-        .needed(),
+        .required(),
     GuideChoiceKey::text("go", "\"hello\"", "next step", |_, choice, text| {
         choice.go = text.value;
         Ok(())
     })
     .since(1)
-    .needed(),
+    .required(),
 ];
 
-pub(super) const FAQ: &[NameKey] = &[NameKey::apart(
+pub(super) const FAQ: &[NameKey] = &[NameKey::manual(
     "file",
     "\"faq.csv\"",
     "CSV file or workbook with the columns `question`, `answer` and optionally `keywords`; up to 10,000 entries",
 ).since(1)
-.needed(), NameKey::apart("client", "\"acme\"", "client that the entries belong to; shared by default").since(2)];
+.required(), NameKey::manual("client", "\"acme\"", "client that the entries belong to; shared by default").since(2)];
 
 pub(super) const CITY: &[NameKey] = &[
-    NameKey::apart(
+    NameKey::manual(
         "prefix",
         "\"+493361\"",
         "number prefix, including the country code",
     )
     .since(1)
-    .needed(),
-    NameKey::apart("name", "\"Fürstenwalde\"", "city name shown to agents")
+    .required(),
+    NameKey::manual("name", "\"Fürstenwalde\"", "city name shown to agents")
         .since(1)
-        .needed(),
+        .required(),
 ];
 
 /// Whether the agents of a queue choose an outcome.
@@ -165,13 +169,13 @@ pub(super) const RULE: QueueKey = QueueKey::text(
         let has_some = reading.read.site.all_outcomes().next().is_some();
         if queue.outcome == OutcomeRule::Forced && !has_some {
             let next = "add an [[outcome]] with a name";
-            return Err(wrong(&text, "allowed without outcomes", next));
+            return Err(invalid_value(&text, "allowed without outcomes", next));
         }
         Ok(())
     },
 )
 .since(1)
-.shown(|queue| queue.outcome.as_str().to_owned());
+.display_with(|queue| queue.outcome.as_str().to_owned());
 
 /// The script of a queue.
 pub(super) const SCRIPT: QueueKey = QueueKey::text(
@@ -179,12 +183,12 @@ pub(super) const SCRIPT: QueueKey = QueueKey::text(
     "\"order\"",
     "agent script (`[[script]]`) shown during the call",
     |reading, queue, text| {
-        queue.guide = Some(reading.guide_named(text)?);
+        queue.guide = Some(reading.agent_script_named(text)?);
         Ok(())
     },
 )
 .since(1)
-.shown(|queue| words::optional(queue.guide.as_ref()));
+.display_with(|queue| words::optional(queue.guide.as_ref()));
 
 /// The page that a queue opens.
 pub(super) const POP: QueueKey = QueueKey::text(
@@ -192,14 +196,14 @@ pub(super) const POP: QueueKey = QueueKey::text(
     "\"https://crm.example/?phone={number}&call={call}\"",
     "screen pop URL, opened for the agent with each call. Placeholders: `{number}`, `{call}`, \
      `{to}`, `{customer}`, `{queue}`, `{agent}` and any variable of the [call data](../operators/call-data.md)",
-    |reading, queue, text| { queue.pop = Some(page(text.clone())?); reading.pop_urls.push(text);
+    |reading, queue, text| { queue.pop = Some(page_url(text.clone())?); reading.pop_urls.push(text);
         Ok(())
     },
 ).since(1)
-.shown(|queue| words::optional(queue.pop.as_ref()));
+.display_with(|queue| words::optional(queue.pop.as_ref()));
 
 /// The address of a page that agents' screens can open.
-pub(super) fn page(text: At<String>) -> Result<String, Fault> {
+pub(super) fn page_url(text: Located<String>) -> Result<String, OperatorError> {
     let why = match screen_pop_url::check(&text.value) {
         Err(why) => why,
         Ok(()) if text.value.len() > limits::POP_BYTES_MAX => "is too long".to_owned(),
@@ -207,7 +211,7 @@ pub(super) fn page(text: At<String>) -> Result<String, Fault> {
     };
     let what = format!("screen pop URL \"{}\" {why}", text.value);
     let next = "use a URL such as https://crm.example/?phone={number}";
-    Err(Fault::new(code::SITE_VALUE, what, next).at(text.place))
+    Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place))
 }
 
 /// True for an outcome like `complaint/late delivery` below `complaint`.
@@ -217,39 +221,46 @@ fn is_below(one: &str, other: &str) -> bool {
 }
 
 /// Refuses a list that has more than `most` entries.
-fn few(count: usize, most: usize, what: &str, place: String) -> Result<(), Fault> {
+fn few(count: usize, most: usize, what: &str, place: String) -> Result<(), OperatorError> {
     if count <= most {
         return Ok(());
     }
     let next = format!("use at most {most}");
-    Err(Fault::new(code::SITE_VALUE, format!("{count} {what}"), next).at(place))
+    Err(OperatorError::new(code::SITE_VALUE, format!("{count} {what}"), next).at(place))
 }
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// The name of a script that the site has.
-    pub(super) fn guide_named(&self, text: At<String>) -> Result<String, Fault> {
+    pub(super) fn agent_script_named(
+        &self,
+        text: Located<String>,
+    ) -> Result<String, OperatorError> {
         let known = self.read.site.workplace.guides.keys();
         let known = known.map(String::as_str);
-        referred("script", &text.value, &text.place, known)?;
+        check_reference("script", &text.value, &text.place, known)?;
         Ok(text.value)
     }
 
     /// Reads `[[outcome]]`.
-    pub(super) fn outcome(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn outcome(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[OUTCOME], self, &mut part)?;
-        let name = spoken(&mut part, "name")?;
+        let name = read_label(&mut part, "name")?;
         let levels: Vec<&str> = name.value.split('/').collect();
         let is_level = |level: &&str| !level.is_empty() && level.trim() == *level;
         let fits = levels.len() <= limits::OUTCOME_LEVELS_MAX && levels.iter().all(is_level);
         if !fits || name.value == NONE_GIVEN {
             let next = "use a value such as \"complaint/late delivery\"";
-            return Err(wrong(&name, "an outcome of one to three levels", next));
+            return Err(invalid_value(
+                &name,
+                "an outcome of one to three levels",
+                next,
+            ));
         }
         let case = part.text("case")?;
         if let Some(kind) = &case {
             let known = self.read.site.case_kinds().into_keys();
             let known = known.map(KindName::as_str).collect::<Vec<_>>();
-            referred("case", &kind.value, &kind.place, known.into_iter())?;
+            check_reference("case", &kind.value, &kind.place, known.into_iter())?;
         }
         let client = self.owning_client(&mut part)?;
         let site = &mut self.read.site;
@@ -264,7 +275,7 @@ impl Reading<'_> {
         let mut others = outcomes.iter();
         if others.any(|other| is_below(other, &name.value) || is_below(&name.value, other)) {
             let next = "remove the parent outcome";
-            return Err(wrong(
+            return Err(invalid_value(
                 &name,
                 "allowed: one outcome cannot be the parent of another",
                 next,
@@ -283,15 +294,15 @@ impl Reading<'_> {
             outcomes.len(),
             limits::OUTCOMES_MAX,
             "outcomes",
-            part.place(),
+            part.location(),
         )
     }
 
     /// Reads `[[script]]`.
-    pub(super) fn guide(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
-        let mut guide = GuideSpec::default();
+    pub(super) fn agent_script(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let mut guide = AgentScriptSpec::default();
         fill(&[GUIDE], self, &mut part, &mut guide)?;
-        let name = named(&mut part, "name")?;
+        let name = read_name(&mut part, "name")?;
         if let Some(client) = part.text("client")? {
             self.script_owners.push((name.value.clone(), client));
         }
@@ -300,41 +311,47 @@ impl Reading<'_> {
         known.map_or(Ok(()), |_| Err(duplicate("script", &name)))
     }
 
-    fn guide_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<GuideStep>, Fault> {
-        let place = part.place();
+    fn guide_steps(
+        &mut self,
+        part: &mut Part<'_, '_>,
+    ) -> Result<Vec<AgentScriptStep>, OperatorError> {
+        let place = part.location();
         let parts = part.sections("steps")?;
         few(parts.len(), limits::GUIDE_STEPS_MAX, "steps", place)?;
-        let mut steps: Vec<GuideStep> = Vec::with_capacity(parts.len());
+        let mut steps: Vec<AgentScriptStep> = Vec::with_capacity(parts.len());
         let mut places = Vec::with_capacity(parts.len());
         for mut part in parts {
-            let mut step = GuideStep::default();
+            let mut step = AgentScriptStep::default();
             fill(&[GUIDE_STEP], self, &mut part, &mut step)?;
-            let id = named(&mut part, "id")?;
+            let id = read_name(&mut part, "id")?;
             if steps.iter().any(|other| other.id == id.value) {
                 return Err(duplicate("step", &id));
             }
             step.id = id.value;
             steps.push(step);
-            places.push(part.place());
+            places.push(part.location());
         }
         let ids: BTreeSet<&str> = steps.iter().map(|step| step.id.as_str()).collect();
         for (step, place) in steps.iter().zip(&places) {
             for choice in &step.choices {
-                referred("step", &choice.go, place, ids.iter().copied())?;
+                check_reference("step", &choice.go, place, ids.iter().copied())?;
             }
         }
         Ok(steps)
     }
 
-    fn guide_choices(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<GuideChoice>, Fault> {
-        let place = part.place();
+    fn guide_choices(
+        &mut self,
+        part: &mut Part<'_, '_>,
+    ) -> Result<Vec<AgentScriptChoice>, OperatorError> {
+        let place = part.location();
         let parts = part.sections("choices")?;
         few(parts.len(), limits::GUIDE_CHOICES_MAX, "choices", place)?;
-        let mut choices: Vec<GuideChoice> = Vec::with_capacity(parts.len());
+        let mut choices: Vec<AgentScriptChoice> = Vec::with_capacity(parts.len());
         for mut part in parts {
-            let mut choice = GuideChoice::default();
+            let mut choice = AgentScriptChoice::default();
             fill(&[GUIDE_CHOICE], self, &mut part, &mut choice)?;
-            let label = spoken(&mut part, "label")?;
+            let label = read_label(&mut part, "label")?;
             // Records name the answer that was chosen by its label.
             if choices.iter().any(|other| other.label == label.value) {
                 return Err(duplicate("choice", &label));
@@ -346,7 +363,7 @@ impl Reading<'_> {
     }
 
     /// Reads `[[faq]]`.
-    pub(super) fn faq(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn faq(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[FAQ], self, &mut part)?;
         let file = part.required("file")?;
         let sheet = Sheet::new(&file.value, self.attachment(&file)?);
@@ -371,7 +388,7 @@ impl Reading<'_> {
             client: client.clone(),
             ..entry
         }));
-        few(faq.len(), limits::FAQ_MAX, "FAQ entries", part.place())?;
+        few(faq.len(), limits::FAQ_MAX, "FAQ entries", part.location())?;
         let keywords = |entry: &FaqEntry| entry.keywords.iter().map(String::len).sum::<usize>();
         let bytes = |entry: &FaqEntry| entry.question.len() + entry.answer.len() + keywords(entry);
         let bytes: usize = faq.iter().map(bytes).sum();
@@ -379,22 +396,22 @@ impl Reading<'_> {
             bytes,
             limits::FAQ_BYTES_MAX,
             "bytes of FAQ text",
-            part.place(),
+            part.location(),
         )
     }
 
     /// Reads `[[city]]`.
-    pub(super) fn city(&mut self, mut part: Part<'_, '_>) -> Result<(), Fault> {
+    pub(super) fn city(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[CITY], self, &mut part)?;
         let prefix = part.required("prefix")?;
-        let city = spoken(&mut part, "name")?;
-        let digits = numbering::plain(&prefix.value);
+        let city = read_label(&mut part, "name")?;
+        let digits = numbering::strip_separators(&prefix.value);
         let digits = digits.and_then(|digits| Some(digits.strip_prefix('+')?.to_owned()));
         let digits =
             digits.filter(|digits| (2..=strowger_core::number::DIGITS_MAX).contains(&digits.len()));
         let digits = digits.ok_or_else(|| {
             let next = "use a value such as \"+493361\"";
-            wrong(&prefix, "a number prefix with a country code", next)
+            invalid_value(&prefix, "a number prefix with a country code", next)
         })?;
         let known = self.read.site.workplace.cities.insert(digits, city.value);
         known.map_or(Ok(()), |_| Err(duplicate("city", &prefix)))
@@ -402,7 +419,7 @@ impl Reading<'_> {
 }
 
 /// Puts the usual questions into a file of their own.
-pub(super) fn set_questions_apart(read: &mut SiteRead) {
+pub(super) fn extract_faqs(read: &mut ParsedSite) {
     let workplace = &mut read.site.workplace;
     let entries = std::mem::take(&mut workplace.faq);
     // Texts always have a form in JSON.
@@ -458,10 +475,10 @@ mod tests {
 
     use strowger_core::site::FaqEntry;
 
-    use super::super::{SiteRead, read};
+    use super::super::{ParsedSite, read};
 
     /// The usual questions as each node has them.
-    fn questions(read: &SiteRead) -> Vec<FaqEntry> {
+    fn questions(read: &ParsedSite) -> Vec<FaqEntry> {
         let file = read.site.workplace.questions.expect("there are some");
         let entries = serde_json::from_slice(&read.blobs[&file.blob]);
         let entries: Vec<FaqEntry> = entries.expect("a list");

@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::ivr::number_rules::{JOINT, NUMBER, NumberRules};
 use strowger_core::ivr::numerals::{COUNT, quantity_rules};
-use strowger_core::ivr::prompt_set::joined;
-use strowger_core::ivr::value::{ValueKind, words_by};
+use strowger_core::ivr::prompt_set::join_words;
+use strowger_core::ivr::value::{ValueKind, spell_out};
 
 use crate::{limits, system_prompts};
 
@@ -19,7 +19,7 @@ const OMITTED: &str = "-";
 
 /// The files of a folder that are texts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Folder<'t> {
+pub struct PromptSetFiles<'t> {
     /// The rules, see [`NumberRules`].
     pub rules: &'t str,
     /// A line for each word: its name, and its text if that is another one.
@@ -30,7 +30,7 @@ pub struct Folder<'t> {
 
 macro_rules! folder {
     ($language:literal) => {
-        Folder {
+        PromptSetFiles {
             rules: include_str!(concat!("../../sounds/", $language, "/rules")),
             words: include_str!(concat!("../../sounds/", $language, "/words")),
             said: include_str!(concat!("../../sounds/", $language, "/said")),
@@ -39,14 +39,14 @@ macro_rules! folder {
 }
 
 /// The folders that are part of the program, by the code of their language.
-pub const FOLDERS: [(&str, Folder<'static>); 3] = [
+pub const FOLDERS: [(&str, PromptSetFiles<'static>); 3] = [
     ("en", folder!("en")),
     ("zh", folder!("zh")),
     ("de", folder!("de")),
 ];
 
 /// The folder of the program for a language.
-pub fn folder(code: &str) -> Option<Folder<'static>> {
+pub fn built_in_files(code: &str) -> Option<PromptSetFiles<'static>> {
     let found = FOLDERS.into_iter().find(|(known, _)| *known == code);
     found.map(|(_, folder)| folder)
 }
@@ -58,14 +58,14 @@ fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
 }
 
 /// The names of all words in a file `words`, with their texts.
-pub fn words(text: &str) -> impl Iterator<Item = (&str, &str)> {
+pub fn parse_words(text: &str) -> impl Iterator<Item = (&str, &str)> {
     lines(text).map(|(_, line)| line.split_once(' ').unwrap_or((line, line)))
 }
 
 /// A mistake in a folder of words.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{file}:{line}: {what}")]
-pub struct WordsError {
+pub struct PromptSetError {
     /// The name of the file.
     pub file: &'static str,
     /// The line, from 1.
@@ -74,7 +74,7 @@ pub struct WordsError {
     pub what: String,
 }
 
-impl WordsError {
+impl PromptSetError {
     fn of_rules(line: usize, what: String) -> Self {
         let file = "rules";
         Self { file, line, what }
@@ -82,7 +82,7 @@ impl WordsError {
 }
 
 /// Refuses a file `words` with very many words, or very long ones.
-fn check_size(text: &str) -> Result<(), WordsError> {
+fn check_size(text: &str) -> Result<(), PromptSetError> {
     let letters = limits::TEXT_LETTERS_MAX;
     for (count, (line, word)) in (1..).zip(lines(text)) {
         let what = if count > limits::FOLDER_WORDS_MAX {
@@ -93,33 +93,34 @@ fn check_size(text: &str) -> Result<(), WordsError> {
             continue;
         };
         let file = "words";
-        return Err(WordsError { file, line, what });
+        return Err(PromptSetError { file, line, what });
     }
     Ok(())
 }
 
 /// The words and rules of a folder.
-pub struct Lexicon<'t> {
+pub struct PromptSet<'t> {
     rules: NumberRules<'t>,
     words: BTreeMap<&'t str, &'t str>,
 }
 
-impl<'t> Lexicon<'t> {
+impl<'t> PromptSet<'t> {
     /// Reads a folder, and compares its examples with what the rules make.
     ///
     /// # Errors
     /// The first mistake.
-    pub fn read(folder: &Folder<'t>) -> Result<Self, WordsError> {
+    pub fn parse(folder: &PromptSetFiles<'t>) -> Result<Self, PromptSetError> {
         let rules = NumberRules::parse(folder.rules);
-        let rules = rules.map_err(|mistake| WordsError::of_rules(mistake.line, mistake.what))?;
+        let rules =
+            rules.map_err(|mistake| PromptSetError::of_rules(mistake.line, mistake.what))?;
         check_size(folder.words)?;
         let own = Self {
             rules,
-            words: words(folder.words).collect(),
+            words: parse_words(folder.words).collect(),
         };
         for (line, example) in lines(folder.said) {
             let told = own.check(example);
-            told.map_err(|what| WordsError {
+            told.map_err(|what| PromptSetError {
                 file: "said",
                 line,
                 what,
@@ -147,26 +148,29 @@ impl<'t> Lexicon<'t> {
 
     /// A value in writing; `None` if the rules do not say it.
     fn in_writing(&self, kind: ValueKind, value: &str) -> Option<String> {
-        let words = words_by(&self.rules, kind, value)?.into_iter();
+        let words = spell_out(&self.rules, kind, value)?.into_iter();
         let texts = words.map(|name| self.words.get(name).copied().unwrap_or(name));
-        Some(joined(texts))
+        Some(join_words(texts))
     }
 
     /// The words that values of this kind need, with their texts.
     ///
     /// # Errors
     /// The rules for such values are missing or say two numbers alike, or one of their words is missing.
-    pub fn needed(&self, kind: ValueKind) -> Result<BTreeMap<&'t str, &'t str>, WordsError> {
+    pub fn required_words(
+        &self,
+        kind: ValueKind,
+    ) -> Result<BTreeMap<&'t str, &'t str>, PromptSetError> {
         let mut names: BTreeSet<&'t str> = BTreeSet::new();
-        for set in kind.rules() {
-            if !self.rules.has(set) {
+        for set in kind.required_rules() {
+            if !self.rules.has_set(set) {
                 let what = format!("unknown rule set `%{set}`");
-                return Err(WordsError::of_rules(1, what));
+                return Err(PromptSetError::of_rules(1, what));
             }
-            names.extend(self.rules.words(set));
+            names.extend(self.rules.vocabulary(set));
         }
-        for set in kind.other_rules() {
-            names.extend(self.rules.words(set));
+        for set in kind.optional_rules() {
+            names.extend(self.rules.vocabulary(set));
         }
         match kind {
             ValueKind::Text | ValueKind::Digits => names.extend(self.told_apart(0..=9)?),
@@ -181,7 +185,7 @@ impl<'t> Lexicon<'t> {
         }
         let found = names.into_iter().map(|name| match self.words.get(name) {
             Some(text) => Ok((name, *text)),
-            None => Err(WordsError {
+            None => Err(PromptSetError {
                 file: "words",
                 line: 1,
                 what: format!("the rules refer to the missing word `{name}`"),
@@ -194,12 +198,12 @@ impl<'t> Lexicon<'t> {
     ///
     /// # Errors
     /// A prompt, a number word or a rule for numbers is missing.
-    pub fn prompt_pack(&self) -> Result<BTreeMap<&'t str, &'t str>, WordsError> {
-        let mut names = self.rules.words(NUMBER);
-        names.extend(self.rules.words(COUNT));
+    pub fn prompt_pack(&self) -> Result<BTreeMap<&'t str, &'t str>, PromptSetError> {
+        let mut names = self.rules.vocabulary(NUMBER);
+        names.extend(self.rules.vocabulary(COUNT));
         for name in system_prompts::names() {
             names.insert(name);
-            names.extend(self.rules.words(&quantity_rules(name)));
+            names.extend(self.rules.vocabulary(&quantity_rules(name)));
         }
         let missing: Vec<&str> = names
             .iter()
@@ -208,7 +212,7 @@ impl<'t> Lexicon<'t> {
             .collect();
         if !missing.is_empty() {
             let what = format!("the prompt pack lacks {}", missing.join(", "));
-            return Err(WordsError {
+            return Err(PromptSetError {
                 file: "words",
                 line: 1,
                 what,
@@ -226,17 +230,17 @@ impl<'t> Lexicon<'t> {
     fn told_apart(
         &self,
         numbers: impl IntoIterator<Item = u64>,
-    ) -> Result<BTreeSet<&'t str>, WordsError> {
+    ) -> Result<BTreeSet<&'t str>, PromptSetError> {
         let (mut known, mut all) = (BTreeMap::new(), BTreeSet::new());
         for number in numbers {
-            let Some(words) = self.rules.say(NUMBER, number) else {
+            let Some(words) = self.rules.spell_out(NUMBER, number) else {
                 let what = format!("`%{NUMBER}` cannot render {number}");
-                return Err(WordsError::of_rules(1, what));
+                return Err(PromptSetError::of_rules(1, what));
             };
             all.extend(words.iter().copied().filter(|word| *word != JOINT));
             if let Some(other) = known.insert(words, number) {
                 let what = format!("`%{NUMBER}` renders {number} the same as {other}");
-                return Err(WordsError::of_rules(1, what));
+                return Err(PromptSetError::of_rules(1, what));
             }
         }
         Ok(all)
@@ -250,9 +254,9 @@ impl<'t> Lexicon<'t> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::ivr::feature_code_result::Said;
+    use strowger_core::ivr::feature_code_result::ReportPhrase;
     use strowger_core::ivr::value::Currency;
-    use strowger_core::voicemail::prompts::MailWords;
+    use strowger_core::voicemail::prompts::VoicemailPrompt;
 
     use super::*;
     use crate::prompt_pack::Phrase;
@@ -263,11 +267,11 @@ mod tests {
     #[test]
     fn values_are_said_as_each_folder_has_them() {
         for (code, folder) in FOLDERS {
-            let lexicon = Lexicon::read(&folder).unwrap_or_else(|why| panic!("{code}/{why}"));
+            let lexicon = PromptSet::parse(&folder).unwrap_or_else(|why| panic!("{code}/{why}"));
             let examples = lines(folder.said).count();
             assert!(examples >= EXAMPLES, "{code}: {examples}");
             for (_, kind) in ValueKind::WORDS {
-                let needed = lexicon.needed(kind);
+                let needed = lexicon.required_words(kind);
                 let needed = needed.unwrap_or_else(|why| panic!("{code}/{why}"));
                 assert!(needed.len() >= 10, "{code} {kind:?}: {needed:?}");
             }
@@ -276,35 +280,35 @@ mod tests {
 
     #[test]
     fn german_system_prompts_agree_in_gender() {
-        let german = Lexicon::read(&folder("de").expect("built in")).expect("valid");
+        let german = PromptSet::parse(&built_in_files("de").expect("built in")).expect("valid");
         let pack = german.prompt_pack().expect("complete");
         let said = |phrase: Phrase<'_>| {
-            joined(
+            join_words(
                 phrase
-                    .words(&german.rules)
+                    .prompt_names(&german.rules)
                     .into_iter()
                     .map(|name| pack[name]),
             )
         };
-        let count = [MailWords::Count { new: 1, heard: 2 }];
+        let count = [VoicemailPrompt::Count { new: 1, heard: 2 }];
         assert_eq!(
             said(Phrase::Voicemail(&count)),
             "Sie haben eine neue Nachricht. zwei alte Nachrichten."
         );
         assert_eq!(
-            said(Phrase::Report(&Said::Waiting(1))),
+            said(Phrase::Report(&ReportPhrase::Waiting(1))),
             "ein Anrufer wartet."
         );
     }
 
     #[test]
     fn incomplete_prompt_pack_lists_what_it_lacks() {
-        let german = folder("de").expect("built in");
+        let german = built_in_files("de").expect("built in");
         let words = german
             .words
             .replace("\nmail-pin ", "\n#")
             .replace("\nclosed ", "\n#");
-        let lexicon = Lexicon::read(&Folder {
+        let lexicon = PromptSet::parse(&PromptSetFiles {
             words: &words,
             ..german
         })
@@ -315,15 +319,15 @@ mod tests {
 
     #[test]
     fn amounts_need_only_the_rules_of_their_currency() {
-        let german = folder("de").expect("it is part of the program");
+        let german = built_in_files("de").expect("it is part of the program");
         let rules = german.rules.replace("%usd:", "%others:");
-        let folder = Folder {
+        let folder = PromptSetFiles {
             rules: &rules,
             said: "",
             ..german
         };
-        let lexicon = Lexicon::read(&folder).expect("valid");
-        let needed = |currency| lexicon.needed(ValueKind::Money(Some(currency)));
+        let lexicon = PromptSet::parse(&folder).expect("valid");
+        let needed = |currency| lexicon.required_words(ValueKind::Money(Some(currency)));
         assert!(needed(Currency::Eur).is_ok());
         let told = needed(Currency::Usd).expect_err("no rules");
         assert_eq!(told.to_string(), "rules:1: unknown rule set `%usd`");
@@ -331,69 +335,71 @@ mod tests {
 
     #[test]
     fn mistakes_in_a_folder_name_file_and_line() {
-        let right = Folder {
+        let right = PromptSetFiles {
             rules: "%number: zéro; un; deux;",
             words: "zéro\nun\ndeux",
             said: "# Numbers\nnumber 2 = deux\n",
         };
-        assert!(Lexicon::read(&right).is_ok());
+        assert!(PromptSet::parse(&right).is_ok());
         for (folder, wanted) in [
             (
-                Folder {
+                PromptSetFiles {
                     rules: "%number",
                     ..right
                 },
                 "rules:1: expected a colon",
             ),
             (
-                Folder {
+                PromptSetFiles {
                     said: "number 1 = une",
                     ..right
                 },
                 "said:1: the rules render 1 as \"un\"",
             ),
             (
-                Folder {
+                PromptSetFiles {
                     said: "\nnumber x = une",
                     ..right
                 },
                 "said:2: the rules cannot render x",
             ),
             (
-                Folder {
+                PromptSetFiles {
                     said: "one = un",
                     ..right
                 },
                 "said:1: expected an example",
             ),
         ] {
-            let told = Lexicon::read(&folder).map(|_| ()).expect_err(wanted);
+            let told = PromptSet::parse(&folder).map(|_| ()).expect_err(wanted);
             assert!(told.to_string().starts_with(wanted), "{told}");
         }
         let (long, many) = (limits::TEXT_LETTERS_MAX + 1, limits::FOLDER_WORDS_MAX + 1);
         for (words, line) in [("x".repeat(long), 1), ("x\n".repeat(many), many)] {
-            let large = Folder {
+            let large = PromptSetFiles {
                 words: &words,
                 ..right
             };
-            let told = Lexicon::read(&large).map(|_| ()).expect_err("large");
+            let told = PromptSet::parse(&large).map(|_| ()).expect_err("large");
             assert_eq!((told.file, told.line), ("words", line), "{told}");
         }
-        let lexicon = Lexicon::read(&right).expect("valid");
-        let told = lexicon.needed(ValueKind::Date).expect_err("no rules");
+        let lexicon = PromptSet::parse(&right).expect("valid");
+        let told = lexicon
+            .required_words(ValueKind::Date)
+            .expect_err("no rules");
         assert_eq!(told.to_string(), "rules:1: unknown rule set `%date`");
-        let told = lexicon.needed(ValueKind::Digits).expect_err("no 3");
+        let told = lexicon.required_words(ValueKind::Digits).expect_err("no 3");
         assert_eq!(
             told.to_string(),
             "rules:1: `%number` renders 3 the same as 2"
         );
-        let short = Folder {
+        let short = PromptSetFiles {
             rules: "%number: 0: =%digits=;\n%digits: 0; 1; 2; 3; 4; 5; 6; 7; 8; 9;",
             words: "0 zéro",
             said: "",
         };
-        let lexicon = Lexicon::read(&short).expect("valid");
-        let told = lexicon.needed(ValueKind::Text).expect_err("no 1");
+        let lexicon = PromptSet::parse(&short).expect("valid");
+        let told = lexicon.required_words(ValueKind::Text).expect_err("no 1");
         assert_eq!(
             told.to_string(),
             "words:1: the rules refer to the missing word `1`"

@@ -19,7 +19,7 @@ const CLIPS_BYTES_MAX: usize = 512 << 20;
 const SAMPLE_BYTES: usize = 4;
 
 /// Decoded sounds by blob.
-pub struct Sounds {
+pub struct AudioCache {
     blobs: Arc<dyn BlobSource>,
     clips: RwLock<Clips>,
     /// Bytes that they may have in memory.
@@ -74,14 +74,14 @@ impl Clips {
     }
 }
 
-impl Sounds {
+impl AudioCache {
     /// Sounds read from `blobs`.
     pub fn new(blobs: Arc<dyn BlobSource>) -> Self {
-        Self::with_room(blobs, CLIPS_BYTES_MAX)
+        Self::with_capacity(blobs, CLIPS_BYTES_MAX)
     }
 
     /// The same with room for so many bytes in memory.
-    pub fn with_room(blobs: Arc<dyn BlobSource>, bytes_max: usize) -> Self {
+    pub fn with_capacity(blobs: Arc<dyn BlobSource>, bytes_max: usize) -> Self {
         Self {
             blobs,
             clips: RwLock::default(),
@@ -90,12 +90,12 @@ impl Sounds {
     }
 
     /// Notifies one listener when a blob has arrived at this node.
-    pub fn came(&self) -> Arc<Notify> {
-        self.blobs.came()
+    pub fn blob_arrived(&self) -> Arc<Notify> {
+        self.blobs.arrivals()
     }
 
     /// Keeps a sound that is in no file, until others were used more recently. Its id is that of no blob.
-    pub fn keep(&self, id: BlobId, clip: Arc<Clip>) {
+    pub fn insert(&self, id: BlobId, clip: Arc<Clip>) {
         self.clips.write().hold(id, clip, self.bytes_max);
     }
 

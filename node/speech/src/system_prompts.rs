@@ -10,8 +10,8 @@ use std::sync::OnceLock;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use strowger_core::ids::BlobId;
-use strowger_core::ivr::prompt_set::{OwnWords, joined};
-use strowger_core::ivr::speech::{Language, Word};
+use strowger_core::ivr::prompt_set::{CustomPromptSet, join_words};
+use strowger_core::ivr::speech::{Language, PromptToken};
 use strowger_core::ivr::text::{TextPart, TextSpec};
 use strowger_core::ivr::value::{self, ValueKind};
 use strowger_core::site::Site;
@@ -22,7 +22,7 @@ use crate::lexicon;
 use crate::prompt_pack::Phrase;
 
 /// Said instead of a value that could not be spoken in time.
-pub const NOT_SPOKEN: Word = "not-spoken";
+pub const NOT_SPOKEN: PromptToken = "not-spoken";
 
 /// The recordings of one language: word and WAV file.
 macro_rules! recordings {
@@ -34,7 +34,7 @@ macro_rules! recordings {
     };
 }
 
-const EN: &[(Word, &[u8])] = recordings!("en",
+const EN: &[(PromptToken, &[u8])] = recordings!("en",
     "0" "1" "2" "3" "4" "5" "6" "7" "8" "9" "10" "11" "12" "13" "14" "15" "16" "17" "18" "19" "20"
     "30" "40" "50" "60" "70" "80" "90" "hundred" "thousand" "million" "billion" "and" "minus"
     "point" "first" "second" "third" "fourth" "fifth" "sixth" "seventh" "eighth" "ninth" "tenth"
@@ -55,7 +55,7 @@ const EN: &[(Word, &[u8])] = recordings!("en",
     "agent-help-called" "agent-no-last-caller" "agent-caller-waits" "agent-callers-wait"
     "forwards-to" "forward-ended" "forwards-ended" "phone-silent" "phone-rings");
 
-const ZH: &[(Word, &[u8])] = recordings!("zh",
+const ZH: &[(PromptToken, &[u8])] = recordings!("zh",
     "0" "1" "2" "3" "4" "5" "6" "7" "8" "9" "10" "two" "hundred" "thousand" "ten-thousand"
     "hundred-million" "minus" "point" "month" "day" "night" "morning" "noon" "afternoon" "evening"
     "yuan" "jiao" "fen" "dollars" "cents" "euros" "euro-cents" "a" "b" "c" "d" "e" "f" "g" "h" "i"
@@ -73,7 +73,7 @@ const ZH: &[(Word, &[u8])] = recordings!("zh",
     "forwards-to" "forward-ended" "forwards-ended" "phone-silent" "phone-rings");
 
 /// The names of the system prompts. In the list of recordings they follow the words for values.
-pub(crate) fn names() -> impl Iterator<Item = Word> {
+pub(crate) fn names() -> impl Iterator<Item = PromptToken> {
     EN.iter()
         .map(|(word, _)| *word)
         .skip_while(|word| *word != NOT_SPOKEN)
@@ -81,7 +81,7 @@ pub(crate) fn names() -> impl Iterator<Item = Word> {
 }
 
 /// The recordings of a language.
-fn recorded(language: Language) -> &'static [(Word, &'static [u8])] {
+fn recorded(language: Language) -> &'static [(PromptToken, &'static [u8])] {
     match language {
         Language::En | Language::Pack(_) => EN,
         Language::Zh => ZH,
@@ -89,9 +89,9 @@ fn recorded(language: Language) -> &'static [(Word, &'static [u8])] {
 }
 
 /// The words of a recording, in writing.
-fn written(language: Language, word: Word) -> Option<&'static str> {
-    let folder = lexicon::folder(language.as_str())?;
-    let mut words = lexicon::words(folder.words);
+fn written(language: Language, word: PromptToken) -> Option<&'static str> {
+    let folder = lexicon::built_in_files(language.as_str())?;
+    let mut words = lexicon::parse_words(folder.words);
     words.find_map(|(name, text)| (name == word).then_some(text))
 }
 
@@ -108,30 +108,30 @@ fn local<'v>(kind: ValueKind, value: &'v str, timezone: &str) -> Cow<'v, str> {
 }
 
 /// The recorded words of a value in this time zone. `None` if a voice has to speak it.
-pub fn value_words(
+pub fn value_prompts(
     language: Option<Language>,
     (kind, value): (ValueKind, &str),
     timezone: &str,
-) -> Option<Vec<Word>> {
-    value::words(language?, kind, &local(kind, value, timezone))
+) -> Option<Vec<PromptToken>> {
+    value::value_prompts(language?, kind, &local(kind, value, timezone))
 }
 
 /// The sounds of a value in words of a site, in this time zone. `None` if a voice has to speak it.
-pub fn own_sounds(
-    own: &OwnWords,
+pub fn custom_value_prompts(
+    own: &CustomPromptSet,
     (kind, value): (ValueKind, &str),
     timezone: &str,
 ) -> Option<Vec<BlobId>> {
-    own.sounds(kind, &local(kind, value, timezone))
+    own.audio_for(kind, &local(kind, value, timezone))
 }
 
 /// A text as a caller with these values hears it, in writing.
-pub fn in_writing(text: &TextSpec, values: &BTreeMap<String, String>, timezone: &str) -> String {
+pub fn render_text(text: &TextSpec, values: &BTreeMap<String, String>, timezone: &str) -> String {
     written_text(text, values, (timezone, None))
 }
 
 /// The same for a text of this site, whose values may be said in words of its own.
-pub fn in_writing_at(site: &Site, text: &TextSpec, values: &BTreeMap<String, String>) -> String {
+pub fn render_site_text(site: &Site, text: &TextSpec, values: &BTreeMap<String, String>) -> String {
     let language = text.own_words.as_ref();
     let own = language.and_then(|language| site.own_words.get(language));
     written_text(text, values, (&site.timezone, own))
@@ -140,14 +140,14 @@ pub fn in_writing_at(site: &Site, text: &TextSpec, values: &BTreeMap<String, Str
 fn written_text(
     text: &TextSpec,
     values: &BTreeMap<String, String>,
-    (timezone, own): (&str, Option<&OwnWords>),
+    (timezone, own): (&str, Option<&CustomPromptSet>),
 ) -> String {
     let said = |kind: ValueKind, value: &str| {
-        let own = own.and_then(|own| own.in_writing(kind, &local(kind, value, timezone)));
+        let own = own.and_then(|own| own.spell_out(kind, &local(kind, value, timezone)));
         own.or_else(|| {
-            let words = value_words(text.language, (kind, value), timezone)?.into_iter();
+            let words = value_prompts(text.language, (kind, value), timezone)?.into_iter();
             let language = text.language.unwrap_or_default();
-            Some(joined(
+            Some(join_words(
                 words.map(|word| written(language, word).unwrap_or(word)),
             ))
         })
@@ -164,8 +164,8 @@ fn written_text(
 
 /// The recordings. Each is decoded when it is first said: a node that starts has talks to connect, and nobody
 /// should wait in silence for words that may never be needed.
-pub struct Speech {
-    recordings: HashMap<(Language, Word), Recording>,
+pub struct SystemPrompts {
+    recordings: HashMap<(Language, PromptToken), Recording>,
 }
 
 struct Recording {
@@ -174,7 +174,7 @@ struct Recording {
     decoded: OnceLock<Option<Clip>>,
 }
 
-impl Speech {
+impl SystemPrompts {
     /// Lists the recordings of all languages.
     pub fn load() -> Self {
         let mut recordings = HashMap::new();
@@ -188,7 +188,7 @@ impl Speech {
     }
 
     /// The sound of a word; `None` if it has no recording.
-    fn clip(&self, language: Language, word: Word) -> Option<&Clip> {
+    fn clip(&self, language: Language, word: PromptToken) -> Option<&Clip> {
         let recording = self.recordings.get(&(language, word))?;
         let decode = || {
             Clip::from_wav(recording.wav)
@@ -199,12 +199,12 @@ impl Speech {
     }
 
     /// A phrase in a built-in language, in samples.
-    pub fn say(&self, language: Language, phrase: Phrase<'_>) -> Vec<i16> {
-        self.sound(language, &phrase.words(language))
+    pub fn render_phrase(&self, language: Language, phrase: Phrase<'_>) -> Vec<i16> {
+        self.render_words(language, &phrase.prompt_names(language))
     }
 
     /// These words as one sound, in samples. A word without a recording is left out.
-    pub fn sound(&self, language: Language, words: &[Word]) -> Vec<i16> {
+    pub fn render_words(&self, language: Language, words: &[PromptToken]) -> Vec<i16> {
         let clips = words.iter().filter_map(|word| self.clip(language, word));
         clips.flat_map(Clip::pcm).copied().collect()
     }
@@ -212,20 +212,22 @@ impl Speech {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::ivr::feature_code_result::{Said, report_words};
+    use strowger_core::ivr::feature_code_result::{ReportPhrase, report_prompts};
     use strowger_core::ivr::numerals::number;
-    use strowger_core::ivr::speech::{Announcement, Key, QueueAnnouncement, words};
-    use strowger_core::voicemail::prompts::{MailWords, mail_words};
+    use strowger_core::ivr::speech::{
+        Announcement, DtmfDigit, QueueAnnouncement, announcement_prompts,
+    };
+    use strowger_core::voicemail::prompts::{VoicemailPrompt, voicemail_prompt_names};
 
     use super::*;
 
-    fn value(language: Language, kind: &str, value: &str) -> Vec<Word> {
+    fn value(language: Language, kind: &str, value: &str) -> Vec<PromptToken> {
         let kind = ValueKind::parse(kind).expect(kind);
-        value_words(Some(language), (kind, value), "UTC").expect("words")
+        value_prompts(Some(language), (kind, value), "UTC").expect("words")
     }
 
     /// The day or minute with this number, in a year or day.
-    fn value_at(language: Language, kind: &str, n: i64) -> Vec<Word> {
+    fn value_at(language: Language, kind: &str, n: i64) -> Vec<PromptToken> {
         let unit = if kind == "date" { 86_400 } else { 60 };
         // The year 2028 has 366 days.
         let moment = Timestamp::from_second(1_830_297_600 - 86_400 + n * unit);
@@ -233,60 +235,60 @@ mod tests {
     }
 
     /// Everything that is said in a mailbox.
-    fn of_mailboxes() -> Vec<MailWords> {
-        let count = |new, heard| MailWords::Count { new, heard };
+    fn of_mailboxes() -> Vec<VoicemailPrompt> {
+        let count = |new, heard| VoicemailPrompt::Count { new, heard };
         vec![
-            MailWords::Greeting,
-            MailWords::Saved,
-            MailWords::Unsaved,
-            MailWords::Full,
-            MailWords::Pin,
+            VoicemailPrompt::Greeting,
+            VoicemailPrompt::Saved,
+            VoicemailPrompt::Unsaved,
+            VoicemailPrompt::Full,
+            VoicemailPrompt::Pin,
             count(0, 0),
             count(1, 1),
             count(2, 2),
-            MailWords::From("1002".to_owned()),
-            MailWords::From(String::new()),
-            MailWords::Choices,
-            MailWords::Deleted,
-            MailWords::Dial,
-            MailWords::PassedOn,
-            MailWords::Refused,
-            MailWords::NoMore,
-            MailWords::Speak,
-            MailWords::GreetingSaved,
-            MailWords::Missing,
+            VoicemailPrompt::From("1002".to_owned()),
+            VoicemailPrompt::From(String::new()),
+            VoicemailPrompt::Choices,
+            VoicemailPrompt::Deleted,
+            VoicemailPrompt::Dial,
+            VoicemailPrompt::PassedOn,
+            VoicemailPrompt::Refused,
+            VoicemailPrompt::NoMore,
+            VoicemailPrompt::Speak,
+            VoicemailPrompt::GreetingSaved,
+            VoicemailPrompt::Missing,
         ]
     }
 
     /// Everything that is said after feature codes.
-    fn of_codes() -> Vec<Said> {
+    fn of_codes() -> Vec<ReportPhrase> {
         vec![
-            Said::Refused,
-            Said::NoAgent,
-            Said::SignedOut,
-            Said::Ready,
-            Said::Paused,
-            Said::WrapUp,
-            Said::ChooseOutcome,
-            Said::NoPhone,
-            Said::InCall,
-            Said::Afterwards,
-            Said::Outcome,
-            Said::HelpCalled,
-            Said::NoLastCaller,
-            Said::Waiting(1),
-            Said::Waiting(2),
-            Said::ForwardsTo,
-            Said::ForwardEnded,
-            Said::ForwardsEnded,
-            Said::Silent,
-            Said::Rings,
+            ReportPhrase::Refused,
+            ReportPhrase::NoAgent,
+            ReportPhrase::SignedOut,
+            ReportPhrase::Ready,
+            ReportPhrase::Paused,
+            ReportPhrase::WrapUp,
+            ReportPhrase::ChooseOutcome,
+            ReportPhrase::NoPhone,
+            ReportPhrase::InCall,
+            ReportPhrase::Afterwards,
+            ReportPhrase::Outcome,
+            ReportPhrase::HelpCalled,
+            ReportPhrase::NoLastCaller,
+            ReportPhrase::Waiting(1),
+            ReportPhrase::Waiting(2),
+            ReportPhrase::ForwardsTo,
+            ReportPhrase::ForwardEnded,
+            ReportPhrase::ForwardsEnded,
+            ReportPhrase::Silent,
+            ReportPhrase::Rings,
         ]
     }
 
     #[test]
     fn every_word_has_a_recording_in_every_language() {
-        let speech = Speech::load();
+        let speech = SystemPrompts::load();
         for language in Language::ALL {
             for (word, _) in recorded(language) {
                 let ms = speech.clip(language, word).map(Clip::duration_ms);
@@ -297,9 +299,9 @@ mod tests {
         let full = QueueAnnouncement {
             position: Some(1),
             wait_min: Some(1),
-            callback: Key::parse('1'),
-            advert: Key::parse('2'),
-            exit: Key::parse('3'),
+            callback: DtmfDigit::parse('1'),
+            advert: DtmfDigit::parse('2'),
+            exit: DtmfDigit::parse('3'),
         };
         let soon = QueueAnnouncement {
             wait_min: Some(0),
@@ -329,7 +331,9 @@ mod tests {
         for language in Language::ALL {
             let numbers = (0..=1_000).map(|n| n * n * n * 999);
             let numbers = (0..=999).chain(numbers).flat_map(|n| number(language, n));
-            let said = announcements.iter().flat_map(|one| words(language, one));
+            let said = announcements
+                .iter()
+                .flat_map(|one| announcement_prompts(language, one));
             let days = (1..=366).flat_map(|day| value_at(language, "date", day));
             let times = (0..1_440).flat_map(|minute| value_at(language, "time", minute));
             let amounts = ["$1.01", "€2.30", "€1", "¥3.45", "-7.5"];
@@ -338,12 +342,14 @@ mod tests {
                 .flat_map(|text| value(language, "money", text));
             let letters = value(language, "digits", "abcdefghijklmnopqrstuvwxyz");
             let in_mailbox = of_mailboxes();
-            let in_mailbox = in_mailbox.iter().flat_map(|one| mail_words(language, one));
+            let in_mailbox = in_mailbox
+                .iter()
+                .flat_map(|one| voicemail_prompt_names(language, one));
             let all = numbers.chain(said).chain(days).chain(times);
             let after_codes = of_codes();
             let after_codes = after_codes
                 .iter()
-                .flat_map(|one| report_words(language, one));
+                .flat_map(|one| report_prompts(language, one));
             let all = all.chain(amounts).chain(letters).chain(in_mailbox);
             let all = all.chain(after_codes);
             for word in all.chain([NOT_SPOKEN]) {
@@ -353,7 +359,7 @@ mod tests {
             }
         }
         let whole = speech
-            .say(Language::En, Phrase::Announcement(&announcements[0]))
+            .render_phrase(Language::En, Phrase::Announcement(&announcements[0]))
             .len()
             / 8;
         assert!((3_000..20_000).contains(&whole), "{whole} ms");
@@ -465,7 +471,7 @@ mod tests {
                         kind: ValueKind::parse(kind).expect(kind),
                     }],
                 };
-                let said = in_writing(&text, &values, "Asia/Shanghai");
+                let said = render_text(&text, &values, "Asia/Shanghai");
                 assert_eq!(said, *wanted, "{kind} {value}");
             }
         }

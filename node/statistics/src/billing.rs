@@ -6,12 +6,12 @@ use strowger_core::conversation::Medium;
 use strowger_core::ids::{ClientName, QueueName, TenantId};
 use strowger_core::ports::RowsRead;
 use strowger_core::security::tenure::Tenures;
-use strowger_core::statistics::counted::OutcomeTally;
-use strowger_core::statistics::statement::{Reckoning, Terms};
-use strowger_core::statistics::tally::{QUARTER_MS, Subject, Tally};
+use strowger_core::statistics::counted::OutcomeCounters;
+use strowger_core::statistics::statement::{BillingTerms, StatementBuilder};
+use strowger_core::statistics::tally::{QUARTER_MS, StatsCounters, Subject};
 use strowger_core::time::TimeMs;
 
-use crate::channels::each;
+use crate::channels::for_each_row;
 use crate::shares::{ClientShare, Counters};
 
 /// A month of a client's conversations.
@@ -27,22 +27,22 @@ pub struct ChannelBilling<'a> {
     /// The start and the exclusive end.
     pub month: (TimeMs, TimeMs),
     /// The client's terms in that month, oldest first.
-    pub terms: &'a [Terms],
+    pub terms: &'a [BillingTerms],
 }
 
 impl ChannelBilling<'_> {
     /// Adds it to a statement, each interval at the prices in force at its end.
-    pub fn add_to(&self, sums: &mut Reckoning) {
+    pub fn add_to(&self, sums: &mut StatementBuilder) {
         let owner = self.tenures.as_queue_owner(Some(self.client));
         let moved = self.tenures.queue_owners.iter();
         let moved = moved.filter_map(|(queue, owners)| owners.share_of(&owner).map(|_| queue));
         let listed = self.terms.iter().flat_map(|terms| &terms.client.queues);
         for queue in listed.chain(moved).collect::<BTreeSet<_>>() {
             for medium in Medium::ALL {
-                self.each_interval(medium, queue, |tally: Tally, terms| {
+                self.each_interval(medium, queue, |tally: StatsCounters, terms| {
                     sums.add_channel(medium, &tally, terms);
                 });
-                self.each_interval(medium, queue, |tally: OutcomeTally, terms| {
+                self.each_interval(medium, queue, |tally: OutcomeCounters, terms| {
                     sums.add_channel_outcomes(&tally.calls, terms);
                 });
             }
@@ -53,16 +53,16 @@ impl ChannelBilling<'_> {
         &self,
         medium: Medium,
         queue: &QueueName,
-        mut take: impl FnMut(T, &Terms),
+        mut take: impl FnMut(T, &BillingTerms),
     ) {
         let subject = Subject::ChannelQueue(medium, queue.clone());
-        let share = ClientShare::of(self.tenures, self.client, &subject);
+        let share = ClientShare::for_subject(self.tenures, self.client, &subject);
         let first = share.clone().map(|share| ClientShare {
             number: Some(0),
             ..share
         });
         let of = (T::TABLE, self.tenant, &subject);
-        each(self.rows, of, self.month, |quarter, total: T| {
+        for_each_row(self.rows, of, self.month, |quarter, total: T| {
             let end = quarter.plus(QUARTER_MS);
             let mut begun = self.terms.iter().filter(|terms| terms.from < end);
             let Some(prices) = begun.clone().next_back() else {

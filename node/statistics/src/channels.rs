@@ -2,17 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use strowger_api::{BoardChannel, BoardService, Figures};
+use strowger_api::{BoardChannel, BoardService, CallStats};
 use strowger_core::conversation::{ConversationRow, Medium};
 use strowger_core::ids::{QueueName, TenantId};
 use strowger_core::limits::SL_PERCENT;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{AccountSpec, Site};
 use strowger_core::state::State;
-use strowger_core::statistics::tally::{QUARTER_MS, Subject, Tally, permille, quarter_of};
+use strowger_core::statistics::tally::{QUARTER_MS, StatsCounters, Subject, permille, quarter_of};
 use strowger_core::time::TimeMs;
 
-use super::{By, Group, Of, Rule, Source, bounds, scan, source, zone_of};
+use super::{
+    Group, Rule, StatsGrouping, StatsInterval, StatsSource, bounds, scan, source, tenant_zone,
+};
 use crate::visibility::Visibility;
 
 /// The queue or agent in a name such as `chat:sales`.
@@ -21,7 +23,7 @@ pub fn owner(name: &str) -> &str {
 }
 
 /// Every channel that has counters or an account.
-pub(super) fn groups(state: &State, of: Of) -> Vec<Group> {
+pub(super) fn groups(state: &State, of: StatsGrouping) -> Vec<Group> {
     let is_channel = |key: &&(TenantId, Subject)| {
         matches!(key.1, Subject::ChannelQueue(..) | Subject::ChannelAgent(..))
     };
@@ -37,10 +39,10 @@ pub(super) fn groups(state: &State, of: Of) -> Vec<Group> {
     }
     let groups = subjects.into_iter().filter_map(|(tenant, subject)| {
         let (medium, owner, queue) = match (&subject, of) {
-            (Subject::ChannelQueue(medium, queue), Of::Channel) => {
+            (Subject::ChannelQueue(medium, queue), StatsGrouping::Channel) => {
                 (*medium, queue.as_str(), Some(queue))
             }
-            (Subject::ChannelAgent(medium, agent), Of::AgentChannel) => {
+            (Subject::ChannelAgent(medium, agent), StatsGrouping::AgentChannel) => {
                 (*medium, agent.as_str(), None)
             }
             _ => return None,
@@ -87,7 +89,7 @@ pub(super) fn waiting(state: &State, group: &Group, now: TimeMs) -> Vec<(TimeMs,
     let count = state.conversations_waiting(&(group.tenant.clone(), queue.clone()), *medium);
     let entry = |row: &ConversationRow| {
         let visit = row
-            .visit()
+            .queue_entry()
             .filter(|_| row.queue == *queue && row.medium() == *medium)?;
         let spec = state.site(&group.tenant)?.accounts.get(&row.account);
         let target_ms = spec.map_or_else(|| AccountSpec::new(*medium).sl_ms, |spec| spec.sl_ms);
@@ -102,7 +104,7 @@ pub(super) fn waiting(state: &State, group: &Group, now: TimeMs) -> Vec<(TimeMs,
 }
 
 /// Adds the fields that only channels have.
-pub(super) fn complete(figures: &mut Figures, group: &Group, tally: &Tally) {
+pub(super) fn add_channel_stats(figures: &mut CallStats, group: &Group, tally: &StatsCounters) {
     let (medium, queue) = match group.parts.as_slice() {
         [(Subject::ChannelQueue(medium, queue), _)] => (*medium, Some(queue.to_string())),
         [(Subject::ChannelAgent(medium, _), _)] => (*medium, None),
@@ -122,7 +124,7 @@ pub(super) fn complete(figures: &mut Figures, group: &Group, tally: &Tally) {
 
 /// A dashboard row whose intervals are still to be read, outside the state's lock.
 pub struct BoardSource {
-    source: Source,
+    source: StatsSource,
     goal_permille: u64,
 }
 
@@ -133,7 +135,7 @@ pub fn board_sources(
     reader: &dyn Visibility,
     is_visible: impl Fn(&str) -> bool,
 ) -> Vec<BoardSource> {
-    let groups = groups(state, Of::Channel)
+    let groups = groups(state, StatsGrouping::Channel)
         .into_iter()
         .filter(|group| is_visible(&group.name));
     let sources = groups.filter_map(|group| {
@@ -141,8 +143,8 @@ pub fn board_sources(
             .site(&group.tenant)?
             .queues
             .get(&QueueName::from(owner(&group.name)))?;
-        let zone = zone_of(state, &group.tenant);
-        let source = source(state, Of::Channel, group, zone, now, reader);
+        let zone = tenant_zone(state, &group.tenant);
+        let source = source(state, StatsGrouping::Channel, group, zone, now, reader);
         Some(BoardSource {
             source,
             goal_permille: spec.sl_percent.unwrap_or(SL_PERCENT) * 10,
@@ -154,7 +156,7 @@ pub fn board_sources(
 impl BoardSource {
     /// Reads today's intervals.
     pub fn read(&self, rows: &dyn RowsRead, now: TimeMs) -> BoardChannel {
-        let Source {
+        let StatsSource {
             group,
             zone,
             waiting,
@@ -162,13 +164,13 @@ impl BoardSource {
             ..
         } = &self.source;
         let service = |from: TimeMs| {
-            let mut sum = Tally::default();
+            let mut sum = StatsCounters::default();
             for (subject, _) in &group.parts {
-                each(
+                for_each_row(
                     rows,
                     (Table::Interval, &group.tenant, subject),
                     (from, now.plus(1)),
-                    |at, tally: Tally| {
+                    |at, tally: StatsCounters| {
                         if let Some(tally) = self.source.visible(rows, subject, at, tally) {
                             sum.add(&tally);
                         }
@@ -196,7 +198,7 @@ impl BoardSource {
             channel: channel.to_owned(),
             waiting: u64::try_from(waiting.len()).unwrap_or(u64::MAX),
             waiting_since_at: waiting.iter().copied().min().map(TimeMs::rfc3339),
-            today: service(bounds(now, By::Day, zone).0),
+            today: service(bounds(now, StatsInterval::Day, zone).0),
             half_hour: service(quarter_of(now).before(2 * QUARTER_MS)),
             sl_target_ms: group.rule.target_ms,
             sl_goal_permille: self.goal_permille,
@@ -205,7 +207,7 @@ impl BoardSource {
 }
 
 /// Reads a range that the calendar bounds, so the query limit does not apply.
-pub(super) fn each<T: serde::de::DeserializeOwned>(
+pub(super) fn for_each_row<T: serde::de::DeserializeOwned>(
     rows: &dyn RowsRead,
     of: (Table, &TenantId, &Subject),
     range: (TimeMs, TimeMs),

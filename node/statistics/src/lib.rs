@@ -23,8 +23,8 @@ use std::collections::BTreeMap;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, Zoned};
 use serde::de::DeserializeOwned;
-pub use strowger_api::ops::{By, Of};
-use strowger_api::{Figures, PauseTime, WaitClass};
+pub use strowger_api::ops::{StatsGrouping, StatsInterval};
+use strowger_api::{CallStats, PauseTime, WaitBucket};
 use strowger_core::acd::agent::AgentRow;
 use strowger_core::ids::{AgentId, ClientName, QueueName, TenantId};
 use strowger_core::ports::{RowsRead, Table};
@@ -32,8 +32,8 @@ use strowger_core::site::{ClientSpec, Site};
 use strowger_core::state::{State, decode_row};
 use strowger_core::statistics::rules::count;
 use strowger_core::statistics::tally::{
-    Formula, QUARTER_MS, Subject, Tally, figure_key, interval_key, interval_quarter, permille,
-    quarter_of, wait_bound_ms,
+    Formula, QUARTER_MS, StatsCounters, Subject, interval_key, interval_quarter, permille,
+    quarter_of, stats_key, wait_bucket_bound_ms,
 };
 use strowger_core::time::TimeMs;
 
@@ -111,29 +111,29 @@ impl Group {
             let (Subject::Client(client), _) = self.parts.last()? else {
                 return None;
             };
-            ClientShare::of(&state.tenures(&self.tenant), client, subject)
+            ClientShare::for_subject(&state.tenures(&self.tenant), client, subject)
         })
     }
 }
 
 /// Everything that has figures of this kind, each with its tenant. Queues and agents that the site has no more
 /// are among them.
-pub fn subjects(state: &State, of: Of) -> Vec<(TenantId, String)> {
+pub fn subjects(state: &State, of: StatsGrouping) -> Vec<(TenantId, String)> {
     let groups = groups(state, of).into_iter();
     groups.map(|group| (group.tenant, group.name)).collect()
 }
 
 /// The lines for `of`, ordered by name.
-fn groups(state: &State, of: Of) -> Vec<Group> {
+fn groups(state: &State, of: StatsGrouping) -> Vec<Group> {
     match of {
-        Of::Queue => queues(state),
-        Of::Agent => agents(state),
-        Of::Team => teams(state),
-        Of::Client => clients(state),
-        Of::Tier => tiers(state),
-        Of::Ivr => ivr_entries(state),
-        Of::Channel | Of::AgentChannel => channels::groups(state, of),
-        Of::Tenant => tenants(state),
+        StatsGrouping::Queue => queues(state),
+        StatsGrouping::Agent => agents(state),
+        StatsGrouping::Team => teams(state),
+        StatsGrouping::Client => clients(state),
+        StatsGrouping::Tier => tiers(state),
+        StatsGrouping::Ivr => ivr_entries(state),
+        StatsGrouping::Channel | StatsGrouping::AgentChannel => channels::groups(state, of),
+        StatsGrouping::Tenant => tenants(state),
     }
 }
 
@@ -282,7 +282,7 @@ fn tenants(state: &State) -> Vec<Group> {
 }
 
 /// The counts of a subject up to `now`, including the present state of an agent.
-fn live_tally(state: &State, tenant: &TenantId, subject: &Subject, now: TimeMs) -> Tally {
+fn live_tally(state: &State, tenant: &TenantId, subject: &Subject, now: TimeMs) -> StatsCounters {
     let row = state.figures.get(&(tenant.clone(), subject.clone()));
     let mut tally = row.map(|row| row.tally.clone()).unwrap_or_default();
     for (_, running) in running(state, tenant, subject, now) {
@@ -298,21 +298,26 @@ fn running(
     tenant: &TenantId,
     subject: &Subject,
     now: TimeMs,
-) -> Vec<(TimeMs, Tally)> {
+) -> Vec<(TimeMs, StatsCounters)> {
     let Subject::Agent(agent) = subject else {
         return Vec::new();
     };
     let agent = state.agents.get(&(tenant.clone(), agent.clone()));
-    agent.map_or_else(Vec::new, |agent| count::uncounted(agent, now))
+    agent.map_or_else(Vec::new, |agent| count::uncounted_time(agent, now))
 }
 
 /// Live figures.
-pub fn live(state: &State, of: Of, now: TimeMs) -> Vec<Figures> {
+pub fn live(state: &State, of: StatsGrouping, now: TimeMs) -> Vec<CallStats> {
     live_for(state, of, now, &Unrestricted)
 }
 
 /// The same without what is hidden from a reader.
-pub fn live_for(state: &State, of: Of, now: TimeMs, reader: &dyn Visibility) -> Vec<Figures> {
+pub fn live_for(
+    state: &State,
+    of: StatsGrouping,
+    now: TimeMs,
+    reader: &dyn Visibility,
+) -> Vec<CallStats> {
     let groups = groups(state, of).into_iter();
     groups
         .map(|group| {
@@ -320,10 +325,10 @@ pub fn live_for(state: &State, of: Of, now: TimeMs, reader: &dyn Visibility) -> 
             let mut figures = shown(&tally, waiting, group.rule);
             of.as_str().clone_into(&mut figures.of);
             // A tier counts waits, but no handling time.
-            figures.aht_ms.take_if(|_| of == Of::Tier);
+            figures.aht_ms.take_if(|_| of == StatsGrouping::Tier);
             figures.tenant = group.tenant.to_string();
-            figures.queue = (of == Of::Queue).then(|| group.name.clone());
-            channels::complete(&mut figures, &group, &tally);
+            figures.queue = (of == StatsGrouping::Queue).then(|| group.name.clone());
+            channels::add_channel_stats(&mut figures, &group, &tally);
             figures.name = group.name;
             figures
         })
@@ -336,7 +341,9 @@ fn in_time(state: &State, queue: &(TenantId, QueueName), now: TimeMs) -> Vec<Tim
     let Some(spec) = site.and_then(|site| site.queues.get(&queue.1)) else {
         return Vec::new();
     };
-    let visits = state.waiting(queue).filter_map(|call| call.visit.as_ref());
+    let visits = state
+        .waiting_calls(queue)
+        .filter_map(|call| call.visit.as_ref());
     let entered = visits.map(|visit| visit.entered_at);
     entered
         .filter(|entered| now.since(*entered) <= spec.sl_ms)
@@ -358,8 +365,13 @@ impl Waiting {
     }
 }
 
-fn sum(state: &State, group: &Group, now: TimeMs, reader: &dyn Visibility) -> (Tally, Waiting) {
-    let mut sum = Tally::default();
+fn sum(
+    state: &State,
+    group: &Group,
+    now: TimeMs,
+    reader: &dyn Visibility,
+) -> (StatsCounters, Waiting) {
+    let mut sum = StatsCounters::default();
     let mut waiting = Waiting::default();
     for (subject, outside_queues) in &group.parts {
         let mut tally = live_tally(state, &group.tenant, subject, now);
@@ -402,8 +414,8 @@ pub fn total(
     now: TimeMs,
     reader: &dyn Visibility,
     counts: impl Fn(&Subject) -> bool,
-) -> Figures {
-    let mut sum_all = Tally::default();
+) -> CallStats {
+    let mut sum_all = StatsCounters::default();
     let mut waiting_all = Waiting::default();
     let mut rules = Vec::new();
     for mut group in tenants(state) {
@@ -424,15 +436,15 @@ pub fn total(
 }
 
 /// Counts as figures of the interface, without a name.
-fn shown(tally: &Tally, waiting: Waiting, rule: Rule) -> Figures {
-    let offered = tally.left() + waiting.all;
+fn shown(tally: &StatsCounters, waiting: Waiting, rule: Rule) -> CallStats {
+    let offered = tally.departures() + waiting.all;
     let judged = offered.saturating_sub(waiting.in_time);
     let level = |formula| tally.service_level(formula, judged);
     let pause = |(reason, ms): (&String, &u64)| PauseTime {
         reason: reason.clone(),
         paused_ms: *ms,
     };
-    Figures {
+    CallStats {
         offered,
         answered: tally.answered,
         abandoned: tally.abandoned,
@@ -487,24 +499,24 @@ fn shown(tally: &Tally, waiting: Waiting, rule: Rule) -> Figures {
         waits: tally
             .waits
             .iter()
-            .map(|(class, count)| WaitClass {
-                le_ms: wait_bound_ms(*class),
+            .map(|(class, count)| WaitBucket {
+                le_ms: wait_bucket_bound_ms(*class),
                 count: *count,
             })
             .collect(),
-        ..Figures::default()
+        ..CallStats::default()
     }
 }
 
 /// The intervals that are asked for.
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct IntervalSelection {
     /// Their subjects.
-    pub of: Of,
+    pub of: StatsGrouping,
     /// Only this one.
     pub name: Option<String>,
     /// Their length.
-    pub by: By,
+    pub by: StatsInterval,
     /// From the interval that contains this time.
     pub from: TimeMs,
     /// Up to this time, without it.
@@ -513,7 +525,7 @@ pub struct Wanted {
 
 /// One line of figures, with all that is needed to read its intervals after the state is
 /// unlocked.
-pub struct Source {
+pub struct StatsSource {
     hidden: BTreeMap<Subject, HiddenStatistics>,
     shares: BTreeMap<Subject, ClientShare>,
     group: Group,
@@ -522,14 +534,14 @@ pub struct Source {
     /// Quality scores; see [`quality::with_scores`].
     grades: Vec<(TimeMs, strowger_core::quality::scorecard::Grade)>,
     zone: TimeZone,
-    running: Vec<(TimeMs, Tally)>,
+    running: Vec<(TimeMs, StatsCounters)>,
     /// When those callers arrived who wait and can still be answered within the target.
     in_time: Vec<TimeMs>,
     /// When those callers arrived who wait.
     waiting: Vec<TimeMs>,
 }
 
-impl Source {
+impl StatsSource {
     /// Leaves out what is hidden from a reader.
     pub fn restrict(&mut self, reader: &dyn Visibility) {
         for (subject, _) in &self.group.parts {
@@ -573,10 +585,10 @@ impl Source {
 /// The part of the state that intervals need. It is cheap, since it is read under the lock.
 pub fn sources(
     state: &State,
-    wanted: &Wanted,
+    wanted: &IntervalSelection,
     now: TimeMs,
     reader: &dyn Visibility,
-) -> Vec<Source> {
+) -> Vec<StatsSource> {
     let mut zones: BTreeMap<TenantId, TimeZone> = BTreeMap::new();
     let groups = groups(state, wanted.of).into_iter();
     groups
@@ -584,7 +596,7 @@ pub fn sources(
         .map(|group| {
             let zone = zones.entry(group.tenant.clone());
             let zone = zone
-                .or_insert_with(|| zone_of(state, &group.tenant))
+                .or_insert_with(|| tenant_zone(state, &group.tenant))
                 .clone();
             source(state, wanted.of, group, zone, now, reader)
         })
@@ -598,7 +610,7 @@ pub fn source_of_queues(
     queues: &std::collections::BTreeSet<QueueName>,
     now: TimeMs,
     reader: &dyn Visibility,
-) -> Source {
+) -> StatsSource {
     let group = Group {
         tenant: site.tenant.clone(),
         name: String::new(),
@@ -616,9 +628,9 @@ pub fn source_of_queues(
     };
     source(
         state,
-        Of::Queue,
+        StatsGrouping::Queue,
         group,
-        zone_of(state, &site.tenant),
+        tenant_zone(state, &site.tenant),
         now,
         reader,
     )
@@ -626,12 +638,12 @@ pub fn source_of_queues(
 
 fn source(
     state: &State,
-    of: Of,
+    of: StatsGrouping,
     group: Group,
     zone: TimeZone,
     now: TimeMs,
     reader: &dyn Visibility,
-) -> Source {
+) -> StatsSource {
     let mut shares = BTreeMap::new();
     let (mut uncounted, mut queues) = (Vec::new(), Vec::new());
     for (subject, _) in &group.parts {
@@ -646,7 +658,7 @@ fn source(
     }
     let in_time = queues.iter().flat_map(|queue| in_time(state, queue, now));
     let mut in_time: Vec<TimeMs> = in_time.collect();
-    let waiting = queues.iter().flat_map(|queue| state.waiting(queue));
+    let waiting = queues.iter().flat_map(|queue| state.waiting_calls(queue));
     let waiting = waiting.filter_map(|call| Some(call.visit.as_ref()?.entered_at));
     let mut waiting: Vec<TimeMs> = waiting.collect();
     if shares.values().all(ClientShare::is_current) {
@@ -655,7 +667,7 @@ fn source(
             in_time.extend(is_in_time.then_some(entered));
         }
     }
-    let mut source = Source {
+    let mut source = StatsSource {
         outcomes_of: outcomes::subjects(of, &group),
         grades: Vec::new(),
         hidden: BTreeMap::new(),
@@ -671,14 +683,14 @@ fn source(
 }
 
 /// The source of one agent, without a look at the others, and without the outcomes of the calls.
-pub fn source_of_agent(state: &State, agent: &AgentRow, now: TimeMs) -> Source {
+pub fn source_of_agent(state: &State, agent: &AgentRow, now: TimeMs) -> StatsSource {
     let (tenant, subject) = (agent.tenant.clone(), Subject::Agent(agent.id.clone()));
-    Source {
+    StatsSource {
         outcomes_of: Vec::new(),
         grades: Vec::new(),
         hidden: BTreeMap::new(),
         shares: BTreeMap::new(),
-        zone: zone_of(state, &tenant),
+        zone: tenant_zone(state, &tenant),
         running: running(state, &tenant, &subject, now),
         in_time: Vec::new(),
         waiting: Vec::new(),
@@ -692,7 +704,7 @@ pub fn source_of_agent(state: &State, agent: &AgentRow, now: TimeMs) -> Source {
 }
 
 /// The time zone of a tenant.
-pub fn zone_of(state: &State, tenant: &TenantId) -> TimeZone {
+pub fn tenant_zone(state: &State, tenant: &TenantId) -> TimeZone {
     let name = state.site(tenant).map(|site| site.timezone.as_str());
     let zone = name.and_then(|name| TimeZone::get(name).ok());
     zone.unwrap_or(TimeZone::UTC)
@@ -704,32 +716,32 @@ pub fn zone_of(state: &State, tenant: &TenantId) -> TimeZone {
     "the query covers more than {} 15-minute intervals",
     limits::QUARTERS_READ_MAX
 )]
-pub struct TooMany;
+pub struct TooManyIntervals;
 
 /// The figures of each interval in which something was counted, by group and time.
 ///
 /// # Errors
-/// [`TooMany`] when the range is too wide.
+/// [`TooManyIntervals`] when the range is too wide.
 pub fn intervals(
     rows: &dyn RowsRead,
-    sources: Vec<Source>,
-    wanted: &Wanted,
-) -> Result<Vec<Figures>, TooMany> {
+    sources: Vec<StatsSource>,
+    wanted: &IntervalSelection,
+) -> Result<Vec<CallStats>, TooManyIntervals> {
     let (mut left, mut outcomes_left) = (limits::QUARTERS_READ_MAX, limits::QUARTERS_READ_MAX);
     let mut list = Vec::new();
     for source in sources {
-        let mut sums: BTreeMap<(TimeMs, TimeMs), Tally> = BTreeMap::new();
+        let mut sums: BTreeMap<(TimeMs, TimeMs), StatsCounters> = BTreeMap::new();
         let begin = bounds(wanted.from, wanted.by, &source.zone).0;
-        let is_whole = wanted.by == By::Whole;
+        let is_whole = wanted.by == StatsInterval::Whole;
         if is_whole {
             // It has a line even if nothing was counted.
-            sums.insert((begin, wanted.to), Tally::default());
+            sums.insert((begin, wanted.to), StatsCounters::default());
         }
         let interval = |quarter: TimeMs| match is_whole {
             true => (begin, wanted.to),
             false => bounds(quarter, wanted.by, &source.zone),
         };
-        let mut take = |quarter: TimeMs, tally: &Tally| {
+        let mut take = |quarter: TimeMs, tally: &StatsCounters| {
             if quarter >= begin && quarter < wanted.to {
                 sums.entry(interval(quarter)).or_default().add(tally);
             }
@@ -737,7 +749,7 @@ pub fn intervals(
         let quarters = (begin, wanted.to);
         for (subject, outside_queues) in &source.group.parts {
             let of = (Table::Interval, &source.group.tenant, subject);
-            scan(rows, of, quarters, &mut left, |at, tally: Tally| {
+            scan(rows, of, quarters, &mut left, |at, tally: StatsCounters| {
                 let Some(tally) = source.visible(rows, subject, at, tally) else {
                     return;
                 };
@@ -778,11 +790,11 @@ pub fn intervals(
             figures.sl_c_permille = level(Formula::C);
             figures.sl_d_permille = level(Formula::D);
             wanted.of.as_str().clone_into(&mut figures.of);
-            figures.aht_ms.take_if(|_| wanted.of == Of::Tier);
+            figures.aht_ms.take_if(|_| wanted.of == StatsGrouping::Tier);
             figures.tenant = source.group.tenant.to_string();
             figures.name.clone_from(&source.group.name);
-            figures.queue = (wanted.of == Of::Queue).then(|| source.group.name.clone());
-            channels::complete(&mut figures, &source.group, &tally);
+            figures.queue = (wanted.of == StatsGrouping::Queue).then(|| source.group.name.clone());
+            channels::add_channel_stats(&mut figures, &source.group, &tally);
             figures.from_at = Some(from.rfc3339());
             figures.to_at = Some(to.rfc3339());
             list.push(figures);
@@ -801,8 +813,8 @@ pub fn scan<T: DeserializeOwned>(
     (from, to): (TimeMs, TimeMs),
     left: &mut usize,
     mut take: impl FnMut(TimeMs, T),
-) -> Result<(), TooMany> {
-    let prefix = figure_key(tenant, subject);
+) -> Result<(), TooManyIntervals> {
+    let prefix = stats_key(tenant, subject);
     let before = TimeMs(quarter_of(from).0.saturating_sub(1));
     let mut after = interval_key(tenant, subject, before);
     loop {
@@ -815,7 +827,7 @@ pub fn scan<T: DeserializeOwned>(
             let Some(quarter) = interval_quarter(&key).filter(|quarter| *quarter < to) else {
                 return Ok(());
             };
-            *left = left.checked_sub(1).ok_or(TooMany)?;
+            *left = left.checked_sub(1).ok_or(TooManyIntervals)?;
             if let Some(tally) = decode_row(&value) {
                 take(quarter, tally);
             }
@@ -824,7 +836,7 @@ pub fn scan<T: DeserializeOwned>(
 }
 
 /// Beginning and end of the interval that contains `at`.
-fn bounds(at: TimeMs, by: By, zone: &TimeZone) -> (TimeMs, TimeMs) {
+fn bounds(at: TimeMs, by: StatsInterval, zone: &TimeZone) -> (TimeMs, TimeMs) {
     let quarter = quarter_of(at);
     let local = || {
         let ms = i64::try_from(quarter.0).unwrap_or(i64::MAX);
@@ -833,14 +845,14 @@ fn bounds(at: TimeMs, by: By, zone: &TimeZone) -> (TimeMs, TimeMs) {
     };
     let ms = |zoned: &Zoned| TimeMs(u64::try_from(zoned.timestamp().as_millisecond()).unwrap_or(0));
     let found = match by {
-        By::Quarter | By::Whole => None,
+        StatsInterval::Quarter | StatsInterval::Whole => None,
         // Go back by minutes, so that the hour that the clock shows twice counts as two.
-        By::Hour => {
+        StatsInterval::Hour => {
             let past = u64::try_from(local().minute()).unwrap_or(0) * 60_000;
             let begin = TimeMs(quarter.0.saturating_sub(past));
             Some((begin, begin.plus(4 * QUARTER_MS)))
         }
-        By::Day => {
+        StatsInterval::Day => {
             let begin = local().start_of_day().ok();
             // Go on by one day, whatever the clock does, and then back to the beginning of that
             // day.
@@ -850,7 +862,7 @@ fn bounds(at: TimeMs, by: By, zone: &TimeZone) -> (TimeMs, TimeMs) {
             };
             begin.and_then(|begin| Some((ms(&begin), ms(&next(&begin)?))))
         }
-        By::Month => {
+        StatsInterval::Month => {
             let first = local().first_of_month().and_then(|day| day.start_of_day());
             let next = |first: &Zoned| {
                 let month = first.checked_add(jiff::Span::new().months(1)).ok()?;
@@ -864,24 +876,24 @@ fn bounds(at: TimeMs, by: By, zone: &TimeZone) -> (TimeMs, TimeMs) {
 }
 
 /// The beginning of the day in which `at` lies.
-pub fn day_of(at: TimeMs, zone: &TimeZone) -> TimeMs {
-    bounds(at, By::Day, zone).0
+pub fn day_start(at: TimeMs, zone: &TimeZone) -> TimeMs {
+    bounds(at, StatsInterval::Day, zone).0
 }
 
 /// The day or month in which `at` lies: its beginning, and that of the next one.
-pub fn period_of(at: TimeMs, by: By, zone: &TimeZone) -> (TimeMs, TimeMs) {
+pub fn period_bounds(at: TimeMs, by: StatsInterval, zone: &TimeZone) -> (TimeMs, TimeMs) {
     bounds(at, by, zone)
 }
 
 /// A time by the clock of a time zone, in a form such as `%Y-%m-%d`.
-pub fn written(at: TimeMs, zone: &TimeZone, form: &str) -> String {
+pub fn format_time(at: TimeMs, zone: &TimeZone, form: &str) -> String {
     let ms = i64::try_from(at.0).unwrap_or(i64::MAX);
     let stamp = Timestamp::from_millisecond(ms).unwrap_or(Timestamp::MAX);
     stamp.to_zoned(zone.clone()).strftime(form).to_string()
 }
 
 /// How a service level with this target is counted, in words.
-pub fn level_words(formula: Formula, target_ms: u64) -> String {
+pub fn describe_service_level(formula: Formula, target_ms: u64) -> String {
     formula_text::service_level(Rule {
         formula,
         target_ms: Some(target_ms),
@@ -889,18 +901,21 @@ pub fn level_words(formula: Formula, target_ms: u64) -> String {
     })
 }
 
-/// Like [`moment`], and also the start of `today` or `yesterday`.
-pub fn relative_moment(text: &str, now: TimeMs, zone: &TimeZone) -> Option<TimeMs> {
+/// Like [`parse_time`], and also the start of `today` or `yesterday`.
+pub fn parse_relative_time(text: &str, now: TimeMs, zone: &TimeZone) -> Option<TimeMs> {
     match text {
-        "today" => Some(day_of(now, zone)),
-        "yesterday" => Some(day_of(TimeMs(day_of(now, zone).0.checked_sub(1)?), zone)),
-        _ => moment(text, zone),
+        "today" => Some(day_start(now, zone)),
+        "yesterday" => Some(day_start(
+            TimeMs(day_start(now, zone).0.checked_sub(1)?),
+            zone,
+        )),
+        _ => parse_time(text, zone),
     }
 }
 
 /// A time as requested: RFC 3339, or in the time zone, a day such as `2026-11-22` or a time such as
 /// `2026-11-22T09:00` or `2026-11-22 09:00`.
-pub fn moment(text: &str, zone: &TimeZone) -> Option<TimeMs> {
+pub fn parse_time(text: &str, zone: &TimeZone) -> Option<TimeMs> {
     let stamp = text.parse::<Timestamp>().ok().or_else(|| {
         let local = text.parse::<jiff::civil::DateTime>().ok()?;
         Some(local.to_zoned(zone.clone()).ok()?.timestamp())
@@ -909,11 +924,13 @@ pub fn moment(text: &str, zone: &TimeZone) -> Option<TimeMs> {
 }
 
 /// How far back intervals go by default.
-pub fn default_span(by: By) -> SignedDuration {
+pub fn default_span(by: StatsInterval) -> SignedDuration {
     match by {
-        By::Quarter | By::Hour | By::Whole => SignedDuration::from_hours(24),
-        By::Day => SignedDuration::from_hours(31 * 24),
-        By::Month => SignedDuration::from_hours(366 * 24),
+        StatsInterval::Quarter | StatsInterval::Hour | StatsInterval::Whole => {
+            SignedDuration::from_hours(24)
+        }
+        StatsInterval::Day => SignedDuration::from_hours(31 * 24),
+        StatsInterval::Month => SignedDuration::from_hours(366 * 24),
     }
 }
 

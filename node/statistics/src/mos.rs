@@ -1,13 +1,13 @@
 //! How many stretches of sound had which score.
 
-use strowger_core::call::quality::Stretch;
+use strowger_core::call::quality::QualityInterval;
 
 /// The upper bounds of the classes in which scores are counted, in hundredths; the last class has none.
 pub const SCORE_BOUNDS: [u16; 5] = [260, 310, 360, 400, 430];
 
 /// How many stretches of five seconds had which score, and the figures behind the scores, all added up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ScoreCounts {
+pub struct MosHistogram {
     /// One for each class.
     pub classes: [u64; SCORE_BOUNDS.len() + 1],
     /// The scores, in hundredths.
@@ -24,9 +24,9 @@ pub struct ScoreCounts {
     pub round_trips_us: u64,
 }
 
-impl ScoreCounts {
+impl MosHistogram {
     /// Adds a stretch with this score.
-    pub fn add(&mut self, stretch: &Stretch, score: u16) {
+    pub fn add(&mut self, stretch: &QualityInterval, score: u16) {
         let class = SCORE_BOUNDS.iter().position(|bound| score <= *bound);
         let class = class.unwrap_or(SCORE_BOUNDS.len());
         if let Some(class) = self.classes.get_mut(class) {

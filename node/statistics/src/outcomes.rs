@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use strowger_api::OutcomeCount;
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::statistics::counted::OutcomeTally;
+use strowger_core::statistics::counted::OutcomeCounters;
 use strowger_core::statistics::tally::Subject;
 use strowger_core::time::TimeMs;
 
-use super::{Group, Of, Source, TooMany, scan};
+use super::{Group, StatsGrouping, StatsSource, TooManyIntervals, scan};
 
 /// Beginning and end of an interval.
 type Interval = (TimeMs, TimeMs);
@@ -18,24 +18,25 @@ type Calls = BTreeMap<String, u64>;
 
 /// The subjects of a group whose outcomes are added up. Those of a tenant are the outcomes of its agents: each call
 /// counts for one of them, also if it came without a queue.
-pub(super) fn subjects(of: Of, group: &Group) -> Vec<Subject> {
+pub(super) fn subjects(of: StatsGrouping, group: &Group) -> Vec<Subject> {
     let all = group.parts.iter().map(|(subject, _)| subject);
-    let own = all.filter(|subject| of != Of::Tenant || matches!(subject, Subject::Agent(_)));
+    let own =
+        all.filter(|subject| of != StatsGrouping::Tenant || matches!(subject, Subject::Agent(_)));
     own.cloned().collect()
 }
 
 /// Reads the outcomes of the calls that ended within these times, for each interval in which some did.
 pub(super) fn read(
     rows: &dyn RowsRead,
-    source: &Source,
+    source: &StatsSource,
     times: Interval,
     left: &mut usize,
     interval: impl Fn(TimeMs) -> Interval,
-) -> Result<BTreeMap<Interval, Calls>, TooMany> {
+) -> Result<BTreeMap<Interval, Calls>, TooManyIntervals> {
     let mut sums: BTreeMap<Interval, Calls> = BTreeMap::new();
     for subject in &source.outcomes_of {
         let of = (Table::IntervalOutcome, &source.group.tenant, subject);
-        scan(rows, of, times, left, |quarter, tally: OutcomeTally| {
+        scan(rows, of, times, left, |quarter, tally: OutcomeCounters| {
             let Some(tally) = source.visible(rows, subject, quarter, tally) else {
                 return;
             };
@@ -87,7 +88,7 @@ mod tests {
     use strowger_core::state::encode_row;
     use strowger_core::statistics::tally::{QUARTER_MS, interval_key};
 
-    use super::super::{By, Rule, Wanted, intervals};
+    use super::super::{IntervalSelection, Rule, StatsInterval, intervals};
     use super::*;
 
     fn told(all: &[OutcomeCount]) -> Vec<(&str, u64)> {
@@ -134,8 +135,8 @@ mod tests {
         let queue = Subject::Queue("main".into());
         let agent = Subject::Agent("a1".into());
         let row = |subject: &Subject, quarter: u64, name: &str| {
-            let mut tally = OutcomeTally::default();
-            tally.change(name, 1);
+            let mut tally = OutcomeCounters::default();
+            tally.adjust(name, 1);
             let at = TimeMs(quarter * QUARTER_MS);
             (interval_key(&tenant, subject, at), encode_row(&tally))
         };
@@ -151,8 +152,8 @@ mod tests {
             rule: Rule::shared(None),
             parts: vec![(queue.clone(), false), (agent.clone(), true)],
         };
-        let source = Source {
-            outcomes_of: subjects(Of::Tenant, &group),
+        let source = StatsSource {
+            outcomes_of: subjects(StatsGrouping::Tenant, &group),
             grades: Vec::new(),
             hidden: BTreeMap::new(),
             shares: BTreeMap::new(),
@@ -162,10 +163,10 @@ mod tests {
             in_time: Vec::new(),
             waiting: Vec::new(),
         };
-        let wanted = Wanted {
-            of: Of::Tenant,
+        let wanted = IntervalSelection {
+            of: StatsGrouping::Tenant,
             name: None,
-            by: By::Hour,
+            by: StatsInterval::Hour,
             from: TimeMs(4 * QUARTER_MS),
             to: TimeMs(12 * QUARTER_MS),
         };

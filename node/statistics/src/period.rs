@@ -74,13 +74,13 @@ fn days(text: &str, today: Date) -> Option<(Date, Date)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{moment, written};
+    use crate::{format_time, parse_time};
 
     #[test]
     fn periods_are_local_calendar_days() {
         let zone = TimeZone::get("Europe/Berlin").expect("known");
         // The Monday after daylight saving time began; still Sunday in UTC.
-        let now = moment("2026-03-30 00:30", &zone).expect("a time");
+        let now = parse_time("2026-03-30 00:30", &zone).expect("a time");
         for (text, wanted) in [
             ("today", ["2026-03-30", "2026-03-31"]),
             ("Yesterday", ["2026-03-29", "2026-03-30"]),
@@ -93,7 +93,7 @@ mod tests {
             ("2026-01..2026-02-10", ["2026-01-01", "2026-02-11"]),
         ] {
             let (from, to) = parse(text, now, &zone).expect(text);
-            let local = [from, to].map(|at| written(at, &zone, "%Y-%m-%d %H:%M"));
+            let local = [from, to].map(|at| format_time(at, &zone, "%Y-%m-%d %H:%M"));
             assert_eq!(local, wanted.map(|day| format!("{day} 00:00")), "{text}");
         }
         for text in [

@@ -12,10 +12,10 @@ use strowger_core::statistics::tally::Subject;
 use strowger_core::time::TimeMs;
 
 use crate::visibility::scored_contact;
-use crate::{Of, Source, Wanted, bounds, written};
+use crate::{IntervalSelection, StatsGrouping, StatsSource, bounds, format_time};
 
 /// The totals of each group, by name.
-pub fn grouped(
+pub fn totals_by_group(
     rows: impl Iterator<Item = ScoreRow>,
     by: ScoresBy,
     site: &Site,
@@ -35,7 +35,7 @@ pub fn grouped(
             ScoresBy::Channel => Some(row.channel),
             ScoresBy::Scorecard => Some(row.scorecard),
             ScoresBy::Reviewer => Some(row.reviewer),
-            ScoresBy::Day => Some(written(row.at, zone, "%Y-%m-%d")),
+            ScoresBy::Day => Some(format_time(row.at, zone, "%Y-%m-%d")),
             ScoresBy::Total => Some("total".to_owned()),
             ScoresBy::Criterion => {
                 for (name, grade) in row.criteria {
@@ -61,7 +61,11 @@ pub fn grouped(
 }
 
 /// Makes [`crate::intervals`] include quality scores. Live views skip this read.
-pub fn with_scores(rows: &dyn RowsRead, mut sources: Vec<Source>, wanted: &Wanted) -> Vec<Source> {
+pub fn with_scores(
+    rows: &dyn RowsRead,
+    mut sources: Vec<StatsSource>,
+    wanted: &IntervalSelection,
+) -> Vec<StatsSource> {
     let Some(from) = sources
         .first()
         .map(|first| bounds(wanted.from, wanted.by, &first.zone).0)
@@ -70,7 +74,7 @@ pub fn with_scores(rows: &dyn RowsRead, mut sources: Vec<Source>, wanted: &Wante
     };
     for score in scores(rows, from, wanted.to) {
         for source in &mut sources {
-            if wanted.of == Of::Tenant
+            if wanted.of == StatsGrouping::Tenant
                 || source.group.parts.iter().any(|(subject, _)| {
                     counts_for(&score, subject)
                         && source.shares.get(subject).is_none_or(|share| {
@@ -107,7 +111,7 @@ fn counts_for(score: &ScoreRow, subject: &Subject) -> bool {
 }
 
 pub(crate) fn by_interval(
-    source: &Source,
+    source: &StatsSource,
     interval: impl Fn(TimeMs) -> (TimeMs, TimeMs),
 ) -> BTreeMap<(TimeMs, TimeMs), ScoreSum> {
     let mut sums: BTreeMap<_, ScoreSum> = BTreeMap::new();

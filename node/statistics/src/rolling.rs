@@ -11,22 +11,22 @@ use strowger_cluster::Cluster;
 use strowger_core::ids::{QueueName, TenantId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::{SharedState, State};
-use strowger_core::statistics::tally::{QUARTER_MS, Subject, Tally, quarter_of};
+use strowger_core::statistics::tally::{QUARTER_MS, StatsCounters, Subject, quarter_of};
 use strowger_core::time::TimeMs;
 
-use super::{By, Rule, bounds, in_time, scan, zone_of};
+use super::{Rule, StatsInterval, bounds, in_time, scan, tenant_zone};
 use crate::limits;
 use crate::visibility::Visibility;
 
 /// A queue of a tenant.
-pub type Queue = (TenantId, QueueName);
+pub type TenantQueue = (TenantId, QueueName);
 
 /// When those talks with callers of each queue began that still go on.
-pub type Talks = BTreeMap<Queue, Vec<TimeMs>>;
+pub type ActiveTalkStarts = BTreeMap<TenantQueue, Vec<TimeMs>>;
 
 /// Rolling statistics on a node's cached windows.
 #[derive(Clone, Default)]
-pub struct Rolling(pub Windows);
+pub struct RollingStats(pub Windows);
 
 /// The running totals of a queue, and its stored intervals.
 struct Past {
@@ -42,13 +42,13 @@ impl Past {
     }
 }
 
-impl Rolling {
+impl RollingStats {
     /// Rebuilds the windows that are missing or stale.
     pub async fn load_missing(&self, state: &SharedState, cluster: &Cluster, now: TimeMs) {
         // All queue actors start together; the first one loads for the others.
         static LOADING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
         let _turn = LOADING.lock().await;
-        let missing: Vec<Queue> = queues(&state.read())
+        let missing: Vec<TenantQueue> = queues(&state.read())
             .filter(|queue| self.0.current(queue, now).is_none())
             .collect();
         // The totals of a node that is catching up with the log are those of the past.
@@ -59,8 +59,20 @@ impl Rolling {
         strowger_supervisor::blocking(move || recent.rebuild(&state, &*rows, &missing, now)).await;
     }
 
-    fn rebuild(&self, state: &SharedState, rows: &dyn RowsRead, queues: &[Queue], now: TimeMs) {
-        let day = |queue: &Queue| bounds(now, By::Day, &zone_of(&state.read(), &queue.0));
+    fn rebuild(
+        &self,
+        state: &SharedState,
+        rows: &dyn RowsRead,
+        queues: &[TenantQueue],
+        now: TimeMs,
+    ) {
+        let day = |queue: &TenantQueue| {
+            bounds(
+                now,
+                StatsInterval::Day,
+                &tenant_zone(&state.read(), &queue.0),
+            )
+        };
         let quarters = [2, 1, 0].map(|back| quarter_of(now).before(back * QUARTER_MS));
         let first = queues
             .iter()
@@ -84,13 +96,13 @@ impl Rolling {
     pub fn service(
         &self,
         state: &State,
-        queues: &[Queue],
+        queues: &[TenantQueue],
         span: Span,
         now: TimeMs,
-        talks: &Talks,
+        talks: &ActiveTalkStarts,
         reader: &dyn Visibility,
     ) -> Option<BoardService> {
-        let mut sum = Tally::default();
+        let mut sum = StatsCounters::default();
         let mut in_time_all = 0;
         let mut going_on = 0;
         for queue in queues {
@@ -99,7 +111,7 @@ impl Rolling {
             let then = hidden
                 .filter(|hidden| hidden.reaches_past(from))
                 .map_or(then, |hidden| Counters::of(&hidden.baseline));
-            sum.add(&Counters::of_queue(state, queue).minus(then).tally());
+            sum.add(&Counters::for_queue(state, queue).minus(then).tally());
             let came = in_time(state, queue, now).into_iter();
             in_time_all += came.filter(|came| *came >= from).count();
             let began = talks.get(queue).into_iter().flatten();
@@ -112,7 +124,7 @@ impl Rolling {
         let judged = sum.entered.saturating_sub(in_time_all);
         let gone = sum.abandoned.saturating_mul(1_000);
         let going_on = u64::try_from(going_on).unwrap_or(u64::MAX);
-        let over = Tally {
+        let over = StatsCounters {
             answered: sum.answered.saturating_sub(going_on),
             ..sum.clone()
         };
@@ -128,7 +140,7 @@ impl Rolling {
     }
 
     /// The trend chart of a queue.
-    pub fn trend(&self, queue: &Queue, now: TimeMs, reader: &dyn Visibility) -> BoardTrend {
+    pub fn trend(&self, queue: &TenantQueue, now: TimeMs, reader: &dyn Visibility) -> BoardTrend {
         // The chart covers half an hour, and each service level in it the half hour before.
         let hidden = reader.hidden_statistics(&Subject::Queue(queue.1.clone()));
         if hidden.is_some_and(|hidden| hidden.reaches_past(now.before(4 * QUARTER_MS))) {
@@ -150,7 +162,7 @@ impl Rolling {
 }
 
 /// All queues of the sites in force.
-pub fn queues(state: &State) -> impl Iterator<Item = Queue> + '_ {
+pub fn queues(state: &State) -> impl Iterator<Item = TenantQueue> + '_ {
     let sites = state.sites.iter();
     sites.flat_map(|(tenant, row)| {
         let names = row.site.queues.keys();
@@ -163,14 +175,14 @@ pub fn queues(state: &State) -> impl Iterator<Item = Queue> + '_ {
 fn pasts(
     state: &SharedState,
     rows: &dyn RowsRead,
-    queues: &[Queue],
+    queues: &[TenantQueue],
     from: TimeMs,
-) -> BTreeMap<Queue, Past> {
-    let all = |queues: &[Queue]| -> Vec<Counters> {
+) -> BTreeMap<TenantQueue, Past> {
+    let all = |queues: &[TenantQueue]| -> Vec<Counters> {
         let state = state.read();
         queues
             .iter()
-            .map(|queue| Counters::of_queue(&state, queue))
+            .map(|queue| Counters::for_queue(&state, queue))
             .collect()
     };
     let mut found = BTreeMap::new();
@@ -198,36 +210,42 @@ fn pasts(
     found
 }
 
-fn quarters_of(rows: &dyn RowsRead, queue: &Queue, from: TimeMs) -> Vec<(TimeMs, Counters)> {
+fn quarters_of(rows: &dyn RowsRead, queue: &TenantQueue, from: TimeMs) -> Vec<(TimeMs, Counters)> {
     let subject = Subject::Queue(queue.1.clone());
     let of = (Table::Interval, &queue.0, &subject);
     let times = (from, TimeMs(u64::MAX));
     let mut found = Vec::new();
     let mut left = limits::QUARTERS_READ_MAX;
     // A day never has so many.
-    let _ = scan(rows, of, times, &mut left, |quarter, tally: Tally| {
-        found.push((quarter, Counters::of(&tally)));
-    });
+    let _ = scan(
+        rows,
+        of,
+        times,
+        &mut left,
+        |quarter, tally: StatsCounters| {
+            found.push((quarter, Counters::of(&tally)));
+        },
+    );
     found
 }
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::statistics::tally::FigureRow;
+    use strowger_core::statistics::tally::StatsRow;
 
     use super::*;
 
     const MINUTE_MS: u64 = 60_000;
 
-    fn answered(entered: u64) -> Tally {
-        Tally {
+    fn answered(entered: u64) -> StatsCounters {
+        StatsCounters {
             entered,
             answered: entered,
-            ..Tally::default()
+            ..StatsCounters::default()
         }
     }
 
-    fn queue() -> Queue {
+    fn queue() -> TenantQueue {
         (TenantId::from("acme"), QueueName::from("main"))
     }
 
@@ -244,15 +262,15 @@ mod tests {
 
     #[test]
     fn mean_handling_time_does_not_fall_when_a_talk_begins() {
-        let mut row = FigureRow::new(queue().0, Subject::Queue(queue().1));
-        row.tally = Tally {
+        let mut row = StatsRow::new(queue().0, Subject::Queue(queue().1));
+        row.tally = StatsCounters {
             talk_ms: 120_000,
             ..answered(3)
         };
         let mut state = State::default();
         state.figures.insert(row);
         let (recent, counters, now) = (
-            Rolling::default(),
+            RollingStats::default(),
             Counters::default(),
             TimeMs(5 * MINUTE_MS),
         );
@@ -267,7 +285,7 @@ mod tests {
         // The last one was answered before the time that the figure is of.
         for (began, mean_ms) in [(None, 40_000), (Some(2), 60_000), (Some(0), 40_000)] {
             let began = began.map(|minutes| TimeMs(minutes * MINUTE_MS));
-            let talks = Talks::from([(queue(), began.into_iter().collect())]);
+            let talks = ActiveTalkStarts::from([(queue(), began.into_iter().collect())]);
             let service = recent.service(
                 &state,
                 &[queue()],

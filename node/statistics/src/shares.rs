@@ -1,13 +1,13 @@
-//! Reads one client's [share](strowger_core::statistics::shares) of a queue's statistics.
+//! Reads one client's [share](strowger_core::statistics::fd_budget) of a queue's statistics.
 
 use serde::de::DeserializeOwned;
 use strowger_core::ids::{ClientName, TenantId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::security::tenure::Tenures;
 use strowger_core::state::decode_row;
-use strowger_core::statistics::counted::OutcomeTally;
+use strowger_core::statistics::counted::OutcomeCounters;
 use strowger_core::statistics::shares::QueueOwners;
-use strowger_core::statistics::tally::{Subject, Tally, interval_key};
+use strowger_core::statistics::tally::{StatsCounters, Subject, interval_key};
 use strowger_core::time::TimeMs;
 
 use crate::visibility::{HiddenStatistics, Visibility};
@@ -22,7 +22,7 @@ pub struct ClientShare {
 
 impl ClientShare {
     /// `None` unless the subject's queue was moved or removed.
-    pub fn of(tenures: &Tenures, client: &ClientName, subject: &Subject) -> Option<Self> {
+    pub fn for_subject(tenures: &Tenures, client: &ClientName, subject: &Subject) -> Option<Self> {
         let owners = tenures.queue_owners.get(subject.counted_queue()?)?.clone();
         let number = owners.share_of(&tenures.as_queue_owner(Some(client)));
         Some(Self { owners, number })
@@ -86,7 +86,7 @@ impl Visibility for ClientFilter<'_> {
     }
 
     fn client_share(&self, subject: &Subject) -> Option<ClientShare> {
-        let selected = || ClientShare::of(self.tenures, self.client.as_ref()?, subject);
+        let selected = || ClientShare::for_subject(self.tenures, self.client.as_ref()?, subject);
         self.reader.client_share(subject).or_else(selected)
     }
 
@@ -102,7 +102,7 @@ pub(crate) trait Counters: DeserializeOwned + Default + PartialEq {
     fn deduct(&mut self, other: &Self);
 }
 
-impl Counters for Tally {
+impl Counters for StatsCounters {
     const TABLE: Table = Table::Interval;
 
     fn deduct(&mut self, other: &Self) {
@@ -110,12 +110,12 @@ impl Counters for Tally {
     }
 }
 
-impl Counters for OutcomeTally {
+impl Counters for OutcomeCounters {
     const TABLE: Table = Table::IntervalOutcome;
 
     fn deduct(&mut self, other: &Self) {
         for (name, calls) in &other.calls {
-            self.change(name, 0_i64.saturating_sub_unsigned(*calls));
+            self.adjust(name, 0_i64.saturating_sub_unsigned(*calls));
         }
     }
 }

@@ -9,29 +9,31 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::quality::score::{ScoreSum, scores};
 use strowger_core::site::Site;
 use strowger_core::state::State;
-use strowger_core::statistics::tally::{Subject, Tally};
+use strowger_core::statistics::tally::{StatsCounters, Subject};
 use strowger_core::targets::metric::{Measurement, Metric, Sample};
 use strowger_core::targets::{Goal, TargetCheck};
 use strowger_core::time::TimeMs;
 
 use crate::visibility::{HiddenStatistics, Visibility};
-use crate::{By, Of, limits, period_of, scan, subjects, written, zone_of};
+use crate::{
+    StatsGrouping, StatsInterval, format_time, limits, period_bounds, scan, subjects, tenant_zone,
+};
 
 type Span = (TimeMs, TimeMs);
 
 /// A target's result over one window.
 #[derive(Debug)]
-pub struct Measured {
+pub struct TargetMeasurement {
     /// The window and the value.
     pub check: TargetCheck,
     /// The calls, surveys or reviews that counted against the target.
     pub misses: u64,
     /// The statistics of its queues.
-    pub tally: Tally,
+    pub tally: StatsCounters,
 }
 
 /// Reads each queue's days once, however many windows and targets cover them.
-pub struct Meter {
+pub struct TargetMeter {
     /// The site whose targets are measured.
     pub site: Arc<Site>,
     /// Its time zone.
@@ -40,16 +42,16 @@ pub struct Meter {
     /// Including removed queues.
     queues: Vec<QueueName>,
     hidden: BTreeMap<QueueName, HiddenStatistics>,
-    days: BTreeMap<(QueueName, TimeMs), Tally>,
+    days: BTreeMap<(QueueName, TimeMs), StatsCounters>,
 }
 
-impl Meter {
+impl TargetMeter {
     /// `None` without a site.
     pub fn new(state: &State, now: TimeMs) -> Option<Self> {
         let site = Arc::clone(&state.sites.values().next()?.site);
-        let queues = subjects(state, Of::Queue).into_iter();
+        let queues = subjects(state, StatsGrouping::Queue).into_iter();
         Some(Self {
-            zone: zone_of(state, &site.tenant),
+            zone: tenant_zone(state, &site.tenant),
             site,
             now,
             queues: queues
@@ -72,7 +74,12 @@ impl Meter {
     }
 
     /// The result for each day of a period that has begun, oldest first.
-    pub fn daily(&mut self, rows: &dyn RowsRead, goal: &Goal, (mut at, to): Span) -> Vec<Measured> {
+    pub fn daily(
+        &mut self,
+        rows: &dyn RowsRead,
+        goal: &Goal,
+        (mut at, to): Span,
+    ) -> Vec<TargetMeasurement> {
         let mut all = Vec::new();
         while at < to && at <= self.now {
             let day = self.window(rows, goal, at, goal.days);
@@ -83,11 +90,17 @@ impl Meter {
     }
 
     /// The result over `days` days, of which the last contains `at`.
-    pub fn window(&mut self, rows: &dyn RowsRead, goal: &Goal, at: TimeMs, days: u32) -> Measured {
-        let to = period_of(at, By::Day, &self.zone).1;
-        let (mut from, mut tally, mut sample) = (to, Tally::default(), Sample::default());
+    pub fn window(
+        &mut self,
+        rows: &dyn RowsRead,
+        goal: &Goal,
+        at: TimeMs,
+        days: u32,
+    ) -> TargetMeasurement {
+        let to = period_bounds(at, StatsInterval::Day, &self.zone).1;
+        let (mut from, mut tally, mut sample) = (to, StatsCounters::default(), Sample::default());
         for _ in 0..days {
-            let day = period_of(from.before(1), By::Day, &self.zone);
+            let day = period_bounds(from.before(1), StatsInterval::Day, &self.zone);
             for queue in self.queues.iter().filter(|queue| goal.covers(Some(queue))) {
                 let cached = self.days.entry((queue.clone(), day.0));
                 let own = cached.or_insert_with(|| {
@@ -95,7 +108,7 @@ impl Meter {
                 });
                 // Callers who are still waiting have missed nothing yet.
                 let offered = if day.1 > self.now {
-                    own.left()
+                    own.departures()
                 } else {
                     own.entered
                 };
@@ -111,8 +124,8 @@ impl Meter {
             Metric::Quality => quality(rows, goal, (from, to), &self.hidden),
             metric => (metric.measure(sample), sample.misses),
         };
-        let day = written(at, &self.zone, "%Y-%m-%d");
-        Measured {
+        let day = format_time(at, &self.zone, "%Y-%m-%d");
+        TargetMeasurement {
             check: TargetCheck {
                 day,
                 from,
@@ -131,15 +144,15 @@ fn read_day(
     queue: &QueueName,
     day: Span,
     hidden: Option<&HiddenStatistics>,
-) -> Tally {
-    let (mut sum, mut left) = (Tally::default(), limits::QUARTERS_READ_MAX);
+) -> StatsCounters {
+    let (mut sum, mut left) = (StatsCounters::default(), limits::QUARTERS_READ_MAX);
     let of = (
         Table::Interval,
         &site.tenant,
         &Subject::Queue(queue.clone()),
     );
     // One day cannot reach the limit.
-    let _ = scan(rows, of, day, &mut left, |quarter, tally: Tally| {
+    let _ = scan(rows, of, day, &mut left, |quarter, tally: StatsCounters| {
         if !hidden.is_some_and(|hidden| hidden.hides_quarter(quarter)) {
             sum.add(&tally);
         }

@@ -3,7 +3,7 @@
 use super::*;
 
 fn at(text: &str) -> TimeMs {
-    moment(text, &TimeZone::UTC).expect("a moment")
+    parse_time(text, &TimeZone::UTC).expect("a moment")
 }
 
 #[test]
@@ -13,10 +13,10 @@ fn callers_within_target_do_not_lower_service_level() {
         target_ms: Some(20_000),
         short_ms: Some(5_000),
     };
-    let tally = Tally {
+    let tally = StatsCounters {
         answered: 3,
         answered_in_target: 3,
-        ..Tally::default()
+        ..StatsCounters::default()
     };
     for (all, in_time, level) in [(0, 0, 1_000), (2, 2, 1_000), (2, 1, 750), (3, 0, 500)] {
         let figures = shown(&tally, Waiting { all, in_time }, rule);
@@ -24,7 +24,10 @@ fn callers_within_target_do_not_lower_service_level() {
         assert_eq!((figures.offered, figures.waiting), (3 + all, all));
     }
     let rush = Waiting { all: 9, in_time: 9 };
-    assert_eq!(shown(&Tally::default(), rush, rule).sl_permille, None);
+    assert_eq!(
+        shown(&StatsCounters::default(), rush, rule).sl_permille,
+        None
+    );
 }
 
 #[test]
@@ -32,35 +35,35 @@ fn intervals_begin_and_end_by_the_clock_of_the_tenant() {
     let table = [
         (
             "UTC",
-            By::Quarter,
+            StatsInterval::Quarter,
             "2026-11-22T04:44:59Z",
             "2026-11-22T04:30:00Z",
             "2026-11-22T04:45:00Z",
         ),
         (
             "Asia/Shanghai",
-            By::Day,
+            StatsInterval::Day,
             "2026-11-22T15:59:59Z",
             "2026-11-21T16:00:00Z",
             "2026-11-22T16:00:00Z",
         ),
         (
             "Asia/Shanghai",
-            By::Day,
+            StatsInterval::Day,
             "2026-11-22T16:00:00Z",
             "2026-11-22T16:00:00Z",
             "2026-11-23T16:00:00Z",
         ),
         (
             "Asia/Kolkata",
-            By::Hour,
+            StatsInterval::Hour,
             "2026-11-22T04:40:00Z",
             "2026-11-22T04:30:00Z",
             "2026-11-22T05:30:00Z",
         ),
         (
             "Asia/Kathmandu",
-            By::Hour,
+            StatsInterval::Hour,
             "2026-11-22T04:10:00Z",
             "2026-11-22T03:15:00Z",
             "2026-11-22T04:15:00Z",
@@ -68,42 +71,42 @@ fn intervals_begin_and_end_by_the_clock_of_the_tenant() {
         // The day with 25 hours, its repeated hour, and the day with 23.
         (
             "Europe/Berlin",
-            By::Day,
+            StatsInterval::Day,
             "2026-10-25T12:00:00Z",
             "2026-10-24T22:00:00Z",
             "2026-10-25T23:00:00Z",
         ),
         (
             "Europe/Berlin",
-            By::Hour,
+            StatsInterval::Hour,
             "2026-10-25T00:30:00Z",
             "2026-10-25T00:00:00Z",
             "2026-10-25T01:00:00Z",
         ),
         (
             "Europe/Berlin",
-            By::Hour,
+            StatsInterval::Hour,
             "2026-10-25T01:30:00Z",
             "2026-10-25T01:00:00Z",
             "2026-10-25T02:00:00Z",
         ),
         (
             "Europe/Berlin",
-            By::Day,
+            StatsInterval::Day,
             "2026-03-29T12:00:00Z",
             "2026-03-28T23:00:00Z",
             "2026-03-29T22:00:00Z",
         ),
         (
             "Europe/Berlin",
-            By::Month,
+            StatsInterval::Month,
             "2026-03-29T12:00:00Z",
             "2026-02-28T23:00:00Z",
             "2026-03-31T22:00:00Z",
         ),
         (
             "Asia/Shanghai",
-            By::Month,
+            StatsInterval::Month,
             "2026-12-31T16:00:00Z",
             "2026-12-31T16:00:00Z",
             "2027-01-31T16:00:00Z",
@@ -119,24 +122,24 @@ fn intervals_begin_and_end_by_the_clock_of_the_tenant() {
 fn a_moment_is_a_time_or_a_day_of_the_zone() {
     let zone = TimeZone::get("Asia/Shanghai").expect("known");
     assert_eq!(
-        moment("2026-11-22", &zone),
+        parse_time("2026-11-22", &zone),
         Some(at("2026-11-21T16:00:00Z"))
     );
-    let local = moment("2026-11-22 08:00", &zone);
+    let local = parse_time("2026-11-22 08:00", &zone);
     assert_eq!(local, Some(at("2026-11-22T00:00:00Z")));
-    let same = moment("2026-11-22T08:00:00+08:00", &zone);
+    let same = parse_time("2026-11-22T08:00:00+08:00", &zone);
     assert_eq!(same, Some(at("2026-11-22T00:00:00Z")));
-    assert_eq!(moment("2026-11-22T08:00", &zone), same);
-    assert_eq!(moment("yesterday", &zone), None);
-    assert_eq!(moment("1950-01-01", &zone), None);
+    assert_eq!(parse_time("2026-11-22T08:00", &zone), same);
+    assert_eq!(parse_time("yesterday", &zone), None);
+    assert_eq!(parse_time("1950-01-01", &zone), None);
 }
 
 #[test]
 fn yesterday_starts_at_local_midnight() {
     let zone = TimeZone::get("Europe/Berlin").expect("a zone");
-    let now = moment("2026-03-30 00:30", &zone).expect("a time");
+    let now = parse_time("2026-03-30 00:30", &zone).expect("a time");
     assert_eq!(
-        relative_moment("yesterday", now, &zone),
-        moment("2026-03-29", &zone)
+        parse_relative_time("yesterday", now, &zone),
+        parse_time("2026-03-29", &zone)
     );
 }

@@ -6,7 +6,7 @@ use strowger_core::ports::RowsRead;
 use strowger_core::quality::Contact;
 use strowger_core::quality::score::ScoreRow;
 use strowger_core::quality::store::read_review;
-use strowger_core::statistics::tally::{QUARTER_MS, Subject, Tally};
+use strowger_core::statistics::tally::{QUARTER_MS, StatsCounters, Subject};
 use strowger_core::time::TimeMs;
 
 use crate::shares::ClientShare;
@@ -19,9 +19,9 @@ pub struct HiddenStatistics {
     /// The ids of their calls and conversations.
     pub ids: Vec<Range<u64>>,
     /// What was counted in them.
-    pub counted: Tally,
+    pub counted: StatsCounters,
     /// The cumulative statistics after the last of them.
-    pub baseline: Tally,
+    pub baseline: StatsCounters,
 }
 
 impl HiddenStatistics {

@@ -41,7 +41,7 @@ pub(crate) fn unguard(text: &str) -> &str {
 }
 
 /// Yes or no, in several languages.
-pub fn boolean(text: &str) -> Option<bool> {
+pub fn parse_bool(text: &str) -> Option<bool> {
     match text.trim().to_lowercase().as_str() {
         "yes" | "y" | "true" | "1" | "x" | "ja" | "wahr" | "oui" | "vrai" | "是" | "有" | "对"
         | "✓" => Some(true),
@@ -79,7 +79,7 @@ pub(crate) fn is_error(text: &str) -> bool {
 }
 
 /// The number of digits, full-width ones included.
-pub fn digits(text: &str) -> usize {
+pub fn count_digits(text: &str) -> usize {
     text.chars().filter(|char| char.is_numeric()).count()
 }
 
@@ -96,7 +96,7 @@ pub fn contains_phone(text: &str) -> bool {
         .collect::<Vec<_>>()
         .join(" ");
     let mut runs = text.split(|char: char| char.is_alphabetic() || ",;:".contains(char));
-    runs.any(|run| digits(run) >= PHONE_DIGITS)
+    runs.any(|run| count_digits(run) >= PHONE_DIGITS)
 }
 
 /// True if the text consists of phone numbers alone.
@@ -105,7 +105,7 @@ pub fn is_phone(text: &str) -> bool {
 }
 
 /// The phone numbers in a cell, as written. A short piece such as `ext. 12` stays with the number before it.
-pub fn phones(text: &str) -> Vec<String> {
+pub fn split_phones(text: &str) -> Vec<String> {
     if is_placeholder(text) {
         return Vec::new();
     }
@@ -127,7 +127,7 @@ pub fn phones(text: &str) -> Vec<String> {
         }
         for piece in &pieces {
             let words = piece.split_whitespace();
-            if words.clone().all(|word| digits(word) >= 10) {
+            if words.clone().all(|word| count_digits(word) >= 10) {
                 numbers.extend(words.map(str::to_owned));
             } else {
                 numbers.push(piece.trim_matches([' ', ',']).to_owned());
@@ -142,7 +142,7 @@ fn split_long(text: &str, separator: &str) -> Vec<String> {
     let mut last_digits = 0;
     for piece in text.split(separator) {
         match pieces.last_mut() {
-            Some(last) if last_digits.min(digits(piece)) < PHONE_DIGITS => {
+            Some(last) if last_digits.min(count_digits(piece)) < PHONE_DIGITS => {
                 last.extend([separator, piece])
             }
             last => {
@@ -155,7 +155,7 @@ fn split_long(text: &str, separator: &str) -> Vec<String> {
                 last_digits = 0;
             }
         }
-        last_digits += digits(piece);
+        last_digits += count_digits(piece);
     }
     pieces
 }

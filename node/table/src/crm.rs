@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_api::{CustomerLine, Kind, KindField, RecordLine, values_in};
+use strowger_api::{CustomerLine, Kind, KindField, RecordLine, split_values};
 
-use crate::{Error, Field, Form, Locale, Row, Schema, Table, cell, fold};
+use crate::{CellFormat, Error, Field, Locale, Row, Schema, Table, cell, fold};
 
 /// Headings of a customer ID.
 pub const CUSTOMER_ID: &str =
@@ -77,7 +77,7 @@ pub fn with_prefixes(
     if number.starts_with('+') || number.starts_with("00") {
         return number.to_owned();
     }
-    let area = area.filter(|_| !number.starts_with('0') && cell::digits(number) <= 8);
+    let area = area.filter(|_| !number.starts_with('0') && cell::count_digits(number) <= 8);
     let national = area.map_or_else(|| number.to_owned(), |area| format!("{area} {number}"));
     let country = country.map(|code| code.trim_start_matches(['+', '0']));
     match country.filter(|code| code.parse::<u16>().is_ok() && *code != locale.country) {
@@ -93,7 +93,7 @@ fn is_one_of(words: &str, heading: &str) -> bool {
 
 /// Whether a do-not-call cell is set. Anything but a clear no counts, such as the date of the request.
 pub fn is_flagged(text: &str) -> bool {
-    cell::boolean(text).unwrap_or_else(|| !cell::is_placeholder(text) && fold(text) != "allow")
+    cell::parse_bool(text).unwrap_or_else(|| !cell::is_placeholder(text) && fold(text) != "allow")
 }
 
 /// Whether a customer's fields include a do-not-call flag that is set.
@@ -127,9 +127,9 @@ pub fn schema_with<'k>(
         );
         field.synonyms.insert(0, one.title.clone());
         field.form = match one.form.as_str() {
-            "number" => Form::Number,
-            "money" => Form::Money,
-            "date" => Form::Date,
+            "number" => CellFormat::Number,
+            "money" => CellFormat::Money,
+            "date" => CellFormat::Date,
             _ => field.form,
         };
         schema.fields.insert(0, field);
@@ -224,7 +224,7 @@ pub struct CustomerColumns {
 
 impl CustomerColumns {
     /// For a table that was opened with [`customer_schema`].
-    pub fn of_table(table: &Table, locale: &Locale) -> Self {
+    pub fn from_table(table: &Table, locale: &Locale) -> Self {
         // Address books export dozens of empty columns, which would exceed a customer's fields.
         let is_wide = table.columns.len() > WIDE_COLUMNS;
         let fields: Vec<Option<String>> = table
@@ -248,7 +248,7 @@ impl CustomerColumns {
     ///
     /// # Errors
     /// A field occurs twice, or the ID is missing.
-    pub fn of_names(
+    pub fn from_names(
         names: impl IntoIterator<Item = impl AsRef<str>>,
         kind: &Kind,
     ) -> Result<Self, String> {
@@ -306,9 +306,9 @@ impl CustomerColumns {
                 Some("tier") => line.tier = Some(text.to_owned()),
                 Some("owner") => line.owner = Some(text.to_owned()),
                 Some("client") => line.client = Some(text.to_owned()),
-                Some("tags") => line.tags = values_in(text),
+                Some("tags") => line.tags = split_values(text),
                 Some("number") => line.numbers.extend(
-                    cell::phones(text)
+                    cell::split_phones(text)
                         .iter()
                         .map(|number| with_prefixes(number, country, area, &self.locale)),
                 ),

@@ -21,7 +21,7 @@ pub struct Header {
 }
 
 /// The text, split at the separator that yields the most known headings, or else the most regular rows.
-pub fn delimit(
+pub fn detect_delimiter(
     source: &Source,
     encoding: &'static Encoding,
     schema: &Schema,
@@ -68,18 +68,22 @@ pub fn find(grid: &Grid, schema: &Schema, options: &Options) -> Header {
     let mut rows = sample(grid);
     let (mut best, mut is_below_data) = (None, false);
     for (index, row) in rows.iter().enumerate() {
-        let (known, width) = (row.filled().filter(is_known).count(), row.filled().count());
-        let is_text = |text: &str| text.contains(char::is_alphabetic) && cell::digits(text) < 5;
+        let (known, width) = (
+            row.non_empty_cells().filter(is_known).count(),
+            row.non_empty_cells().count(),
+        );
+        let is_text =
+            |text: &str| text.contains(char::is_alphabetic) && cell::count_digits(text) < 5;
         // A data row may contain a word like "Mobile", but it has numbers too, and is no wider than the rows above.
         let is_widest = rows[..index]
             .iter()
-            .all(|above| above.filled().count() < width);
+            .all(|above| above.non_empty_cells().count() < width);
         let is_header = match known {
             0 | 1 if is_below_data => false,
             _ if is_below_data && !is_widest => false,
-            0 => is_widest && row.filled().all(is_text),
-            1 => (is_widest || width == 1) && !row.filled().any(cell::is_phone),
-            _ => index == 0 || !row.filled().any(cell::is_phone),
+            0 => is_widest && row.non_empty_cells().all(is_text),
+            1 => (is_widest || width == 1) && !row.non_empty_cells().any(cell::is_phone),
+            _ => index == 0 || !row.non_empty_cells().any(cell::is_phone),
         };
         if is_header && row.error.is_none() {
             best = best.max(Some((
@@ -90,7 +94,7 @@ pub fn find(grid: &Grid, schema: &Schema, options: &Options) -> Header {
             if known > 1 {
                 break;
             }
-        } else if row.filled().any(cell::is_phone) {
+        } else if row.non_empty_cells().any(cell::is_phone) {
             is_below_data = true;
         }
     }

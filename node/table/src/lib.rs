@@ -23,7 +23,7 @@ mod workbook;
 use std::fmt;
 
 pub use self::notation::Locale;
-pub use self::schema::{Field, Form, Schema, fold};
+pub use self::schema::{CellFormat, Field, Schema, fold};
 pub use self::source::Source;
 pub use self::table::{Column, Options, REJECT_COLUMNS, Row, Table};
 
@@ -58,7 +58,7 @@ impl Error {
     }
 
     /// `file` or `file:line`.
-    pub fn place(&self, file: impl fmt::Display) -> String {
+    pub fn location(&self, file: impl fmt::Display) -> String {
         self.line
             .map_or_else(|| file.to_string(), |line| format!("{file}:{line}"))
     }

@@ -2,7 +2,7 @@
 
 use crate::cell::excerpt;
 use crate::date::{self, DateOrder};
-use crate::{Error, Form, Options, number};
+use crate::{CellFormat, Error, Options, number};
 
 /// Calling codes of countries that write a decimal comma, outside continental Europe.
 const DECIMAL_COMMA: [&str; 13] = [
@@ -34,15 +34,15 @@ pub struct Locale {
 
 impl Locale {
     /// Normalises one value that is not part of a column: in the local notation if it fits, else in the other.
-    pub fn normalize(&self, form: Form, text: &str) -> Option<String> {
+    pub fn normalize(&self, form: CellFormat, text: &str) -> Option<String> {
         let local = match form {
-            Form::Date => self.date_order(text).map(Notation::Date),
+            CellFormat::Date => self.date_order(text).map(Notation::Date),
             _ => Some(Notation::Decimal(self.decimal_mark())),
         };
         local
             .into_iter()
             .chain(Notation::candidates(form, self))
-            .find_map(|notation| notation.read(form, text))
+            .find_map(|notation| notation.parse(form, text))
     }
 
     fn decimal_mark(&self) -> char {
@@ -113,11 +113,11 @@ pub(crate) enum Notation {
 }
 
 impl Notation {
-    fn candidates(form: Form, locale: &Locale) -> Vec<Self> {
+    fn candidates(form: CellFormat, locale: &Locale) -> Vec<Self> {
         match form {
-            Form::Text => Vec::new(),
-            Form::Number | Form::Money => vec![Self::Decimal('.'), Self::Decimal(',')],
-            Form::Date => {
+            CellFormat::Text => Vec::new(),
+            CellFormat::Number | CellFormat::Money => vec![Self::Decimal('.'), Self::Decimal(',')],
+            CellFormat::Date => {
                 let year_first = YEAR_FIRST
                     .contains(&locale.country.as_str())
                     .then_some(DateOrder::YearFirst);
@@ -130,7 +130,7 @@ impl Notation {
         }
     }
 
-    pub fn read(self, form: Form, text: &str) -> Option<String> {
+    pub fn parse(self, form: CellFormat, text: &str) -> Option<String> {
         // Full-width digits and punctuation, as typed with a Chinese or Japanese input method.
         let narrow = |wide: char| match wide {
             '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(wide) - 0xfee0).unwrap_or(wide),
@@ -139,7 +139,7 @@ impl Notation {
         let text = &text.chars().map(narrow).collect::<String>();
         match self {
             Self::Date(order) => date::normalize(text, order),
-            Self::Decimal(mark) if form == Form::Money => number::amount(text, mark),
+            Self::Decimal(mark) if form == CellFormat::Money => number::amount(text, mark),
             Self::Decimal(mark) => number::parse(text.trim_end_matches('%'), mark),
         }
     }
@@ -192,13 +192,13 @@ impl Dialect {
     /// The notation to assume for `sample`, and the reason.
     fn assume(
         &self,
-        form: Form,
+        form: CellFormat,
         sample: &str,
         possible: &[Notation],
         locale: &Locale,
     ) -> Option<(Notation, &'static str)> {
         let country = "the site's country";
-        if form != Form::Date {
+        if form != CellFormat::Date {
             return match (locale.decimal_mark(), self.separator) {
                 // The separator shows that the file was saved in another locale.
                 (',', Some(',')) | ('.', Some(';')) => None,
@@ -221,7 +221,7 @@ impl Dialect {
 
 /// What the cells of one column say about its notation.
 pub(crate) struct Evidence {
-    form: Form,
+    form: CellFormat,
     /// Each notation, with the first line that rules it out.
     candidates: Vec<(Notation, Option<u64>)>,
     /// The first cell whose value depends on the notation.
@@ -231,7 +231,7 @@ pub(crate) struct Evidence {
 }
 
 impl Evidence {
-    pub fn new(form: Form, locale: &Locale) -> Self {
+    pub fn new(form: CellFormat, locale: &Locale) -> Self {
         let candidates = Notation::candidates(form, locale).into_iter();
         Self {
             form,
@@ -245,7 +245,7 @@ impl Evidence {
         let readings = self
             .candidates
             .iter()
-            .map(|(notation, _)| notation.read(self.form, text));
+            .map(|(notation, _)| notation.parse(self.form, text));
         let readings: Vec<Option<String>> = readings.collect();
         let Some(first) = readings.iter().flatten().next() else {
             return;
@@ -258,14 +258,14 @@ impl Evidence {
             if reading.is_none() {
                 excluded.get_or_insert(line);
             } else if is_proof && self.proven.iter().all(|(known, _)| *known != *notation) {
-                let delimiter = date_delimiter(text).filter(|_| self.form == Form::Date);
+                let delimiter = date_delimiter(text).filter(|_| self.form == CellFormat::Date);
                 self.proven.push((*notation, delimiter));
             }
         }
     }
 
     /// The column's notation; `None` if no cell depends on one. An assumption is added to `notes`.
-    pub fn settle(
+    pub fn resolve(
         &self,
         place: &str,
         options: &Options,
@@ -273,12 +273,12 @@ impl Evidence {
         notes: &mut Vec<String>,
     ) -> Result<Option<Notation>, Error> {
         let (chosen, subject) = match self.form {
-            Form::Text => return Ok(None),
-            Form::Date => (
+            CellFormat::Text => return Ok(None),
+            CellFormat::Date => (
                 options.date_order.map(Notation::Date),
                 "the order of day and month",
             ),
-            Form::Number | Form::Money => (
+            CellFormat::Number | CellFormat::Money => (
                 options.decimal_mark.map(Notation::Decimal),
                 "the decimal mark",
             ),
@@ -317,7 +317,7 @@ impl Evidence {
             .iter()
             .map(|(notation, _)| notation.flag())
             .collect();
-        let example = if self.form == Form::Date {
+        let example = if self.form == CellFormat::Date {
             "2026-03-04"
         } else {
             "1299.00"

@@ -121,7 +121,7 @@ pub fn require_phones(table: &Table) -> Result<(), Error> {
 ///
 /// # Errors
 /// Its [`Row::error`].
-pub fn intact(row: &Row) -> Result<(), Error> {
+pub fn check_row(row: &Row) -> Result<(), Error> {
     row.error.as_ref().map_or(Ok(()), |why| {
         Err(Error::new(why, "correct the row").at(row.line))
     })
@@ -174,7 +174,7 @@ impl User {
     /// # Errors
     /// The row is invalid.
     pub fn read(table: &Table, row: &Row) -> Result<Self, Error> {
-        intact(row)?;
+        check_row(row)?;
         let value = |field: &str| table.value(row, field);
         let invalid = |what: &str, next: &str| Err(Error::new(what, next).at(row.line));
         let Some(extension) = value("extension").map(integer) else {
@@ -258,7 +258,7 @@ impl User {
                 cell::excerpt(tech)
             ));
         }
-        if value("disabled").and_then(cell::boolean) == Some(true) {
+        if value("disabled").and_then(cell::parse_bool) == Some(true) {
             self.notes.push(
                 "disabled state ignored: remove the row unless the extension should be active"
                     .to_owned(),
@@ -323,7 +323,7 @@ impl User {
         );
         // FreePBX writes the voicemail context, or `novm`.
         let is_on = |text: &str| {
-            cell::boolean(integer(text)).unwrap_or_else(|| {
+            cell::parse_bool(integer(text)).unwrap_or_else(|| {
                 !cell::is_placeholder(text)
                     && !["novm", "disabled", "off"].contains(&fold(text).as_str())
             })

@@ -4,7 +4,7 @@ use crate::Error;
 
 /// How a field's cells are normalised.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Form {
+pub enum CellFormat {
     /// Kept as written.
     #[default]
     Text,
@@ -24,7 +24,7 @@ pub struct Field {
     /// Other headings, in order of preference.
     pub synonyms: Vec<String>,
     /// How its cells are normalised.
-    pub form: Form,
+    pub form: CellFormat,
     /// Whether several columns may supply it.
     pub repeats: bool,
     /// Whether text that looks like a formula guard or a spreadsheet error is kept, as passwords need.
@@ -56,7 +56,7 @@ impl Field {
 
     /// The same field with this form.
     #[must_use]
-    pub fn of_form(self, form: Form) -> Self {
+    pub fn with_format(self, form: CellFormat) -> Self {
         Self { form, ..self }
     }
 

@@ -90,9 +90,9 @@ pub(crate) const NUMERIC: char = '\u{1}';
 
 /// Rows in memory, each as one string with NUL between the cells.
 #[derive(Debug, Default)]
-pub(crate) struct Packed(Vec<(u64, Box<str>)>);
+pub(crate) struct PackedRows(Vec<(u64, Box<str>)>);
 
-impl Packed {
+impl PackedRows {
     /// Adds a row, and deducts its size from `budget`.
     pub fn push(&mut self, line: u64, cells: &[String], budget: &mut usize) -> Result<(), Error> {
         let cells: Vec<String> = cells
@@ -118,7 +118,7 @@ pub(crate) enum Grid {
         encoding: &'static Encoding,
         separator: char,
     },
-    Packed(Packed),
+    Packed(PackedRows),
 }
 
 impl Grid {
@@ -156,7 +156,10 @@ impl Grid {
             }
             Ok(row)
         });
-        rows.filter(|row| !row.as_ref().is_ok_and(|row| row.filled().next().is_none()))
+        rows.filter(|row| {
+            !row.as_ref()
+                .is_ok_and(|row| row.non_empty_cells().next().is_none())
+        })
     }
 
     pub fn separator(&self) -> Option<char> {

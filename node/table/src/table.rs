@@ -9,7 +9,7 @@ use crate::encoding::{self, Lines};
 use crate::header::{self, Header};
 use crate::notation::{Dialect, Evidence, Notation};
 use crate::source::{Grid, NUMERIC};
-use crate::{Error, Form, Locale, Schema, Source, cell, fold, number, vcard, workbook};
+use crate::{CellFormat, Error, Locale, Schema, Source, cell, fold, number, vcard, workbook};
 
 /// The columns that a reject file appends. They are dropped when it is imported.
 pub const REJECT_COLUMNS: [&str; 2] = ["line", "reason"];
@@ -54,7 +54,7 @@ pub struct Column {
     pub is_mapped: bool,
     /// Whether any row has a value in it.
     pub has_data: bool,
-    form: Form,
+    form: CellFormat,
     is_verbatim: bool,
     notation: Option<Notation>,
 }
@@ -74,7 +74,7 @@ pub struct Row {
 
 impl Row {
     /// The cells that are not empty.
-    pub fn filled(&self) -> impl Iterator<Item = &str> {
+    pub fn non_empty_cells(&self) -> impl Iterator<Item = &str> {
         self.cells
             .iter()
             .map(String::as_str)
@@ -212,7 +212,7 @@ impl Table {
                         .fields
                         .iter()
                         .find(|one| Some(&one.name) == field.as_ref())
-                        .map_or(Form::Text, |one| one.form),
+                        .map_or(CellFormat::Text, |one| one.form),
                     field,
                     ..Column::default()
                 });
@@ -270,7 +270,7 @@ impl Table {
         let dialect = Dialect::new(separator, evidence.iter().map(|(one, _)| one), options);
         for (column, (evidence, has_data)) in self.columns.iter_mut().zip(evidence) {
             column.has_data = has_data;
-            column.notation = evidence.settle(
+            column.notation = evidence.resolve(
                 &format!("column \"{}\"", column.heading),
                 options,
                 &dialect,
@@ -293,13 +293,13 @@ impl Table {
             .filter(|column| column.field.as_deref() == Some(field))
             .map(|column| &mut column.heading)
             .collect();
-        let mut evidence = Evidence::new(Form::Date, &self.locale);
+        let mut evidence = Evidence::new(CellFormat::Date, &self.locale);
         for heading in &headings {
             evidence.add(line, heading);
         }
         let dates = Column {
-            form: Form::Date,
-            notation: evidence.settle("header", options, dialect, &mut self.notes)?,
+            form: CellFormat::Date,
+            notation: evidence.resolve("header", options, dialect, &mut self.notes)?,
             ..Column::default()
         };
         for heading in headings {
@@ -389,15 +389,15 @@ impl Table {
             let is_total = |text: &str| TOTALS.contains(&fold(text).as_str());
             if row.line == self.last_line
                 && !self.is_reject_file
-                && row.filled().next().is_some_and(is_total)
+                && row.non_empty_cells().next().is_some_and(is_total)
             {
                 row.error = Some("this looks like a totals row".to_owned());
             }
             if row.error.is_none()
                 && row
-                    .filled()
+                    .non_empty_cells()
                     .all(|text| text.chars().all(|sign| "-=_`|+ ".contains(sign)))
-                && row.filled().next().is_some()
+                && row.non_empty_cells().next().is_some()
             {
                 row.error = Some("this looks like a separator line".to_owned());
             }
@@ -502,16 +502,18 @@ impl Column {
     fn normalize(&self, text: &mut String, locale: &Locale) -> Result<(), String> {
         if let Some(digits) = text.strip_prefix(NUMERIC) {
             *text = match self.form {
-                Form::Number | Form::Money => number::canonical(digits.trim_end_matches('%')),
-                Form::Text | Form::Date => digits.to_owned(),
+                CellFormat::Number | CellFormat::Money => {
+                    number::canonical(digits.trim_end_matches('%'))
+                }
+                CellFormat::Text | CellFormat::Date => digits.to_owned(),
             };
         } else if self.field.is_some() && !self.is_verbatim && cell::is_error(text) {
             return Err("is a spreadsheet error".to_owned());
-        } else if self.form == Form::Text {
+        } else if self.form == CellFormat::Text {
             return Ok(());
         } else if let Some(value) = self
             .notation
-            .and_then(|notation| notation.read(self.form, text))
+            .and_then(|notation| notation.parse(self.form, text))
         {
             *text = value;
         } else if let Some(value) = locale.normalize(self.form, text) {
@@ -632,5 +634,5 @@ fn text(
             break;
         }
     }
-    Ok(header::delimit(source, encoding, schema, options))
+    Ok(header::detect_delimiter(source, encoding, schema, options))
 }

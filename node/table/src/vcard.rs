@@ -6,7 +6,7 @@ use encoding_rs::{Encoding, UTF_8};
 use quoted_printable::ParseMode;
 
 use crate::encoding::{Lines, MALFORMED};
-use crate::source::Packed;
+use crate::source::PackedRows;
 use crate::{Error, crm, limits};
 
 /// Properties, and the headings of their columns.
@@ -32,9 +32,9 @@ struct Card {
 }
 
 /// The table, and the properties that it leaves out.
-pub fn read(mut lines: Lines) -> Result<(Packed, BTreeSet<String>), Error> {
+pub fn read(mut lines: Lines) -> Result<(PackedRows, BTreeSet<String>), Error> {
     let (mut rows, mut ignored, mut budget) =
-        (Packed::default(), BTreeSet::new(), limits::MEMORY_BYTES);
+        (PackedRows::default(), BTreeSet::new(), limits::MEMORY_BYTES);
     rows.push(
         0,
         &COLUMNS.map(|(_, heading)| heading.to_owned()),

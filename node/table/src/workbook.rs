@@ -6,13 +6,13 @@ use std::io::{BufRead, BufReader, Read, Seek};
 
 use calamine::{DataRef, Reader as _, SheetType, SheetVisible, Xlsx};
 
-use crate::source::{NUMERIC, Packed};
+use crate::source::{NUMERIC, PackedRows};
 use crate::{Error, Source, limits};
 
 pub struct Sheet {
     pub name: String,
     pub is_hidden: bool,
-    pub rows: Packed,
+    pub rows: PackedRows,
 }
 
 pub fn read(source: &Source) -> Result<Vec<Sheet>, Error> {
@@ -75,14 +75,14 @@ fn rows(
     book: &mut Xlsx<impl Read + Seek>,
     name: &str,
     budget: &mut usize,
-) -> Result<Packed, Error> {
+) -> Result<PackedRows, Error> {
     let merged = book.merge_cells_by_sheet_name(name).map_err(invalid)?;
     let merged: BTreeMap<(u32, u32), u32> =
         merged.iter().map(|area| (area.start, area.end.0)).collect();
     let mut reader = book.worksheet_cells_reader(name).map_err(invalid)?;
     // A cell that is merged downwards applies to each of its rows: its last row and text, by column.
     let mut spans: BTreeMap<usize, (u32, String)> = BTreeMap::new();
-    let (mut rows, mut cells, mut current) = (Packed::default(), Vec::new(), 0);
+    let (mut rows, mut cells, mut current) = (PackedRows::default(), Vec::new(), 0);
     while let Some((cell, style)) = reader.next_cell_with_style_id().map_err(invalid)? {
         let format = reader
             .styles()

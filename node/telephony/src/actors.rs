@@ -16,11 +16,11 @@ use strowger_core::call::LegTarget;
 use strowger_core::encoding;
 use strowger_core::ids::{AgentId, CampaignName, NodeId, QueueName};
 use strowger_core::outbound::rules::dialer::next_task_due;
-use strowger_core::state::Of;
+use strowger_core::state::TenantKey;
 use strowger_core::time::TimeMs;
 use strowger_platform::alarms::{Severity, wall};
 use strowger_platform::fault::{code, printable};
-use strowger_statistics::rolling::{Rolling, Talks};
+use strowger_statistics::rolling::{ActiveTalkStarts, RollingStats};
 use strowger_statistics::visibility::Unrestricted;
 use tokio::sync::watch;
 use tracing::debug;
@@ -78,7 +78,7 @@ pub(crate) fn receive(shared: &Shared, body: &[u8]) -> bool {
 
 impl Shared {
     /// Sends an observation to an actor. Do not hold the state lock.
-    pub(crate) fn hint(&self, id: ActorId, hint: Hint) {
+    pub(crate) fn send_hint(&self, id: ActorId, hint: Hint) {
         if let Some(host) = self.actors().filter(|_| !self.is_local) {
             host.hint(id, hint);
         }
@@ -156,9 +156,9 @@ impl Effects for NodeEffects {
         contacts: Vec<(IpAddr, LegTarget)>,
         outbound_proxy: Option<String>,
     ) -> BoxFuture<'_, u16> {
-        Box::pin(
-            async move { options::ask(&self.shared, &contacts, outbound_proxy.as_deref()).await },
-        )
+        Box::pin(async move {
+            options::probe_all(&self.shared, &contacts, outbound_proxy.as_deref()).await
+        })
     }
 
     fn register(
@@ -176,7 +176,7 @@ impl Effects for NodeEffects {
 
     fn next_task_due(
         &self,
-        agent: Of<AgentId>,
+        agent: TenantKey<AgentId>,
         campaigns: Vec<CampaignName>,
     ) -> BoxFuture<'_, Option<TimeMs>> {
         let rows = self.shared.cluster.rows();
@@ -187,21 +187,21 @@ impl Effects for NodeEffects {
 
     fn load_windows(&self, windows: Windows) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            Rolling(windows)
+            RollingStats(windows)
                 .load_missing(&self.shared.state, &self.shared.cluster, self.now())
                 .await
         })
     }
 
-    fn service_level(&self, windows: &Windows, queue: &Of<QueueName>) -> Option<u64> {
+    fn service_level(&self, windows: &Windows, queue: &TenantKey<QueueName>) -> Option<u64> {
         let (now, state) = (self.now(), self.shared.state.read());
-        Rolling(windows.clone())
+        RollingStats(windows.clone())
             .service(
                 &state,
                 std::slice::from_ref(queue),
                 Span::HalfHour,
                 now,
-                &Talks::new(),
+                &ActiveTalkStarts::new(),
                 &Unrestricted,
             )?
             .sl_permille

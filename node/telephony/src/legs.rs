@@ -40,16 +40,18 @@ use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use strowger_actors::ports::{Answer, Connecting, KeysFor, LegEvent, Legs, LookingUp};
+use strowger_actors::ports::{
+    DtmfRecipient, LegAnswer, LegEvent, Legs, LookupFuture, ReconnectFuture,
+};
 use strowger_core::call::reconcile::Audio;
-use strowger_core::call::rules::connected_party::ShownParty;
+use strowger_core::call::rules::connected_party::PresentedParty;
 use strowger_core::call::{CallRow, Cause};
 use strowger_core::ids::{BlobId, CallId, LegId, TenantId};
-use strowger_core::ivr::flow::lookup::Question;
-use strowger_core::ivr::flow::secure_dtmf::SecretQuestion;
+use strowger_core::ivr::flow::lookup::LookupRequest;
+use strowger_core::ivr::flow::secure_dtmf::SecretCheckRequest;
 use strowger_core::pbx::transfer::TransferReport;
-use strowger_core::recording::Tape;
-use strowger_core::voicemail::mailbox::Spoken;
+use strowger_core::recording::RecordedLegs;
+use strowger_core::voicemail::mailbox::CallerRecording;
 use strowger_media::{Engine, PlayToken, Ringback};
 use strowger_platform::rate_limit::Bucket;
 use strowger_platform::secrets::Vault;
@@ -59,34 +61,34 @@ use strowger_sip::message::{HeaderName, ReasonValue};
 use tokio::sync::oneshot;
 use tracing::{debug, info};
 
-pub(super) use self::audio_status::comes_from;
+pub(super) use self::audio_status::on_media_received;
 pub use self::caller_probes::watch_callers;
-pub use self::events::{pass_on_stored, run};
-pub(super) use self::fast_resume::talks_connected;
-pub(super) use self::outgoing::{flow_of, flows_to, is_trunk_host, route_of};
-pub use self::prewarm::foresee;
-pub(super) use self::renegotiation::ask_for_call;
-pub use self::rerouting::watch_detours;
-pub use self::srtp::watch_keys;
+pub use self::events::{redeliver_stored, run};
+pub(super) use self::fast_resume::wait_resumed;
+pub(super) use self::outgoing::{flows_to, is_trunk_host, route_set, to_sip_flow};
+pub use self::prewarm::run_prewarm;
+pub(super) use self::renegotiation::probe_dialog;
+pub use self::rerouting::watch_relayed_legs;
+pub use self::srtp::watch_decrypt_failures;
 use super::Shared;
-use crate::audio::allowed_hosts::{Contact, FarEnd};
-use crate::audio::playback::key_of;
-use crate::audio::quality::LegSound;
-use crate::audio::session::{Offer, Session, SessionError};
+use crate::audio::allowed_hosts::{FarEnd, ReturnRoutability};
+use crate::audio::playback::leg_key;
+use crate::audio::quality::LegAudioMonitor;
+use crate::audio::session::{MediaSession, Offer, SessionError};
 use crate::audio::{overload, srtp_policy};
-use crate::failover::checkpoint::{Checkpoint, KeptInvite};
-use crate::security::extension_limits::{Ports, Unconfirmed};
-use crate::security::guests::{Place, Refused};
-use crate::signalling::admission::Places;
+use crate::failover::checkpoint::{Checkpoint, StoredInvite};
+use crate::security::extension_limits::{RtpPortPermit, UnackedPermit};
+use crate::security::guests::{GuestPermit, GuestRejection};
+use crate::signalling::admission::CallPermits;
 use crate::signalling::late_notice::{self, LateNotice};
 
 /// The legs of this node.
 #[derive(Default)]
 pub struct LegTable {
     /// Entries are large. In a box they stay where they are when the table grows.
-    legs: Mutex<HashMap<LegId, Box<Entry>>>,
+    legs: Mutex<HashMap<LegId, Box<LegEntry>>>,
     foresight: prewarm::Prewarm,
-    connected: fast_resume::Connected,
+    connected: fast_resume::ResumedEpochs,
     /// Legs whose far end sent a BYE that is not answered yet.
     unanswered_byes: Mutex<HashMap<LegId, Leg>>,
     /// Counts the sounds played on this node. A resumed leg goes on with this count, so that the
@@ -95,14 +97,14 @@ pub struct LegTable {
     /// Events dropped because too many of their leg were waiting.
     pub reports_dropped: AtomicU64,
     /// Phones that had no encryption where the site wants it.
-    open: optional_srtp::OpenPhones,
+    open: optional_srtp::OptionalSrtpPhones,
     /// When the log last said that a leg has no audio, and of how many it has not said so since.
     without_audio: Mutex<(Option<Instant>, u64)>,
     added: tokio::sync::Notify,
 }
 
 /// One leg.
-pub(super) struct Entry {
+pub(super) struct LegEntry {
     call: CallId,
     address: IpAddr,
     incoming: bool,
@@ -112,9 +114,9 @@ pub(super) struct Entry {
     sip_call_id: String,
     pub(super) far: FarEnd,
     /// The caller's INVITE, until the session changes.
-    kept: Option<KeptInvite>,
+    kept: Option<StoredInvite>,
     offer: Offer,
-    session: Option<Session>,
+    session: Option<MediaSession>,
     /// The caller has offered wideband, but was answered with G.711 before the other party was known.
     may_upgrade: bool,
     /// Our SDP answer, made and not sent yet.
@@ -127,17 +129,17 @@ pub(super) struct Entry {
     replies: bool,
     playing: Option<(PlayToken, Audio)>,
     /// Takes DTMF to the voice bot. Dropping it ends the session.
-    pub(super) bot: Option<tokio::sync::mpsc::Sender<strowger_core::ivr::speech::Key>>,
+    pub(super) bot: Option<tokio::sync::mpsc::Sender<strowger_core::ivr::speech::DtmfDigit>>,
     /// While a recording goes on after the stretch that plays: learns of its end, and of the next token.
     goes_on: Option<oneshot::Sender<PlayToken>>,
     /// The far end hears a mix, even if only of one other.
     pub(super) mixed: bool,
     /// How it sounds.
-    pub(super) sound: LegSound,
+    pub(super) sound: LegAudioMonitor,
     /// Anything has come from the far end: sound, a key, or a report about our sound.
     is_heard_of: bool,
     /// How its sound is encrypted.
-    secured: srtp::Secured,
+    secured: srtp::LegSrtpState,
     /// True for music that does not play yet: its file may still have to come to this node.
     missing: bool,
     ended: bool,
@@ -151,28 +153,28 @@ pub(super) struct Entry {
     /// The notice that the caller has left, if the far end is to hear one.
     pub(super) late_notice: LateNotice,
     /// The party with whom a phone of the house was told that it is connected.
-    connected: Option<ShownParty>,
+    connected: Option<PresentedParty>,
     /// For the leg of a caller who has proved nothing: a place among strangers' calls, given back
     /// with the leg.
-    place: Option<Place>,
+    place: Option<GuestPermit>,
     /// For the leg of a fixed device that calls: a place among those without ACK.
-    unconfirmed: Option<Unconfirmed>,
+    unconfirmed: Option<UnackedPermit>,
     /// For a call of an extension: its part of the RTP ports, given back with the leg.
-    ports: Option<Ports>,
+    ports: Option<RtpPortPermit>,
     /// For a call to a host with further addresses that were not tried: the address it went to.
     other_than: Option<SocketAddr>,
     /// The phone, if our offer to it has two forms.
-    insists: Option<optional_srtp::Phone>,
+    insists: Option<optional_srtp::PhoneContact>,
     /// How the far end sends its keys.
-    keys_sent: dtmf::KeysSent,
+    keys_sent: dtmf::DtmfState,
     /// Changes that concern the other far end too.
-    common: fax::Common,
+    common: fax::FaxNegotiation,
     /// Changes of the session and transfers that the far end asked for lately.
     changes: Bucket,
     /// When this node took the leg up from another one.
     resumed_at: Option<Instant>,
     /// It was resumed before the actor of its call ran.
-    ahead: Option<fast_resume::Ahead>,
+    ahead: Option<fast_resume::FastResumed>,
     /// The far end may have hung up during an outage or when its node died, and nobody heard it.
     doubted: bool,
     /// When the far end was asked last whether it knows the call, and the Call-IDs under which its
@@ -184,34 +186,34 @@ pub(super) struct Entry {
 
 impl LegTable {
     /// Adds an entry for the leg of a caller whose call is committed.
-    pub fn expect(
+    pub fn insert_incoming(
         &self,
         leg: LegId,
         call: CallId,
         address: IpAddr,
         far: FarEnd,
-        (offer, kept): (Offer, Option<KeptInvite>),
+        (offer, kept): (Offer, Option<StoredInvite>),
     ) {
-        let mut entry = Entry::new(call, address, true, offer);
+        let mut entry = LegEntry::new(call, address, true, offer);
         entry.far = far;
         entry.kept = kept;
         self.insert(leg, entry);
     }
 
-    fn insert(&self, leg: LegId, entry: impl Into<Box<Entry>>) {
+    fn insert(&self, leg: LegId, entry: impl Into<Box<LegEntry>>) {
         self.legs.lock().insert(leg, entry.into());
         self.added.notify_waiters();
     }
 
     /// Adds a leg that failed before it had an entry, so that its end can be reported.
     fn ensure(&self, call: &CallRow, leg: LegId, incoming: bool) {
-        let new = || Entry::new(call.id, call.address, incoming, Offer::default()).into();
+        let new = || LegEntry::new(call.id, call.address, incoming, Offer::default()).into();
         self.legs.lock().entry(leg).or_insert_with(new);
         self.added.notify_waiters();
     }
 
     /// Waits until this node has a leg. Periodic checks of legs sleep here.
-    pub(crate) async fn until_any(&self) {
+    pub(crate) async fn wait_non_empty(&self) {
         let added = self.added.notified();
         if self.legs.lock().is_empty() {
             added.await;
@@ -219,19 +221,27 @@ impl LegTable {
     }
 
     /// Ties the places of a call to the caller's leg.
-    pub fn hold(&self, leg: LegId, places: Places) {
-        self.with(leg, |entry| {
+    pub fn attach_permits(&self, leg: LegId, places: CallPermits) {
+        self.with_entry(leg, |entry| {
             (entry.place, entry.unconfirmed) = (places.stranger, places.unconfirmed);
             entry.ports = places.ports;
         });
     }
 
-    pub(super) fn with<T>(&self, leg: LegId, act: impl FnOnce(&mut Entry) -> T) -> Option<T> {
+    pub(super) fn with_entry<T>(
+        &self,
+        leg: LegId,
+        act: impl FnOnce(&mut LegEntry) -> T,
+    ) -> Option<T> {
         self.legs.lock().get_mut(&leg).map(|entry| act(entry))
     }
 
     /// Takes a leg out of the table if `goes` is true for it.
-    fn remove_if(&self, leg: LegId, goes: impl FnOnce(&mut Entry) -> bool) -> Option<Box<Entry>> {
+    fn remove_if(
+        &self,
+        leg: LegId,
+        goes: impl FnOnce(&mut LegEntry) -> bool,
+    ) -> Option<Box<LegEntry>> {
         let mut legs = self.legs.lock();
         goes(legs.get_mut(&leg)?).then(|| legs.remove(&leg))?
     }
@@ -249,30 +259,30 @@ impl LegTable {
     }
 
     /// Legs whose far ends need not send any audio: they have put us on hold, or only listen.
-    pub(super) fn may_be_silent(&self) -> Vec<LegId> {
+    pub(super) fn rtp_exempt_legs(&self) -> Vec<LegId> {
         let legs = self.legs.lock();
         let silent = legs.iter().filter(|(_, entry)| {
             let session = entry.session.as_ref();
-            entry.answered && !entry.ended && session.is_some_and(Session::may_be_silent)
+            entry.answered && !entry.ended && session.is_some_and(MediaSession::may_be_silent)
         });
         silent.map(|(leg, _)| *leg).collect()
     }
 
     /// The SIP leg of a caller who has not acknowledged our answer yet.
-    pub(super) fn without_ack(&self, leg: LegId) -> Option<Leg> {
+    pub(super) fn unacked_sip_leg(&self, leg: LegId) -> Option<Leg> {
         let legs = self.legs.lock();
         let entry = legs.get(&leg)?;
-        let awaits_ack = entry.far.contact == Contact::Answered && !entry.ended;
+        let awaits_ack = entry.far.contact == ReturnRoutability::Answered && !entry.ended;
         entry.sip.clone().filter(|_| awaits_ack)
     }
 
     /// The SIP leg of an entry.
-    pub(super) fn sip(&self, leg: LegId) -> Option<Leg> {
+    pub(super) fn sip_leg(&self, leg: LegId) -> Option<Leg> {
         self.legs.lock().get(&leg)?.sip.clone()
     }
 }
 
-impl Entry {
+impl LegEntry {
     fn new(call: CallId, address: IpAddr, incoming: bool, offer: Offer) -> Self {
         Self {
             call,
@@ -295,9 +305,9 @@ impl Entry {
             bot: None,
             goes_on: None,
             mixed: false,
-            sound: LegSound::default(),
+            sound: LegAudioMonitor::default(),
             is_heard_of: false,
-            secured: srtp::Secured::default(),
+            secured: srtp::LegSrtpState::default(),
             missing: false,
             ended: false,
             refused: None,
@@ -310,8 +320,8 @@ impl Entry {
             ports: None,
             other_than: None,
             insists: None,
-            keys_sent: dtmf::KeysSent::default(),
-            common: fax::Common::default(),
+            keys_sent: dtmf::DtmfState::default(),
+            common: fax::FaxNegotiation::default(),
             changes: Bucket::default(),
             resumed_at: None,
             ahead: None,
@@ -323,14 +333,14 @@ impl Entry {
 
     /// Everything another node needs to resume the leg.
     fn checkpoint(&self, vault: &Vault) -> Vec<u8> {
-        let encryption = self.encryption();
+        let encryption = self.srtp_checkpoint();
         if let Some(kept) = &self.kept {
             let answer = self.answer.clone();
-            let kept = KeptInvite {
+            let kept = StoredInvite {
                 answer,
                 ..kept.clone()
             };
-            return Checkpoint::Invite(kept).bytes(encryption, vault);
+            return Checkpoint::Invite(kept).encode(encryption, vault);
         }
         let dialog = self.sip.as_ref().and_then(Leg::dialog);
         let Some(mut dialog) = dialog else {
@@ -342,24 +352,25 @@ impl Entry {
             dialog.local_sdp = ours.or(dialog.local_sdp);
             dialog.remote_sdp = theirs.or(dialog.remote_sdp);
         }
-        Checkpoint::Dialog(Box::new(dialog)).bytes(encryption, vault)
+        Checkpoint::Dialog(Box::new(dialog)).encode(encryption, vault)
     }
 
     /// True once the far end has described its audio.
-    pub(super) fn has_agreed(&self) -> bool {
+    pub(super) fn is_negotiated(&self) -> bool {
         let session = self.session.as_ref();
         session.is_some_and(|session| session.agreed.is_some())
     }
 
     /// True if the far end is sent what is played to it.
     fn is_heard(&self) -> bool {
-        self.session.as_ref().is_some_and(Session::is_heard)
+        self.session.as_ref().is_some_and(MediaSession::is_sending)
     }
 
     /// Notes what the far end has proved by now, and from which host it signals.
-    pub(super) fn has_come_to(&mut self, contact: Contact, engine: &Engine) {
+    pub(super) fn update_routability(&mut self, contact: ReturnRoutability, engine: &Engine) {
         self.far.contact = contact;
-        self.unconfirmed.take_if(|_| contact == Contact::Confirmed);
+        self.unconfirmed
+            .take_if(|_| contact == ReturnRoutability::Confirmed);
         if let Some(dialog) = self.sip.as_ref().and_then(Leg::dialog) {
             // A connection that was lost with its node is replaced by the address in the far end's Contact.
             // Behind a NAT its audio does not come from there.
@@ -370,14 +381,14 @@ impl Entry {
             }
         }
         if let Some(session) = &mut self.session {
-            session.far_end_is(engine, self.far);
+            session.set_far_end(engine, self.far);
         }
     }
 
     /// The facts of an answer, for the call actor.
-    pub(super) fn facts(&self, vault: &Vault) -> Answer {
+    pub(super) fn answer_details(&self, vault: &Vault) -> LegAnswer {
         let dialog = self.sip.as_ref().and_then(Leg::dialog);
-        Answer {
+        LegAnswer {
             sip_call_id: self.sip_call_id.clone(),
             remote: dialog
                 .as_ref()
@@ -385,7 +396,7 @@ impl Entry {
             codec: self
                 .session
                 .as_ref()
-                .map_or(strowger_core::call::Codec::Pcmu, Session::codec),
+                .map_or(strowger_core::call::Codec::Pcmu, MediaSession::codec),
             checkpoint: self.checkpoint(vault),
             is_secure: dialog.is_some_and(|dialog| dialog.flow.protocol.is_secure()),
         }
@@ -393,19 +404,19 @@ impl Entry {
 }
 
 /// The caller's INVITE has become a SIP leg.
-pub fn accepted(shared: &Arc<Shared>, leg: LegId, sip: Leg) {
+pub fn on_accepted(shared: &Arc<Shared>, leg: LegId, sip: Leg) {
     let call_id = sip
         .dialog()
         .map(|dialog| dialog.call_id)
         .unwrap_or_default();
-    shared.legs.with(leg, |entry| {
+    shared.legs.with_entry(leg, |entry| {
         entry.sip_call_id = call_id;
         entry.sip = Some(sip);
     });
 }
 
 /// The call's actor runs: pass on the events that were stored for it.
-pub fn opened(shared: &Shared, leg: LegId) {
+pub fn on_actor_started(shared: &Shared, leg: LegId) {
     let mut legs = shared.legs.legs.lock();
     let Some(entry) = legs.get_mut(&leg) else {
         return;
@@ -414,20 +425,21 @@ pub fn opened(shared: &Shared, leg: LegId) {
 }
 
 /// Passes stored events on, in their order. Those that the call's actor does not take stay.
-fn pass_on_backlog(shared: &Shared, leg: LegId, entry: &mut Entry) {
+fn pass_on_backlog(shared: &Shared, leg: LegId, entry: &mut LegEntry) {
     let Some(call_registry) = shared.call_registry() else {
         return;
     };
     let call = entry.call;
     let events = entry.backlog.iter();
-    let taken = events.take_while(|event| call_registry.leg(call, leg, (*event).clone()));
+    let taken =
+        events.take_while(|event| call_registry.send_leg_event(call, leg, (*event).clone()));
     let taken = taken.count();
     entry.backlog.drain(..taken);
 }
 
 /// The caller hung up before the SIP leg was made: the call must end.
-pub fn lost(shared: &Arc<Shared>, leg: LegId) {
-    report(shared, leg, ended(Cause::CANCELLED));
+pub fn on_caller_lost(shared: &Arc<Shared>, leg: LegId) {
+    report_event(shared, leg, ended(Cause::CANCELLED));
 }
 
 fn ended(cause: Cause) -> LegEvent {
@@ -441,7 +453,7 @@ fn ended(cause: Cause) -> LegEvent {
 }
 
 /// Passes an event to the call's actor, or stores it until the actor runs.
-pub(super) fn report(shared: &Shared, leg: LegId, event: LegEvent) {
+pub(super) fn report_event(shared: &Shared, leg: LegId, event: LegEvent) {
     let mut legs = shared.legs.legs.lock();
     let Some(entry) = legs.get_mut(&leg) else {
         return;
@@ -472,7 +484,11 @@ pub(super) fn report(shared: &Shared, leg: LegId, event: LegEvent) {
         event,
         LegEvent::Answered(_) | LegEvent::Changed { .. } | LegEvent::Renewed { .. }
     );
-    let media = if tells { entry.media_news() } else { None };
+    let media = if tells {
+        entry.media_kind_update()
+    } else {
+        None
+    };
     // Events that are stored already come first.
     entry.backlog.extend(media.map(LegEvent::Media));
     entry.backlog.push(event);
@@ -482,37 +498,37 @@ pub(super) fn report(shared: &Shared, leg: LegId, event: LegEvent) {
 /// Reports a new checkpoint with the session that is in force: after the far end has answered
 /// our offer, and after we refused a change that may still be committed.
 fn renewed(shared: &Shared, leg: LegId) {
-    let renewed = shared.legs.with(leg, |entry| {
+    let renewed = shared.legs.with_entry(leg, |entry| {
         entry.kept = None;
         let session = entry.session.as_ref();
         LegEvent::Renewed {
-            held: session.is_some_and(Session::is_held),
-            codec: session.map(Session::codec),
+            held: session.is_some_and(MediaSession::is_held),
+            codec: session.map(MediaSession::codec),
             checkpoint: entry.checkpoint(&shared.vault),
         }
     });
     if let Some(renewed) = renewed {
-        report(shared, leg, renewed);
+        report_event(shared, leg, renewed);
     }
 }
 
 /// Takes the far end's SDP.
-pub(super) fn accept(shared: &Shared, leg: LegId, sdp: &str) -> Result<(), SessionError> {
-    let result = shared.legs.with(leg, |entry| {
+pub(super) fn accept_sdp(shared: &Shared, leg: LegId, sdp: &str) -> Result<(), SessionError> {
+    let result = shared.legs.with_entry(leg, |entry| {
         entry
             .session
             .as_mut()
-            .map(|session| session.accept(&shared.engine, sdp))
+            .map(|session| session.accept_answer(&shared.engine, sdp))
     });
     result.flatten().unwrap_or(Ok(()))
 }
 
 /// The far end of an outgoing leg answered.
 fn answered(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
-    optional_srtp::note(shared, leg);
+    optional_srtp::record_accepted_variant(shared, leg);
     let taken = match sdp {
         Some(sdp) => {
-            let taken = accept(shared, leg, sdp);
+            let taken = accept_sdp(shared, leg, sdp);
             taken.map_err(|why| (srtp_policy::cause_of(&why), why.to_string()))
         }
         None => {
@@ -523,29 +539,29 @@ fn answered(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
     if let Err((cause, why)) = taken {
         info!(%leg, %why, "unacceptable SDP answer");
         end_sip(shared, leg, Some(cause.q850));
-        return report(shared, leg, ended(cause));
+        return report_event(shared, leg, ended(cause));
     }
-    let facts = shared.legs.with(leg, |entry| {
+    let facts = shared.legs.with_entry(leg, |entry| {
         entry.answered = true;
         entry.answered_at = Some(Instant::now());
         entry.early.set_ringback(&shared.engine, leg, Ringback::Off);
-        if entry.far.contact == Contact::Early {
-            entry.has_come_to(Contact::Confirmed, &shared.engine);
+        if entry.far.contact == ReturnRoutability::Early {
+            entry.update_routability(ReturnRoutability::Confirmed, &shared.engine);
         }
-        entry.facts(&shared.vault)
+        entry.answer_details(&shared.vault)
     });
     if let Some(facts) = facts {
-        report(shared, leg, LegEvent::Answered(facts));
+        report_event(shared, leg, LegEvent::Answered(facts));
     }
 }
 
 fn end_sip(shared: &Shared, leg: LegId, q850: Option<u16>) {
-    if let Some(sip) = shared.legs.sip(leg) {
-        log_refusal(leg, sip.bye(q850));
+    if let Some(sip) = shared.legs.sip_leg(leg) {
+        log_leg_error(leg, sip.bye(q850));
     }
 }
 
-pub(super) fn log_refusal(leg: LegId, result: Result<(), strowger_sip::leg::LegError>) {
+pub(super) fn log_leg_error(leg: LegId, result: Result<(), strowger_sip::leg::LegError>) {
     if let Err(why) = result {
         // The leg has changed its state meanwhile; its own event is on its way.
         debug!(%leg, %why, "leg rejected a command");
@@ -564,46 +580,46 @@ impl NodeLegs {
     }
 
     /// Closes a leg that was taken out of the table, without any message.
-    fn close(&self, leg: LegId, entry: Option<Box<Entry>>) {
+    fn close(&self, leg: LegId, entry: Option<Box<LegEntry>>) {
         let Some(entry) = entry else { return };
         if entry.session.is_some() {
             // The engine is stopping and has closed the leg already.
-            let _ = self.shared.engine.close(key_of(leg));
+            let _ = self.shared.engine.close(leg_key(leg));
         }
         if let Some(sip) = entry.sip.filter(|_| !entry.ended) {
             // Another node signals for this leg now.
-            sip.forget();
+            sip.detach();
         }
     }
 
     /// Makes the caller's session: our SDP answer, or our offer if the INVITE had none.
     fn make_answer(&self, leg: LegId) -> Result<(), SessionError> {
         let engine = &self.shared.engine;
-        let Some(terms) = self.terms_of(leg) else {
+        let Some(terms) = self.media_policy(leg) else {
             return Ok(());
         };
-        let place = (&terms, self.need_of(leg));
-        let other = self.codec_beside(leg);
+        let place = (&terms, self.port_priority(leg));
+        let other = self.peer_codec(leg);
         let offered =
-            |entry: &mut Entry| entry.answer.is_none().then(|| entry.offer.codecs.clone());
-        let Some(codecs) = self.shared.legs.with(leg, offered).flatten() else {
+            |entry: &mut LegEntry| entry.answer.is_none().then(|| entry.offer.codecs.clone());
+        let Some(codecs) = self.shared.legs.with_entry(leg, offered).flatten() else {
             return Ok(());
         };
         overload::admit_answer(&self.shared, &terms, &codecs, other)?;
         let may_upgrade =
             other.is_none() && codec_upgrade::is_possible(&self.shared, &terms, &codecs);
-        let made = self.shared.legs.with(leg, |entry| {
+        let made = self.shared.legs.with_entry(leg, |entry| {
             if entry.answer.is_some() {
                 return Ok(());
             }
-            let mut session = Session::open(engine, leg, place, entry.far, codecs)?;
-            session.suit(other);
+            let mut session = MediaSession::open(engine, leg, place, entry.far, codecs)?;
+            session.prefer_codec(other);
             session.allow_t38_only(&entry.offer);
             let answer = match &entry.offer.sdp {
                 Some(offer) => session.answer(engine, offer),
                 None => Ok(session.offer()),
             };
-            entry.may_upgrade = may_upgrade && !session.codec().is_wide();
+            entry.may_upgrade = may_upgrade && !session.codec().is_wideband();
             entry.session = Some(session);
             entry.answer = Some(answer?);
             Ok(())
@@ -613,21 +629,21 @@ impl NodeLegs {
 }
 
 impl Legs for NodeLegs {
-    fn connect_talks(&self, calls: &[CallId]) -> Option<Connecting> {
-        self.connect_ahead(calls)
+    fn reconnect_calls(&self, calls: &[CallId]) -> Option<ReconnectFuture> {
+        self.fast_resume(calls)
     }
 
     fn resume(&self, call: &CallRow, leg: LegId, patient: bool) -> bool {
-        self.take_up(call, leg, patient)
+        self.resume_leg(call, leg, patient)
     }
 
     fn invite(&self, call: &CallRow, leg: LegId) {
-        if self.is_rung_still(call, leg) {
-            self.invite_later(call, leg);
-        } else if self.shows_card(call, leg) {
-            self.invite_after_card(call, leg);
+        if self.has_stale_call(call, leg) {
+            self.invite_when_free(call, leg);
+        } else if self.needs_screen_pop(call, leg) {
+            self.invite_after_screen_pop(call, leg);
         } else {
-            self.invite_connected(call, leg);
+            self.invite_when_connected(call, leg);
         }
     }
 
@@ -639,64 +655,64 @@ impl Legs for NodeLegs {
         let known = self
             .shared
             .legs
-            .with(leg, |entry| entry.sip.is_some())
+            .with_entry(leg, |entry| entry.sip.is_some())
             .unwrap_or(false);
         if !known {
             // The caller's leg was lost when its admission was interrupted.
             self.shared.legs.ensure(call, leg, true);
-            return report(&self.shared, leg, ended(Cause::FAILURE));
+            return report_event(&self.shared, leg, ended(Cause::FAILURE));
         }
         match self.make_answer(leg) {
             Ok(()) => {
-                let facts = |entry: &mut Entry| entry.facts(&self.shared.vault);
-                let facts = self.shared.legs.with(leg, facts);
+                let facts = |entry: &mut LegEntry| entry.answer_details(&self.shared.vault);
+                let facts = self.shared.legs.with_entry(leg, facts);
                 if let Some(facts) = facts {
-                    report(&self.shared, leg, LegEvent::Answered(facts));
+                    report_event(&self.shared, leg, LegEvent::Answered(facts));
                 }
             }
             Err(why) => {
                 let cause = srtp_policy::cause_of(&why);
-                self.shared.legs.note_no_audio(leg, &why);
+                self.shared.legs.log_no_audio(leg, &why);
                 self.shared
                     .legs
-                    .with(leg, |entry| entry.refused = Some(cause));
+                    .with_entry(leg, |entry| entry.refused = Some(cause));
                 self.end(leg, cause);
             }
         }
     }
 
     fn answer(&self, leg: LegId) {
-        connected_party::tell(&self.shared, leg);
-        connected_party::tell_room(&self.shared, leg);
-        let answer = self.shared.legs.with(leg, |entry| {
+        connected_party::update_identity(&self.shared, leg);
+        connected_party::set_conference_focus(&self.shared, leg);
+        let answer = self.shared.legs.with_entry(leg, |entry| {
             entry.answered = true;
             // After a takeover the caller is answered again, and may have sent an ACK already.
-            if entry.far.contact == Contact::Early {
-                entry.has_come_to(Contact::Answered, &self.shared.engine);
-                if let Some(trunk) = entry.unconfirmed.as_ref().and_then(Unconfirmed::trunk) {
+            if entry.far.contact == ReturnRoutability::Early {
+                entry.update_routability(ReturnRoutability::Answered, &self.shared.engine);
+                if let Some(trunk) = entry.unconfirmed.as_ref().and_then(UnackedPermit::trunk) {
                     let unacknowledged = &self.shared.unacknowledged;
-                    unacknowledged.answered(trunk, leg, Instant::now());
+                    unacknowledged.on_answered(trunk, leg, Instant::now());
                 }
             }
-            let doubted = entry.far.is_doubted();
+            let doubted = entry.far.may_be_spoofed();
             (entry.sip.clone(), entry.answer.clone(), doubted)
         });
         if let Some((Some(sip), Some(sdp), doubted)) = answer {
             if doubted {
-                sip.hurry_ack();
+                sip.shorten_ack_timeout();
             }
-            log_refusal(leg, sip.answer(sdp));
+            log_leg_error(leg, sip.answer(sdp));
         }
     }
 
-    fn confirm(&self, leg: LegId) {
-        if let Some(sip) = self.shared.legs.sip(leg) {
-            log_refusal(leg, sip.ack(None));
+    fn send_ack(&self, leg: LegId) {
+        if let Some(sip) = self.shared.legs.sip_leg(leg) {
+            log_leg_error(leg, sip.ack(None));
         }
     }
 
-    fn agree(&self, leg: LegId, yes: bool) {
-        let Some(sip) = self.shared.legs.sip(leg) else {
+    fn answer_reinvite(&self, leg: LegId, yes: bool) {
+        let Some(sip) = self.shared.legs.sip_leg(leg) else {
             return;
         };
         if yes {
@@ -704,32 +720,34 @@ impl Legs for NodeLegs {
             let answer = self
                 .shared
                 .legs
-                .with(leg, |entry| entry.session.as_mut()?.agree(engine));
-            log_refusal(leg, sip.accept_reinvite(answer.flatten()));
+                .with_entry(leg, |entry| entry.session.as_mut()?.commit_offer(engine));
+            log_leg_error(leg, sip.accept_reinvite(answer.flatten()));
         } else {
-            self.shared
-                .legs
-                .with(leg, |entry| entry.session.as_mut().map(Session::refuse));
-            log_refusal(leg, sip.reject_reinvite(500));
+            self.shared.legs.with_entry(leg, |entry| {
+                entry.session.as_mut().map(MediaSession::discard_offer)
+            });
+            log_leg_error(leg, sip.reject_reinvite(500));
             // The refused change may still be committed, so report the session that is really in
             // force.
             renewed(&self.shared, leg);
         }
-        fax::follow(&self.shared, leg);
+        fax::sync_peer(&self.shared, leg);
     }
 
-    fn report(&self, leg: LegId, report: TransferReport) {
-        refer::tell(&self.shared, leg, report);
+    fn notify_transfer(&self, leg: LegId, report: TransferReport) {
+        refer::notify_progress(&self.shared, leg, report);
     }
 
     fn end(&self, leg: LegId, cause: Cause) {
         if cause == Cause::UNHEARD {
-            self.shared.strangers.refuse(Refused::Unheard);
+            self.shared
+                .strangers
+                .count_rejection(GuestRejection::Unheard);
         }
-        if late_notice::comes_first(&self.shared, leg, cause) {
-            return self.end_by_force(leg);
+        if late_notice::play_before_hangup(&self.shared, leg, cause) {
+            return self.force_end_after_timeout(leg);
         }
-        let state = self.shared.legs.with(leg, |entry| {
+        let state = self.shared.legs.with_entry(leg, |entry| {
             (entry.sip.clone(), entry.incoming && !entry.answered)
         });
         match state {
@@ -740,24 +758,27 @@ impl Legs for NodeLegs {
                 if status == 503 {
                     headers.push((HeaderName::RetryAfter, retry_after()));
                 }
-                log_refusal(leg, sip.reject(status, ending::words(cause), &headers));
+                log_leg_error(
+                    leg,
+                    sip.reject(status, ending::reason_phrase(cause), &headers),
+                );
             }
-            Some((Some(sip), false)) => log_refusal(leg, sip.bye(Some(cause.q850))),
-            Some((None, _)) => report(&self.shared, leg, ended(cause)),
+            Some((Some(sip), false)) => log_leg_error(leg, sip.bye(Some(cause.q850))),
+            Some((None, _)) => report_event(&self.shared, leg, ended(cause)),
             None => {}
         }
-        self.end_by_force(leg);
+        self.force_end_after_timeout(leg);
     }
 
-    fn as_written(&self, leg: LegId, dialled: String) -> String {
-        redirect::as_written(&self.shared, leg, dialled)
+    fn normalize_dialled(&self, leg: LegId, dialled: String) -> String {
+        redirect::normalize_dialled(&self.shared, leg, dialled)
     }
 
-    fn keys_are_for(&self, leg: LegId, keys: &str, party: KeysFor) {
-        dtmf::settle(&self.shared, leg, keys, party);
+    fn route_dtmf(&self, leg: LegId, keys: &str, party: DtmfRecipient) {
+        dtmf::resolve_digits(&self.shared, leg, keys, party);
     }
 
-    fn lasts(&self, sound: BlobId) -> Duration {
+    fn audio_duration(&self, sound: BlobId) -> Duration {
         let clip = self.shared.sounds.clip(sound);
         Duration::from_millis(clip.map_or(0, |clip| clip.duration_ms()))
     }
@@ -766,61 +787,61 @@ impl Legs for NodeLegs {
         strowger_platform::alarms::wall()
     }
 
-    fn may_signal(&self) -> bool {
+    fn can_signal(&self) -> bool {
         let endpoint = self.shared.endpoint();
         self.shared.is_local || endpoint.is_some_and(|endpoint| !endpoint.is_quiet())
     }
 
-    fn is_heard_of(&self, leg: LegId) -> bool {
-        self.shared.legs.is_heard_of(leg)
+    fn has_remote_activity(&self, leg: LegId) -> bool {
+        self.shared.legs.is_confirmed(leg)
     }
 
-    fn hear(&self, _call: CallId, leg: LegId, audio: Audio) {
+    fn set_audio(&self, _call: CallId, leg: LegId, audio: Audio) {
         self.change_audio(leg, &audio);
     }
 
-    fn record(&self, tape: &Tape) {
-        self.begin_tape(tape);
+    fn record(&self, tape: &RecordedLegs) {
+        self.start_recording(tape);
     }
 
-    fn record_no_more(&self, tape: &Tape) {
-        self.end_tape(tape);
+    fn stop_recording(&self, tape: &RecordedLegs) {
+        self.close_recorder(tape);
     }
 
-    fn await_copies(&self, leg: LegId, spoken: &Spoken) {
-        self.report_copies(leg, *spoken);
+    fn await_replicas(&self, leg: LegId, spoken: &CallerRecording) {
+        self.report_when_replicated(leg, *spoken);
     }
 
-    fn show_listener(&self, leg: LegId) {
-        connected_party::tell(&self.shared, leg);
+    fn update_monitor_indicator(&self, leg: LegId) {
+        connected_party::update_identity(&self.shared, leg);
     }
 
-    fn look_up(&self, tenant: &TenantId, question: &Question) -> LookingUp {
+    fn lookup(&self, tenant: &TenantId, question: &LookupRequest) -> LookupFuture {
         let look_ups = Arc::clone(&self.shared.look_ups);
-        Box::pin(look_ups.answer(tenant.clone(), question.clone()))
+        Box::pin(look_ups.query(tenant.clone(), question.clone()))
     }
 
-    fn check(&self, tenant: &TenantId, question: &SecretQuestion) -> LookingUp {
+    fn verify_secure_dtmf(&self, tenant: &TenantId, question: &SecretCheckRequest) -> LookupFuture {
         let look_ups = Arc::clone(&self.shared.look_ups);
-        Box::pin(look_ups.check(tenant.clone(), question.clone()))
+        Box::pin(look_ups.query_secret(tenant.clone(), question.clone()))
     }
 
-    fn let_go(&self, leg: LegId) {
+    fn relinquish(&self, leg: LegId) {
         let waiting = self.shared.legs.unanswered_byes.lock().remove(&leg);
         if let Some(sip) = waiting {
-            sip.forget();
+            sip.detach();
         }
-        self.forget(leg);
+        self.discard(leg);
     }
 
-    fn end_is_known(&self, leg: LegId) {
+    fn end_committed(&self, leg: LegId) {
         let waiting = self.shared.legs.unanswered_byes.lock().remove(&leg);
         if let Some(sip) = waiting {
-            sip.end_is_known();
+            sip.confirm_end();
         }
     }
 
-    fn forget(&self, leg: LegId) {
+    fn discard(&self, leg: LegId) {
         let entry = self.shared.legs.legs.lock().remove(&leg);
         self.close(leg, entry);
     }

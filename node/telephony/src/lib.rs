@@ -21,7 +21,7 @@ pub mod trunk;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use strowger_actors::arrivals::Arrivals;
+use strowger_actors::arrivals::ArrivalLimiter;
 use strowger_actors::call::CallContext;
 use strowger_actors::call_limiter::CallLimiter;
 use strowger_actors::call_registry::CallRegistry;
@@ -33,10 +33,10 @@ use strowger_cluster::Cluster;
 use strowger_core::ids::{LegId, NodeId};
 use strowger_core::ports::SharedProposer;
 use strowger_core::state::SharedState;
-use strowger_dialplan::directory::Directories;
-use strowger_lookup::LookUps;
+use strowger_dialplan::directory::DirectoryCache;
+use strowger_lookup::Lookups;
 use strowger_media::{Engine, EngineConfig, Recorder};
-use strowger_platform::alarms::Conditions;
+use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::disk::DiskWatch;
 use strowger_platform::object_store::Archive;
 use strowger_platform::secrets::Vault;
@@ -45,16 +45,16 @@ use strowger_recording::replication;
 use strowger_recording::writer::{self, Recordings};
 use strowger_sip::digest::Verifier;
 use strowger_sip::endpoint::{Endpoint, EndpointConfig};
-use strowger_speech::sounds::Sounds;
-use strowger_speech::system_prompts::Speech;
-use strowger_speech::tts::Voices;
+use strowger_speech::sounds::AudioCache;
+use strowger_speech::system_prompts::SystemPrompts;
+use strowger_speech::tts::TtsEngine;
 use tokio::sync::mpsc;
 use tracing::info;
 
 use self::legs::LegTable;
 pub use self::network::transports::SipPorts;
 use self::signalling::handler::SipHandler;
-use self::survivability::Survivor;
+use self::survivability::Survivability;
 use self::survivability::log::LocalLog;
 use crate::audio::{playback, quality, rtp_timeout};
 use crate::failover::{interface, membership, orphaned_legs, peer_relay};
@@ -66,7 +66,7 @@ use crate::trunk::{
 };
 
 /// Everything that telephony needs at its start.
-pub struct Parts {
+pub struct TelephonyDeps {
     /// This node.
     pub node: NodeId,
     /// Address of its API and cluster ports, as announced.
@@ -78,13 +78,13 @@ pub struct Parts {
     /// Wake-ups of the state.
     pub wakes: WakeHub,
     /// The alarms of this node.
-    pub conditions: Conditions,
+    pub conditions: NodeAlarms,
     /// Keys and credentials.
     pub vault: Arc<Vault>,
     /// Prompts and music.
-    pub sounds: Arc<Sounds>,
+    pub sounds: Arc<AudioCache>,
     /// Speaks texts.
-    pub voices: Arc<Voices>,
+    pub voices: Arc<TtsEngine>,
     /// SIP endpoint settings.
     pub sip: EndpointConfig,
     /// RTP engine settings.
@@ -92,7 +92,7 @@ pub struct Parts {
     /// SIP ports bound on every service address.
     pub ports: SipPorts,
     /// The certificate shown to carriers that ask for one.
-    pub shown: tls::Shown,
+    pub shown: tls::TrunkClientCert,
     /// The disk of the node's data.
     pub disk: Arc<DiskWatch>,
     /// Name servers that are asked for the hosts of trunks; those of the machine if none are given.
@@ -116,15 +116,15 @@ pub struct Shared {
     /// Proposes commands.
     pub commands: CommandClient,
     /// The conditions of this node that operators are to know.
-    pub conditions: Conditions,
+    pub conditions: NodeAlarms,
     /// Keys and credentials.
     pub vault: Arc<Vault>,
     /// Prompts and music.
-    pub sounds: Arc<Sounds>,
+    pub sounds: Arc<AudioCache>,
     /// Speaks texts.
-    pub voices: Arc<Voices>,
+    pub voices: Arc<TtsEngine>,
     /// The announcements that are part of the program.
-    pub speech: Speech,
+    pub speech: SystemPrompts,
     /// RTP.
     pub engine: Engine,
     /// Records calls.
@@ -134,60 +134,60 @@ pub struct Shared {
     /// The call limiter.
     pub limiter: CallLimiter,
     /// New calls that wait for their commit.
-    pub arriving: Arrivals,
+    pub arriving: ArrivalLimiter,
     /// The same for registrations, so that neither crowds out the other.
-    pub registering: Arrivals,
+    pub registering: ArrivalLimiter,
     /// Replay protection of digest answers.
     pub verifier: Verifier,
     /// Failed logins.
-    pub logins: failed_logins::Logins,
+    pub logins: failed_logins::SipLoginThrottle,
     /// Sources that guess passwords or search for accounts.
-    pub suspects: bans::Suspects,
+    pub suspects: bans::BanTracker,
     /// Phones that do not answer when they are asked for their password.
-    pub unanswered: ignored_challenge::Unanswered,
+    pub unanswered: ignored_challenge::IgnoredChallenges,
     /// Phones whose extension the site does not have.
-    pub unknown: unknown_extension::Unknown,
+    pub unknown: unknown_extension::UnknownExtensions,
     /// Calls of callers who have proved nothing.
-    pub strangers: guests::Guests,
+    pub strangers: guests::GuestLimits,
     /// Lets them prove where they are.
-    pub proving: return_routability::Proving,
+    pub proving: return_routability::RoutabilityKey,
     /// Answers to calls over trunks that nobody has acknowledged.
-    pub unacknowledged: missing_ack::Unacknowledged,
+    pub unacknowledged: missing_ack::MissingAckMonitor,
     /// The routes to carriers that are to be checked.
-    pub routes: route_check::Routes,
+    pub routes: route_check::RouteMonitor,
     /// Calls refused by carriers, and to them.
     pub refusals: rejections::Rejections,
     /// Callers whom nobody can answer.
-    pub lost_callers: unknown_did::LostCallers,
+    pub lost_callers: unknown_did::UnknownDids,
     /// Callers from addresses of no trunk who gave no account.
-    pub no_account: unknown_source::NoAccount,
+    pub no_account: unknown_source::UnknownSources,
     /// Phones that have lost their registration.
-    pub phones_gone: mass_expiry::PhonesGone,
+    pub phones_gone: mass_expiry::MassExpiryMonitor,
     /// Phones whose registration was ended from another host.
-    pub pushed_out: displaced::PushedOut,
+    pub pushed_out: displaced::DisplacedRegistrations,
     /// The limits of each extension.
-    pub extensions: extension_limits::Extensions,
+    pub extensions: extension_limits::ExtensionLimits,
     /// Numbers and devices of a site, indexed for the look-ups of each call.
-    pub directories: Directories,
+    pub directories: DirectoryCache,
     /// Addresses of the hosts that trunks name.
     pub names: Arc<dns::DnsCache>,
     /// Answers what flows look up.
-    pub look_ups: Arc<LookUps>,
+    pub look_ups: Arc<Lookups>,
     /// Voice bots and listen-only streams.
     streams: streams::Streams,
     /// SIP ports.
     pub ports: SipPorts,
     /// The certificate shown to carriers that ask for one.
-    pub shown: tls::Shown,
+    pub shown: tls::TrunkClientCert,
     /// The legs of this node.
     pub legs: LegTable,
     /// Legs whose far ends send no audio.
-    pub silent: rtp_timeout::Silent,
+    pub silent: rtp_timeout::RtpTimeouts,
     /// How calls sound.
-    pub quality: quality::Quality,
+    pub quality: quality::AudioQualityTracker,
     /// Events of SIP legs. The sender may not wait, so the channel has no bound of its own: the
     /// events of each leg are bounded, and so is the number of legs.
-    pub reports: mpsc::UnboundedSender<leg_events::Report>,
+    pub reports: mpsc::UnboundedSender<leg_events::QueuedLegEvent>,
     /// Orphaned legs whose far ends have given a final answer. The rows bound their number.
     pub released: mpsc::Sender<LegId>,
     /// Orphaned legs that this node has told, as long as their rows exist.
@@ -207,7 +207,7 @@ pub struct Shared {
     /// True for the telephony of [`survivability`], whose state and commands are private to this node.
     is_local: bool,
     /// Set in the other one, before any address is bound.
-    survivor: std::sync::OnceLock<Survivor>,
+    survivor: std::sync::OnceLock<Survivability>,
     /// The recordings of the cluster.
     pub catalog: Catalog,
     /// Set together with the call actors.
@@ -236,16 +236,16 @@ impl Shared {
     ///
     /// # Errors
     /// Why there is no place.
-    pub fn stranger_at(
+    pub fn admit_guest(
         &self,
         (source, is_there): (IpAddr, bool),
         address: IpAddr,
-    ) -> Result<Option<guests::Place>, guests::Refused> {
+    ) -> Result<Option<guests::GuestPermit>, guests::GuestRejection> {
         if self.trusts(source) {
             return Ok(None);
         }
         let now = std::time::Instant::now();
-        let place = self.strangers.enter((source, is_there), address, now);
+        let place = self.strangers.admit((source, is_there), address, now);
         place.map(Some)
     }
 
@@ -290,7 +290,7 @@ impl Telephony {
     ///
     /// # Errors
     /// [`StartError`].
-    pub async fn start(parts: Parts) -> Result<Self, StartError> {
+    pub async fn start(parts: TelephonyDeps) -> Result<Self, StartError> {
         let port_pairs = parts.media.ports.len() / 2;
         let pairs_max = parts.media.pairs_max;
         let (engine, media_events) = Engine::start(parts.media)?;
@@ -298,22 +298,22 @@ impl Telephony {
             Catalog::new(&parts.cluster, &parts.vault).with_archive(parts.archive.clone());
         let recordings = Recordings::new(Arc::clone(&parts.disk), parts.witness);
         let (conditions, wakes) = (&parts.conditions, &parts.wakes);
-        let recorder = writer::begin(
+        let recorder = writer::start(
             &engine,
             recordings.clone(),
             catalog.clone(),
             conditions,
             wakes.deletions(),
         )?;
-        replication::begin(
+        replication::start(
             catalog.clone(),
             recordings.clone(),
             parts.state.clone(),
             conditions,
-            wakes.copies(),
+            wakes.replicas(),
         );
         let (released, answers) = mpsc::channel(limits::RELEASES_WAITING_MAX);
-        let look_ups = LookUps::new(
+        let look_ups = Lookups::new(
             parts.cluster.clone(),
             parts.state.clone(),
             Arc::clone(&parts.vault),
@@ -334,37 +334,37 @@ impl Telephony {
                 catalog: catalog.clone(),
                 sounds: parts.sounds.clone(),
                 voices: parts.voices.clone(),
-                speech: Speech::load(),
+                speech: SystemPrompts::load(),
                 engine: engine.clone(),
                 recorder: recorder.clone(),
                 recordings: recordings.clone(),
                 limiter: CallLimiter::new(strowger_actors::limits::CALLS_MAX),
-                arriving: Arrivals::default(),
-                registering: Arrivals::default(),
+                arriving: ArrivalLimiter::default(),
+                registering: ArrivalLimiter::default(),
                 verifier: Verifier::new(),
-                logins: failed_logins::Logins::default(),
-                suspects: bans::Suspects::default(),
-                unanswered: ignored_challenge::Unanswered::default(),
-                unknown: unknown_extension::Unknown::default(),
-                strangers: guests::Guests::new(port_pairs, pairs_max),
-                proving: return_routability::Proving::default(),
-                unacknowledged: missing_ack::Unacknowledged::default(),
-                routes: route_check::Routes::default(),
+                logins: failed_logins::SipLoginThrottle::default(),
+                suspects: bans::BanTracker::default(),
+                unanswered: ignored_challenge::IgnoredChallenges::default(),
+                unknown: unknown_extension::UnknownExtensions::default(),
+                strangers: guests::GuestLimits::new(port_pairs, pairs_max),
+                proving: return_routability::RoutabilityKey::default(),
+                unacknowledged: missing_ack::MissingAckMonitor::default(),
+                routes: route_check::RouteMonitor::default(),
                 refusals: rejections::Rejections::default(),
-                lost_callers: unknown_did::LostCallers::default(),
-                no_account: unknown_source::NoAccount::default(),
-                phones_gone: mass_expiry::PhonesGone::default(),
-                pushed_out: displaced::PushedOut::default(),
-                extensions: extension_limits::Extensions::new(port_pairs.min(pairs_max)),
-                directories: Directories::default(),
+                lost_callers: unknown_did::UnknownDids::default(),
+                no_account: unknown_source::UnknownSources::default(),
+                phones_gone: mass_expiry::MassExpiryMonitor::default(),
+                pushed_out: displaced::DisplacedRegistrations::default(),
+                extensions: extension_limits::ExtensionLimits::new(port_pairs.min(pairs_max)),
+                directories: DirectoryCache::default(),
                 names: Arc::clone(&names),
                 look_ups: look_ups.clone(),
                 streams: streams::Streams::default(),
                 ports: parts.ports,
                 shown: parts.shown.clone(),
                 legs: LegTable::default(),
-                silent: rtp_timeout::Silent::default(),
-                quality: quality::Quality::default(),
+                silent: rtp_timeout::RtpTimeouts::default(),
+                quality: quality::AudioQualityTracker::default(),
                 reports,
                 released: released.clone(),
                 told: parking_lot::Mutex::default(),
@@ -392,10 +392,17 @@ impl Telephony {
         let local = build(log.state.clone(), log.clone(), true);
         let endpoint = Endpoint::start(parts.sip, Arc::new(SipHandler::new(Arc::clone(&shared))));
         start_calls(&local, endpoint.clone(), log.wakes.clone()).await?;
-        let _ = shared.survivor.set(Survivor::start(&shared, local, log));
+        let _ = shared
+            .survivor
+            .set(Survivability::start(&shared, local, log));
         start_calls(&shared, endpoint, parts.wakes.clone()).await?;
-        playback::pump(Arc::clone(&shared), media_events);
-        strowger_supervisor::spawn_consumer("leg-release", &shared, answers, orphaned_legs::report);
+        playback::forward_media_events(Arc::clone(&shared), media_events);
+        strowger_supervisor::spawn_consumer(
+            "leg-release",
+            &shared,
+            answers,
+            orphaned_legs::report_ended,
+        );
         membership::start(&shared, wakes, parts.witness);
         tasks::start(&shared, wakes, parts.name_servers);
         Ok(Self { shared })
@@ -407,11 +414,11 @@ impl Telephony {
     }
 
     /// True if every service address that the state gives this node is bound.
-    pub fn serves(&self) -> bool {
+    pub fn is_serving(&self) -> bool {
         let Some(endpoint) = self.shared.endpoint() else {
             return false;
         };
-        let bound = endpoint.bound();
+        let bound = endpoint.bound_addresses();
         let state = self.shared.state.read();
         state
             .addresses
@@ -421,8 +428,8 @@ impl Telephony {
     }
 
     /// Takes in a message from another node. False when it is not a telephony message.
-    pub fn take_in(&self, body: &[u8]) -> bool {
-        peer_relay::take_in(&self.shared, body) || actors::receive(&self.shared, body)
+    pub fn handle_peer_message(&self, body: &[u8]) -> bool {
+        peer_relay::handle_peer_message(&self.shared, body) || actors::receive(&self.shared, body)
     }
 
     /// Closes every socket.
@@ -432,13 +439,13 @@ impl Telephony {
             .store(true, std::sync::atomic::Ordering::SeqCst);
         let mut vacated = Vec::new();
         if let Some(endpoint) = self.shared.endpoint() {
-            for address in endpoint.bound() {
+            for address in endpoint.bound_addresses() {
                 vacated.extend(endpoint.unbind(address).await);
             }
             endpoint.shutdown().await;
         }
         self.shared.engine.stop();
-        self.shared.interfaces.lower_all().await;
+        self.shared.interfaces.remove_all().await;
         // Phones that connect again at once are not refused until the addresses are off the interfaces.
         drop(vacated);
         failover::reset_filter::remove(&self.shared).await;
@@ -472,7 +479,7 @@ async fn start_calls(
     let host = actors::start(shared, &wakes, call_registry.clone()).await;
     let _ = shared.actors.set(host.map_err(Box::new)?);
     let _ = shared.call_registry.set(call_registry);
-    shared.spawn("stored-calls", legs::pass_on_stored);
+    shared.spawn("stored-calls", legs::redeliver_stored);
     strowger_supervisor::spawn(
         &shared.task_name("call-wakeups"),
         &dispatcher,

@@ -14,24 +14,24 @@ use std::time::{Duration, Instant};
 use strowger_core::call::FlowRef;
 use strowger_core::ids::{Extension, TenantId};
 use strowger_core::limits;
-use strowger_core::pbx::registration::{Binding, ContactWish, Register};
-use strowger_core::state::command::{Command, Refusal, Reply};
-use strowger_core::state::{Of, State};
+use strowger_core::pbx::registration::{Binding, ContactRequest, Register};
+use strowger_core::state::command::{Command, Rejection, Reply};
+use strowger_core::state::{State, TenantKey};
 use strowger_core::time::TimeMs;
 use strowger_sip::endpoint::{IncomingRequest, retry_after};
 use strowger_sip::message::{HeaderName, Request, Response, Uri};
 use strowger_sip::registrar::{
-    ContactBinding, ExpiryBounds, Registration, checks_connection, listens_at, parse_path,
-    parse_register, with_bindings, with_flow_timer,
+    ContactBinding, ExpiryBounds, RegisterRequest, listen_address, parse_path, parse_register,
+    supports_keepalive, with_bindings, with_flow_timer,
 };
 use strowger_sip::transport::{Flow, Protocol};
 
 use super::{Shared, legs};
 use crate::limits::{PHONE_EXPIRES_S, TCP_EXPIRES_S};
 use crate::network::transports::transport_of;
-use crate::registrar::displaced::Registrant;
-use crate::security::auth::{self, LoggedIn};
-use crate::security::extension_limits::Begins;
+use crate::registrar::displaced::RegisterSender;
+use crate::security::auth::{self, AuthenticatedSender};
+use crate::security::extension_limits::RateLimitedRequest;
 use crate::security::known_peers;
 use crate::signalling::admission;
 use crate::survivability::REGISTRATION_S;
@@ -67,7 +67,7 @@ const BRIEF_REGISTRATIONS: usize = 1_000;
 
 /// True for TCP and TLS. Over UDP there is no connection, and browsers look after theirs.
 fn has_own_connection(protocol: Protocol) -> bool {
-    protocol.is_reliable() && !protocol.is_of_browsers()
+    protocol.is_reliable() && !protocol.is_websocket()
 }
 
 /// The lifetimes for a phone that registers over this transport, while so many extensions are registered.
@@ -92,7 +92,7 @@ fn bounds(is_of_phone: bool, protocol: Protocol, registered: usize) -> ExpiryBou
 /// Serves one REGISTER. One that has no password yet gets no task of its own. Its challenge is kept all the same: some
 /// senders give up if a repetition is answered with another one.
 pub fn serve(shared: Arc<Shared>, incoming: IncomingRequest) {
-    if auth::has_answer(incoming.request()) {
+    if auth::has_credentials(incoming.request()) {
         tokio::spawn(async move {
             let response = match log_in(&shared, &incoming) {
                 Ok((tenant, sender)) => register(&shared, &incoming, tenant, sender).await,
@@ -107,16 +107,25 @@ pub fn serve(shared: Arc<Shared>, incoming: IncomingRequest) {
 
 /// The private state that takes registrations without quorum: many phones dial only while registered.
 fn in_outage(shared: &Shared) -> Option<&Arc<Shared>> {
-    shared.survivor().filter(|survivor| survivor.is_outage())?;
-    shared.local()
+    shared
+        .survivability()
+        .filter(|survivor| survivor.is_outage())?;
+    shared.local_instance()
 }
 
 /// Checks that the sender has a password of the extension in To. The error is the response to send.
-fn log_in(shared: &Shared, incoming: &IncomingRequest) -> Result<(TenantId, LoggedIn), Response> {
+fn log_in(
+    shared: &Shared,
+    incoming: &IncomingRequest,
+) -> Result<(TenantId, AuthenticatedSender), Response> {
     let request = incoming.request();
     let is_served = shared.cluster.lease_valid() || in_outage(shared).is_some();
-    if !is_served || shared.registering.is_full(admission::claim_of(request)) {
-        return Err(busy(incoming));
+    if !is_served
+        || shared
+            .registering
+            .is_full(admission::admission_priority(request))
+    {
+        return Err(busy_response(incoming));
     }
     let Some((tenant, site)) = auth::tenant_of(shared, request) else {
         return Err(incoming.response(404));
@@ -129,12 +138,12 @@ fn log_in(shared: &Shared, incoming: &IncomingRequest) -> Result<(TenantId, Logg
     let answers = request.headers.get(&HeaderName::Authorization).is_some();
     let (phones, from) = (&shared.unanswered, incoming.flow().remote.ip());
     if answers {
-        phones.answered(from, extension.as_str());
+        phones.on_answered(from, extension.as_str());
     }
     // An extension that does not exist is challenged as well: guessing numbers reveals nothing.
-    let sender = auth::log_in(shared, &site, Some(&extension), incoming);
+    let sender = auth::authenticate(shared, &site, Some(&extension), incoming);
     if sender.is_err() && !answers && site.extensions.contains_key(&extension) {
-        phones.asked(from, extension.as_str(), Instant::now());
+        phones.on_challenged(from, extension.as_str(), Instant::now());
     }
     Ok((tenant, sender?))
 }
@@ -143,19 +152,19 @@ async fn register(
     shared: &Arc<Shared>,
     incoming: &IncomingRequest,
     tenant: TenantId,
-    sender: LoggedIn,
+    sender: AuthenticatedSender,
 ) -> Response {
     let (request, flow, extension) = (incoming.request(), incoming.flow(), sender.extension);
     let (own, source) = ((tenant.clone(), extension.clone()), flow.remote.ip());
     let may_begin = || {
-        let (begins, now) = (Begins::Registration, Instant::now());
+        let (begins, now) = (RateLimitedRequest::Registration, Instant::now());
         let (extensions, call_id) = (&shared.extensions, request.headers.call_id());
         let is_refresh = is_registered(&shared.state.read(), &own, (source, call_id));
-        (is_refresh && extensions.may_refresh(&own, call_id, now))
-            || extensions.may_begin(begins, &own, source, now)
+        (is_refresh && extensions.admit_refresh(&own, call_id, now))
+            || extensions.admit_request(begins, &own, source, now)
     };
     if !shared.trusts(source) && !may_begin() {
-        return busy(incoming);
+        return busy_response(incoming);
     }
     let registered = shared.state.read().registrations.len();
     let mut bounds = bounds(sender.is_of_phone, flow.protocol, registered);
@@ -165,14 +174,14 @@ async fn register(
     }
     let wanted = match parse_register(request, bounds) {
         Ok(wanted) => wanted,
-        Err(why) => return why.complete(incoming.response(why.status())),
+        Err(why) => return why.add_headers(incoming.response(why.status())),
     };
     let path = match parse_path(request) {
         Ok(path) => path,
-        Err(why) => return why.complete(incoming.response(why.status())),
+        Err(why) => return why.add_headers(incoming.response(why.status())),
     };
     let checks_connection =
-        has_own_connection(flow.protocol) && checks_connection(request, &wanted);
+        has_own_connection(flow.protocol) && supports_keepalive(request, &wanted);
     let server = server_named(&shared.state.read(), &request.uri.host);
     let token = sender
         .token
@@ -186,9 +195,9 @@ async fn register(
         wish
     };
     let (contacts, remove_all) = match wanted {
-        Registration::Query => (Vec::new(), false),
-        Registration::RemoveAll => (Vec::new(), true),
-        Registration::Update(contacts) => (contacts.into_iter().map(wish).collect(), false),
+        RegisterRequest::Query => (Vec::new(), false),
+        RegisterRequest::RemoveAll => (Vec::new(), true),
+        RegisterRequest::Update(contacts) => (contacts.into_iter().map(wish).collect(), false),
     };
     let command = Command::Register(Register {
         tenant,
@@ -199,26 +208,26 @@ async fn register(
         contacts,
         remove_all,
     });
-    let claim = admission::claim_of(request);
-    let Some(arrival) = shared.registering.enter(claim, Instant::now()) else {
-        return busy(incoming);
+    let claim = admission::admission_priority(request);
+    let Some(arrival) = shared.registering.try_acquire(claim, Instant::now()) else {
+        return busy_response(incoming);
     };
-    let before = displaced::phones_of(&store.state.read(), &own);
+    let before = displaced::extension_bindings(&store.state.read(), &own);
     let reply = store.commands.propose(&command, DEADLINE).await;
     arrival.committed(Instant::now());
     match reply {
         Ok(Reply::Registered { now, bindings }) => {
             // The phone counts as known from its next message on; the rows say so a little later.
             let call_id = request.headers.call_id();
-            let by = Registrant {
+            let by = RegisterSender {
                 host: source,
                 call_id,
             };
-            displaced::look(shared, &own, (&before, &bindings), by, now);
+            displaced::detect_displacement(shared, &own, (&before, &bindings), by, now);
             let own = bindings.iter().filter(|binding| binding.call_id == call_id);
             let left = own.map(|binding| binding.expires_at.since(now)).max();
             if let Some((left, endpoint)) = left.zip(shared.endpoint()) {
-                endpoint.keep(&flow, known_peers::kept_for(left));
+                endpoint.retain_flow(&flow, known_peers::flow_ttl(left));
             }
             let bindings: Vec<_> = bindings
                 .iter()
@@ -234,14 +243,14 @@ async fn register(
             }
             response
         }
-        Ok(Reply::Refused(Refusal::OutOfOrder)) => incoming.response(500),
-        Ok(Reply::Refused(Refusal::TooManyContacts | Refusal::Unauthorized)) => {
+        Ok(Reply::Refused(Rejection::OutOfOrder)) => incoming.response(500),
+        Ok(Reply::Refused(Rejection::TooManyContacts | Rejection::Unauthorized)) => {
             incoming.response(403)
         }
-        Ok(Reply::Refused(Refusal::Conflict(_))) => auth::in_clear(incoming),
+        Ok(Reply::Refused(Rejection::Conflict(_))) => auth::tls_required_response(incoming),
         Ok(Reply::Refused(_)) => incoming.response(404),
         Ok(_) => incoming.response(500),
-        Err(_) => busy(incoming),
+        Err(_) => busy_response(incoming),
     }
 }
 
@@ -249,7 +258,7 @@ async fn register(
 /// 3261 §10.2.4), and nobody else is told it.
 fn is_registered(
     state: &State,
-    extension: &Of<Extension>,
+    extension: &TenantKey<Extension>,
     (source, call_id): (IpAddr, &str),
 ) -> bool {
     let row = state.registrations.get(extension);
@@ -257,18 +266,18 @@ fn is_registered(
     phones.any(|phone| phone.call_id == call_id && phone.flow.remote.ip() == source)
 }
 
-pub(super) fn busy(incoming: &IncomingRequest) -> Response {
+pub(super) fn busy_response(incoming: &IncomingRequest) -> Response {
     let busy = incoming.response(503);
-    busy.with(HeaderName::RetryAfter, retry_after())
+    busy.with_header(HeaderName::RetryAfter, retry_after())
 }
 
-fn wish(contact: ContactBinding, request: &Request, flow: &Flow) -> ContactWish {
+fn wish(contact: ContactBinding, request: &Request, flow: &Flow) -> ContactRequest {
     let is_datagram = flow.protocol == Protocol::Udp;
-    let listens_at = is_datagram.then(|| listens_at(request, flow.remote, &contact.uri));
+    let listens_at = is_datagram.then(|| listen_address(request, flow.remote, &contact.uri));
     let instance = contact
         .instance
         .map(|name| (name, contact.reg_id.unwrap_or(0)));
-    ContactWish {
+    ContactRequest {
         contact: contact.uri.to_string(),
         expires_s: contact.expires_s,
         q: contact.q,

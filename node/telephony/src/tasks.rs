@@ -58,9 +58,9 @@ pub(crate) fn start(shared: &Arc<Shared>, wakes: &WakeHub, name_servers: Vec<Soc
     shared.spawn("host-status", host_status::run);
     shared.spawn("rtp-timeout", rtp_timeout::run);
     shared.spawn("caller-probes", legs::watch_callers);
-    shared.spawn("dialog-rerouting", legs::watch_detours);
-    shared.spawn("failover-preparation", legs::foresee);
-    shared.spawn("srtp-keys", legs::watch_keys);
+    shared.spawn("dialog-rerouting", legs::watch_relayed_legs);
+    shared.spawn("failover-preparation", legs::run_prewarm);
+    shared.spawn("srtp-keys", legs::watch_decrypt_failures);
     shared.spawn("media-load", overload::run);
     shared.spawn("call-quality", quality::run);
     shared.spawn("address-probes", address_probes::run);
@@ -68,7 +68,7 @@ pub(crate) fn start(shared: &Arc<Shared>, wakes: &WakeHub, name_servers: Vec<Soc
     shared.spawn("one-way-audio", no_audio_alarm::run);
     shared.spawn("call-rejections", rejections::run);
     shared.spawn("known-peers", known_peers::run);
-    shared.spawn("failed-logins", failed_logins::report);
-    shared.spawn("address-retry", addresses::reconsider);
-    shared.spawn("address-conflicts", addresses::judge);
+    shared.spawn("failed-logins", failed_logins::run_reporter);
+    shared.spawn("address-retry", addresses::recheck_barred);
+    shared.spawn("address-conflicts", addresses::watch_conflicts);
 }

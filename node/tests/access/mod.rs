@@ -9,7 +9,7 @@ use strowger_api::ops::{Grant, Operation};
 use strowger_core::call::{Caller, Cause, Codec, LegRole};
 use strowger_core::ids::{CallId, LegId, NodeId, QueueName};
 use strowger_core::security::access::{Author, Role};
-use strowger_core::state::command::{CallArrived, Command, Given, Observation, Reply};
+use strowger_core::state::command::{AuthoredCommand, CallArrived, Command, Observation, Reply};
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::security::permissions::{self, Permissions};
 use strowger_telephony::signalling::auto_answer;
@@ -88,7 +88,7 @@ impl Bench {
             address,
             node: NodeId(1),
             epoch,
-            from: Caller::at_extension("1003".into()),
+            from: Caller::from_extension("1003".into()),
             to: number.to_owned(),
             sip_call_id: "x".to_owned(),
             remote: None,
@@ -594,7 +594,7 @@ async fn a_token_and_its_stream_end_in_time() {
         spec,
         lasts_ms: Some(700),
     };
-    let given = Command::Given(Given {
+    let given = Command::Given(AuthoredCommand {
         author: Author::Admin { renewals: 0 },
         what: String::new(),
         on: String::new(),

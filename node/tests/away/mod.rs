@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use strowger_core::call::{FlowRef, LegRole, Transport};
 use strowger_core::ids::NodeId;
-use strowger_core::pbx::registration::{ContactWish, Register};
+use strowger_core::pbx::registration::{ContactRequest, Register};
 use strowger_core::state::command::{Command, Reply};
 use strowger_telephony::registrar::bindings;
 
@@ -18,10 +18,10 @@ const MAILBOX: &str = "[[extension]]\nrange = \"1050\"\n[[mailbox]]\nextension =
 impl Bench {
     /// A phone registers over TLS.
     async fn registers(&self, extension: &str) {
-        let contact = ContactWish {
+        let contact = ContactRequest {
             contact: format!("sip:{extension}@192.168.1.7:5061"),
             expires_s: 30,
-            ..ContactWish::default()
+            ..ContactRequest::default()
         };
         let register = Command::Register(Register {
             tenant: "demo".into(),
@@ -74,7 +74,7 @@ async fn caller_waits_for_a_lost_phone_that_has_no_mailbox() {
         let call = bench.call_to(extension).await;
         let leg = bench.leg(call, |role| matches!(role, LegRole::Extension(_)));
         let state = bench.context.state.read();
-        let found = bindings::is_awaited(&state, &state.calls[&call], leg);
+        let found = bindings::awaits_reconnect(&state, &state.calls[&call], leg);
         assert_eq!(found, is_awaited, "{extension}");
     }
     bench.context.stop.cancel();

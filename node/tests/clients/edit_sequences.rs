@@ -5,14 +5,16 @@ use std::sync::Arc;
 use serde_json::json;
 use strowger_core::call::LegRole;
 use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 use strowger_core::security::access::{Author, Role, TokenSpec};
 use strowger_core::site::{MailboxOwner, Site};
-use strowger_core::state::command::{Action, Command, Given, Observation, Reply, SiteApply};
+use strowger_core::state::command::{
+    Action, AuthoredCommand, Command, Observation, Reply, SiteApply,
+};
 use strowger_kit::world::{World, tenant};
 use strowger_site::edit::policy::Editor;
 use strowger_site::edit::{Draft, Files, Values};
-use strowger_site::import::Imported;
+use strowger_site::import::ImportedExtensions;
 use strowger_tests::dice::Dice;
 
 const SITE: &str = r#"[cluster]
@@ -97,7 +99,13 @@ struct Run {
 }
 
 fn read(text: &str) -> Option<(Arc<Site>, String)> {
-    let read = strowger_site::read_with("site.toml", text, &Files::new(), &Imported::new()).ok()?;
+    let read = strowger_site::read_with_imports(
+        "site.toml",
+        text,
+        &Files::new(),
+        &ImportedExtensions::new(),
+    )
+    .ok()?;
     Some((Arc::new(read.site), read.text))
 }
 
@@ -157,9 +165,9 @@ impl Run {
                 when: ForwardWhen::Always,
                 to: words.get(2).map(ToString::to_string),
             };
-            let wish = ForwardWish {
+            let wish = ForwardRequest {
                 changes: vec![change],
-                ..ForwardWish::default()
+                ..ForwardRequest::default()
             };
             return (self.world.act(Action::Forward {
                 extension: words[1].into(),
@@ -170,7 +178,7 @@ impl Run {
         let editor = Editor {
             queues: self.is_scoped().then(|| ["main".into()].into()),
             client: self.scope.client.clone(),
-            ..self.world.state(Editor::in_state)
+            ..self.world.state(Editor::from_state)
         };
         let open =
             |(site, text): &(Arc<Site>, String)| Draft::new(Arc::clone(site), text).expect("TOML");
@@ -211,7 +219,7 @@ impl Run {
             Some(version) => Command::SiteRollback { site, version },
             None => Command::SiteApply(site),
         });
-        let given = Given {
+        let given = AuthoredCommand {
             author: self.author,
             what: "site set".to_owned(),
             on: String::new(),
@@ -263,7 +271,7 @@ impl Run {
         if (has_agent_at("1011") || is_queues)
             && self
                 .world
-                .state(|state| state.message_counts(&mailbox).new > 0)
+                .state(|state| state.voicemail_counts(&mailbox).new > 0)
         {
             Some("private voicemail")
         } else if self.is_scoped()

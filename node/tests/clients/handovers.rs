@@ -264,11 +264,11 @@ async fn a_reused_agent_id_has_no_history_until_a_rollback() {
     for token in [&centre.invite(&acme).await, &acme, &successor] {
         centre.assert_blank(token).await;
     }
-    assert!(centre.bench.context.bearer(&original).is_none());
+    assert!(centre.bench.context.authenticate(&original).is_none());
     centre
         .post("/v1/site/rollback", json!({"version": 1}))
         .await;
-    assert!(centre.bench.context.bearer(&successor).is_none());
+    assert!(centre.bench.context.authenticate(&successor).is_none());
     centre
         .assert_history(&original, &["/v1/desk/history"])
         .await;
@@ -452,7 +452,7 @@ async fn disabling_a_user_closes_its_stream_and_refuses_logins() {
     );
     centre.post("/v1/users/gil/enable", json!({})).await;
     centre.post("/v1/login", login).await;
-    assert!(centre.bench.context.bearer(&session).is_none());
+    assert!(centre.bench.context.authenticate(&session).is_none());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -467,7 +467,7 @@ async fn a_rollback_neither_undoes_a_sip_password_reset_nor_passes_a_password_on
     assert_eq!(text_at(&change, "/generated/0/extension"), "1004");
     let (context, tenant, extension) = (&centre.bench.context, "demo".into(), "1001".into());
     let rows = context.cluster.rows();
-    let wanted = Credentials::of("1001", "demo.invalid", text_at(&reset, "/password"));
+    let wanted = Credentials::from_password("1001", "demo.invalid", text_at(&reset, "/password"));
     assert!(
         context
             .vault

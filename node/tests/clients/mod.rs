@@ -7,8 +7,8 @@ mod handovers;
 use serde_json::{Value, json};
 use strowger_core::ids::{CallId, ClientName};
 use strowger_core::ivr::speech::Language;
-use strowger_reporting::statements::{self, Reader};
-use strowger_service::clients::billing::Month;
+use strowger_reporting::statements::{self, StatementAudience};
+use strowger_service::clients::billing::BillingMonth;
 
 use super::{Bench, SITE, bench, text_at, upload};
 
@@ -110,16 +110,16 @@ impl Bench {
 
         let month = {
             let state = self.context.state.read();
-            Month::at(&state, &ClientName::from("acme"), state.meta.now)
+            BillingMonth::containing(&state, &ClientName::from("acme"), state.meta.now)
         };
         let month = month.expect("there is a site");
         let sent = async || {
-            let sending = statements::keep(&self.context, month.clone()).await;
-            let reader = Reader {
+            let sending = statements::finalise(&self.context, month.clone()).await;
+            let reader = StatementAudience {
                 language: Language::En,
                 sees_costs: false,
             };
-            sending.expect("kept").shown(reader)
+            sending.expect("kept").view(reader)
         };
         let first = sent().await;
         self.caller_leaves(live).await;

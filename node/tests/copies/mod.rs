@@ -76,7 +76,7 @@ impl Bench {
     /// Has the table copied that is due `days` from now. Returns how it stands then.
     async fn copied(&self, days: u64, told: &mut BTreeSet<CopyName>) -> Value {
         let now = self.context.state.read().meta.now.plus(days * DAY_MS);
-        sync::turn(&self.context, now, told).await;
+        sync::run_once(&self.context, now, told).await;
         let copies = self.get("/v1/copies").await;
         copies.get(0).cloned().expect("the site has one")
     }

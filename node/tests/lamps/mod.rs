@@ -18,8 +18,8 @@ use strowger_sip::message::{
 };
 use strowger_sip::phone::{Phone, PhoneConfig};
 use strowger_sip::transport::Protocol;
-use strowger_speech::sounds::Sounds;
-use strowger_telephony::{Parts, SipPorts, Telephony};
+use strowger_speech::sounds::AudioCache;
+use strowger_telephony::{SipPorts, Telephony, TelephonyDeps};
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -55,7 +55,7 @@ async fn exchange() -> Exchange {
 /// Starts telephony, and waits until it serves.
 async fn telephony(bench: &Bench, port: u16) -> Telephony {
     let context = &bench.context;
-    let telephony = Telephony::start(Parts {
+    let telephony = Telephony::start(TelephonyDeps {
         node: NodeId(1),
         address: Ipv4Addr::LOCALHOST.into(),
         cluster: context.cluster.clone(),
@@ -63,8 +63,8 @@ async fn telephony(bench: &Bench, port: u16) -> Telephony {
         wakes: bench.wakes.clone(),
         conditions: context.conditions.clone(),
         vault: Arc::clone(&context.vault),
-        sounds: Arc::new(Sounds::new(Arc::clone(&context.blobs) as _)),
-        voices: context.gauges.voices(),
+        sounds: Arc::new(AudioCache::new(Arc::clone(&context.blobs) as _)),
+        voices: context.gauges.tts(),
         sip: EndpointConfig::new(context.vault.sip_key()),
         media: EngineConfig {
             ports: 31_000..=31_099,
@@ -84,7 +84,7 @@ async fn telephony(bench: &Bench, port: u16) -> Telephony {
     });
     let telephony = telephony.await.expect("it starts");
     let serves = async {
-        while !telephony.serves() {
+        while !telephony.is_serving() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
@@ -202,7 +202,7 @@ impl Lamp {
                     Message::Request(report) => self.reports.push_back(report),
                 }
             };
-            if !self.account.answer(&mut request, &response) {
+            if !self.account.answer_challenge(&mut request, &response) {
                 if response.is_success() {
                     self.last = Some((request, response.clone()));
                 }

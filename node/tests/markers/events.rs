@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use strowger_core::operations::event::EventRow;
 use strowger_core::operations::event_types::{EVENT_TYPES, fields};
 use strowger_core::time::TimeMs;
-use strowger_service::security::access_scope::Watch;
+use strowger_service::security::access_scope::EventScopeFilter;
 
 use super::fixture::Fixture;
 use super::{SUBJECT, THIRD_PARTY};
@@ -50,9 +50,9 @@ pub(super) async fn assert_catalogue_is_scoped(fixture: &Fixture) {
             json!({"role": role, "client": "acme", "agent": (role == "agent").then_some(&agent)});
         let bearer = bench
             .context
-            .bearer(&bench.token(access).await)
+            .authenticate(&bench.token(access).await)
             .expect("a valid token");
-        let mut watch = Watch::new(bearer.scope, bearer.name.clone(), false);
+        let mut watch = EventScopeFilter::new(bearer.scope, bearer.name.clone(), false);
         let state = bench.context.state.read();
         for (kind, _, list) in EVENT_TYPES {
             for entity in foreign.values() {

@@ -92,7 +92,7 @@ fn is_ageing(planted: &Snapshot, row: &RawRow<'_>) -> bool {
         Table::Task => row.text().contains("-dropped-x"),
         Table::History => planted
             .rows(Table::HistoryByAge)
-            .any(|index| keys::aged(index.key).is_some_and(|aged| aged.2 == row.key)),
+            .any(|index| keys::parse_by_age(index.key).is_some_and(|aged| aged.2 == row.key)),
         // Voicemail audio has the mailbox's period.
         Table::Recording => RECORDING
             .decode(row.key, row.value)

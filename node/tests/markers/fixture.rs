@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use strowger_core::call::{Caller, Cause, LegRole};
 use strowger_core::ids::CallId;
 use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::state::command::{Observation, Reply};
 use strowger_kit::world::{answered, ended};
-use strowger_service::clients::billing::Month;
+use strowger_service::clients::billing::BillingMonth;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -185,8 +185,9 @@ impl Fixture {
             "STATEMENT" => {
                 let now = bench.context.now();
                 let month =
-                    Month::at(&bench.context.state.read(), &target.into(), now).expect("a client");
-                strowger_reporting::statements::keep(&bench.context, month)
+                    BillingMonth::containing(&bench.context.state.read(), &target.into(), now)
+                        .expect("a client");
+                strowger_reporting::statements::finalise(&bench.context, month)
                     .await
                     .expect("stored");
             }
@@ -198,7 +199,7 @@ impl Fixture {
             }
             "CALL" | "DIAL" => {
                 let from = match verb {
-                    "DIAL" => Caller::at_extension(body.into()),
+                    "DIAL" => Caller::from_extension(body.into()),
                     _ => Caller {
                         display: body.to_owned(),
                         ..strowger_kit::world::caller(&own.get("number"))
@@ -270,7 +271,7 @@ impl Fixture {
                     ("HANGUP", _) => Some(ended(leg, Cause::NORMAL)),
                     ("DTMF", _) => Some(Observation::KeyPressed {
                         leg,
-                        key: Key::parse(digit.parse().ok()?)?,
+                        key: DtmfDigit::parse(digit.parse().ok()?)?,
                     }),
                     _ if party.role != LegRole::Caller => Some(Observation::Introduced { leg }),
                     (_, Some((prompt, _))) => Some(Observation::MenuAnswered {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strowger_core::crm::{self, personal_data::Traces};
+use strowger_core::crm::{self, personal_data::SubjectScanner};
 use strowger_core::ids::NodeId;
 use strowger_core::limits::EVENTS_PRUNE_EVERY_MS;
 use strowger_core::ports::{RowsRead, Table};
@@ -29,12 +29,12 @@ async fn every_table_holds_what_it_declares() {
     let failed_over = planted.after([(context.now().0, down)]);
     let swept = planted.after([(context.now().0 + EVENTS_PRUNE_EVERY_MS, Command::Tick)]);
     start_erasure(&fixture).await;
-    let subject = crm::Person {
+    let subject = crm::DataSubject {
         customer: Some(fixture.variables[0].get("customer").as_str().into()),
         ..Default::default()
     };
     let site = Arc::clone(&planted.site);
-    let traces = Traces::new(&site.tenant, &site, &subject);
+    let traces = SubjectScanner::new(&site.tenant, &site, &subject);
     let snapshots = [planted, failed_over, swept, fixture.snapshot()];
     let mut faults = Vec::new();
     for declared in tables::all() {

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use strowger_api::ops::{self, Access, Class};
 use strowger_core::ids::NodeId;
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::security::ban::{Offence, Suspect};
+use strowger_core::security::ban::{BanReason, Suspect};
 use strowger_core::state::command::{Command, Reply};
 use strowger_service::security::permissions::{self, Permissions};
 
@@ -121,7 +121,7 @@ async fn no_operation_reveals_what_is_masked() {
     let suspect = Suspect {
         source: [198, 51, 100, 8].into(),
         account: Some(SUBJECT.number.to_owned()),
-        why: Offence::Guesses,
+        why: BanReason::Guesses,
         count: 5,
     };
     let ban = Command::Suspects {
@@ -271,7 +271,7 @@ impl Principal {
         let bearer = fixture
             .bench
             .context
-            .bearer(&self.token)
+            .authenticate(&self.token)
             .expect("a valid token");
         template.operation.permits(bearer.role, &bearer.scope)
     }

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use strowger_core::number::E164;
-use strowger_core::ports::{Meta, Proposal, RequestId, Row, RowsRead, Table};
+use strowger_core::ports::{EntryMeta, Proposal, RequestId, Row, RowsRead, Table};
 use strowger_core::scan::scan_all;
 use strowger_core::site::Site;
 use strowger_core::state::command::Command;
@@ -86,7 +86,7 @@ impl Snapshot {
         for (at, command) in commands {
             let meta = {
                 let state = copy.state.read();
-                Meta {
+                EntryMeta {
                     index: state.meta.index + 1,
                     stamp_ms: state.meta.clock.stamp_of(TimeMs(at)),
                 }

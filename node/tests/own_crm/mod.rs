@@ -147,11 +147,11 @@ async fn a_card_is_fetched_and_calls_are_written_in_order() {
     let stored = bench.ask("GET", "/v1/customers/4711", None).await.0;
     assert_eq!(stored, 404, "a test stores nothing");
 
-    let asking = screen_pop::Cards {
+    let asking = screen_pop::ScreenPopLookup {
         node: NodeId(1),
         state: bench.context.state.clone(),
         commands: bench.context.commands.clone(),
-        look_ups: bench.context.gauges.look_ups().expect("it has them"),
+        look_ups: bench.context.gauges.lookups().expect("it has them"),
     };
     tokio::spawn(screen_pop::run(asking, bench.wakes.clone()));
     let mut calls = Vec::new();
@@ -169,7 +169,7 @@ async fn a_card_is_fetched_and_calls_are_written_in_order() {
     let mut writer = write_back::writers(&bench.context)
         .pop()
         .expect("one system");
-    let rest = writer.turn(late).await;
+    let rest = writer.run_once(late).await;
     assert_eq!(crm.calls(), calls[..1], "the second one has to wait");
     let alarm = || {
         let mut all = bench.context.conditions.list().into_iter();
@@ -184,7 +184,7 @@ async fn a_card_is_fetched_and_calls_are_written_in_order() {
     assert_eq!(waiting, calls[..]);
     *crm.status.lock().expect("nobody panicked") = 204;
     tokio::time::sleep(rest).await;
-    writer.turn(late).await;
+    writer.run_once(late).await;
     let [first, second] = [&calls[0], &calls[1]].map(String::as_str);
     assert_eq!(crm.calls(), [first, first, second]);
     assert_eq!(alarm(), None);
@@ -192,7 +192,7 @@ async fn a_card_is_fetched_and_calls_are_written_in_order() {
     let mut next = write_back::writers(&bench.context)
         .pop()
         .expect("one system");
-    next.turn(late).await;
+    next.run_once(late).await;
     assert_eq!(crm.calls().len(), 3);
     let got = crm.got.lock().expect("nobody panicked").pop();
     let (id, call) = got.expect("there are three");
@@ -239,7 +239,7 @@ async fn an_old_host_gets_calls_in_a_table_or_a_file() {
     let late = bench.context.state.read().meta.now.plus(LATE_MS);
     let mut writers = write_back::writers(&bench.context);
     for writer in &mut writers {
-        writer.turn(late).await;
+        writer.run_once(late).await;
     }
     let alarms = bench.context.conditions.list();
     let told = alarms.iter().find(|one| one.code == "SW0665");
@@ -250,7 +250,7 @@ async fn an_old_host_gets_calls_in_a_table_or_a_file() {
         "CREATE TABLE calls (id TEXT PRIMARY KEY, number TEXT)",
     );
     for mut writer in write_back::writers(&bench.context) {
-        writer.turn(late).await;
+        writer.run_once(late).await;
     }
     let row = format!("('{}', '+8613800138000')", calls[0]);
     assert_eq!(stored(folder.path()), row);
@@ -287,7 +287,7 @@ async fn unique_violation_is_a_dead_letter_but_a_repeat_is_not() {
     );
     let late = bench.context.now().plus(LATE_MS);
     let mut writer = write_back::writers(&bench.context).pop().expect("one CRM");
-    writer.turn(late).await;
+    writer.run_once(late).await;
     let listed = bench.get("/v1/dead-letters").await;
     assert_eq!(text_at(&listed, "/0/entity"), calls[2], "{listed}");
     assert_eq!(
@@ -308,7 +308,7 @@ async fn unique_violation_is_a_dead_letter_but_a_repeat_is_not() {
         (resend().await.1["count"].as_u64(), resend().await.0),
         (Some(1), 404)
     );
-    writer.turn(late).await;
+    writer.run_once(late).await;
     assert!(stored(folder.path()).contains(&calls[2]));
     assert!(!bench.get("/v1/alarms").await.to_string().contains("SW0666"));
     bench.context.stop.cancel();

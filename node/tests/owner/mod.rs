@@ -39,7 +39,7 @@ fn lines(kind: &Kind, table: &[Vec<&str>]) -> Vec<Value> {
     };
     let options = Options::default();
     let table = Table::open(&text.as_bytes().into(), &schema, &options).expect("a table");
-    let columns = crm::CustomerColumns::of_table(&table, &options.locale);
+    let columns = crm::CustomerColumns::from_table(&table, &options.locale);
     let rows = table.rows().map(|row| row.expect("readable"));
     rows.map(|row| match is_customer {
         true => json!(columns.line(&row).expect("a customer")),
@@ -68,7 +68,7 @@ async fn apply(bench: &Bench, count: usize) {
     let (status, _, text) = bench.ask("POST", "/v1/site", Some(&applied)).await;
     assert_eq!(status, 200, "{text}");
     for _ in 0..2 {
-        segmentation::turn(&bench.context).await;
+        segmentation::run_once(&bench.context).await;
     }
 }
 

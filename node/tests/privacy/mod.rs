@@ -107,7 +107,7 @@ pub(super) async fn call_to(bench: &Bench, number: &str) -> CallId {
 
 /// Extension 1060 may not call the customer.
 async fn refuse(bench: &Bench) {
-    let (from, to) = (Caller::at_extension("1060".into()), format!("9{NUMBER}"));
+    let (from, to) = (Caller::from_extension("1060".into()), format!("9{NUMBER}"));
     let reply = arrives(bench, from, &to).await;
     assert!(matches!(reply, Reply::CallRefused(_)), "{reply:?}");
 }
@@ -253,13 +253,13 @@ async fn phone_that_calls_the_last_caller_again_hides_the_number() {
     bench.observe(id, legs.map(answered).to_vec()).await;
     let mut row = bench.context.state.read().calls[&id].clone();
     bench.observe(id, legs.map(ended).to_vec()).await;
-    row.from = Caller::at_extension("1050".into());
+    row.from = Caller::from_extension("1050".into());
     let state = bench.context.state.read();
     let other = "+8613800138001";
     for (to, shown) in [(NUMBER, "****8000"), (other, other)] {
         row.to = to.to_owned();
-        let mask = Mask::of_phone(&state, &row, &LegRole::Caller);
-        assert_eq!(mask.text(to), shown);
+        let mask = Mask::for_phone(&state, &row, &LegRole::Caller);
+        assert_eq!(mask.redact_text(to), shown);
     }
     drop(state);
     bench.context.stop.cancel();

@@ -74,7 +74,7 @@ impl Bench {
         catalog.propose_keys([id].into()).await;
         let key = catalog.key(id).expect("it was committed");
         let recordings = Recordings::new(Arc::new(DiskWatch::new(self._folder.path())), false);
-        let sound = chunk::write(&key, id, 1, 0, &[chunk::SILENCE; 8_000]);
+        let sound = chunk::seal(&key, id, 1, 0, &[chunk::SILENCE; 8_000]);
         recordings.store().add(id, &sound).expect("a folder");
         let service = PeerService::new(
             &context.cluster,
@@ -142,7 +142,7 @@ async fn exported_files_play_as_long_as_they_say() {
     // Half a second follows after two and a half that are missing. In the files, two of these are silent.
     let catalog = Catalog::new(&bench.context.cluster, &bench.context.vault);
     let key = catalog.key(id).expect("it was committed");
-    let later = chunk::write(&key, id, 1, 24_000, &[chunk::SILENCE; 8_000]);
+    let later = chunk::seal(&key, id, 1, 24_000, &[chunk::SILENCE; 8_000]);
     let disk = Arc::new(DiskWatch::new(bench._folder.path()));
     let added = Recordings::new(disk, false).store().add(id, &later);
     added.expect("the disk takes it");
@@ -226,7 +226,7 @@ async fn sound_is_sealed_and_its_key_goes_with_the_row() {
     let context = &bench.context;
     let catalog = Catalog::new(&context.cluster, &context.vault);
     let disk = Arc::new(DiskWatch::new(bench._folder.path()));
-    let stored = Recordings::new(disk, false).store().passage(id, 0);
+    let stored = Recordings::new(disk, false).store().read_chunk(id, 0);
     let stored = stored.expect("it is on the disk");
     let silence = [chunk::SILENCE; 16];
     assert!(!stored.windows(16).any(|part| part == silence), "sealed");

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use strowger_core::conversation::{Content, ConversationChange, Inbound, Party, read};
+use strowger_core::conversation::{
+    ConversationChange, ConversationParty, InboundMessage, MessageContent, read,
+};
 use strowger_core::state::command::{Command, Reply};
 use strowger_gdpr::search;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -161,14 +163,14 @@ async fn export_and_removal_leave_out_other_peoples_mail() {
         .expect("a site");
     let mut ids = Vec::new();
     for sender in ["own", "family", "dealer"] {
-        let change = Box::new(ConversationChange::Receive(Inbound {
+        let change = Box::new(ConversationChange::Receive(InboundMessage {
             account: "connector:mail".into(),
-            from: Party {
+            from: ConversationParty {
                 address: format!("{sender}@a.example"),
-                ..Party::default()
+                ..ConversationParty::default()
             },
-            content: Content::text(format!("letter of {sender}").as_str()),
-            ..Inbound::default()
+            content: MessageContent::text(format!("letter of {sender}").as_str()),
+            ..InboundMessage::default()
         }));
         let command = Command::Conversation {
             tenant: tenant.clone(),
@@ -230,14 +232,14 @@ async fn unlinked_rows_of_a_customers_address_can_be_erased() {
         let (status, _, text) = bench.ask(method, path, Some(&body)).await;
         assert_eq!(status, 200, "{text}");
     }
-    let change = Box::new(ConversationChange::Receive(Inbound {
+    let change = Box::new(ConversationChange::Receive(InboundMessage {
         account: "connector:mail".into(),
-        from: Party {
+        from: ConversationParty {
             address: "family@a.example".to_owned(),
-            ..Party::default()
+            ..ConversationParty::default()
         },
-        content: Content::text("letter"),
-        ..Inbound::default()
+        content: MessageContent::text("letter"),
+        ..InboundMessage::default()
     }));
     let tenant = bench.context.tenant();
     crate::privacy::proposed(&bench, Command::Conversation { tenant, change }).await;

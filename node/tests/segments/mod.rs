@@ -36,8 +36,8 @@ impl Bench {
 
     async fn sorted(&self) -> Value {
         // One turn begins, and the next one goes through with it.
-        segmentation::turn(&self.context).await;
-        segmentation::turn(&self.context).await;
+        segmentation::run_once(&self.context).await;
+        segmentation::run_once(&self.context).await;
         self.get("/v1/segments").await
     }
 }

@@ -9,7 +9,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use serde_json::{Value, json};
 use sha2::Sha256;
 use strowger_core::ids::TenantId;
-use strowger_core::operations::progress::Duty;
+use strowger_core::operations::progress::ClusterJob;
 use strowger_notifications::webhooks;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -89,7 +89,7 @@ async fn until_noted(bench: &Bench, cursor: &str) {
         index.parse().expect("a number"),
         part.parse().expect("a number"),
     );
-    let key = (TenantId::from("demo"), Duty::Webhook("shop".into()));
+    let key = (TenantId::from("demo"), ClusterJob::Webhook("shop".into()));
     let mut applied = bench.context.cluster.applied();
     let noting = async {
         loop {

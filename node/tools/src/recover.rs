@@ -15,8 +15,8 @@ use strowger_core::state::engine::store::is_readable;
 use strowger_core::state::{ExchangeMachine, SharedState};
 use strowger_platform::bootstrap;
 use strowger_platform::config::NodeConfig;
-use strowger_platform::doctor::Idle;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::doctor::NoopWakeSink;
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 
 /// Prints the consequences of a recovery of the node of `file`; with `force`, carries it out.
@@ -24,28 +24,28 @@ use strowger_platform::ownership::Owner;
 /// # Errors
 /// [`code::RECOVER_UNFORCED`] without `force`; otherwise the reason why it is not possible.
 /// Nothing is changed then.
-pub fn run(file: &Path, force: bool) -> Result<(), Fault> {
+pub fn run(file: &Path, force: bool) -> Result<(), OperatorError> {
     let config = NodeConfig::load(file)?;
     bootstrap::load(&config)?;
     let failed = |error: &dyn std::fmt::Display| {
         let next = "run `strowger explain` with this code; `strowgerd doctor --data` checks the data directory";
-        let fault = Fault::of(code::DATA_FOLDER, error, next);
-        let fault = fault.of_node(&config.file, &config.data);
+        let fault = OperatorError::from_error(code::DATA_FOLDER, error, next);
+        let fault = fault.with_node_paths(&config.file, &config.data);
         fault.at(config.data.display().to_string())
     };
     let state = SharedState::default();
-    let mut machine = ExchangeMachine::new(state.clone(), Box::new(Idle));
-    let survey = offline::survey(&config.data, &mut machine, is_readable);
+    let mut machine = ExchangeMachine::new(state.clone(), Box::new(NoopWakeSink));
+    let survey = offline::inspect_store(&config.data, &mut machine, is_readable);
     let survey = survey.map_err(|error| failed(&error))?;
     if let Some(finding) = survey.findings.first().filter(|_| !survey.restored) {
         return Err(failed(&format!("{}: {}", finding.place, finding.what)));
     }
-    let recovery = offline::recovery(&config.data).map_err(|error| failed(&error))?;
+    let recovery = offline::preview_recovery(&config.data).map_err(|error| failed(&error))?;
     print!("{}", consequences(&recovery));
     if !force {
         let what = "nothing was changed";
         let next = "rerun with --force if the other nodes are permanently lost";
-        return Err(Fault::new(code::RECOVER_UNFORCED, what, next));
+        return Err(OperatorError::new(code::RECOVER_UNFORCED, what, next));
     }
     let lives: Vec<(NodeId, u64)> = {
         let state = state.read();
@@ -60,8 +60,8 @@ pub fn run(file: &Path, force: bool) -> Result<(), Fault> {
         down.collect()
     });
     let done = done.map_err(|error| failed(&error))?;
-    let owner = Owner::of_daemon(&config, None)?;
-    owner.map_or(Ok(()), |owner| owner.give(&config))?;
+    let owner = Owner::for_daemon(&config, None)?;
+    owner.map_or(Ok(()), |owner| owner.chown_files(&config))?;
     println!(
         "recovered node={} lost={} entry={}",
         done.node,

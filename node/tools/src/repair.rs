@@ -12,8 +12,8 @@ use strowger_core::state::command::Command;
 use strowger_core::state::engine::machine::encode_command;
 use strowger_core::state::{ExchangeMachine, SharedState};
 use strowger_platform::config::NodeConfig;
-use strowger_platform::doctor::Idle;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::doctor::NoopWakeSink;
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_platform::{bootstrap, runtime};
 
@@ -23,11 +23,11 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// A healthy daemon is running, no quorum has the data, or the transfer fails.
-pub fn run(file: &Path, settings: fn(&NodeConfig) -> ClusterConfig) -> Result<(), Fault> {
+pub fn run(file: &Path, settings: fn(&NodeConfig) -> ClusterConfig) -> Result<(), OperatorError> {
     let config = NodeConfig::load(file)?;
     bootstrap::load(&config)?;
     // Root's files, even those of an interrupted run, would keep the daemon from starting.
-    Owner::assume(&config.data)?;
+    Owner::switch_to_owner(&config.data)?;
     let node = NodeId(config.id);
     let next_line = Cell::new(Instant::now());
     let progress = |Progress {
@@ -52,12 +52,12 @@ pub fn run(file: &Path, settings: fn(&NodeConfig) -> ClusterConfig) -> Result<()
     eprintln!("repairing {node} from its peers");
     runtime::run(async {
         let done = repair.run(&settings(&config)).await.map_err(|error| {
-            Fault::of(
+            OperatorError::from_error(
                 code::DATA_FOLDER,
                 &error,
                 "run `strowger explain` with this code",
             )
-            .of_node(&config.file, &config.data)
+            .with_node_paths(&config.file, &config.data)
         })?;
         println!(
             "repaired node={} from={} entry={} rows={}",
@@ -73,9 +73,9 @@ pub fn run(file: &Path, settings: fn(&NodeConfig) -> ClusterConfig) -> Result<()
 /// Checks that the node can start on the copied rows, and that a majority vouches for them.
 fn check(rows: &dyn RowsRead, node: NodeId) -> Result<(), String> {
     let state = SharedState::default();
-    let mut machine = ExchangeMachine::new(state.clone(), Box::new(Idle));
+    let mut machine = ExchangeMachine::new(state.clone(), Box::new(NoopWakeSink));
     machine.restore(rows);
-    if let Some(level) = machine.beyond(&[]) {
+    if let Some(level) = machine.unsupported_level(&[]) {
         return Err(format!(
             "they are at feature level {level}, so upgrade this node first"
         ));
@@ -84,7 +84,7 @@ fn check(rows: &dyn RowsRead, node: NodeId) -> Result<(), String> {
     if state.compare.undecided {
         return Err("their states differ, and none has a majority (SW0406)".to_owned());
     }
-    if state.diverged(node).is_some() {
+    if state.diverged_at(node).is_some() {
         return Err(
             "below feature level 3, a diverged node must be removed and rejoined".to_owned(),
         );

@@ -38,7 +38,7 @@ impl Endpoint {
             .get(name)
             .ok_or("it is no longer configured")?;
         let authorities =
-            http_client::authorities(spec.authorities.as_deref().unwrap_or_default())?;
+            http_client::parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default())?;
         let destinations = if spec.inside {
             Destinations::Any
         } else {
@@ -89,7 +89,7 @@ impl Endpoint {
             .with_config()
             .limit(limits::RESPONSE_BYTES)
             .read_to_vec();
-        let body = body.map_err(|why| Failure::Rejected(http_client::words(&why)))?;
+        let body = body.map_err(|why| Failure::Rejected(http_client::describe_error(&why)))?;
         let json = http_client::parse_json(&body).unwrap_or_default();
         match (status, json["text"].as_str()) {
             (200, Some(text)) => Ok(without_annotations(text)),

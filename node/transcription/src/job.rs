@@ -9,7 +9,7 @@ use strowger_core::recording::RecordingRow;
 use strowger_core::site::Site;
 use strowger_core::transcript::text::{mask_digits, matching_rules};
 use strowger_core::transcript::{Speaker, TranscriptChange, Utterance};
-use strowger_media::{Clip, Passage};
+use strowger_media::{Clip, RecordingChunk};
 use strowger_recording::catalog::Catalog;
 use strowger_recording::layout::{Layout, RATE};
 use strowger_service::NodeContext;
@@ -35,8 +35,8 @@ pub async fn transcribe(
         .map_err(|why| Failure::Cluster(format!("cannot read the archive: {why}")))?;
     let available: u64 = layout.parts.iter().map(|part| part.samples).sum();
     if available < recording.samples.max(1) {
-        let is_lost = recording.key.is_empty() || context.state.read().has_lost_sound(recording);
-        return match is_lost || Layout::is_nowhere(&context.cluster, id).await {
+        let is_lost = recording.key.is_empty() || context.state.read().has_lost_audio(recording);
+        return match is_lost || Layout::is_missing_everywhere(&context.cluster, id).await {
             true => Ok(TranscriptChange::Failed(
                 "the recording has no audio".to_owned(),
             )),
@@ -152,7 +152,7 @@ impl Audio {
             for (index, byte) in interleaved.into_iter().enumerate() {
                 let at = first + index / 2;
                 if wanted.contains(&at) {
-                    channels[index % 2][at - wanted.start] = Passage::sample(byte);
+                    channels[index % 2][at - wanted.start] = RecordingChunk::decode_sample(byte);
                 }
             }
             tokio::task::yield_now().await;

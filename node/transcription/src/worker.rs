@@ -59,7 +59,7 @@ fn endpoints(state: &State) -> Option<&Endpoints> {
 }
 
 fn leads(context: &NodeContext) -> bool {
-    context.cluster.leads_up_to_date() && context.cluster.lease_valid()
+    context.cluster.is_caught_up_leader() && context.cluster.lease_valid()
 }
 
 fn backoff(failures: u32) -> Duration {

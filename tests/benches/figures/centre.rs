@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use strowger_media::srtp::Outbound;
+use strowger_media::srtp::SrtpSender;
 use strowger_media::{MasterKey, Suite};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::light_talks::{Encrypt, LightTalks, Options, Pair};
@@ -152,8 +152,10 @@ fn row(text: &mut String, name: &str, server: &Server, recorded: &dyn Fn() -> us
 }
 
 fn cipher() -> Encrypt {
-    let mut stream = Outbound::new(&MasterKey::new(Suite::Counter80, KEY).expect("30 bytes"));
+    let mut stream = SrtpSender::new(&MasterKey::new(Suite::Counter80, KEY).expect("30 bytes"));
     Box::new(move |buffer, length| {
-        stream.seal(buffer, length).expect("a new RTP packet");
+        stream
+            .protect_rtp(buffer, length)
+            .expect("a new RTP packet");
     })
 }

@@ -51,6 +51,14 @@ pub struct Trace {
     absent: bool,
 }
 
+/// The name that serde knows `T` by, which stays the same when the Rust type is renamed.
+#[must_use]
+pub fn stored_name<T: DeserializeOwned>() -> String {
+    let mut trace = Trace::default();
+    drop(trace.make::<T>(std::any::type_name::<T>()));
+    trace.last
+}
+
 impl Trace {
     /// Lines that describe all types seen, one for each field and each variant.
     pub fn lines(&self) -> impl Iterator<Item = String> {

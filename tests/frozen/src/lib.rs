@@ -19,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use explore::Trace;
+pub use explore::stored_name;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

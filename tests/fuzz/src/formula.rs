@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::hint::black_box;
 
-use strowger_core::crm::formula::{Clock, Date, Formula, Names, Number, Source, Type, Value};
+use strowger_core::crm::formula::{
+    Date, Formula, FormulaSchema, FormulaSource, Number, Type, Value, ZonedClock,
+};
 use strowger_core::time::TimeMs;
 
 /// A customer, and also each of its two purchases.
@@ -13,38 +15,38 @@ pub fn evaluation(input: &[u8]) {
     let Ok(formula) = Formula::parse(&String::from_utf8_lossy(input)) else {
         return;
     };
-    let clock = Clock::utc(TimeMs(1_800_000_000_000));
+    let clock = ZonedClock::utc(TimeMs(1_800_000_000_000));
     black_box((
         formula.check_condition(&Sample),
-        formula.uses(),
+        formula.references(),
         formula.explain(&Sample, &clock),
     ));
     assert_eq!(
-        formula.holds(&Sample, &clock),
-        formula.value(&Sample, &clock) == Value::YesNo(true)
+        formula.matches(&Sample, &clock),
+        formula.eval(&Sample, &clock) == Value::YesNo(true)
     );
 }
 
-impl Source for Sample {
+impl FormulaSource for Sample {
     fn field(&self, name: &str) -> Value<'_> {
         match name {
-            "price" => Value::Number(Number::whole(999_999_999)),
+            "price" => Value::Number(Number::from_int(999_999_999)),
             "name" => Value::Text("李 Müller".into()),
-            "day" => self.happened().map_or(Value::Missing, Value::Date),
+            "day" => self.occurred_at().map_or(Value::Missing, Value::Date),
             _ => Value::Missing,
         }
     }
 
-    fn happened(&self) -> Option<Date> {
-        Date::read("2024-02-29")
+    fn occurred_at(&self) -> Option<Date> {
+        Date::parse("2024-02-29")
     }
 
-    fn each(&self, _kind: &str, most: usize, take: &mut dyn FnMut(&dyn Source)) {
+    fn for_each_record(&self, _kind: &str, most: usize, take: &mut dyn FnMut(&dyn FormulaSource)) {
         (0..most.min(2)).for_each(|_| take(self));
     }
 }
 
-impl Names for Sample {
+impl FormulaSchema for Sample {
     fn fields(&self, _kind: Option<&str>) -> Option<BTreeMap<String, Type>> {
         let fields = [
             ("price", Type::Number),

@@ -8,16 +8,16 @@ use std::error::Error;
 use std::net::{Ipv4Addr, UdpSocket};
 use std::time::{Duration, Instant};
 
-use strowger_media::{Codec, EngineConfig, LegKey, LegMedia, Simulated};
+use strowger_media::{Codec, EngineConfig, LegKey, LegMedia, SimulatedEngine};
 
 const CODECS: [Codec; 4] = [Codec::Pcmu, Codec::Pcma, Codec::G722, Codec::Opus];
 
 thread_local! {
     /// Reused, because starting an engine costs far more than an input.
-    static ENGINE: RefCell<(Simulated, Instant)> = {
+    static ENGINE: RefCell<(SimulatedEngine, Instant)> = {
         let now = Instant::now();
         let config = EngineConfig { ports: 31_000..=31_999, latch_packets: 1, ..EngineConfig::default() };
-        RefCell::new((Simulated::new(config, now).expect("a valid configuration"), now))
+        RefCell::new((SimulatedEngine::new(config, now).expect("a valid configuration"), now))
     };
 }
 
@@ -27,7 +27,11 @@ pub fn stream(input: &[u8]) {
         .expect("the engine keeps working");
 }
 
-fn call(media: &mut Simulated, now: &mut Instant, input: &[u8]) -> Result<(), Box<dyn Error>> {
+fn call(
+    media: &mut SimulatedEngine,
+    now: &mut Instant,
+    input: &[u8],
+) -> Result<(), Box<dyn Error>> {
     let Some((&mode, mut rest)) = input.split_first() else {
         return Ok(());
     };

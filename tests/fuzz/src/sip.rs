@@ -3,7 +3,9 @@
 use std::hint::black_box;
 
 use strowger_sip::message::{Message, NameAddr, Replaces, Via, parse, parse_length, split_list};
-use strowger_sip::sdp::{self, Codec, Direction, Fax, LocalMedia, OwnKeys, Protection, WebRtc};
+use strowger_sip::sdp::{
+    self, Codec, Direction, LocalMedia, LocalSrtpKeys, SrtpPolicy, T38Params, WebRtcAttributes,
+};
 
 pub fn message(input: &[u8]) {
     let _ = parse_length(input);
@@ -55,17 +57,17 @@ pub fn negotiation(input: &[u8]) {
         session: 1,
         previous: None,
         fax: None,
-        protection: Protection::Off,
+        protection: SrtpPolicy::Off,
         web: None,
     };
-    let browser = WebRtc::new("name".to_owned(), "p".repeat(22), [1; 32]);
+    let browser = WebRtcAttributes::new("name".to_owned(), "p".repeat(22), [1; 32]);
     for mut local in [
         LocalMedia {
-            protection: Protection::Wanted(OwnKeys::draw()),
+            protection: SrtpPolicy::Wanted(LocalSrtpKeys::draw()),
             ..plain.clone()
         },
         LocalMedia {
-            fax: Some(Fax::default()),
+            fax: Some(T38Params::default()),
             ..plain.clone()
         },
         LocalMedia {

@@ -86,7 +86,7 @@ fn check_delivery(delivery: &Delivery, charset: SmsAlphabet) {
 
 /// `submit_sm` has the layout of `deliver_sm`.
 fn round_trip(text: &str, charset: SmsAlphabet) {
-    let alphabet::Encoded { coding, parts } = alphabet::encode(text, charset);
+    let alphabet::EncodedSms { coding, parts } = alphabet::encode(text, charset);
     let Ok(total) = u8::try_from(parts.len()) else {
         return;
     };

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::call::reconcile::Audio;
-use strowger_core::call::{CallRow, Cause, Desired, LegRole, LegRow};
+use strowger_core::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow};
 use strowger_core::ids::{AgentId, CallId, CampaignName, LegId, NodeId};
 use strowger_core::limits::{DAY_MS, TASKS_PER_COMMAND};
 use strowger_core::number::E164;
@@ -18,7 +18,7 @@ use strowger_core::site::{CampaignSpec, DiallingMode, ExtensionSpec};
 use strowger_core::state::command::{
     Action, Command, CrmChange, Reply, SiteApply, TaskBatch, TaskChange,
 };
-use strowger_core::state::{Of, State, Wake};
+use strowger_core::state::{State, TenantKey, Wake};
 use strowger_core::time::TimeMs;
 
 use crate::world::{BEGIN, World, agent_spec, answered, ended, site, tenant};
@@ -142,7 +142,10 @@ impl Simulation {
                     .truncate(&[Table::Cdr, Table::CdrByCall, Table::Event]);
             }
         }
-        assert_eq!(self.world.state(State::check), Vec::<String>::new());
+        assert_eq!(
+            self.world.state(State::check_invariants),
+            Vec::<String>::new()
+        );
     }
 
     /// Dials with a disturbance every minute. The period ends after three quarters of the time.
@@ -300,7 +303,7 @@ impl Simulation {
             };
             for leg in call.legs.iter().filter(|leg| leg.is_live()) {
                 let need = match leg.want {
-                    Desired::End(_) => Event::Release,
+                    DesiredLegState::End(_) => Event::Release,
                     _ if leg.answered_at.is_none() => Event::Answer,
                     _ if call.answered_at.is_some() && State::trunk_of(call, leg).is_some() => {
                         Event::Talk
@@ -374,7 +377,7 @@ impl Simulation {
 
     fn judge(&mut self, id: CallId, leg: LegId) {
         let call = self.world.row(id);
-        let audio = call.hears(call.leg(leg).expect("the callee"));
+        let audio = call.steady_audio(call.leg(leg).expect("the callee"));
         let period = &mut self.periods[usize::from(self.world.now - 2_000 >= PERIOD_END)];
         period.0 += 1;
         if !matches!(audio, Audio::Bridge(_)) {
@@ -399,7 +402,7 @@ impl Simulation {
     }
 }
 
-fn campaign() -> Of<CampaignName> {
+fn campaign() -> TenantKey<CampaignName> {
     (tenant(), "offer".into())
 }
 

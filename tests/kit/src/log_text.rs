@@ -3,14 +3,14 @@
 use std::io::Write;
 use std::path::Path;
 
-use strowger_core::ports::{Meta, Proposal, RequestId};
+use strowger_core::ports::{EntryMeta, Proposal, RequestId};
 
 /// Names a directory in which each test process saves its log, as a candidate for a golden log.
 pub const CAPTURE: &str = "STROWGER_CAPTURE_LOGS";
 /// Longer logs repeat themselves, and are cut here.
 const CAPTURE_BYTES_MAX: u64 = 400_000;
 
-pub(crate) fn capture(meta: Meta, batch: &[Proposal]) {
+pub(crate) fn capture(meta: EntryMeta, batch: &[Proposal]) {
     let Some(directory) = std::env::var_os(CAPTURE) else {
         return;
     };
@@ -38,7 +38,7 @@ pub(crate) fn capture(meta: Meta, batch: &[Proposal]) {
         .expect("a writable directory");
 }
 
-pub fn parse(line: &str) -> (Meta, Vec<Proposal>) {
+pub fn parse(line: &str) -> (EntryMeta, Vec<Proposal>) {
     let number = |text: &str| text.parse::<u64>().expect("a number");
     let words: Vec<&str> = line.split(' ').collect();
     let ["entry", index, stamp, proposals @ ..] = words.as_slice() else {
@@ -56,7 +56,7 @@ pub fn parse(line: &str) -> (Meta, Vec<Proposal>) {
         }
     });
     (
-        Meta {
+        EntryMeta {
             index: number(index),
             stamp_ms: number(stamp),
         },

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use strowger_core::operations::event_types;
-use strowger_core::ports::{Machine, Meta, Proposal, Row, Rows, RowsRead, Table};
+use strowger_core::ports::{EntryMeta, Machine, Proposal, Row, Rows, RowsRead, Table};
 use strowger_core::state::decode_row;
 use strowger_core::state::{ExchangeMachine, SharedState, Wake, WakeSink};
 
@@ -164,14 +164,14 @@ impl Copy {
     }
 
     /// Applies one entry, commits its rows and tells the machine that they can be read.
-    pub fn apply(&mut self, meta: Meta, batch: &[Proposal]) -> Vec<Vec<u8>> {
+    pub fn apply(&mut self, meta: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>> {
         let replies = self.apply_unpublished(meta, batch);
-        self.machine.published(meta.index);
+        self.machine.on_published(meta.index);
         replies
     }
 
     /// Applies one entry and commits its rows.
-    pub fn apply_unpublished(&mut self, meta: Meta, batch: &[Proposal]) -> Vec<Vec<u8>> {
+    pub fn apply_unpublished(&mut self, meta: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>> {
         let mut overlay = Overlay {
             base: &self.rows,
             writes: BTreeMap::new(),

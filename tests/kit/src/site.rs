@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use strowger_core::ids::{AgentId, BlobId, Extension, QueueName, TenantId};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::site::{
-    AgentSpec, Callback, CallerId, Choice, DigestAlgorithm, ExtensionSpec, NumberSpec, Numbering,
-    QueueSpec, RouteSpec, RungFirst, Site, Strategy, TakeoverMode, Target, Treatment, TrunkSpec,
+    AgentSpec, Callback, CallbackOrder, CallerId, DigestAlgorithm, ExtensionSpec, FailoverMode,
+    NumberSpec, Numbering, QueueSpec, RouteSpec, Site, Strategy, Target, Treatment, TrunkSpec,
+    WeightedEntry,
 };
 
 pub fn tenant() -> TenantId {
@@ -50,19 +51,19 @@ fn queue_spec(ring_ms: u64, wrap_ms: u64, missed_max: u32) -> QueueSpec {
         music: Some(BlobId([2; 32])),
         treatment: Treatment {
             redial_ms: 60_000,
-            callback: Key::parse('1').map(|key| Callback {
+            callback: DtmfDigit::parse('1').map(|key| Callback {
                 key,
                 after_ms: 0,
                 attempts: 2,
                 pause_ms: 30_000,
                 prefix: "0".to_string(),
                 hours: None,
-                first: RungFirst::default(),
+                first: CallbackOrder::default(),
                 messages_only: false,
             }),
             ..Treatment::default()
         },
-        ..QueueSpec::plain(Strategy::LongestIdle, ring_ms, wrap_ms, missed_max)
+        ..QueueSpec::basic(Strategy::LongestIdle, ring_ms, wrap_ms, missed_max)
     }
 }
 
@@ -106,7 +107,7 @@ pub fn site() -> Site {
         music: Some(BlobId([3; 32])),
         tiers: BTreeMap::from([("gold".to_string(), 50), ("vip".to_string(), 100)]),
         service_addresses: (1..=6).map(address).collect(),
-        takeover: TakeoverMode::Address,
+        takeover: FailoverMode::Address,
         extensions: extensions.collect(),
         imported: BTreeSet::new(),
         numbers: BTreeMap::from([
@@ -145,7 +146,7 @@ pub fn site() -> Site {
         trunks: BTreeMap::from([(
             "out".into(),
             TrunkSpec {
-                destinations: vec![Choice::plain("sip:127.0.0.80:5080".to_string())],
+                destinations: vec![WeightedEntry::unweighted("sip:127.0.0.80:5080".to_string())],
                 sources: Vec::new(),
                 channels: 10,
                 cps: 0,
@@ -158,7 +159,7 @@ pub fn site() -> Site {
         routes: vec![RouteSpec {
             prefix: "0".to_string(),
             strip: 1,
-            trunks: vec![Choice::plain("out".into())],
+            trunks: vec![WeightedEntry::unweighted("out".into())],
         }],
         blobs: BTreeMap::new(),
         ..Site::default()

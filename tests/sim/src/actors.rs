@@ -12,9 +12,9 @@ use strowger_actors::wake::WakeHub;
 use strowger_core::call::LegTarget;
 use strowger_core::ids::{AgentId, CampaignName, NodeId, QueueName};
 use strowger_core::outbound::rules::dialer::next_task_due;
-use strowger_core::state::{Of, SharedState, State};
+use strowger_core::state::{SharedState, State, TenantKey};
 use strowger_core::time::TimeMs;
-use strowger_core::trunk::Reach;
+use strowger_core::trunk::TrunkReachability;
 use tokio::sync::watch;
 
 use crate::node::Lived;
@@ -82,7 +82,7 @@ impl Effects for SimEffects {
 
     fn next_task_due(
         &self,
-        agent: Of<AgentId>,
+        agent: TenantKey<AgentId>,
         campaigns: Vec<CampaignName>,
     ) -> BoxFuture<'_, Option<TimeMs>> {
         let world = self.lived.sim.world();
@@ -110,7 +110,7 @@ impl Effects for SimEffects {
     }
 
     /// No wallboard reads it here.
-    fn service_level(&self, _: &Windows, _: &Of<QueueName>) -> Option<u64> {
+    fn service_level(&self, _: &Windows, _: &TenantKey<QueueName>) -> Option<u64> {
         None
     }
 }
@@ -153,7 +153,7 @@ impl World {
                 ActorId::Trunk(trunk) => state.trunks.get(trunk).is_none_or(|row| {
                     row.destinations
                         .values()
-                        .all(|to| !to.checked || to.reach == Reach::Up)
+                        .all(|to| !to.checked || to.reach == TrunkReachability::Up)
                 }),
                 ActorId::Agent(_) => state.failing.is_empty(),
                 ActorId::Connector(account) => {

@@ -67,7 +67,7 @@ async fn admit(lived: Lived, far: u64) {
             let row = row.filter(|row| row.holder == Some(NodeId(lived.node)));
             row.map(|row| row.epoch)
         };
-        let permit = own.limiter.enter();
+        let permit = own.limiter.try_acquire();
         let ready = held.zip(permit).zip(own.call_registry.clone());
         ready.map(|((epoch, permit), board)| (caller, epoch, permit, board, own.commands.clone()))
     };
@@ -107,7 +107,7 @@ async fn admit(lived: Lived, far: u64) {
         source: None,
         ack: Default::default(),
     });
-    let proposal = commands.propose_twice(&command, strowger_actors::limits::ARRIVAL);
+    let proposal = commands.propose_with_retry(&command, strowger_actors::limits::ARRIVAL);
     tokio::pin!(proposal);
     let reply = tokio::select! {
         biased;
@@ -160,8 +160,8 @@ async fn admit(lived: Lived, far: u64) {
                 refusal_known,
                 permit,
             };
-            if let Some(call) = withdrawal.carry_out().await {
-                board.open(call, limiter.enter()).await;
+            if let Some(call) = withdrawal.run().await {
+                board.ensure_actor(call, limiter.try_acquire()).await;
             }
         }
         Ok(_) | Err(CommandError::NoQuorum) => refuse(&lived, far, 503),

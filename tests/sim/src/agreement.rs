@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use strowger_core::call::cdr::CdrRow;
-use strowger_core::ports::{Machine, Meta, Proposal, Table};
+use strowger_core::ports::{EntryMeta, Machine, Proposal, Table};
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::state::decode_row;
 use strowger_core::state::engine::machine::{decode_command, decode_reply};
@@ -277,7 +277,7 @@ impl World {
                     // Counted from the arrival of the answer, so the result is rather too late than
                     // too early.
                     let at = self.boot_time().minus(Duration::from_millis(ago));
-                    self.with_leases(node, |leases| leases.nobody_confirmed_after(node, at));
+                    self.with_leases(node, |leases| leases.bound_previous_leases(node, at));
                 }
             }
             Message::Granted {
@@ -286,8 +286,8 @@ impl World {
                 length,
             } => self.with_leases(node, |leases| {
                 let span = Duration::from_millis;
-                leases.granted(boot_time(sent), span(remaining), 0);
-                leases.heard(span(length));
+                leases.on_granted(boot_time(sent), span(remaining), 0);
+                leases.observe_length(span(length));
             }),
         }
     }
@@ -406,7 +406,7 @@ impl World {
 
     fn entries(&mut self, node: u64, from: u64, term: u64, (upto, commit): (u64, u64)) {
         let (current, now) = (self.agreement.term, self.boot_time());
-        self.with_leases(node, |leases| leases.met(from, now));
+        self.with_leases(node, |leases| leases.observe_leader(from, now));
         let Some(member) = self.agreement.members.get_mut(&node) else {
             return;
         };
@@ -415,7 +415,7 @@ impl World {
         }
         member.term = term;
         member.leader = Some(from);
-        self.with_leases(node, |leases| leases.lead(false, now));
+        self.with_leases(node, |leases| leases.set_leading(false, now));
         if term != current {
             return;
         }
@@ -511,7 +511,7 @@ impl World {
     }
 
     fn apply_entry(&mut self, number: u64, index: u64, entry: &Entry) {
-        let meta = Meta {
+        let meta = EntryMeta {
             index,
             stamp_ms: entry.stamp_ms,
         };
@@ -531,7 +531,7 @@ impl World {
             .filter_map(|(_, value)| decode_row(value.as_ref()?))
             .collect();
         node.disk.write(index, writes);
-        life.machine.published(index);
+        life.machine.on_published(index);
         let hash = life.machine.state_hash();
         let state = life.state.clone();
         let is_sound = !self.apply_faults.is_damaged(number);
@@ -568,7 +568,7 @@ impl World {
     ) {
         let hash = state.read().meta.hash;
         if self.plan.whole_log {
-            let meta = Meta {
+            let meta = EntryMeta {
                 index,
                 stamp_ms: entry.stamp_ms,
             };
@@ -641,7 +641,7 @@ impl World {
         {
             node.disk.install(&source);
             life.machine.restore(&node.disk);
-            life.machine.published(source.applied);
+            life.machine.on_published(source.applied);
         }
         self.clock_applied(number);
         if let Some(member) = self.agreement.members.get_mut(&number) {
@@ -667,7 +667,9 @@ impl World {
         if linked.len() >= self.agreement.majority() {
             // Each voter remembers when it confirmed a leader.
             for voter in linked.iter().filter(|voter| **voter != leader) {
-                self.with_leases(*voter, |leases| leases.met(leader, boot_time(now)));
+                self.with_leases(*voter, |leases| {
+                    leases.observe_leader(leader, boot_time(now))
+                });
             }
             let message = Message::Confirmed(term, now);
             let travel = self.travel() + self.travel();
@@ -787,8 +789,8 @@ impl World {
         }
         let now = self.boot_time();
         self.with_leases(heir, |leases| {
-            leases.lead(false, now);
-            leases.lead(true, now);
+            leases.set_leading(false, now);
+            leases.set_leading(true, now);
         });
         self.push_entry(heir, Vec::new(), Vec::new());
     }

@@ -8,10 +8,12 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use strowger_core::ids::NodeId;
-use strowger_core::ports::{Machine, Meta, Proposal};
+use strowger_core::ports::{EntryMeta, Machine, Proposal};
 use strowger_core::state::State;
 use strowger_core::state::command::Command;
-use strowger_core::state::engine::step::{Blocked, ENTRY_FINISH, ENTRY_START, Failpoint, Step};
+use strowger_core::state::engine::step::{
+    BlockedCalls, ENTRY_FINISH, ENTRY_START, Failpoint, Step,
+};
 
 use crate::chance::Chance;
 use crate::disk::Writes;
@@ -156,7 +158,7 @@ impl World {
     pub fn apply_with_faults(
         &mut self,
         number: u64,
-        (meta, batch): (Meta, &[Proposal]),
+        (meta, batch): (EntryMeta, &[Proposal]),
         is_first: bool,
     ) -> Option<(Vec<Vec<u8>>, Writes)> {
         let (now, index) = (self.now(), meta.index);
@@ -246,11 +248,11 @@ impl World {
                     .blocks
                     .filter(|_| panics.count >= strowger_core::limits::QUARANTINE_TEARDOWN_PANICS)
                 {
-                    Some(Blocked::Call(call)) => hung_up.extend([call]),
-                    Some(Blocked::Node(node)) => {
+                    Some(BlockedCalls::Call(call)) => hung_up.extend([call]),
+                    Some(BlockedCalls::Node(node)) => {
                         hung_up.extend(state.calls_of(node).map(|call| call.id))
                     }
-                    Some(Blocked::Bill(_)) | None => {}
+                    Some(BlockedCalls::Bill(_)) | None => {}
                 }
             }
         }

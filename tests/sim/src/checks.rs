@@ -1,15 +1,15 @@
 //! The properties that must hold, one check for each.
 //!
-//! Properties of the rows alone are checked after every entry ([`State::check`]). Properties of
+//! Properties of the rows alone are checked after every entry ([`State::check_invariants`]). Properties of
 //! rows and phones together are checked each second of simulated time. Those count only while
 //! there is a majority: without one, the exchange cannot repair anything.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::acd::agent::Activity;
+use strowger_core::acd::agent::AgentActivity;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::stage::Stage;
-use strowger_core::call::{CallRow, LegRole, Observed};
+use strowger_core::call::{CallRow, LegRole, ObservedLegState};
 use strowger_core::ids::{CallId, LegId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::{SharedState, State, decode_row};
@@ -140,7 +140,7 @@ impl World {
 
     /// Checks the rows after an entry.
     pub fn check_state(&mut self, index: u64, state: &State) {
-        if let Some(why) = state.check().into_iter().next() {
+        if let Some(why) = state.check_invariants().into_iter().next() {
             self.broken("rows", format!("entry {index}: {why}"));
         }
         self.check_talks(index, state);
@@ -178,7 +178,8 @@ impl World {
             self.look_at_call(call, &mut found);
         }
         for agent in state.agents.values() {
-            let (Activity::Offered(call) | Activity::Talking(call)) = &agent.activity else {
+            let (AgentActivity::Offered(call) | AgentActivity::Talking(call)) = &agent.activity
+            else {
                 continue;
             };
             let Some(call) = state.calls.get(call) else {
@@ -264,7 +265,9 @@ impl World {
         }
         // A caller who has left must not be served any more.
         let left = call.caller().is_some_and(|leg| {
-            leg.role == LegRole::Caller && leg.seen != Observed::Ended && !self.is_at_phone(leg.id)
+            leg.role == LegRole::Caller
+                && leg.seen != ObservedLegState::Ended
+                && !self.is_at_phone(leg.id)
         });
         if left && call.is_waiting() {
             let caller = call.caller().map(|leg| leg.id);

@@ -98,7 +98,7 @@ impl World {
             if !self.leads(node) {
                 life.clock.resign();
             }
-            life.clock.applied(life.machine.time(), self.boot_time());
+            life.clock.on_applied(life.machine.time(), self.boot_time());
         }
     }
 
@@ -106,7 +106,7 @@ impl World {
     pub fn exchange_clocks(&self, leader: u64, node: u64) {
         let (now, system_ms) = (self.boot_time(), self.system_clock(node));
         if let Some((leader, follower)) = self.cluster_clock(leader).zip(self.cluster_clock(node)) {
-            leader.read(node, system_ms, now);
+            leader.record_reading(node, system_ms, now);
             if leader.is_synced() {
                 let stamp_ms = leader.stamp_ms(now);
                 follower.follow(stamp_ms - 2..=stamp_ms + 2, system_ms, now);
@@ -136,7 +136,7 @@ impl World {
         }
         match self.clocks.pending.filter(|(of, _)| *of == term) {
             Some((_, index)) if node.disk.applied < index => return,
-            Some(_) => life.clock.stepped(),
+            Some(_) => life.clock.on_step_applied(),
             None => {}
         }
         self.clocks.pending = None;

@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use strowger_actors::ports::{Answer, LegEvent, Legs};
+use strowger_actors::ports::{LegAnswer, LegEvent, Legs};
 use strowger_core::call::reconcile::Audio;
-use strowger_core::call::{CallRow, Cause, Codec, LegRole, Observed};
+use strowger_core::call::{CallRow, Cause, Codec, LegRole, ObservedLegState};
 use strowger_core::ids::{BlobId, CallId, LegId};
 use strowger_core::pbx::transfer::TransferReport;
 use strowger_core::time::TimeMs;
@@ -111,8 +111,8 @@ impl Entry {
         }
     }
 
-    fn facts(&self) -> Answer {
-        Answer {
+    fn facts(&self) -> LegAnswer {
+        LegAnswer {
             sip_call_id: format!("far-{}", self.far.unwrap_or(0)),
             remote: None,
             codec: Codec::Pcmu,
@@ -212,7 +212,7 @@ impl Legs for SimLegs {
         self.act((), |world, node, life| world.answer_caller(node, life, leg));
     }
 
-    fn confirm(&self, leg: LegId) {
+    fn send_ack(&self, leg: LegId) {
         self.act((), |world, node, life| {
             world.with_leg(node, life, leg, |entry| entry.acked = true);
             world.say(node, life, leg, FromExchange::Ack);
@@ -220,13 +220,13 @@ impl Legs for SimLegs {
         });
     }
 
-    fn agree(&self, leg: LegId, yes: bool) {
+    fn answer_reinvite(&self, leg: LegId, yes: bool) {
         self.act((), |world, node, life| {
             world.say(node, life, leg, FromExchange::Agree(yes));
         });
     }
 
-    fn report(&self, _leg: LegId, _report: TransferReport) {
+    fn notify_transfer(&self, _leg: LegId, _report: TransferReport) {
         // The phones here ask for no transfer.
     }
 
@@ -238,11 +238,11 @@ impl Legs for SimLegs {
         TimeMs(self.0.sim.world().clock(self.0.node))
     }
 
-    fn may_signal(&self) -> bool {
+    fn can_signal(&self) -> bool {
         self.act(false, |world, node, _| world.has_lease(node))
     }
 
-    fn hear(&self, _call: CallId, leg: LegId, audio: Audio) {
+    fn set_audio(&self, _call: CallId, leg: LegId, audio: Audio) {
         self.act((), |world, node, life| {
             let lasts = match audio {
                 Audio::Prompt(_)
@@ -274,22 +274,22 @@ impl Legs for SimLegs {
         });
     }
 
-    fn lasts(&self, _sound: BlobId) -> Duration {
+    fn audio_duration(&self, _sound: BlobId) -> Duration {
         Duration::from_millis(SOUND)
     }
 
-    fn let_go(&self, leg: LegId) {
+    fn relinquish(&self, leg: LegId) {
         self.act((), |world, node, life| {
             world.with_leg(node, life, leg, |entry| entry.bye_waits = false);
         });
-        self.forget(leg);
+        self.discard(leg);
     }
 
-    fn end_is_known(&self, leg: LegId) {
+    fn end_committed(&self, leg: LegId) {
         self.act((), |world, node, life| world.parted(node, life, leg));
     }
 
-    fn forget(&self, leg: LegId) {
+    fn discard(&self, leg: LegId) {
         self.act((), |world, node, life| {
             let Some(own) = world.life(node, life) else {
                 return;
@@ -352,7 +352,7 @@ impl World {
         }
         let call = entry.call;
         let board = own.call_registry.as_ref();
-        let heard = board.is_some_and(|board| board.leg(call, leg, event.clone()));
+        let heard = board.is_some_and(|board| board.send_leg_event(call, leg, event.clone()));
         if !heard && let Some(entry) = own.legs.get_mut(&leg) {
             entry.backlog.push(event);
         }
@@ -369,7 +369,7 @@ impl World {
         let (call, backlog) = (entry.call, std::mem::take(&mut entry.backlog));
         for event in backlog {
             if let Some(board) = &own.call_registry {
-                board.leg(call, leg, event);
+                board.send_leg_event(call, leg, event);
             }
         }
     }
@@ -391,7 +391,7 @@ impl World {
         };
         let incoming = row.role == LegRole::Caller && row.target.is_none();
         let far = row.checkpoint.as_deref().and_then(far_of);
-        let answered = row.seen == Observed::Answered;
+        let answered = row.seen == ObservedLegState::Answered;
         // The caller's INVITE was repeated before this and has become another call.
         let taken = !answered
             && own
@@ -435,7 +435,7 @@ impl World {
             };
             let entry = Entry::new(call.id, far, call.epoch, false);
             own.legs.insert(leg, entry);
-            let patience = own.state.read().trunk_patience(call, row);
+            let patience = own.state.read().trunk_timeout(call, row);
             patience.map(|patience| patience.next_ms)
         };
         if far.is_none() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use strowger_lease::{BootTime, Pulses, VotersHash, limits};
+use strowger_lease::{BootTime, HeartbeatTracker, VotersHash, limits};
 
 use crate::agreement::{HEARTBEAT, Message};
 use crate::world::{Event, World};
@@ -11,7 +11,7 @@ use crate::world::{Event, World};
 /// The simulated time `ms` milliseconds after the start, on the clock of leases.
 pub fn boot_time(ms: u64) -> BootTime {
     // Stay away from zero, so that durations can be subtracted.
-    BootTime::after(Duration::from_millis(ms + 1_000_000))
+    BootTime::from_uptime(Duration::from_millis(ms + 1_000_000))
 }
 
 /// A node finds out whether it was declared down (`liveness::silence` of the cluster crate).
@@ -30,7 +30,9 @@ impl World {
     pub fn has_lease(&self, node: u64) -> bool {
         let life = self.nodes.get(&node).and_then(|node| node.life.as_ref());
         let now = self.boot_time();
-        life.is_some_and(|life| life.leases.valid(now) && !life.pulses.left(now).is_zero())
+        life.is_some_and(|life| {
+            life.leases.is_valid(now) && !life.pulses.lease_remaining(now).is_zero()
+        })
     }
 
     /// The incarnation of `node` that has surely ended, as `observer` knows.
@@ -44,7 +46,7 @@ impl World {
             // tell when it is over.
             _ => {
                 let own = self.nodes.get(&observer)?.life.as_ref()?;
-                let is_over = own.leases.surely_over(node, self.boot_time());
+                let is_over = own.leases.has_expired(node, self.boot_time());
                 (is_over || self.is_reported(observer, node)).then_some(0)
             }
         }
@@ -97,10 +99,10 @@ impl World {
         if !own.is_some_and(|own| own.is_silent(node, now)) {
             return false;
         }
-        let voters = VotersHash::of(&self.voters());
+        let voters = VotersHash::from_voters(&self.voters());
         let asked = self.reached_by(asker).into_iter();
         let asked = asked.filter_map(|voter| self.running_pulses(voter));
-        let reports = asked.filter(|voter| voter.report(node, voters, now));
+        let reports = asked.filter(|voter| voter.report_if_silent(node, voters, now));
         reports.count() >= self.agreement.majority()
     }
 
@@ -108,13 +110,13 @@ impl World {
         self.nodes.keys().copied().collect()
     }
 
-    fn running_pulses(&self, node: u64) -> Option<&Pulses> {
+    fn running_pulses(&self, node: u64) -> Option<&HeartbeatTracker> {
         let node = self.nodes.get(&node).filter(|node| !node.frozen)?;
         Some(&node.life.as_ref()?.pulses)
     }
 
     /// Pulses, probes and checks since the last heartbeat. They take no time here; the tests of
-    /// [`Pulses`] delay them.
+    /// [`HeartbeatTracker`] delay them.
     pub fn pulse(&mut self) {
         self.withdraw_verdicts();
         let (voters, now) = (self.voters(), self.boot_time());
@@ -126,8 +128,8 @@ impl World {
                 let is_linked = self.is_linked(*from, *to);
                 match self.running_pulses(*to).filter(|_| is_linked) {
                     Some(theirs) => {
-                        let pulse = own.pulse(*to, receiver.incarnation, now);
-                        theirs.hear(*from, sender.incarnation, pulse, Duration::ZERO, now);
+                        let pulse = own.next_heartbeat(*to, receiver.incarnation, now);
+                        theirs.on_heartbeat(*from, sender.incarnation, pulse, Duration::ZERO, now);
                     }
                     None => {
                         let is_there = receiver.life.is_some() || !receiver.silent;
@@ -152,11 +154,11 @@ impl World {
         };
         life.check.take_if(|check| Some(check.term) != term);
         let done = life.check.take_if(|check| applied >= check.end);
-        let own = life.leases.confirmed().filter(|_| leads);
+        let own = life.leases.confirmed_at().filter(|_| leads);
         if let Some(confirmed) = done.map(|check| check.confirmed).or(own)
-            && life.pulses.needs_check(voters, now)
+            && life.pulses.needs_revalidation(voters, now)
         {
-            life.pulses.checked(confirmed, voters, now);
+            life.pulses.on_revalidated(confirmed, voters, now);
         }
     }
 
@@ -180,7 +182,7 @@ impl World {
             remaining: u64::try_from(remaining.as_millis()).unwrap_or(0),
             length: u64::try_from(life.leases.length().as_millis()).unwrap_or(0),
         };
-        let confirmed = life.leases.confirmed().filter(|_| !remaining.is_zero());
+        let confirmed = life.leases.confirmed_at().filter(|_| !remaining.is_zero());
         let (term, end) = (self.agreement.term, self.agreement.last());
         if let Some(confirmed) = confirmed
             && let Some(own) = self.nodes.get_mut(&node).and_then(|own| own.life.as_mut())
@@ -200,7 +202,7 @@ impl World {
     pub fn ask_voters(&mut self, leader: u64, linked: &[u64]) {
         let (now, term) = (self.boot_time(), self.agreement.term);
         let life = self.nodes.get(&leader).and_then(|node| node.life.as_ref());
-        if !life.is_some_and(|life| life.leases.asks_voters(now)) {
+        if !life.is_some_and(|life| life.leases.should_poll_voters(now)) {
             return;
         }
         let turned = linked.iter().filter(|voter| **voter != leader);
@@ -226,14 +228,14 @@ impl World {
 }
 
 /// For the time between two heartbeats, no pulse has come from `node`.
-fn miss(own: &Pulses, node: u64, machine_answers: bool, now: BootTime) {
+fn miss(own: &HeartbeatTracker, node: u64, machine_answers: bool, now: BootTime) {
     let turns = Duration::from_millis(HEARTBEAT).as_millis() / limits::PULSE.as_millis();
     for _ in 0..turns {
-        own.turn(node);
+        own.tick(node);
     }
     for _ in 0..limits::PROBES_MIN / 2 {
-        if own.is_missed(node, now) && own.probes(node, now) && machine_answers {
-            own.machine_answered(node, now);
+        if own.is_overdue(node, now) && own.take_probe(node, now) && machine_answers {
+            own.on_probe_response(node, now);
         }
     }
 }

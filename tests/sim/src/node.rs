@@ -14,7 +14,7 @@ use strowger_actors::call_registry::CallRegistry;
 use strowger_actors::command_client::CommandClient;
 use strowger_actors::context::{ActorContext, Mode};
 use strowger_actors::host::ActorHost;
-use strowger_actors::membership::{ClusterDuties, LOOK, Membership};
+use strowger_actors::membership::{ClusterJobs, LOOK, Membership};
 use strowger_actors::wake::WakeHub;
 use strowger_actors::wake_dispatcher::WakeDispatcher;
 use strowger_core::ids::{LegId, NodeId};
@@ -22,7 +22,7 @@ use strowger_core::ports::{Machine, Outcome, Proposal, ProposeFuture, Proposer, 
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::state::{ExchangeMachine, SharedState};
 use strowger_core::time::TimeMs;
-use strowger_lease::{ClusterClock, Leases, Pulses};
+use strowger_lease::{ClusterClock, HeartbeatTracker, Leases};
 use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
@@ -105,7 +105,7 @@ pub struct Life {
     /// Leases, the cluster's own code.
     pub leases: Leases,
     /// The short leases from the voters, likewise.
-    pub pulses: Pulses,
+    pub pulses: HeartbeatTracker,
     /// A check that waits for the log.
     pub check: Option<Check>,
     /// Call actors.
@@ -202,7 +202,7 @@ impl World {
             task.abort();
         }
         if let Some(host) = &life.actors {
-            host.abandon();
+            host.kill_all();
         }
         // Messages that it received last may be lost with it.
         for far in life.legs.values().filter_map(|entry| entry.far) {
@@ -330,7 +330,7 @@ impl Proposer for Door {
         })
     }
 
-    fn propose_again(
+    fn retry_proposal(
         &self,
         request: RequestId,
         command: Vec<u8>,
@@ -369,15 +369,15 @@ impl Membership for Member {
         }
     }
 
-    fn leads(&self) -> bool {
+    fn is_leader(&self) -> bool {
         self.0.sim.world().leads(self.0.node)
     }
 
-    fn leads_up_to_date(&self) -> bool {
+    fn is_caught_up_leader(&self) -> bool {
         self.0.sim.world().leads_up_to_date(self.0.node)
     }
 
-    fn over(&self, node: NodeId) -> Option<u64> {
+    fn expired_incarnation(&self, node: NodeId) -> Option<u64> {
         let mut world = self.0.sim.world();
         if let Some((incarnation, _)) = world.wrong_verdicts.get(&(self.0.node, node.0)) {
             return Some(*incarnation);
@@ -393,7 +393,7 @@ impl Membership for Member {
         TimeMs(self.0.sim.world().clock(self.0.node))
     }
 
-    fn fence_off(&self, index: u64) {
+    fn fence(&self, index: u64) {
         self.0.sim.world().fence_diverged(self.0.node, index);
     }
 }
@@ -422,11 +422,11 @@ pub async fn start(sim: &Sim, number: u64) {
         };
         let (state, wakes) = (SharedState::default(), WakeHub::default());
         let machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
-        let mut machine = machine.of_node(NodeId(number));
+        let mut machine = machine.for_node(NodeId(number));
         machine.restore(&node.disk);
         let leases = Leases::new(lease);
         // Confirmations by an earlier incarnation are unknown.
-        leases.unsure(boot_time(now));
+        leases.set_uncertain_until(boot_time(now));
         let commands = CommandClient::new(Arc::new(Door(lived.clone()))).gated_by(state.clone());
         let context = CallContext {
             state: state.clone(),
@@ -439,7 +439,7 @@ pub async fn start(sim: &Sim, number: u64) {
             machine,
             state: state.clone(),
             leases,
-            pulses: Pulses::new(number, boot_time(now)),
+            pulses: HeartbeatTracker::new(number, boot_time(now)),
             clock: ClusterClock::default(),
             check: None,
             call_registry: None,
@@ -485,7 +485,7 @@ pub async fn start(sim: &Sim, number: u64) {
     let Ok(host) = ActorHost::start(context, call_registry.clone()).await else {
         return;
     };
-    let cluster_duties = ClusterDuties {
+    let cluster_duties = ClusterJobs {
         witness: false,
         node: NodeId(number),
         address: site::node_address(number),
@@ -506,8 +506,8 @@ pub async fn start(sim: &Sim, number: u64) {
     let mut tasks = vec![
         tokio::spawn(Arc::clone(&host).run()).abort_handle(),
         tokio::spawn(keep(cluster_duties.clone())).abort_handle(),
-        tokio::spawn(cluster_duties.clone().tick(wakes.clone())).abort_handle(),
-        tokio::spawn(cluster_duties.compare()).abort_handle(),
+        tokio::spawn(cluster_duties.clone().run_ticks(wakes.clone())).abort_handle(),
+        tokio::spawn(cluster_duties.run_hash_comparison()).abort_handle(),
         tokio::spawn(dispatcher.clone().dispatch(wakes.clone())).abort_handle(),
         tokio::spawn(dispatcher.sweep()).abort_handle(),
         tokio::spawn(settle(lived.clone(), wakes)).abort_handle(),
@@ -528,11 +528,11 @@ pub async fn start(sim: &Sim, number: u64) {
 }
 
 /// The cluster duties, as the daemon carries them out without events.
-async fn keep(cluster_duties: ClusterDuties) {
+async fn keep(cluster_duties: ClusterJobs) {
     loop {
-        cluster_duties.announce().await;
-        cluster_duties.declare().await;
-        cluster_duties.raise().await;
+        cluster_duties.announce_up().await;
+        cluster_duties.declare_dead_nodes().await;
+        cluster_duties.raise_feature_level().await;
         tokio::time::sleep(LOOK).await;
     }
 }

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use strowger_core::ids::LegId;
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 
 use crate::customers;
 use crate::exchange::{FromExchange, SOUND, repeat_after};
@@ -33,7 +33,7 @@ pub enum FromPhone {
     /// A re-INVITE: hold, or end of hold.
     Change(bool),
     /// A key press.
-    Key(Key),
+    Key(DtmfDigit),
     /// A re-INVITE that only refreshes the session.
     Refresh,
     /// 200 to BYE.
@@ -576,7 +576,7 @@ impl World {
                 self.send(number, FromPhone::Change(held), 0);
             }
             (Habit::Key(key), Progress::Up) => {
-                if let Some(key) = Key::parse(key) {
+                if let Some(key) = DtmfDigit::parse(key) {
                     self.send(number, FromPhone::Key(key), 0);
                 }
             }

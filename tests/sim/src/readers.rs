@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use strowger_core::crm::FoundRow;
+use strowger_core::crm::ErasureMatch;
 use strowger_core::ports::{RowsRead, Table};
 
 use crate::chance::Chance;
@@ -50,7 +50,7 @@ impl Readers {
     }
 
     /// An erasure rewrites these rows.
-    pub fn expect_redaction(&mut self, rows: &[FoundRow]) {
+    pub fn expect_redaction(&mut self, rows: &[ErasureMatch]) {
         let events = rows.iter().filter(|row| row.table == Table::Event as u8);
         self.redacted.extend(events.map(|row| row.key.clone()));
     }

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use strowger_core::ids::{AgentId, BlobId, Extension, QueueName, TenantId};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::site::{
-    AgentSpec, Callback, CallerId, Choice, DigestAlgorithm, ExtensionSpec, NumberSpec, Numbering,
-    QueueSpec, RouteSpec, RungFirst, Site, Strategy, TakeoverMode, Target, Treatment, TrunkSpec,
+    AgentSpec, Callback, CallbackOrder, CallerId, DigestAlgorithm, ExtensionSpec, FailoverMode,
+    NumberSpec, Numbering, QueueSpec, RouteSpec, Site, Strategy, Target, Treatment, TrunkSpec,
+    WeightedEntry,
 };
 
 use crate::plan::Plan;
@@ -63,16 +64,16 @@ pub fn agent_id(n: u64) -> AgentId {
 /// Extensions that are called directly.
 pub const EXTENSIONS: u64 = 4;
 
-fn queue(strategy: Strategy, ring_ms: u64, wrap_ms: u64, first: RungFirst) -> QueueSpec {
+fn queue(strategy: Strategy, ring_ms: u64, wrap_ms: u64, first: CallbackOrder) -> QueueSpec {
     QueueSpec {
         music: Some(BlobId([2; 32])),
         treatment: Treatment {
             announce_ms: 15_000,
             position: true,
             redial_ms: 60_000,
-            advert: Key::parse('2').map(|key| (key, BlobId([4; 32]))),
+            advert: DtmfDigit::parse('2').map(|key| (key, BlobId([4; 32]))),
             max_wait: None,
-            callback: Key::parse('1').map(|key| Callback {
+            callback: DtmfDigit::parse('1').map(|key| Callback {
                 key,
                 after_ms: 0,
                 attempts: 2,
@@ -84,7 +85,7 @@ fn queue(strategy: Strategy, ring_ms: u64, wrap_ms: u64, first: RungFirst) -> Qu
             }),
             ..Treatment::default()
         },
-        ..QueueSpec::plain(strategy, ring_ms, wrap_ms, 3)
+        ..QueueSpec::basic(strategy, ring_ms, wrap_ms, 3)
     }
 }
 
@@ -164,7 +165,7 @@ fn centre(plan: &Plan, version: u64) -> Site {
         Strategy::RoundRobin,
         12_000 + version * 1_000,
         0,
-        RungFirst::Agent,
+        CallbackOrder::Agent,
     );
     sales.agent_announcement = Some(BlobId([3; 32]));
     let strategy = if version.is_multiple_of(2) {
@@ -183,7 +184,7 @@ fn centre(plan: &Plan, version: u64) -> Site {
         music: Some(BlobId([2; 32])),
         tiers: BTreeMap::new(),
         service_addresses: service_addresses(),
-        takeover: TakeoverMode::Address,
+        takeover: FailoverMode::Address,
         extensions: extensions.collect(),
         imported: BTreeSet::new(),
         numbers: BTreeMap::from([
@@ -204,12 +205,12 @@ fn centre(plan: &Plan, version: u64) -> Site {
         queues: BTreeMap::from([
             (
                 QueueName::from("support"),
-                queue(strategy, 15_000, 3_000, RungFirst::Customer),
+                queue(strategy, 15_000, 3_000, CallbackOrder::Customer),
             ),
             (QueueName::from("sales"), sales),
             (
                 QueueName::from("all"),
-                queue(Strategy::RingAll, 10_000, 1_000, RungFirst::Customer),
+                queue(Strategy::RingAll, 10_000, 1_000, CallbackOrder::Customer),
             ),
         ]),
         agents: agents.collect(),
@@ -218,7 +219,9 @@ fn centre(plan: &Plan, version: u64) -> Site {
         trunks: BTreeMap::from([(
             "out".into(),
             TrunkSpec {
-                destinations: TRUNK.map(|uri| Choice::plain(uri.to_string())).to_vec(),
+                destinations: TRUNK
+                    .map(|uri| WeightedEntry::unweighted(uri.to_string()))
+                    .to_vec(),
                 sources: Vec::new(),
                 channels: 5,
                 cps: 0,
@@ -231,7 +234,7 @@ fn centre(plan: &Plan, version: u64) -> Site {
         routes: vec![RouteSpec {
             prefix: "0".to_string(),
             strip: 1,
-            trunks: vec![Choice::plain("out".into())],
+            trunks: vec![WeightedEntry::unweighted("out".into())],
         }],
         blobs: BTreeMap::new(),
         ..Site::default()

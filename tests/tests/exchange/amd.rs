@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use strowger_media::Clip;
-use strowger_media::amd::{AmdPhase, AmdResult, Detector};
+use strowger_media::amd::{AmdDetector, AmdPhase, AmdResult};
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
@@ -105,7 +105,7 @@ fn on_line(audio: &[i16], (delay_ms, divisor, noise): (usize, i16, i32)) -> Vec<
 
 /// The result, and its time in ms.
 fn detect(phase: AmdPhase, audio: &[i16]) -> (AmdResult, usize) {
-    let mut detector = Detector::new(phase);
+    let mut detector = AmdDetector::new(phase);
     let mut frames = audio.chunks(160).zip((20..).step_by(20));
     frames
         .find_map(|(frame, ms)| Some((detector.feed(frame)?, ms)))

@@ -174,7 +174,10 @@ fn a_stage_is_known_in_its_own_file() {
             }
         }
     }
-    assert!(wrong.is_empty(), "ask the row or `Stage::step`: {wrong:#?}");
+    assert!(
+        wrong.is_empty(),
+        "ask the row or `Stage::handler`: {wrong:#?}"
+    );
 }
 
 #[test]
@@ -182,15 +185,15 @@ fn rules_that_follow_from_changes_run_from_one_place() {
     let sources = texts(&[".rs"]);
     let engine = sources.iter().find(|(path, _)| path == ENGINE);
     let (_, engine) = engine.expect("the engine has a file");
-    let carried_out = "let reply = self.carry_out(rows, command);";
-    let (_, after) = engine.split_once(carried_out).expect("`apply` has it");
+    let executed = "let reply = self.execute(rows, command);";
+    let (_, after) = engine.split_once(executed).expect("`apply` has it");
     let (after, _) = after.split_once("\n    }").expect("`apply` ends");
     let called = after.lines().filter_map(|line| {
         let (name, _) = line.trim().strip_prefix("self.")?.split_once('(')?;
         Some(name)
     });
     let rules: BTreeSet<&str> = called.collect();
-    assert!(rules.contains("assign"), "{rules:?}");
+    assert!(rules.contains("assign_calls"), "{rules:?}");
     let mut wrong = Vec::new();
     for (path, text) in &sources {
         if !path.starts_with("actors/core/src/") || path == ENGINE {

@@ -13,7 +13,8 @@ const DIGITS_ALIKE_MIN: usize = 7;
 
 /// A caller who gave up once or several times. There is one row for each customer and client company.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UnreachedRow {
+#[serde(rename = "UnreachedRow")]
+pub struct AbandonedCallerRow {
     /// The first call in which the caller gave up. Its id names the row.
     pub id: CallId,
     /// The caller's tenant.
@@ -39,15 +40,15 @@ pub struct UnreachedRow {
     pub last_at: TimeMs,
 }
 
-impl UnreachedRow {
+impl AbandonedCallerRow {
     /// True if a talk in a call of this client company and queue reaches the caller. Calls that the house
     /// begins belong to no client company, and reach the caller for each.
-    pub fn is_reached_for(&self, client: Option<&ClientName>, queue: Option<&QueueName>) -> bool {
+    pub fn is_resolved_by(&self, client: Option<&ClientName>, queue: Option<&QueueName>) -> bool {
         client.is_none() || self.client.as_ref() == client || Some(&self.queue) == queue
     }
 
     /// True if this customer, or somebody at one of these numbers, is the caller.
-    pub fn is_with(&self, customer: Option<&CustomerId>, numbers: &[String]) -> bool {
+    pub fn matches_caller(&self, customer: Option<&CustomerId>, numbers: &[String]) -> bool {
         let is_customer = customer.is_some() && self.customer.as_ref() == customer;
         is_customer || numbers.iter().any(|number| self.has_number(number))
     }
@@ -63,7 +64,7 @@ impl UnreachedRow {
     }
 
     /// The answer to a request about a caller who has no row, or none that the reader may see.
-    pub fn missing(id: impl Display) -> String {
+    pub fn not_found_message(id: impl Display) -> String {
         format!("caller {id} who gave up: perhaps somebody has talked since")
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::conversation::Inbox;
-use crate::desktop::session::Workplace;
+use crate::desktop::session::DesktopSession;
 use crate::ids::{AgentId, CallId, Extension, QueueName, TenantId};
 use crate::site::AgentSpec;
 use crate::time::TimeMs;
@@ -18,7 +18,8 @@ pub const MISSED: &str = "missed ";
 
 /// The part of an agent in a call from a queue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Activity {
+#[serde(rename = "Activity")]
+pub enum AgentActivity {
     /// Nothing.
     Idle,
     /// A call rings at the agent's phone.
@@ -43,7 +44,7 @@ pub struct AgentRow {
     /// Reason of the pause.
     pub paused: Option<String>,
     /// The agent's part in a call.
-    pub activity: Activity,
+    pub activity: AgentActivity,
     /// Until then the agent gets no offers, because the phone failed.
     pub unreachable_until: Option<TimeMs>,
     /// Idle since then, for the strategy's order.
@@ -92,7 +93,7 @@ pub struct AgentRow {
     pub hot_desk: Option<Extension>,
     /// The last talk, messages and a call for help, for the agent's screen.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub workplace: Workplace,
+    pub workplace: DesktopSession,
     /// The reason under which the current pause is counted. Unlike `paused`, it lasts until then.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub counted_pause: Option<String>,
@@ -177,7 +178,7 @@ impl AgentRow {
             extension: None,
             signed_in: false,
             paused: None,
-            activity: Activity::Idle,
+            activity: AgentActivity::Idle,
             unreachable_until: None,
             idle_since: now,
             since: now,
@@ -198,7 +199,7 @@ impl AgentRow {
             seated_by_other: false,
             answers_promptly: false,
             hot_desk: None,
-            workplace: Workplace::default(),
+            workplace: DesktopSession::default(),
             counted_pause: None,
             loans: BTreeMap::new(),
             inbox: Inbox::default(),
@@ -219,7 +220,7 @@ impl AgentRow {
 
     /// Closes the stretch of the state shown so far: its time is counted and the next
     /// stretch begins.
-    pub fn close_stretch(&mut self, now: TimeMs) {
+    pub fn close_interval(&mut self, now: TimeMs) {
         let length = now.since(self.since);
         self.since = now;
         if self.shown == AgentState::SignedOut {
@@ -234,8 +235,8 @@ impl AgentRow {
     }
 
     /// Leaves the time from `from` to `to` out of the state shown and of the time at work.
-    pub fn leave_out(&mut self, from: TimeMs, to: TimeMs) {
-        self.close_stretch(from);
+    pub fn exclude_interval(&mut self, from: TimeMs, to: TimeMs) {
+        self.close_interval(from);
         (self.since, self.counted_to) = (to, to);
         if let Some(since) = &mut self.at_work_since {
             self.at_work_ms += from.since(*since);
@@ -244,7 +245,7 @@ impl AgentRow {
     }
 
     /// Shows this state from now on, and notes when work begins or ends.
-    pub fn turn_to(&mut self, state: AgentState, now: TimeMs) {
+    pub fn transition_to(&mut self, state: AgentState, now: TimeMs) {
         self.shown = state;
         match (state, self.at_work_since) {
             (AgentState::SignedOut, Some(since)) => {
@@ -259,13 +260,14 @@ impl AgentRow {
     /// Why the agent will be paused as soon as the offer, the call or wrap-up under way is over.
     pub fn next_pause(&self) -> Option<&str> {
         let reason = self.paused.as_deref();
-        reason.filter(|_| self.activity != Activity::Idle || self.is_shown_busy())
+        reason.filter(|_| self.activity != AgentActivity::Idle || self.is_shown_busy())
     }
 
     /// True while wrap-up goes on only because the agent has to choose an outcome first, or will.
     pub fn awaits_outcome(&self) -> bool {
         let last = self.workplace.last.as_ref();
-        matches!(self.activity, Activity::WrapUp(_)) && last.is_some_and(|last| last.awaits_outcome)
+        matches!(self.activity, AgentActivity::WrapUp(_))
+            && last.is_some_and(|last| last.awaits_outcome)
     }
 
     /// True while paused for having missed too many offers.
@@ -286,7 +288,7 @@ impl AgentRow {
     }
 
     /// Time at work up to `now`, ms: the sum of [`AgentRow::times_at`].
-    pub fn at_work_at(&self, now: TimeMs) -> u64 {
+    pub fn work_ms_at(&self, now: TimeMs) -> u64 {
         self.at_work_ms + self.at_work_since.map_or(0, |since| now.since(since))
     }
 
@@ -303,22 +305,22 @@ impl AgentRow {
     /// The state by phone and call alone.
     pub fn voice_state(&self, phone: PhoneState) -> AgentState {
         match &self.activity {
-            Activity::Offered(_) => AgentState::Offered,
-            Activity::Talking(_) if phone == PhoneState::Held => AgentState::Held,
-            Activity::Talking(_) => AgentState::Talking,
+            AgentActivity::Offered(_) => AgentState::Offered,
+            AgentActivity::Talking(_) if phone == PhoneState::Held => AgentState::Held,
+            AgentActivity::Talking(_) => AgentState::Talking,
             _ if !self.signed_in => AgentState::SignedOut,
-            Activity::WrapUp(_) => AgentState::WrapUp,
+            AgentActivity::WrapUp(_) => AgentState::WrapUp,
             // A pause begins after a call of the agent's own. A call made during a pause does not interrupt
             // it, and the call to the code for a pause does not put it off.
-            Activity::Idle if self.paused.is_some() => match phone {
+            AgentActivity::Idle if self.paused.is_some() => match phone {
                 PhoneState::Busy if self.is_shown_busy() => AgentState::Talking,
                 PhoneState::Busy
                 | PhoneState::Unreachable
                 | PhoneState::Free
                 | PhoneState::Held => AgentState::Paused,
             },
-            Activity::Idle if self.unreachable_until.is_some() => AgentState::NoPhone,
-            Activity::Idle => match phone {
+            AgentActivity::Idle if self.unreachable_until.is_some() => AgentState::NoPhone,
+            AgentActivity::Idle => match phone {
                 PhoneState::Unreachable => AgentState::NoPhone,
                 PhoneState::Busy => AgentState::Talking,
                 PhoneState::Free | PhoneState::Held => AgentState::Ready,

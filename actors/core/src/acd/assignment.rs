@@ -11,7 +11,7 @@ use crate::time::TimeMs;
 
 /// Everything that a caller's turn depends on.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Claim {
+pub struct PriorityFactors {
     /// Place by arrival: lower came earlier.
     pub order: u64,
     /// When the wait began.
@@ -34,7 +34,7 @@ pub struct Precedence {
     earlier: Reverse<u64>,
 }
 
-impl Claim {
+impl PriorityFactors {
     /// Thousandths of score at `now`.
     pub fn score(&self, now: TimeMs) -> i64 {
         let waited = i64::try_from(now.since(self.entered_at)).unwrap_or(i64::MAX);
@@ -70,7 +70,7 @@ impl Claim {
 
 /// Everything that an agent's turn depends on.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TurnFactors {
+pub struct AgentRankFactors {
     /// Idle since then.
     pub idle_since: TimeMs,
     /// Number of the last offer; 0 = none yet.
@@ -85,25 +85,25 @@ pub struct TurnFactors {
 
 /// An agent's turn in a queue: the lowest is asked first; equal ones by id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Turn(pub u64, pub u64);
+pub struct AgentRank(pub u64, pub u64);
 
 /// The turn of an agent by a strategy.
-pub fn turn(strategy: Strategy, agent: &AgentId, factors: &TurnFactors) -> Turn {
+pub fn agent_rank(strategy: Strategy, agent: &AgentId, factors: &AgentRankFactors) -> AgentRank {
     let idle = factors.idle_since.0;
     match strategy {
-        Strategy::LongestIdle | Strategy::RingAll => Turn(idle, 0),
-        Strategy::RoundRobin => Turn(factors.last_offer, idle),
-        Strategy::FewestCalls => Turn(factors.calls, idle),
-        Strategy::LeastTalk => Turn(factors.talk_ms, idle),
-        Strategy::Linear => Turn(u64::from(factors.place), 0),
-        Strategy::Random => Turn(draw(idle, agent.as_str().as_bytes()), 0),
+        Strategy::LongestIdle | Strategy::RingAll => AgentRank(idle, 0),
+        Strategy::RoundRobin => AgentRank(factors.last_offer, idle),
+        Strategy::FewestCalls => AgentRank(factors.calls, idle),
+        Strategy::LeastTalk => AgentRank(factors.talk_ms, idle),
+        Strategy::Linear => AgentRank(u64::from(factors.place), 0),
+        Strategy::Random => AgentRank(draw(idle, agent.as_str().as_bytes()), 0),
     }
 }
 
 /// Where the strategy `random` begins for a call: with the first agent at or after this place,
 /// going round. An agent's place is drawn anew each time the agent becomes idle.
-pub fn beginning(index: u64, call: u64) -> Turn {
-    Turn(draw(index, &call.to_be_bytes()), 0)
+pub fn random_start(index: u64, call: u64) -> AgentRank {
+    AgentRank(draw(index, &call.to_be_bytes()), 0)
 }
 
 /// A number drawn from the log: every node draws the same.
@@ -120,8 +120,8 @@ fn draw(seed: u64, about: &[u8]) -> u64 {
 mod tests {
     use super::*;
 
-    fn claim(order: u64, entered_at: u64, weight: i64) -> Claim {
-        Claim {
+    fn claim(order: u64, entered_at: u64, weight: i64) -> PriorityFactors {
+        PriorityFactors {
             order,
             entered_at: TimeMs(entered_at),
             weight,
@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn each_strategy_has_its_own_order() {
-        let factors = |idle_since, last_offer, calls, talk_ms, place| TurnFactors {
+        let factors = |idle_since, last_offer, calls, talk_ms, place| AgentRankFactors {
             idle_since: TimeMs(idle_since),
             last_offer,
             calls,
@@ -186,25 +186,26 @@ mod tests {
             (Strategy::Linear, "e"),
         ];
         for (strategy, wanted) in table {
-            let first = agents
-                .iter()
-                .min_by_key(|(id, factors)| (turn(strategy, &AgentId::from(*id), factors), *id));
+            let first = agents.iter().min_by_key(|(id, factors)| {
+                (agent_rank(strategy, &AgentId::from(*id), factors), *id)
+            });
             assert_eq!(first.map(|(id, _)| *id), Some(wanted), "{strategy:?}");
         }
     }
 
     #[test]
     fn random_places_depend_only_on_the_log() {
-        let factors = |idle_since| TurnFactors {
+        let factors = |idle_since| AgentRankFactors {
             idle_since: TimeMs(idle_since),
             last_offer: 0,
             calls: 0,
             talk_ms: 0,
             place: 0,
         };
-        let place = |idle_since| turn(Strategy::Random, &AgentId::from("a"), &factors(idle_since));
+        let place =
+            |idle_since| agent_rank(Strategy::Random, &AgentId::from("a"), &factors(idle_since));
         assert_eq!(place(7), place(7));
         assert_ne!(place(7), place(8));
-        assert_ne!(beginning(1, 2), beginning(2, 2));
+        assert_ne!(random_start(1, 2), random_start(2, 2));
     }
 }

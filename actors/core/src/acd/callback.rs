@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::saved_position::known_by;
-use super::waiting_line::Line;
+use super::saved_position::redial_number;
+use super::waiting_line::WaitingLine;
 use crate::call::data::CallData;
-use crate::call::{Caller, PassedOver};
+use crate::call::{Caller, SkippedAgent};
 use crate::ids::{AgentId, CallId, CustomerId, QueueName, RecordingId, TenantId};
 use crate::time::TimeMs;
 
@@ -103,7 +103,7 @@ pub struct CallbackRow {
     pub attempts: u32,
     /// Agents who did not take it when they were rung first. The list begins anew with each
     /// attempt.
-    pub passed_over: Vec<PassedOver>,
+    pub passed_over: Vec<SkippedAgent>,
     /// Its stage.
     pub state: CallbackState,
     /// The message that the customer has left in the mailbox of the queue. The agent hears it first.
@@ -127,28 +127,28 @@ pub struct CallbackRow {
 
 /// The owner of a callback: tenant, queue, whether the caller has proved an extension, and the
 /// number the caller calls from.
-pub type OwnerKey = (TenantId, QueueName, bool, String);
+pub type CallbackOwnerKey = (TenantId, QueueName, bool, String);
 
 /// The owner that this caller would be. `None` for a caller who cannot have a callback: one without
 /// a number, or whose number is not proved, since anybody may claim any number.
-pub fn owner_of(tenant: &TenantId, queue: &QueueName, from: &Caller) -> Option<OwnerKey> {
+pub fn owner_key(tenant: &TenantId, queue: &QueueName, from: &Caller) -> Option<CallbackOwnerKey> {
     let proved = from.extension.is_some();
-    let number = known_by(from).filter(|_| proved || from.trunk.is_some())?;
+    let number = redial_number(from).filter(|_| proved || from.trunk.is_some())?;
     Some((tenant.clone(), queue.clone(), proved, number))
 }
 
 impl CallbackRow {
     /// True while it seeks no agent. Its id may then stand for the caller who has left a message, and waits in
     /// a queue in the same call.
-    pub fn is_resting(&self) -> bool {
+    pub fn is_dormant(&self) -> bool {
         matches!(
             self.state,
             CallbackState::Resting { .. } | CallbackState::Suspended { .. }
         )
     }
 
-    fn owner(&self) -> Option<OwnerKey> {
-        owner_of(&self.tenant, &self.queue, &self.from)
+    fn owner(&self) -> Option<CallbackOwnerKey> {
+        owner_key(&self.tenant, &self.queue, &self.from)
     }
 }
 
@@ -158,24 +158,24 @@ pub struct CallbackIndex {
     /// Callbacks that do not rest, by place.
     turns: BTreeMap<(TenantId, QueueName), BTreeSet<(u64, CallId)>>,
     /// The same, in the order of service.
-    lines: BTreeMap<(TenantId, QueueName), Line>,
-    owners: BTreeMap<OwnerKey, CallId>,
+    lines: BTreeMap<(TenantId, QueueName), WaitingLine>,
+    owners: BTreeMap<CallbackOwnerKey, CallId>,
 }
 
 impl CallbackIndex {
     /// The index of these rows.
-    pub fn of<'r>(rows: impl Iterator<Item = &'r CallbackRow>) -> Self {
+    pub fn from_rows<'r>(rows: impl Iterator<Item = &'r CallbackRow>) -> Self {
         let mut index = Self::default();
-        rows.for_each(|row| index.note(row));
+        rows.for_each(|row| index.upsert(row));
         index
     }
 
     /// Takes in a row that is new or has changed its stage.
-    pub fn note(&mut self, row: &CallbackRow) {
+    pub fn upsert(&mut self, row: &CallbackRow) {
         if let Some(owner) = row.owner() {
             self.owners.insert(owner, row.id);
         }
-        if row.is_resting() {
+        if row.is_dormant() {
             return self.drop_turn(row);
         }
         let queue = (row.tenant.clone(), row.queue.clone());
@@ -186,7 +186,7 @@ impl CallbackIndex {
     }
 
     /// Forgets a row.
-    pub fn forget(&mut self, row: &CallbackRow) {
+    pub fn remove(&mut self, row: &CallbackRow) {
         if let Some(owner) = row.owner() {
             self.owners.remove(&owner);
         }
@@ -210,18 +210,18 @@ impl CallbackIndex {
     }
 
     /// The callback of this owner.
-    pub fn owned(&self, owner: &OwnerKey) -> Option<CallId> {
+    pub fn by_owner(&self, owner: &CallbackOwnerKey) -> Option<CallId> {
         self.owners.get(owner).copied()
     }
 
     /// Callbacks of a queue that do not rest, by place.
-    pub fn in_turn(&self, queue: &(TenantId, QueueName)) -> impl Iterator<Item = CallId> {
+    pub fn queued(&self, queue: &(TenantId, QueueName)) -> impl Iterator<Item = CallId> {
         let turns = self.turns.get(queue).into_iter().flatten();
         turns.map(|(_, id)| *id)
     }
 
     /// Callbacks of a queue that do not rest, in the order of service.
-    pub fn line(&self, queue: &(TenantId, QueueName)) -> Option<&Line> {
+    pub fn waiting_line(&self, queue: &(TenantId, QueueName)) -> Option<&WaitingLine> {
         self.lines.get(queue)
     }
 }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use super::agent::AgentRow;
-use super::assignment::{Claim, Precedence, Turn, TurnFactors, turn};
+use super::assignment::{AgentRank, AgentRankFactors, Precedence, PriorityFactors, agent_rank};
 use crate::ids::{AgentId, CallId, QueueName, TenantId};
 use crate::limits;
 use crate::site::{Site, Strategy};
@@ -25,7 +25,7 @@ pub type PoolId = usize;
 /// The callers of one queue who have passed the same steps of its rule, and the agents
 /// who may serve them.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Pool {
+pub struct AgentPool {
     /// The queue.
     pub queue: Of<QueueName>,
     /// Steps of the queue's rule passed.
@@ -39,7 +39,7 @@ pub struct Pool {
     /// Members signed in and not paused.
     pub working: BTreeSet<AgentId>,
     /// Members who could take a call now, in the order they are asked.
-    pub ready: BTreeSet<(Turn, AgentId)>,
+    pub ready: BTreeSet<(AgentRank, AgentId)>,
     /// Callers by arrival.
     arrivals: BTreeMap<u64, CallId>,
     /// Callers by score.
@@ -48,16 +48,16 @@ pub struct Pool {
 
 /// An agent as the pools know it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Presence {
+pub struct PoolPresence {
     /// Signed in and not paused.
     pub working: bool,
     /// Everything that the agent's turn depends on; `None` if the agent could not take a call now.
-    pub ready: Option<TurnFactors>,
+    pub ready: Option<AgentRankFactors>,
 }
 
 /// Where a caller seeks an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Search {
+pub enum AgentSearch {
     /// Among the agents of a pool.
     Pool(PoolId),
     /// For one agent only, for a while.
@@ -66,16 +66,16 @@ pub enum Search {
 
 /// A caller who seeks an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Seeker {
+pub struct RoutingRequest {
     /// Where the caller seeks.
-    pub search: Search,
+    pub search: AgentSearch,
     /// Everything that the caller's turn depends on.
-    pub claim: Claim,
+    pub claim: PriorityFactors,
 }
 
 /// How far the callers of a pool have been looked at.
 #[derive(Clone, Copy, Debug)]
-pub enum Cursor {
+pub enum PoolCursor {
     /// Nobody yet.
     Start,
     /// The aged callers up to this one.
@@ -87,7 +87,7 @@ pub enum Cursor {
 /// All pools.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Dispatch {
-    pools: Vec<Pool>,
+    pools: Vec<AgentPool>,
     /// The pool of a queue's first step; the others follow it.
     of_queue: BTreeMap<Of<QueueName>, PoolId>,
     /// For each queue, the other queues that share agents with it, and how many agents they share.
@@ -95,8 +95,8 @@ pub struct Dispatch {
     rivals: BTreeMap<PoolId, BTreeMap<PoolId, u64>>,
     /// Pools an agent is a member of.
     of_agent: BTreeMap<Of<AgentId>, Vec<PoolId>>,
-    agents: BTreeMap<Of<AgentId>, Presence>,
-    calls: BTreeMap<CallId, Seeker>,
+    agents: BTreeMap<Of<AgentId>, PoolPresence>,
+    calls: BTreeMap<CallId, RoutingRequest>,
     /// Callers who wait for one agent, by arrival.
     meant: BTreeMap<Of<AgentId>, BTreeMap<u64, CallId>>,
     /// Pools in which a pair may have become possible.
@@ -129,7 +129,7 @@ impl Dispatch {
             self.of_queue.insert(queue.clone(), self.pools.len());
             for step in 0..=spec.relax.len() {
                 let rule = spec.skills_at(step);
-                let mut pool = Pool {
+                let mut pool = AgentPool {
                     queue: queue.clone(),
                     step,
                     strategy: spec.strategy,
@@ -142,10 +142,10 @@ impl Dispatch {
                 };
                 for (id, agent) in &site.agents {
                     let is_lent = loans.contains(&(id, name));
-                    if !is_lent && !spec.invites(name, agent, step) {
+                    if !is_lent && !spec.admits_agent(name, agent, step) {
                         continue;
                     }
-                    if !is_lent && !rule.fits(&agent.skills) {
+                    if !is_lent && !rule.matches(&agent.skills) {
                         pool.unfit.insert(id.clone());
                         continue;
                     }
@@ -178,13 +178,13 @@ impl Dispatch {
 
     /// The other queues whose agents serve this one too, by the pools of their first steps,
     /// with the number of those agents.
-    pub fn rivals(&self, first: PoolId) -> impl Iterator<Item = (PoolId, u64)> {
+    pub fn competing_pools(&self, first: PoolId) -> impl Iterator<Item = (PoolId, u64)> {
         let rivals = self.rivals.get(&first).into_iter().flatten();
         rivals.map(|(other, shared)| (*other, *shared))
     }
 
     /// The pool with this number.
-    pub fn pool(&self, id: PoolId) -> Option<&Pool> {
+    pub fn pool(&self, id: PoolId) -> Option<&AgentPool> {
         self.pools.get(id)
     }
 
@@ -198,26 +198,30 @@ impl Dispatch {
     }
 
     /// Callers who seek an agent.
-    pub fn seekers(&self) -> impl Iterator<Item = (CallId, &Seeker)> {
+    pub fn routing_requests(&self) -> impl Iterator<Item = (CallId, &RoutingRequest)> {
         self.calls.iter().map(|(call, seeker)| (*call, seeker))
     }
 
     /// An agent as last noted.
-    pub fn presence(&self, key: &Of<AgentId>) -> Option<&Presence> {
+    pub fn presence(&self, key: &Of<AgentId>) -> Option<&PoolPresence> {
         self.agents.get(key)
     }
 
     /// The precedence of the first caller whom this agent could serve.
-    pub fn best_claim_on(&self, key: &Of<AgentId>, now: TimeMs) -> Option<Precedence> {
+    pub fn top_precedence_for(&self, key: &Of<AgentId>, now: TimeMs) -> Option<Precedence> {
         self.agents.get(key)?;
-        let pools = self.of_agent.get(key)?.iter().map(|id| Search::Pool(*id));
+        let pools = self
+            .of_agent
+            .get(key)?
+            .iter()
+            .map(|id| AgentSearch::Pool(*id));
         pools
-            .filter_map(|search| Some(self.next_caller(&search, Cursor::Start, now)?.0))
+            .filter_map(|search| Some(self.next_caller(&search, PoolCursor::Start, now)?.0))
             .max()
     }
 
     /// Callers who wait for one agent.
-    pub fn meant_for(&self, key: &Of<AgentId>) -> impl Iterator<Item = CallId> {
+    pub fn reserved_for(&self, key: &Of<AgentId>) -> impl Iterator<Item = CallId> {
         self.meant
             .get(key)
             .into_iter()
@@ -225,7 +229,7 @@ impl Dispatch {
     }
 
     /// Notes an agent's state; `None` for one who is not at work. True when it has changed.
-    pub fn place_agent(&mut self, key: &Of<AgentId>, presence: Option<Presence>) -> bool {
+    pub fn update_agent(&mut self, key: &Of<AgentId>, presence: Option<PoolPresence>) -> bool {
         let presence = presence.filter(|presence| presence.working || presence.ready.is_some());
         if self.agents.get(key) == presence.as_ref() {
             return false;
@@ -236,11 +240,11 @@ impl Dispatch {
                 continue;
             };
             if let Some(factors) = before.as_ref().and_then(|one| one.ready.as_ref()) {
-                let turn = turn(pool.strategy, &key.1, factors);
+                let turn = agent_rank(pool.strategy, &key.1, factors);
                 pool.ready.remove(&(turn, key.1.clone()));
             }
             if let Some(factors) = presence.as_ref().and_then(|one| one.ready.as_ref()) {
-                let turn = turn(pool.strategy, &key.1, factors);
+                let turn = agent_rank(pool.strategy, &key.1, factors);
                 pool.ready.insert((turn, key.1.clone()));
             }
             let working = presence.as_ref().is_some_and(|one| one.working);
@@ -265,7 +269,7 @@ impl Dispatch {
     }
 
     /// Notes what a caller seeks now; `None` = nothing.
-    pub fn place_call(&mut self, call: CallId, seeker: Option<Seeker>) {
+    pub fn update_request(&mut self, call: CallId, seeker: Option<RoutingRequest>) {
         if self.calls.get(&call) != seeker.as_ref() {
             if let Some(before) = self.calls.remove(&call) {
                 self.remove(&before);
@@ -275,22 +279,22 @@ impl Dispatch {
             }
         }
         match seeker.map(|seeker| seeker.search) {
-            Some(Search::Pool(pool)) => drop(self.stirred.insert(pool)),
-            Some(Search::Agent(agent)) => drop(self.stirred_agents.insert(agent)),
+            Some(AgentSearch::Pool(pool)) => drop(self.stirred.insert(pool)),
+            Some(AgentSearch::Agent(agent)) => drop(self.stirred_agents.insert(agent)),
             None => {}
         }
     }
 
-    fn insert(&mut self, call: CallId, seeker: &Seeker) {
+    fn insert(&mut self, call: CallId, seeker: &RoutingRequest) {
         let claim = &seeker.claim;
         match &seeker.search {
-            Search::Pool(id) => {
+            AgentSearch::Pool(id) => {
                 if let Some(pool) = self.pools.get_mut(*id) {
                     pool.arrivals.insert(claim.order, call);
                     pool.ranked.insert((claim.rank(), claim.order));
                 }
             }
-            Search::Agent(agent) => {
+            AgentSearch::Agent(agent) => {
                 let calls = self.meant.entry(agent.clone()).or_default();
                 calls.insert(claim.order, call);
             }
@@ -298,16 +302,16 @@ impl Dispatch {
         self.calls.insert(call, seeker.clone());
     }
 
-    fn remove(&mut self, seeker: &Seeker) {
+    fn remove(&mut self, seeker: &RoutingRequest) {
         let claim = &seeker.claim;
         match &seeker.search {
-            Search::Pool(id) => {
+            AgentSearch::Pool(id) => {
                 if let Some(pool) = self.pools.get_mut(*id) {
                     pool.arrivals.remove(&claim.order);
                     pool.ranked.remove(&(claim.rank(), claim.order));
                 }
             }
-            Search::Agent(agent) => {
+            AgentSearch::Agent(agent) => {
                 if let Some(calls) = self.meant.get_mut(agent) {
                     calls.remove(&claim.order);
                     if calls.is_empty() {
@@ -319,80 +323,84 @@ impl Dispatch {
     }
 
     /// Looks at every pool and every caller again.
-    pub fn stir_all(&mut self) {
+    pub fn mark_all_dirty(&mut self) {
         self.stirred = (0..self.pools.len()).collect();
         self.stirred_agents = self.meant.keys().cloned().collect();
     }
 
     /// Returns the searches in which a pair may have become possible since the last call, if there
     /// are both a ready agent and a caller.
-    pub fn take_stirred(&mut self) -> Vec<Search> {
+    pub fn take_dirty(&mut self) -> Vec<AgentSearch> {
         let pools = std::mem::take(&mut self.stirred).into_iter();
         let both = |id: &PoolId| {
             let pool = self.pools.get(*id);
             pool.is_some_and(|pool| !pool.ready.is_empty() && !pool.arrivals.is_empty())
         };
-        let mut found: Vec<Search> = pools.filter(both).map(Search::Pool).collect();
+        let mut found: Vec<AgentSearch> = pools.filter(both).map(AgentSearch::Pool).collect();
         let agents = std::mem::take(&mut self.stirred_agents).into_iter();
         let ready = |key: &Of<AgentId>| {
             let presence = self.agents.get(key);
             presence.is_some_and(|one| one.ready.is_some()) && self.meant.contains_key(key)
         };
-        found.extend(agents.filter(ready).map(Search::Agent));
+        found.extend(agents.filter(ready).map(AgentSearch::Agent));
         found
     }
 
     /// The next caller of a search after `cursor`, in the order callers are served.
     pub fn next_caller(
         &self,
-        search: &Search,
-        cursor: Cursor,
+        search: &AgentSearch,
+        cursor: PoolCursor,
         now: TimeMs,
-    ) -> Option<(Precedence, CallId, Cursor)> {
+    ) -> Option<(Precedence, CallId, PoolCursor)> {
         match search {
-            Search::Agent(agent) => {
+            AgentSearch::Agent(agent) => {
                 // Few callers wait for one agent, so it is cheap to look at all of them.
                 let calls = self.meant.get(agent)?.values();
                 let all = calls.filter_map(|call| {
                     let claim = &self.calls.get(call)?.claim;
-                    Some((claim.precedence(now), *call, Cursor::Start))
+                    Some((claim.precedence(now), *call, PoolCursor::Start))
                 });
                 all.max_by_key(|(precedence, ..)| *precedence)
             }
-            Search::Pool(id) => self.next_in_pool(self.pools.get(*id)?, cursor, now),
+            AgentSearch::Pool(id) => self.next_in_pool(self.pools.get(*id)?, cursor, now),
         }
     }
 
     fn next_in_pool(
         &self,
-        pool: &Pool,
-        cursor: Cursor,
+        pool: &AgentPool,
+        cursor: PoolCursor,
         now: TimeMs,
-    ) -> Option<(Precedence, CallId, Cursor)> {
+    ) -> Option<(Precedence, CallId, PoolCursor)> {
         let claim = |order: u64| {
             let call = pool.arrivals.get(&order)?;
             Some((*call, &self.calls.get(call)?.claim))
         };
         let after = match cursor {
-            Cursor::Start => Some(Bound::Unbounded),
-            Cursor::Aged(order) => Some(Bound::Excluded(order)),
-            Cursor::Ranked(..) => None,
+            PoolCursor::Start => Some(Bound::Unbounded),
+            PoolCursor::Aged(order) => Some(Bound::Excluded(order)),
+            PoolCursor::Ranked(..) => None,
         };
         // Later callers have higher numbers, so the aged ones are the first by arrival.
         if let Some(from) = after
             && let Some((order, _)) = pool.arrivals.range((from, Bound::Unbounded)).next()
             && let Some((call, claim)) = claim(*order).filter(|(_, claim)| claim.is_aged(now))
         {
-            return Some((claim.precedence(now), call, Cursor::Aged(*order)));
+            return Some((claim.precedence(now), call, PoolCursor::Aged(*order)));
         }
         let from = match cursor {
-            Cursor::Ranked(rank, order) => Bound::Excluded((rank, order)),
-            Cursor::Start | Cursor::Aged(_) => Bound::Unbounded,
+            PoolCursor::Ranked(rank, order) => Bound::Excluded((rank, order)),
+            PoolCursor::Start | PoolCursor::Aged(_) => Bound::Unbounded,
         };
         let mut rest = pool.ranked.range((from, Bound::Unbounded));
         rest.find_map(|(rank, order)| {
             let (call, claim) = claim(*order).filter(|(_, claim)| !claim.is_aged(now))?;
-            Some((claim.precedence(now), call, Cursor::Ranked(*rank, *order)))
+            Some((
+                claim.precedence(now),
+                call,
+                PoolCursor::Ranked(*rank, *order),
+            ))
         })
     }
 }

@@ -30,7 +30,7 @@ pub struct WaitEstimator {
 
 /// The callers and agents that a caller's wait depends on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Ahead {
+pub struct WaitInputs {
     /// Callers to be served up to and including this one, in thousandths. Callers of other queues
     /// that share agents with this one count in part.
     pub turns_milli: u64,
@@ -44,7 +44,7 @@ pub struct Ahead {
 
 impl WaitEstimator {
     /// Counts a fact of the queue.
-    pub fn note(&mut self, fact: Fact) {
+    pub fn record(&mut self, fact: Fact) {
         match fact {
             Fact::Rang(ms) => {
                 self.spent_ms = self.spent_ms.saturating_add(ms);
@@ -70,7 +70,7 @@ impl WaitEstimator {
     }
 
     /// Counts a caller whom nobody served.
-    pub fn give_up(&mut self, waited_ms: u64) {
+    pub fn record_abandon(&mut self, waited_ms: u64) {
         self.depart(waited_ms, true);
     }
 
@@ -95,7 +95,7 @@ impl WaitEstimator {
     /// caller's own turn an agent's phone has to ring. So the wait is the ringing of an offer plus,
     /// for each turn, 1 / (agents / cycle + callers ahead × how often one gives up). This is the
     /// mean for exponentially distributed times; with real ones it differs little over a few turns.
-    pub fn expected_ms(&self, ahead: Ahead) -> Option<u64> {
+    pub fn expected_ms(&self, ahead: WaitInputs) -> Option<u64> {
         self.cycle_ms()?;
         let ringing_ms = self.rung_ms.checked_div(self.rung).unwrap_or(0);
         let agents = u128::from(ahead.agents);
@@ -133,21 +133,21 @@ mod tests {
     use super::*;
 
     fn call(estimator: &mut WaitEstimator, talk_ms: u64) {
-        estimator.note(Fact::Rang(5_000));
-        estimator.note(Fact::Answered {
+        estimator.record(Fact::Rang(5_000));
+        estimator.record(Fact::Answered {
             wait_ms: 60_000,
             in_target: true,
         });
-        estimator.note(Fact::Talked {
+        estimator.record(Fact::Talked {
             talk_ms,
             hold_ms: 0,
         });
-        estimator.note(Fact::Wrapped(10_000));
+        estimator.record(Fact::Wrapped(10_000));
     }
 
     /// `turns` callers of this queue alone, with `agents` at work and none free.
-    fn ahead(estimator: &WaitEstimator, turns: u64, agents: u64) -> Ahead {
-        Ahead {
+    fn ahead(estimator: &WaitEstimator, turns: u64, agents: u64) -> WaitInputs {
+        WaitInputs {
             turns_milli: turns * 1_000,
             work_ms: turns * estimator.cycle_ms().unwrap_or(0),
             agents,
@@ -196,7 +196,7 @@ mod tests {
         let mut estimator = WaitEstimator::default();
         for _ in 0..20 {
             call(&mut estimator, 85_000);
-            estimator.give_up(60_000);
+            estimator.record_abandon(60_000);
         }
         // One caller gives up for each 120 s of waiting, and two agents serve one caller each 50 s.
         // So the places 3, 2 and 1 take 1 / (2/100 + k/120), for k = 2, 1, 0.
@@ -225,15 +225,15 @@ mod tests {
     fn the_largest_numbers_cause_no_panic() {
         let mut estimator = WaitEstimator::default();
         for _ in 0..3 {
-            estimator.note(Fact::Talked {
+            estimator.record(Fact::Talked {
                 talk_ms: u64::MAX,
                 hold_ms: u64::MAX,
             });
-            estimator.note(Fact::Rang(u64::MAX));
-            estimator.give_up(u64::MAX);
+            estimator.record(Fact::Rang(u64::MAX));
+            estimator.record_abandon(u64::MAX);
         }
         for turns_milli in [1, 1_000, u64::MAX] {
-            let most = Ahead {
+            let most = WaitInputs {
                 turns_milli,
                 work_ms: u64::MAX,
                 agents: 1,

@@ -45,7 +45,8 @@ impl Exclusion {
 
 /// An agent who could have taken the caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Considered {
+#[serde(rename = "Considered")]
+pub struct CandidateAgent {
     /// The agent.
     pub agent: AgentId,
     /// Idle for so long, ms.
@@ -60,7 +61,8 @@ pub struct Considered {
 
 /// How many agents of the queue there were, with those who are not named.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Counts {
+#[serde(rename = "Counts")]
+pub struct CandidateCounts {
     /// Could have taken the caller.
     pub candidates: u32,
     /// May serve by queue and skills.
@@ -73,7 +75,8 @@ pub struct Counts {
 
 /// Why a caller was offered to these agents.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Explanation {
+#[serde(rename = "Explanation")]
+pub struct RoutingExplanation {
     /// Log index of the assignment.
     pub index: u64,
     /// When it was committed.
@@ -105,11 +108,11 @@ pub struct Explanation {
     /// The agents who were offered the caller; several with the strategy ring-all.
     pub winners: Vec<AgentId>,
     /// All agents who could have taken the caller, in the order of the strategy, the winners first.
-    pub candidates: Vec<Considered>,
+    pub candidates: Vec<CandidateAgent>,
     /// The agents who could not, and why.
     pub excluded: Vec<(AgentId, Exclusion)>,
     /// How many agents there were of each kind.
-    pub counts: Counts,
+    pub counts: CandidateCounts,
 }
 
 /// Bytes of everything but the lists and the names of tenant and queue: numbers at their widest,
@@ -122,10 +125,10 @@ const EXCLUDED_BYTES: usize = 24;
 /// Bytes of a winner beside the agent's name.
 const WINNER_BYTES: usize = 3;
 
-impl Explanation {
+impl RoutingExplanation {
     /// Keeps as many names as fit, in this order: winners, candidates, exclusions.
     /// Candidates may take half of what the winners leave.
-    pub fn bound(&mut self) {
+    pub fn truncate(&mut self) {
         let fixed = FIXED_BYTES + self.tenant.as_str().len() + self.queue.as_str().len();
         let mut left = limits::EXPLANATION_BYTES.saturating_sub(fixed);
         keep(&mut self.winners, &mut left, |agent| {
@@ -176,7 +179,7 @@ mod tests {
         let short = |n: usize| AgentId::from(format!("a{n}"));
         let names: [&dyn Fn(usize) -> AgentId; 2] = [&long, &short];
         for name in names {
-            let mut one = Explanation {
+            let mut one = RoutingExplanation {
                 index: u64::MAX,
                 at: TimeMs(u64::MAX),
                 call: CallId(u64::MAX),
@@ -193,7 +196,7 @@ mod tests {
                 meant: true,
                 winners: (0..64).map(name).collect(),
                 candidates: (0..64)
-                    .map(|n| Considered {
+                    .map(|n| CandidateAgent {
                         agent: name(n),
                         idle_ms: u64::MAX,
                         calls: u64::MAX,
@@ -204,14 +207,14 @@ mod tests {
                 excluded: (0..64)
                     .map(|n| (name(n), Exclusion::State(AgentState::NoPhone)))
                     .collect(),
-                counts: Counts {
+                counts: CandidateCounts {
                     candidates: u32::MAX,
                     members: u32::MAX,
                     working: u32::MAX,
                     unfit: u32::MAX,
                 },
             };
-            one.bound();
+            one.truncate();
             assert!(!one.winners.is_empty());
             let bytes = encode_row(&one).len();
             assert!(bytes <= limits::EXPLANATION_BYTES, "{bytes}");

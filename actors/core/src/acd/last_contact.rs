@@ -9,7 +9,8 @@ use crate::time::TimeMs;
 
 /// A caller whom an agent of a queue has answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ContactRow {
+#[serde(rename = "ContactRow")]
+pub struct LastContactRow {
     /// When.
     pub at: TimeMs,
     /// The agent who answered.

@@ -9,7 +9,8 @@ use crate::time::TimeMs;
 
 /// How far a supervisor takes part in a talk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Listens {
+#[serde(rename = "Listens")]
+pub enum MonitorMode {
     /// Hears everybody, and is not heard.
     #[default]
     Hears,
@@ -23,11 +24,12 @@ pub enum Listens {
 
 /// A supervisor who takes part in a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Listener {
+#[serde(rename = "Listener")]
+pub struct CallMonitor {
     /// The extension of the supervisor's phone.
     pub at: Extension,
     /// How far.
-    pub mode: Listens,
+    pub mode: MonitorMode,
     /// The agent's phone and lists may say so.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_shown: bool,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{BlobId, QueueName, TenantId};
-use crate::ivr::speech::Key;
+use crate::ivr::speech::DtmfDigit;
 use crate::site::Callback;
 use crate::time::TimeMs;
 
@@ -45,7 +45,8 @@ pub struct OutageRow {
 
 /// A call's encounter with an outage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OutageHeard {
+#[serde(rename = "OutageHeard")]
+pub struct OutageEncounter {
     /// The outage.
     pub id: String,
     /// The queue that the caller was heading for, once that is known.
@@ -54,5 +55,5 @@ pub struct OutageHeard {
 
 /// The callback settings of a queue that has none.
 pub(crate) fn default_callback() -> Callback {
-    Callback::usual(Key::default())
+    Callback::with_defaults(DtmfDigit::default())
 }

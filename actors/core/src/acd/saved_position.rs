@@ -8,11 +8,12 @@ use crate::ids::{QueueName, TenantId};
 use crate::time::TimeMs;
 
 /// The owner of a place: tenant, queue, and the number the caller calls from.
-pub type PlaceKey = (TenantId, QueueName, String);
+pub type SavedPositionKey = (TenantId, QueueName, String);
 
 /// A place kept free until its caller calls again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PlaceRow {
+#[serde(rename = "PlaceRow")]
+pub struct SavedPositionRow {
     /// The caller's tenant.
     pub tenant: TenantId,
     /// The queue.
@@ -27,9 +28,9 @@ pub struct PlaceRow {
     pub until: TimeMs,
 }
 
-impl PlaceRow {
+impl SavedPositionRow {
     /// Its key.
-    pub fn key(&self) -> PlaceKey {
+    pub fn key(&self) -> SavedPositionKey {
         (self.tenant.clone(), self.queue.clone(), self.number.clone())
     }
 }
@@ -37,7 +38,7 @@ impl PlaceRow {
 /// How many of `len` places in order lie before a certain one. `before` yields the places before
 /// it, `from` the others. Both are counted at the same time until the shorter one ends, so the last
 /// place is found as fast as the first.
-pub fn ahead(len: usize, mut before: impl Iterator, mut from: impl Iterator) -> usize {
+pub fn count_ahead(len: usize, mut before: impl Iterator, mut from: impl Iterator) -> usize {
     let mut counted = 0;
     loop {
         if before.next().is_none() {
@@ -53,8 +54,8 @@ pub fn ahead(len: usize, mut before: impl Iterator, mut from: impl Iterator) -> 
 /// The number a caller is known by when calling again. `None` for a caller who shows no number,
 /// since all of those look alike, and for one who has not proved it, since anybody may claim any
 /// number.
-pub fn known_by(from: &Caller) -> Option<String> {
-    if !from.is_proven() {
+pub fn redial_number(from: &Caller) -> Option<String> {
+    if !from.is_authenticated() {
         return None;
     }
     if let Some(number) = from.e164 {
@@ -75,7 +76,7 @@ mod tests {
     fn places_ahead_are_counted_from_either_end() {
         let places: BTreeSet<u32> = (0..40).map(|n| n * 2).collect();
         for at in 0..81 {
-            let counted = ahead(places.len(), places.range(..at), places.range(at..));
+            let counted = count_ahead(places.len(), places.range(..at), places.range(at..));
             assert_eq!(counted, places.range(..at).count(), "before {at}");
         }
     }

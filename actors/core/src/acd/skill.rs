@@ -54,12 +54,12 @@ impl SkillRule {
     }
 
     /// True when an agent with these levels may serve.
-    pub fn fits(&self, levels: &BTreeMap<SkillName, u8>) -> bool {
+    pub fn matches(&self, levels: &BTreeMap<SkillName, u8>) -> bool {
         match self {
             Self::Anyone => true,
             Self::AtLeast(skill, level) => levels.get(skill).is_some_and(|has| has >= level),
-            Self::All(rules) => rules.iter().all(|rule| rule.fits(levels)),
-            Self::Either(rules) => rules.iter().any(|rule| rule.fits(levels)),
+            Self::All(rules) => rules.iter().all(|rule| rule.matches(levels)),
+            Self::Either(rules) => rules.iter().any(|rule| rule.matches(levels)),
         }
     }
 
@@ -259,7 +259,7 @@ mod tests {
         ];
         for (text, fits) in table {
             let rule = SkillRule::parse(text).unwrap_or_else(|why| panic!("{text}: {why}"));
-            assert_eq!(rule.fits(&agent), fits, "{text}");
+            assert_eq!(rule.matches(&agent), fits, "{text}");
         }
     }
 

@@ -6,7 +6,8 @@ use crate::ids::{AgentId, SkillName};
 
 /// The reason why no agent was offered the caller at once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Hindrance {
+#[serde(rename = "Hindrance")]
+pub enum WaitReason {
     /// Nobody who may serve was at work.
     NobodyAtWork,
     /// All who may serve were busy, or others had come before.

@@ -2,16 +2,16 @@
 //! of them.
 //!
 //! Within one queue the order depends on the priority and on the beginning of the wait (see
-//! [`Claim`]). Among callers of one priority it is the order of arrival. So each priority has a set
+//! [`PriorityFactors`]). Among callers of one priority it is the order of arrival. So each priority has a set
 //! of its own, and the callers ahead are the first ones of each set.
 //!
-//! The priority is the caller's own part of [`Claim::weight`]. The other part is the weight of the
+//! The priority is the caller's own part of [`PriorityFactors::weight`]. The other part is the weight of the
 //! queue, which is the same for all callers here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::assignment::Claim;
-use super::saved_position::ahead;
+use super::assignment::PriorityFactors;
+use super::saved_position::count_ahead;
 use crate::time::TimeMs;
 
 /// A waiting caller: since when, and the number by arrival.
@@ -19,9 +19,9 @@ type Stand = (TimeMs, u64);
 
 /// The waiting callers of one queue.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Line(BTreeMap<i64, BTreeSet<Stand>>);
+pub struct WaitingLine(BTreeMap<i64, BTreeSet<Stand>>);
 
-impl Line {
+impl WaitingLine {
     /// Adds a caller.
     pub fn insert(&mut self, priority: i64, since: TimeMs, order: u64) {
         self.0.entry(priority).or_default().insert((since, order));
@@ -49,7 +49,7 @@ impl Line {
 
     /// How many callers are served before one with this priority and claim, if nobody else comes
     /// and no priority changes.
-    pub fn ahead(&self, priority: i64, claim: &Claim, now: TimeMs) -> usize {
+    pub fn count_ahead(&self, priority: i64, claim: &PriorityFactors, now: TimeMs) -> usize {
         let own = (claim.entered_at, claim.order);
         let groups = self.0.iter().map(|(other, stands)| {
             // Callers of the other priority who are before this place are served first.
@@ -62,7 +62,7 @@ impl Line {
                 let higher = other.saturating_sub(priority);
                 first_behind(higher, claim.slope, own).max(aged)
             };
-            ahead(stands.len(), stands.range(..bound), stands.range(bound..))
+            count_ahead(stands.len(), stands.range(..bound), stands.range(bound..))
         });
         groups.sum()
     }
@@ -99,14 +99,14 @@ mod tests {
     #[test]
     fn places_are_those_of_the_order_of_service() {
         for slope in [0, 1, 3, 10] {
-            let mut line = Line::default();
+            let mut line = WaitingLine::default();
             let mut claims = Vec::new();
             for order in 0..120_u64 {
                 // A few priorities, and often the same moment.
                 let priority = [0, 0, 0, 7, -2, 50][(order * 7 % 6) as usize];
                 let since = TimeMs(10_000 + order / 3 * 1_000);
                 line.insert(priority, since, order);
-                let claim = Claim {
+                let claim = PriorityFactors {
                     order,
                     entered_at: since,
                     weight: 5 + priority,
@@ -121,7 +121,7 @@ mod tests {
                     let before = claims
                         .iter()
                         .filter(|(_, other)| other.precedence(now) > own);
-                    let found = line.ahead(*priority, claim, now);
+                    let found = line.count_ahead(*priority, claim, now);
                     assert_eq!(found, before.count(), "slope {slope} at {now:?}: {claim:?}");
                 }
             }

@@ -26,7 +26,7 @@ pub struct Caller {
 
 impl Caller {
     /// Somebody at the phone of an extension.
-    pub fn at_extension(extension: Extension) -> Self {
+    pub fn from_extension(extension: Extension) -> Self {
         Self {
             number: extension.to_string(),
             display: String::new(),
@@ -40,14 +40,15 @@ impl Caller {
     /// True when it is known who calls: the extension answered a challenge, or the call came
     /// from the address of a trunk or fixed device. Anybody else may write any number into
     /// From.
-    pub fn is_proven(&self) -> bool {
+    pub fn is_authenticated(&self) -> bool {
         self.extension.is_some() || self.trunk.is_some()
     }
 }
 
 /// The caller's number and name as a far end is shown them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Shown {
+#[serde(rename = "Shown")]
+pub struct PresentedCallerId {
     /// Number or user part.
     pub number: String,
     /// Display name, may be empty.

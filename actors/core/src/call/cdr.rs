@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::acd::outage::OutageHeard;
+use crate::acd::outage::OutageEncounter;
 use crate::acd::survey::Survey;
-use crate::acd::wait_reason::Hindrance;
+use crate::acd::wait_reason::WaitReason;
 use crate::call::data::Variables;
 use crate::call::segment::Segment;
-use crate::call::{CallRow, Cause, Disposition, Exit, Forwarded, LegRole, LegRow};
+use crate::call::{CallRow, Cause, Disposition, ForwardInfo, LegRole, LegRow, QueueExit};
 use crate::crm::Direction;
-use crate::desktop::notes::{ChosenOutcome, NONE_GIVEN, Summary};
+use crate::desktop::notes::{ChosenOutcome, NONE_GIVEN, WrapUpSummary};
 use crate::encoding::decode_row;
 use crate::ids::{
     AgentId, CallId, CdrId, ClientName, CustomerId, NodeId, QueueName, RecordingId, TenantId,
@@ -23,13 +23,13 @@ use crate::outbound::task::CallTask;
 use crate::pbx::transfer::{Talk, Transfer};
 use crate::ports::{RowsRead, Table};
 use crate::site::Script;
-use crate::statistics::counted::{Counted, CountedOutcome};
+use crate::statistics::counted::{CountedFact, CountedOutcome};
 use crate::targets::canary::CanaryMark;
 use crate::time::TimeMs;
 
 /// Between whom a call went.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Course {
+pub enum CdrDirection {
     /// From outside to the house.
     In,
     /// From the house to somebody outside.
@@ -40,7 +40,7 @@ pub enum Course {
     Internal,
 }
 
-impl Course {
+impl CdrDirection {
     /// The word in lists.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -131,7 +131,7 @@ pub struct CdrRow {
     /// Final SIP status towards the caller and Q.850 cause.
     pub cause: Cause,
     /// Queues left for another destination by rule, oldest first.
-    pub exits: Vec<Exit>,
+    pub exits: Vec<QueueExit>,
     /// Transfers that its parties asked for, oldest first.
     pub transfers: Vec<Transfer>,
     /// Its parts, in the order in which they began.
@@ -139,7 +139,7 @@ pub struct CdrRow {
     pub segments: Vec<Segment>,
     /// Forwards that led nowhere, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub not_forwarded: Vec<Forwarded>,
+    pub not_forwarded: Vec<ForwardInfo>,
     /// Every leg it had, without checkpoints and without supervisors who only listened.
     pub legs: Vec<LegRow>,
     /// The call in which a party of this one talked on.
@@ -162,19 +162,19 @@ pub struct CdrRow {
     pub data: Variables,
     /// Outcomes and note of its agents. They may still change.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub summary: Summary,
+    pub summary: WrapUpSummary,
     /// The client company for which it was answered.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
     /// Facts of it that figures count, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub counted: Vec<Counted>,
+    pub counted: Vec<CountedFact>,
     /// Why the caller had to wait in the last queue.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub hindrance: Option<Hindrance>,
+    pub hindrance: Option<WaitReason>,
     /// The last outage notice that the caller heard.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub outage: Option<OutageHeard>,
+    pub outage: Option<OutageEncounter>,
     /// The IVR canaries that it reached.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub canaries: Vec<CanaryMark>,
@@ -211,9 +211,9 @@ pub struct CdrRow {
 impl CdrRow {
     /// The record of `call`, ended now with `ending`. It speaks of the last queue, or else of the
     /// first talk.
-    pub fn of(id: CdrId, call: &CallRow, now: TimeMs, ending: (Disposition, Cause)) -> Self {
+    pub fn from_call(id: CdrId, call: &CallRow, now: TimeMs, ending: (Disposition, Cause)) -> Self {
         let before = || call.transfers.iter().filter_map(|one| one.talk.as_ref());
-        let last = Talk::of(call, now);
+        let last = Talk::for_call(call, now);
         let talk_ms = before().map(|talk| talk.talk_ms).sum::<u64>() + last.talk_ms;
         let mut queued = before().rev().filter(|talk| talk.queue.is_some());
         let earlier = queued.next().or_else(|| before().next());
@@ -259,7 +259,7 @@ impl CdrRow {
             visit.to.get_or_insert(now);
             visit
         });
-        let parties = call.legs.iter().filter(|leg| !leg.is_supervisors());
+        let parties = call.legs.iter().filter(|leg| !leg.is_monitor());
         let legs = parties.cloned().map(|mut leg| {
             leg.checkpoint = None;
             leg.ended_at = leg.ended_at.or(Some(now));
@@ -293,7 +293,7 @@ impl CdrRow {
             disposition: ending.0,
             cause: ending.1,
             transfers: call.transfers.clone(),
-            segments: call.segments_ended(now),
+            segments: call.final_segments(now),
             not_forwarded: call.not_forwarded.clone(),
             legs: legs.collect(),
             joined: call.joined,
@@ -322,7 +322,7 @@ impl CdrRow {
 
     /// True if the exchange has rung the phones of the extension that was to call, and nobody answered there, or an
     /// agent skipped a preview: the other party was never called, and has noticed nothing.
-    pub fn was_untaken(&self) -> bool {
+    pub fn is_unanswered_originate(&self) -> bool {
         let is_own = |leg: &LegRow| match &leg.role {
             LegRole::Extension(extension) => extension.as_str() == self.from,
             LegRole::Caller | LegRole::Agent(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => {
@@ -335,27 +335,27 @@ impl CdrRow {
     }
 
     /// True if a phone of the house has called somebody outside, or was to do so. Otherwise the customer is the caller.
-    pub fn calls_outside(&self) -> bool {
+    pub fn is_outbound(&self) -> bool {
         let is_trunks = |leg: &LegRow| matches!(leg.role, LegRole::Trunk(..));
         let is_out = self.direction == Direction::Out && self.callback.is_none();
-        is_out && (self.was_untaken() || self.legs.iter().any(is_trunks))
+        is_out && (self.is_unanswered_originate() || self.legs.iter().any(is_trunks))
     }
 
     /// The number that called, and the one that was called. A customer who is called back sees the number that the
     /// customer had dialled.
-    pub fn ends(&self) -> (&str, &str) {
+    pub fn calling_and_called(&self) -> (&str, &str) {
         match self.callback {
             Some(_) => (&self.to, &self.from),
             None => {
                 let to = self.to.get(self.line..).unwrap_or(&self.to);
-                (&self.from, without_line(to, &self.legs))
+                (&self.from, strip_access_code(to, &self.legs))
             }
         }
     }
 
     /// The trunk over which the call went outside: the one that answered, or the last that was tried. `None` if
     /// the house has answered while phones outside only rang.
-    pub fn way_out(&self) -> Option<&TrunkName> {
+    pub fn outbound_trunk(&self) -> Option<&TrunkName> {
         let legs = self.legs.iter().filter_map(|leg| match &leg.role {
             LegRole::Trunk(name, _) => Some((leg.answered_at, name)),
             LegRole::Caller
@@ -370,16 +370,16 @@ impl CdrRow {
     }
 
     /// Between whom the call went.
-    pub fn course(&self) -> Course {
-        let goes_out = self.way_out().is_some();
+    pub fn direction(&self) -> CdrDirection {
+        let goes_out = self.outbound_trunk().is_some();
         match (self.callback, self.direction) {
             // The customer has called over a trunk before.
-            (Some(_), _) if self.trunk.is_some() || goes_out => Course::Out,
-            (Some(_), _) => Course::Internal,
-            (None, Direction::Out) if goes_out => Course::Out,
-            (None, Direction::Out) => Course::Internal,
-            (None, Direction::In) if goes_out => Course::Through,
-            (None, Direction::In) => Course::In,
+            (Some(_), _) if self.trunk.is_some() || goes_out => CdrDirection::Out,
+            (Some(_), _) => CdrDirection::Internal,
+            (None, Direction::Out) if goes_out => CdrDirection::Out,
+            (None, Direction::Out) => CdrDirection::Internal,
+            (None, Direction::In) if goes_out => CdrDirection::Through,
+            (None, Direction::In) => CdrDirection::In,
         }
     }
 
@@ -402,8 +402,8 @@ impl CdrRow {
 
     /// True if somebody who called the house has left before an answer, or a customer who was called back and waited. A
     /// phone of the house that hangs up while it rings outside is none.
-    pub fn has_given_up(&self) -> bool {
-        self.disposition == Disposition::Abandoned && !self.calls_outside()
+    pub fn is_abandoned(&self) -> bool {
+        self.disposition == Disposition::Abandoned && !self.is_outbound()
     }
 
     /// True if the call came or went over this trunk, or was to go there.
@@ -414,7 +414,7 @@ impl CdrRow {
     }
 
     /// The talks that ended with a transfer.
-    pub fn talks(&self) -> impl Iterator<Item = &Talk> {
+    pub fn transferred_talks(&self) -> impl Iterator<Item = &Talk> {
         self.transfers.iter().filter_map(|one| one.talk.as_ref())
     }
 
@@ -456,7 +456,10 @@ impl CdrRow {
     }
 
     pub(crate) fn counted_outcome(&self, chosen: &ChosenOutcome) -> Option<CountedOutcome> {
-        let talks = || self.talks().filter(|talk| talk.answered_at.is_some());
+        let talks = || {
+            self.transferred_talks()
+                .filter(|talk| talk.answered_at.is_some())
+        };
         let is_answered = self.answered_at.is_some();
         let agent = self.agent.as_ref().filter(|_| is_answered);
         let agent = agent.or_else(|| talks().filter_map(|talk| talk.agent.as_ref()).last());
@@ -483,14 +486,14 @@ impl CdrRow {
 
     /// When the call was first answered, before any transfer.
     pub fn first_answered_at(&self) -> Option<TimeMs> {
-        self.talks()
+        self.transferred_talks()
             .find_map(|talk| talk.answered_at)
             .or(self.answered_at)
     }
 
     /// The caller's wait before the first answer in a queue, or before the end.
     pub fn first_wait(&self) -> Option<QueueWait<'_>> {
-        let before_transfer = self.talks().find_map(|talk| {
+        let before_transfer = self.transferred_talks().find_map(|talk| {
             Some(QueueWait {
                 queue: talk.queue.as_ref()?,
                 since: talk.queued_at?,
@@ -510,7 +513,9 @@ impl CdrRow {
 
     /// The wait in all queues together, including those left by overflow, ms.
     pub fn total_wait_ms(&self) -> u64 {
-        let earlier = self.talks().filter(|talk| talk.queued_at != self.queued_at);
+        let earlier = self
+            .transferred_talks()
+            .filter(|talk| talk.queued_at != self.queued_at);
         let earlier = earlier.filter_map(|talk| Some(talk.answered_at?.since(talk.queued_at?)));
         // The last queue may be among the exits too.
         let exits = self
@@ -531,7 +536,7 @@ impl CdrRow {
 }
 
 /// A dialled number without the digits before it that only get a line outside: the number that was called.
-pub(crate) fn without_line<'t>(dialled: &'t str, legs: &[LegRow]) -> &'t str {
+pub(crate) fn strip_access_code<'t>(dialled: &'t str, legs: &[LegRow]) -> &'t str {
     let called = legs.iter().find_map(|leg| match &leg.role {
         LegRole::Trunk(_, number) => dialled.ends_with(number.as_str()).then_some(number.len()),
         LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => {
@@ -544,7 +549,7 @@ pub(crate) fn without_line<'t>(dialled: &'t str, legs: &[LegRow]) -> &'t str {
 }
 
 /// The record of a call that has ended; `None` if it is still live, or too old to be kept.
-pub fn record_of(rows: &(impl RowsRead + ?Sized), call: CallId) -> Option<CdrRow> {
+pub fn read_cdr(rows: &(impl RowsRead + ?Sized), call: CallId) -> Option<CdrRow> {
     let key = rows.get(Table::CdrByCall, &call.0.to_be_bytes())?;
     decode_row(&rows.get(Table::Cdr, &key)?)
 }

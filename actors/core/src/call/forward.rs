@@ -8,7 +8,8 @@ use crate::pbx::forwarding::ForwardWhen;
 
 /// Why a call goes to a party that the caller did not dial.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Why {
+#[serde(rename = "Why")]
+pub enum ForwardReason {
     /// A phone that rang named another number.
     #[default]
     Phone,
@@ -18,7 +19,7 @@ pub enum Why {
     Transfer,
 }
 
-impl Why {
+impl ForwardReason {
     /// The word in events.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -31,14 +32,15 @@ impl Why {
 
 /// Why a party is rung that the caller did not dial, and which extension pays for that.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Forwarded {
+#[serde(rename = "Forwarded")]
+pub struct ForwardInfo {
     /// The extension that sent the call there.
     pub by: Extension,
     /// The number to which it did.
     pub to: String,
     /// Why.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub why: Why,
+    pub why: ForwardReason,
     /// Those who forwarded the call before, the first one first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub earlier: Vec<Forwarder>,
@@ -50,12 +52,12 @@ pub struct Forwarder {
     /// The extension.
     pub by: Extension,
     /// Why.
-    pub why: Why,
+    pub why: ForwardReason,
 }
 
-impl Forwarded {
+impl ForwardInfo {
     /// The call came to `by` as `via` says, or was meant for it, and goes on to `to`.
-    pub(crate) fn on(by: &Extension, to: &str, why: Why, via: Option<&Self>) -> Self {
+    pub(crate) fn new(by: &Extension, to: &str, why: ForwardReason, via: Option<&Self>) -> Self {
         Self {
             by: by.clone(),
             to: to.to_owned(),
@@ -71,29 +73,31 @@ impl Forwarded {
             why: self.why,
         };
         let all = self.earlier.iter().cloned().chain([last]);
-        all.filter(|one| one.why != Why::Transfer).collect()
+        all.filter(|one| one.why != ForwardReason::Transfer)
+            .collect()
     }
 }
 
 /// Where the phones of an extension send the call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Forward {
+#[serde(rename = "Forward")]
+pub struct ForwardTargets {
     /// The extension.
     pub by: Extension,
     /// Numbers that were not tried yet, best first.
     pub to: Vec<String>,
     /// Why.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub why: Why,
+    pub why: ForwardReason,
     /// Those who forwarded the call to this extension, the first one first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub earlier: Vec<Forwarder>,
 }
 
-impl Forward {
+impl ForwardTargets {
     /// Takes the next number out of the list.
-    pub(crate) fn next(&mut self) -> Option<Forwarded> {
-        (!self.to.is_empty()).then(|| Forwarded {
+    pub(crate) fn pop_next(&mut self) -> Option<ForwardInfo> {
+        (!self.to.is_empty()).then(|| ForwardInfo {
             by: self.by.clone(),
             to: self.to.remove(0),
             why: self.why,

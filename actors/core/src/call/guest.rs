@@ -11,7 +11,8 @@ use crate::time::TimeMs;
 
 /// Whether anything has come yet from a caller who has proved nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Stranger {
+#[serde(rename = "Stranger")]
+pub enum GuestState {
     /// Neither sound nor a key, nor a report about our sound.
     Silent,
     /// Something has.
@@ -49,8 +50,8 @@ impl Cause {
 impl CallRow {
     /// The leg of a silent stranger: a caller who has come to a queue, has proved nothing, and from whom nothing
     /// has come yet. A party that was passed on has talked with somebody before.
-    pub fn unheard(&self) -> Option<LegId> {
-        let is_silent = self.stranger == Some(Stranger::Silent) && self.transfers.is_empty();
+    pub fn silent_guest_leg(&self) -> Option<LegId> {
+        let is_silent = self.stranger == Some(GuestState::Silent) && self.transfers.is_empty();
         let is_served = self.visit.is_some() && !self.is_over();
         let first = self.caller().filter(|_| is_silent && is_served);
         first.map(|first| first.id)
@@ -69,13 +70,13 @@ impl CallRow {
 
     /// True while a caller waits for nothing but the ACK, which should have come by now.
     pub(crate) fn is_ack_late(&self, now: TimeMs) -> bool {
-        let first = self.caller().filter(|_| self.awaits_ack().is_some());
+        let first = self.caller().filter(|_| self.leg_awaiting_ack().is_some());
         let answered_at = first.and_then(|first| first.answered_at);
         answered_at.is_some_and(|at| now.since(at) >= limits::ACK_LATE_MS)
     }
 
     /// True while a caller is in the call who has proved nothing and has come from this source.
-    pub fn has_stranger_from(&self, source: IpAddr) -> bool {
+    pub fn has_guest_from(&self, source: IpAddr) -> bool {
         // Most calls differ in this: all are asked when a stranger calls.
         self.source == Some(source) && !self.is_over() && self.caller().is_some_and(LegRow::is_live)
     }

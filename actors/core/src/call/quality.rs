@@ -24,7 +24,7 @@ const DELAY_EASY_US: i64 = 177_300;
 
 /// Some seconds of sound in one direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Stretch {
+pub struct QualityInterval {
     /// Packets that should have arrived.
     pub packets: u32,
     /// Those of them that did not.
@@ -35,9 +35,9 @@ pub struct Stretch {
     pub round_trip_us: Option<u32>,
 }
 
-impl Stretch {
+impl QualityInterval {
     /// Its mean opinion score in hundredths, from 100 to 440.
-    pub fn score(&self) -> u16 {
+    pub fn mos(&self) -> u16 {
         let (packets, lost) = (i64::from(self.packets), i64::from(self.lost));
         // The buffer that evens out the jitter is about twice as long as that.
         let one_way_us = i64::from(self.round_trip_us.unwrap_or(0)) / 2;
@@ -56,23 +56,24 @@ impl Stretch {
 
 /// A figure over a whole call: the average, and the worst of its stretches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Spread(pub u16, pub u16);
+#[serde(rename = "Spread")]
+pub struct MeanAndWorst(pub u16, pub u16);
 
 /// The sound of a leg in one direction. All is 0 if nothing was measured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StreamQuality {
     /// Mean opinion score, in hundredths.
-    pub mos: Spread,
+    pub mos: MeanAndWorst,
     /// Lost packets, in thousandths.
-    pub loss: Spread,
+    pub loss: MeanAndWorst,
     /// Jitter, ms.
-    pub jitter_ms: Spread,
+    pub jitter_ms: MeanAndWorst,
 }
 
 impl StreamQuality {
     /// True if something was measured.
     pub fn is_known(&self) -> bool {
-        self.mos != Spread::default()
+        self.mos != MeanAndWorst::default()
     }
 }
 
@@ -87,7 +88,7 @@ pub struct LegQuality {
     pub to: StreamQuality,
     /// Time to the far end and back, ms; 0 if it reports nothing.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub round_trip_ms: Spread,
+    pub round_trip_ms: MeanAndWorst,
     /// How long nothing came from the far end though another party was to hear it, ms.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub silent_ms: u64,
@@ -114,7 +115,7 @@ pub struct LiveQuality {
 
 /// Adds up the stretches of one direction.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Stretches {
+pub struct QualityAccumulator {
     packets: u64,
     lost: u64,
     loss_worst: u16,
@@ -145,9 +146,9 @@ impl Mean {
     }
 
     /// Microseconds as milliseconds.
-    fn spread_ms(&self) -> Spread {
+    fn spread_ms(&self) -> MeanAndWorst {
         let ms = |us: u64| narrow(us.saturating_add(500) / 1_000);
-        Spread(ms(self.average()), ms(self.worst))
+        MeanAndWorst(ms(self.average()), ms(self.worst))
     }
 }
 
@@ -163,14 +164,14 @@ fn permille(part: u64, whole: u64) -> u16 {
 /// The highest score that anything can have, in hundredths.
 const SCORE_MAX: u16 = 500;
 
-impl Stretches {
+impl QualityAccumulator {
     /// Adds the next one.
-    pub fn add(&mut self, stretch: &Stretch) {
+    pub fn add(&mut self, stretch: &QualityInterval) {
         let (packets, lost) = (u64::from(stretch.packets), u64::from(stretch.lost));
         self.packets += packets;
         self.lost += lost;
         self.loss_worst = self.loss_worst.max(permille(lost, packets));
-        self.lack.add(SCORE_MAX.saturating_sub(stretch.score()));
+        self.lack.add(SCORE_MAX.saturating_sub(stretch.mos()));
         self.jitter_us.add(stretch.jitter_us);
         if let Some(round_trip_us) = stretch.round_trip_us {
             self.round_trip_us.add(round_trip_us);
@@ -184,14 +185,14 @@ impl Stretches {
         }
         let score = |lack: u64| SCORE_MAX.saturating_sub(narrow(lack));
         StreamQuality {
-            mos: Spread(score(self.lack.average()), score(self.lack.worst)),
-            loss: Spread(permille(self.lost, self.packets), self.loss_worst),
+            mos: MeanAndWorst(score(self.lack.average()), score(self.lack.worst)),
+            loss: MeanAndWorst(permille(self.lost, self.packets), self.loss_worst),
             jitter_ms: self.jitter_us.spread_ms(),
         }
     }
 
     /// The time to the far end and back, ms; 0 if nobody has measured it.
-    pub fn round_trip_ms(&self) -> Spread {
+    pub fn round_trip_ms(&self) -> MeanAndWorst {
         self.round_trip_us.spread_ms()
     }
 }
@@ -200,11 +201,11 @@ impl Stretches {
 mod tests {
     use super::*;
 
-    fn stretch(packets: u32, lost: u32) -> Stretch {
-        Stretch {
+    fn stretch(packets: u32, lost: u32) -> QualityInterval {
+        QualityInterval {
             packets,
             lost,
-            ..Stretch::default()
+            ..QualityInterval::default()
         }
     }
 
@@ -222,42 +223,42 @@ mod tests {
             (0, 0, 440),
             (u32::MAX, u32::MAX, 117),
         ] {
-            assert_eq!(stretch(packets, lost).score(), wanted, "{lost}/{packets}");
+            assert_eq!(stretch(packets, lost).mos(), wanted, "{lost}/{packets}");
         }
         for (jitter_us, round_trip_us, wanted) in [
             (5_000, Some(40_000), 438),
             (60_000, None, 433),
             (0, Some(600_000), 359),
         ] {
-            let late = Stretch {
+            let late = QualityInterval {
                 jitter_us,
                 round_trip_us,
                 ..stretch(250, 0)
             };
-            assert_eq!(late.score(), wanted, "{late:?}");
+            assert_eq!(late.mos(), wanted, "{late:?}");
         }
     }
 
     #[test]
     fn a_call_is_summed_up_by_average_and_worst() {
-        let mut all = Stretches::default();
+        let mut all = QualityAccumulator::default();
         assert!(!all.quality().is_known());
         for (lost, jitter_us, round_trip_us) in [
             (0, 1_000, None),
             (10, 9_000, Some(30_000)),
             (2, 2_000, Some(50_000)),
         ] {
-            all.add(&Stretch {
+            all.add(&QualityInterval {
                 jitter_us,
                 round_trip_us,
                 ..stretch(100, lost)
             });
         }
         let quality = all.quality();
-        assert_eq!(quality.loss, Spread(40, 100));
-        assert_eq!(quality.jitter_ms, Spread(4, 9));
-        assert_eq!(all.round_trip_ms(), Spread(40, 50));
-        let Spread(average, worst) = quality.mos;
+        assert_eq!(quality.loss, MeanAndWorst(40, 100));
+        assert_eq!(quality.jitter_ms, MeanAndWorst(4, 9));
+        assert_eq!(all.round_trip_ms(), MeanAndWorst(40, 50));
+        let MeanAndWorst(average, worst) = quality.mos;
         assert!(worst < 340 && (395..=405).contains(&average), "{quality:?}");
     }
 }

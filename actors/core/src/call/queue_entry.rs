@@ -16,7 +16,8 @@ pub struct Offer {
 
 /// An agent who missed a caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PassedOver {
+#[serde(rename = "PassedOver")]
+pub struct SkippedAgent {
     /// The agent.
     pub agent: AgentId,
     /// Until then the agent is not asked again, even if no other agent is at work; `None`
@@ -26,7 +27,8 @@ pub struct PassedOver {
 
 /// A call's stay in a queue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Visit {
+#[serde(rename = "Visit")]
+pub struct QueueEntry {
     /// The queue.
     pub queue: QueueName,
     /// Place: lower came earlier. Log order of the arrival.
@@ -50,7 +52,7 @@ pub struct Visit {
     pub offers: Vec<Offer>,
     /// Agents who missed this caller. They are asked again only when every other suitable agent at
     /// work has missed the caller too.
-    pub passed_over: Vec<PassedOver>,
+    pub passed_over: Vec<SkippedAgent>,
     /// Music while waiting.
     pub music: Option<BlobId>,
     /// The queue's advert.
@@ -69,7 +71,7 @@ pub struct Visit {
     pub put_back: i64,
 }
 
-impl Visit {
+impl QueueEntry {
     /// The caller's own priority, as lists show it.
     pub fn own_priority(&self) -> i64 {
         self.priority.saturating_add(self.put_back)
@@ -81,7 +83,7 @@ impl Visit {
     }
 
     /// How this caller was missed by an agent, if so.
-    pub fn missed_by(&self, agent: &AgentId) -> Option<&PassedOver> {
+    pub fn missed_by(&self, agent: &AgentId) -> Option<&SkippedAgent> {
         self.passed_over
             .iter()
             .find(|passed| passed.agent == *agent)
@@ -115,7 +117,8 @@ impl ExitCause {
 
 /// A queue left for another destination.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Exit {
+#[serde(rename = "Exit")]
+pub struct QueueExit {
     /// The queue.
     pub queue: QueueName,
     /// Why.

@@ -7,18 +7,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::call::{CallRow, Cause, Confirmation, Desired, LegRole, LegRow, Observed};
+use crate::call::{
+    CallRow, Cause, ConfirmationTone, DesiredLegState, LegRole, LegRow, ObservedLegState,
+};
 use crate::ids::{BlobId, LegId, RecordingId};
-use crate::ivr::feature_code_result::Report;
+use crate::ivr::feature_code_result::FeatureCodeReport;
 use crate::ivr::speech::{Announcement, Language};
 use crate::ivr::text::SpokenText;
 use crate::pbx::transfer::TransferReport;
-use crate::recording::Tape;
-use crate::voicemail::mailbox::MailSound;
+use crate::recording::RecordedLegs;
+use crate::voicemail::mailbox::MailboxAudio;
 
 /// How far a leg has come on its owner.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Phase {
+pub enum LegPhase {
     /// Nothing done yet. An incoming leg: its INVITE is held, 100 sent.
     #[default]
     Fresh,
@@ -64,22 +66,22 @@ pub enum Audio {
     /// A text with values, once. The number is that of the prompt, or 0 outside of menus and flows.
     Text(SpokenText, u32),
     /// A sound in a mailbox, once. The number tells it from those before.
-    Mailbox(MailSound, u32),
+    Mailbox(MailboxAudio, u32),
     /// Silence, while answering-machine detection analyses the leg.
     Amd(crate::amd::AmdPhase),
     /// Music, without end.
     Music(BlobId),
     /// A confirmation tone, once.
-    Tone(Confirmation),
+    Tone(ConfirmationTone),
     /// The report on a feature code, once.
-    Report(Report),
+    Report(FeatureCodeReport),
     /// The fax modem, until its T.30 session ends.
     Fax,
     /// A voice bot, which hears the leg as well. The number is that of the prompt.
     Bot(u32),
-    /// A tone in a conference room, once: the party has come ([`Confirmation::Done`]) or gone that the
+    /// A tone in a conference room, once: the party has come ([`ConfirmationTone::Done`]) or gone that the
     /// number counts.
-    Notice(Confirmation, u32),
+    Notice(ConfirmationTone, u32),
     /// The ringing tone, until something else is heard.
     Ringing,
 }
@@ -90,7 +92,7 @@ pub struct LegObserved {
     /// It was resumed from its checkpoint.
     pub known: bool,
     /// How far it has come.
-    pub phase: Phase,
+    pub phase: LegPhase,
     /// The audio it hears.
     pub audio: Audio,
     /// The leg of a caller was told that it rings after a far end had begun to send audio.
@@ -124,7 +126,7 @@ pub struct CallObserved {
     /// Adverts played of those the caller asked for.
     pub adverts: u32,
     /// The far ends that are being recorded.
-    pub tape: Option<Tape>,
+    pub tape: Option<RecordedLegs>,
     /// The prompt of a menu, flow or mailbox that the caller is answering, or has answered: it is heard no
     /// more.
     pub answering: Option<u32>,
@@ -155,7 +157,7 @@ pub enum Effect {
     /// Tell the far end whether a supervisor listens.
     Overheard(LegId, bool),
     /// Record these far ends from now on, and no others of the call; `None` = none at all.
-    Record(Option<Tape>),
+    Record(Option<RecordedLegs>),
     /// Forget a leg that is over and of no interest any more.
     Drop(LegId),
 }
@@ -164,15 +166,15 @@ pub enum Effect {
 /// legs that this node still has are ended.
 pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Effect> {
     let mut effects = Vec::new();
-    let tape = row.and_then(|row| row.tape(observed));
+    let tape = row.and_then(|row| row.recorded_legs(observed));
     if tape != observed.tape {
         effects.push(Effect::Record(tape));
     }
     let Some(row) = row else {
         for (id, leg) in &observed.legs {
             match leg.phase {
-                Phase::Gone => effects.push(Effect::Drop(*id)),
-                Phase::Ending => {}
+                LegPhase::Gone => effects.push(Effect::Drop(*id)),
+                LegPhase::Ending => {}
                 _ => effects.push(Effect::End(*id, Cause::NORMAL)),
             }
         }
@@ -184,40 +186,40 @@ pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Eff
                 && observed
                     .legs
                     .get(&leg.id)
-                    .is_some_and(|seen| seen.phase == Phase::Alerting)
+                    .is_some_and(|seen| seen.phase == LegPhase::Alerting)
         });
     // A node can send from the call's address once it has resumed the caller's leg, or called the
     // caller itself.
     let taken_up = !row.moved
-        || row.is_prompting()
+        || row.is_originating()
         || row.caller().is_none_or(|caller| {
             let seen = observed.legs.get(&caller.id);
-            seen.is_some_and(|seen| seen.known || seen.phase > Phase::Fresh)
+            seen.is_some_and(|seen| seen.known || seen.phase > LegPhase::Fresh)
         });
     // The caller has left, which is being committed: no further phone is rung.
-    let caller = row.caller().filter(|leg| row.is_served(leg));
+    let caller = row.caller().filter(|leg| row.is_served_leg(leg));
     let left = caller
         .and_then(|caller| observed.legs.get(&caller.id))
-        .is_some_and(|seen| seen.phase == Phase::Gone);
+        .is_some_and(|seen| seen.phase == LegPhase::Gone);
     for leg in &row.legs {
         let seen = observed.legs.get(&leg.id).cloned().unwrap_or_default();
         let step = leg_step(row, leg, &seen, (rings, observed.early.is_some()));
         // A phone that is let go with the party it has passed on learns first that this worked.
         let ends = matches!(step, Some(Effect::End(..)));
         let report = row
-            .report_to(leg.id)
-            .filter(|report| seen.phase == Phase::Up && seen.told != Some(*report));
+            .transfer_report_for(leg.id)
+            .filter(|report| seen.phase == LegPhase::Up && seen.told != Some(*report));
         let report = report.map(|report| Effect::Report(leg.id, report));
         effects.extend(report.clone().filter(|_| ends));
         let early = matches!(step, Some(Effect::Invite(_))) && (left || !taken_up);
         effects.extend(step.filter(|_| !early));
         let audio = row.audio(leg, observed);
-        if seen.phase < Phase::Ending && audio != seen.audio && hears(&seen, &audio) {
+        if seen.phase < LegPhase::Ending && audio != seen.audio && hears(&seen, &audio) {
             effects.push(Effect::Hear(leg.id, audio));
         }
-        effects.extend(report.filter(|_| !ends && leg.want == Desired::Answer));
-        let overheard = row.is_told_of_listeners(leg);
-        if seen.phase == Phase::Up && seen.overheard != overheard {
+        effects.extend(report.filter(|_| !ends && leg.want == DesiredLegState::Answer));
+        let overheard = row.shows_monitoring(leg);
+        if seen.phase == LegPhase::Up && seen.overheard != overheard {
             effects.push(Effect::Overheard(leg.id, overheard));
         }
     }
@@ -238,52 +240,56 @@ fn leg_step(
     // Another node had it, or another call.
     let moved = row.moved || leg.epochs > 0;
     match (leg.want, seen.phase) {
-        (_, Phase::Gone | Phase::Ending) => None,
-        (_, Phase::Fresh)
+        (_, LegPhase::Gone | LegPhase::Ending) => None,
+        (_, LegPhase::Fresh)
             if moved
                 && !seen.known
                 && leg.is_live()
-                && (incoming || leg.seen == Observed::Answered || leg.rings_from_other_call()) =>
+                && (incoming
+                    || leg.seen == ObservedLegState::Answered
+                    || leg.rings_from_other_call()) =>
         {
             Some(Effect::Resume(leg.id))
         }
         // This includes a leg that was never sent: the call actor then reports that it has ended.
-        (Desired::End(cause), _) if leg.is_live() => Some(Effect::End(leg.id, cause)),
-        (Desired::Alert | Desired::Answer, Phase::Fresh)
+        (DesiredLegState::End(cause), _) if leg.is_live() => Some(Effect::End(leg.id, cause)),
+        (DesiredLegState::Alert | DesiredLegState::Answer, LegPhase::Fresh)
             if !incoming
-                && leg.seen == Observed::Fresh
-                && !row.rings_before(leg)
+                && leg.seen == ObservedLegState::Fresh
+                && !row.has_live_predecessor(leg)
                 && !leg.rings_from_other_call() =>
         {
             Some(Effect::Invite(leg.id))
         }
-        (Desired::Alert, Phase::Fresh) if incoming && rings && row.is_ringing() => {
+        (DesiredLegState::Alert, LegPhase::Fresh) if incoming && rings && row.is_ringing() => {
             Some(Effect::Alert(leg.id))
         }
         // The first far end that rang sent no audio, and now one does.
-        (Desired::Alert, Phase::Alerting)
+        (DesiredLegState::Alert, LegPhase::Alerting)
             if incoming && early && !seen.told_early && row.is_ringing() =>
         {
             Some(Effect::Alert(leg.id))
         }
-        (Desired::Answer, Phase::Fresh | Phase::Alerting)
-            if incoming && leg.seen == Observed::Fresh =>
+        (DesiredLegState::Answer, LegPhase::Fresh | LegPhase::Alerting)
+            if incoming && leg.seen == ObservedLegState::Fresh =>
         {
             Some(Effect::BuildAnswer(leg.id))
         }
-        (Desired::Answer, Phase::Proposed) if leg.seen == Observed::Answered => Some(if incoming {
-            Effect::Answer(leg.id)
-        } else {
-            Effect::Confirm(leg.id)
-        }),
+        (DesiredLegState::Answer, LegPhase::Proposed) if leg.seen == ObservedLegState::Answered => {
+            Some(if incoming {
+                Effect::Answer(leg.id)
+            } else {
+                Effect::Confirm(leg.id)
+            })
+        }
         _ => None,
     }
 }
 
 /// The announcement that an agent is to hear before the caller, or while the customer is dialled;
 /// `None` once it has been played.
-pub fn whispered(row: &CallRow, observed: &CallObserved) -> Option<BlobId> {
-    let (agent, announcement) = row.announced()?;
+pub fn whisper_to_play(row: &CallRow, observed: &CallObserved) -> Option<BlobId> {
+    let (agent, announcement) = row.pending_whisper()?;
     let seen = observed.legs.get(&agent);
     (!seen.is_some_and(|leg| leg.announced)).then_some(announcement)
 }
@@ -308,8 +314,8 @@ fn hears(seen: &LegObserved, audio: &Audio) -> bool {
         | Audio::Fax
         | Audio::Bot(_)
         | Audio::Notice(..)
-        | Audio::Mix(_) => seen.phase == Phase::Up,
-        Audio::Ringing => seen.phase == Phase::Up || seen.told_early,
-        Audio::Silence | Audio::Bridge(_) => seen.phase >= Phase::Alerting,
+        | Audio::Mix(_) => seen.phase == LegPhase::Up,
+        Audio::Ringing => seen.phase == LegPhase::Up || seen.told_early,
+        Audio::Silence | Audio::Bridge(_) => seen.phase >= LegPhase::Alerting,
     }
 }

@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::call::{CallRow, Desired, Forwarded, LegRole, LegRow, Observed};
+use crate::call::{CallRow, DesiredLegState, ForwardInfo, LegRole, LegRow, ObservedLegState};
 use crate::ids::{Extension, QueueName};
 use crate::limits;
 use crate::time::TimeMs;
@@ -95,7 +95,7 @@ impl Segment {
 
 impl CallRow {
     /// The segments of the call as they should be now; `None` if they already are.
-    pub(crate) fn segments_now(&self, now: TimeMs) -> Option<Vec<Segment>> {
+    pub(crate) fn updated_segments(&self, now: TimeMs) -> Option<Vec<Segment>> {
         let current = self.current();
         let is_over = |one: &Segment| one.to.is_none() && !current.iter().any(|now| now.is(one));
         let has_begun = |one: &&Current<'_>| !self.segments.iter().any(|old| one.is(old));
@@ -121,7 +121,7 @@ impl CallRow {
     }
 
     /// The segments of a call that ends now.
-    pub(crate) fn segments_ended(&self, now: TimeMs) -> Vec<Segment> {
+    pub(crate) fn final_segments(&self, now: TimeMs) -> Vec<Segment> {
         self.closed(|one| one.to.is_none(), now)
     }
 
@@ -147,7 +147,7 @@ impl CallRow {
         let caller = self.caller().map(|leg| &leg.role);
         let mut current = Vec::new();
         let queue = self.visit.as_ref().map(|visit| &visit.queue);
-        if let Some(party) = caller.filter(|_| self.has_place()) {
+        if let Some(party) = caller.filter(|_| self.has_queue_position()) {
             current.push(Current {
                 kind: SegmentKind::Queue,
                 party,
@@ -160,7 +160,7 @@ impl CallRow {
                     .unwrap_or_default(),
             });
         }
-        if let Some(party) = caller.filter(|_| self.parked_at().is_some()) {
+        if let Some(party) = caller.filter(|_| self.parked_slot().is_some()) {
             current.push(Current {
                 kind: SegmentKind::Park,
                 party,
@@ -189,10 +189,10 @@ impl CallRow {
                 forwarded_by: Vec::new(),
             });
         }
-        if self.are_several() {
+        if self.is_multiparty() {
             // Two phones of one extension are one party here.
             let mut roles: Vec<&LegRole> = Vec::new();
-            for leg in self.talking() {
+            for leg in self.connected_legs() {
                 if !roles.contains(&&leg.role) {
                     roles.push(&leg.role);
                 }
@@ -205,9 +205,9 @@ impl CallRow {
                 forwarded_by: Vec::new(),
             }));
         }
-        let asks = self.asking().and_then(|leg| self.leg(leg));
+        let asks = self.consulting_leg().and_then(|leg| self.leg(leg));
         if let Some(asks) = asks {
-            let asked = self.counterpart(asks.id).map(|leg| &leg.role);
+            let asked = self.consult_peer(asks.id).map(|leg| &leg.role);
             let parts = [(SegmentKind::Hold, caller), (SegmentKind::Consult, asked)];
             let parts = parts.into_iter().filter(|(_, with)| with.is_some());
             current.extend(parts.map(|(kind, with)| Current {
@@ -221,8 +221,8 @@ impl CallRow {
         // A party that asks is the one for which phones ring.
         let rung_for = asks.map(|leg| &leg.role).or(caller);
         let rings = |leg: &&LegRow| {
-            let is_rung = leg.target.is_some() && !leg.is_supervisors();
-            is_rung && leg.seen == Observed::Fresh && leg.want == Desired::Alert
+            let is_rung = leg.target.is_some() && !leg.is_monitor();
+            is_rung && leg.seen == ObservedLegState::Fresh && leg.want == DesiredLegState::Alert
         };
         for leg in self.legs.iter().filter(rings) {
             let is_noted = current
@@ -244,10 +244,10 @@ impl CallRow {
     /// The two legs whose far ends hear each other, or would if neither held. It is one talk also while somebody
     /// types secret digits.
     fn both_talking(&self) -> Option<(&LegRow, &LegRow)> {
-        if self.introducing().is_some() || self.are_several() {
+        if self.whisper_leg().is_some() || self.is_multiparty() {
             return None;
         }
-        let talking = self.talking().chain(self.apart());
+        let talking = self.connected_legs().chain(self.secure_dtmf_legs());
         let mut talking = talking.filter(|leg| leg.is_live());
         talking.next().zip(talking.next())
     }
@@ -270,7 +270,7 @@ impl CallRow {
             let mut own = self.legs.iter().filter(|leg| leg.role == **role).peekable();
             own.peek().is_some()
                 && own.clone().all(|leg| !leg.is_live())
-                && own.any(|leg| !matches!(leg.want, Desired::End(_)))
+                && own.any(|leg| !matches!(leg.want, DesiredLegState::End(_)))
         };
         let parties = [Some(&segment.party), segment.with.as_ref()];
         let mut left = parties.into_iter().flatten().filter(has_left);
@@ -292,7 +292,7 @@ impl CallRow {
 
 /// The extensions that forwarded the call to the far end of a leg.
 fn forwarders(leg: &LegRow) -> Vec<Extension> {
-    let forwarders = leg.forwarded.as_ref().map(Forwarded::forwarders);
+    let forwarders = leg.forwarded.as_ref().map(ForwardInfo::forwarders);
     let forwarders = forwarders.into_iter().flatten();
     forwarders.map(|one| one.by).collect()
 }

@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::call::{Cause, Confirmation, Disposition};
-use crate::desktop::notes::SecretOutcome;
+use crate::call::{Cause, ConfirmationTone, Disposition};
+use crate::desktop::notes::SecureDtmfOutcome;
 use crate::ids::{AgentId, BlobId, CallId, Extension, LegId, MailboxName, QueueName, RecordingId};
-use crate::ivr::feature_code_result::Report;
+use crate::ivr::feature_code_result::FeatureCodeReport;
 use crate::ivr::flow::ScriptRun;
-use crate::ivr::flow::lookup::Question;
+use crate::ivr::flow::lookup::LookupRequest;
 use crate::ivr::speech::{Announcement, Language};
 use crate::ivr::text::SpokenText;
 use crate::number::E164;
@@ -15,7 +15,7 @@ use crate::pbx::ring_group::GroupRing;
 use crate::security::user::PinHash;
 use crate::site::RecordingOwner;
 use crate::time::TimeMs;
-use crate::voicemail::mailbox::{MailSound, Spoken};
+use crate::voicemail::mailbox::{CallerRecording, MailboxAudio};
 
 /// The stage that a call has reached. What each means stands in its file in `state/stages`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,15 +27,15 @@ pub enum Stage {
     /// Two parties hear each other.
     Bridged(Bridged),
     /// A tone says that there is no call to take up.
-    Confirming(Confirmation),
+    Confirming(ConfirmationTone),
     /// Over; legs are being cleared.
     Clearing,
     /// The caller hears an announcement, once; then the call ends.
-    Telling(Telling),
+    Telling(FinalAnnouncement),
     /// The customer of a callback is dialled; there is no caller's leg yet.
-    Dialling(Dialling),
+    Dialling(CallbackDial),
     /// A callback rings at an agent; the customer is dialled when the agent has answered.
-    Offering(Offering),
+    Offering(CallbackOffer),
     /// An extension is called so that it can begin a call.
     #[serde(rename = "Prompting")]
     Originating(Originating),
@@ -44,9 +44,9 @@ pub enum Stage {
     /// A campaign's callee rings, without an agent.
     Outdial(Outdial),
     /// Answering-machine detection listens to the callee.
-    Detecting(Detecting),
+    Detecting(MachineDetection),
     /// That callee has answered, and waits for an agent.
-    Connecting(Connecting),
+    Connecting(AwaitingAgent),
     /// No agent came in time.
     AbandonMessage(AbandonMessage),
     /// The caller is about to take up another call.
@@ -62,7 +62,7 @@ pub enum Stage {
     #[serde(rename = "Entering")]
     ConferencePin(ConferencePin),
     /// The caller hears a recording.
-    Replaying(Replaying),
+    Replaying(RecordingPlayback),
     /// The caller is in a menu or flow.
     #[serde(rename = "Guided")]
     Ivr(Box<Ivr>),
@@ -79,14 +79,14 @@ pub enum Stage {
     #[serde(rename = "Hearing")]
     VoicemailPreview(VoicemailPreview),
     /// A phone that has dialled a feature code hears what holds now.
-    Reporting(Report),
+    Reporting(FeatureCodeReport),
     /// An agent enters a PIN to sign in on this phone.
     HotDesk(HotDesk),
     /// One of two parties types secret digits.
     #[serde(rename = "Confiding")]
     SecureDtmf(SecureDtmf),
     /// The caller is answered, and enters a queue with the ACK.
-    Arriving(Arriving),
+    Arriving(AwaitingAck),
     /// The members of a paging group hear the caller.
     Paging(Paging),
     /// A trainee talks with a scripted caller.
@@ -99,7 +99,8 @@ pub enum Stage {
 
 /// Answering-machine detection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Detecting {
+#[serde(rename = "Detecting")]
+pub struct MachineDetection {
     /// What it listens for.
     pub phase: crate::amd::AmdPhase,
     /// Its timeout.
@@ -136,7 +137,7 @@ pub struct OutageNotice {
     /// When the call continues at the latest.
     pub until: TimeMs,
     /// The queue that follows; `None` = wherever the dialled number leads.
-    pub next: Option<Arriving>,
+    pub next: Option<AwaitingAck>,
 }
 
 /// The PIN prompt of hot desking.
@@ -152,7 +153,8 @@ pub struct HotDesk {
 
 /// The caller enters a queue as soon as the ACK has come.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Arriving {
+#[serde(rename = "Arriving")]
+pub struct AwaitingAck {
     /// The queue.
     pub queue: QueueName,
     /// Prompt played once there.
@@ -185,7 +187,7 @@ pub struct VoicemailRetrieval {
     /// The sound or question that the owner hears now.
     pub step: RetrievalStep,
     /// The sound of that.
-    pub hears: Option<MailSound>,
+    pub hears: Option<MailboxAudio>,
     /// How often the owner has not given an answer in a row.
     pub failed: u32,
 }
@@ -211,7 +213,7 @@ pub enum RetrievalStep {
     /// Is asked to speak a greeting.
     Asked,
     /// Speaks it, or has finished.
-    Speaks(Speaking),
+    Speaks(VoiceCapture),
 }
 
 /// Several parties hear each other.
@@ -253,7 +255,7 @@ pub struct SecureDtmf {
     pub failed: u32,
     /// The result, which the party that has asked hears by a tone.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub outcome: Option<SecretOutcome>,
+    pub outcome: Option<SecureDtmfOutcome>,
     /// When that tone is over at the latest.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub until: TimeMs,
@@ -272,7 +274,7 @@ pub struct Consulting {
 
 /// The meaning of the keys that a phone presses during a talk.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Dials {
+pub enum InCallDtmfMode {
     /// One of these codes: it begins a question, ends it or a transfer, joins the three, records the talk, or asks for
     /// secret digits.
     Codes(Vec<String>),
@@ -286,7 +288,8 @@ pub enum Dials {
 
 /// The customer of a callback is dialled; there is no caller's leg yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Dialling {
+#[serde(rename = "Dialling")]
+pub struct CallbackDial {
     /// When the attempt is over.
     pub until: TimeMs,
     /// The leg of the agent who was rung first and waits for the customer's answer.
@@ -335,7 +338,7 @@ pub struct Ivr {
     pub text: Option<SpokenText>,
     /// Something that is looked up while the caller hears nothing, instead of a prompt.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub asks: Option<Question>,
+    pub asks: Option<LookupRequest>,
     /// Digits that the caller has typed so far to answer the prompt. Secret ones are not here.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub typed: String,
@@ -374,7 +377,7 @@ pub struct VoicemailDeposit {
     /// How far the caller has come.
     pub step: DepositStep,
     /// The sound that the caller hears now.
-    pub hears: Option<MailSound>,
+    pub hears: Option<MailboxAudio>,
 }
 
 /// How far a caller has come who leaves a message.
@@ -384,16 +387,17 @@ pub enum DepositStep {
     /// The caller hears the greeting.
     Greeted,
     /// The caller speaks, or has finished.
-    Speaks(Speaking),
+    Speaks(VoiceCapture),
     /// The caller hears what has become of the message. Then the call ends.
     Told,
 }
 
 /// Somebody speaks into a mailbox, or has finished and waits until two nodes have the sound.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Speaking {
+#[serde(rename = "Speaking")]
+pub struct VoiceCapture {
     /// The sound.
-    pub spoken: Spoken,
+    pub spoken: CallerRecording,
     /// True once the caller has finished.
     pub is_done: bool,
     /// When the caller has to finish, or when the exchange waits for the second copy no longer.
@@ -402,7 +406,8 @@ pub struct Speaking {
 
 /// A callback rings at an agent; the customer is dialled when the agent has answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Offering {
+#[serde(rename = "Offering")]
+pub struct CallbackOffer {
     /// The agent.
     pub agent: AgentId,
     /// When the offer is missed.
@@ -452,7 +457,8 @@ pub struct Outdial {
 
 /// The wait of a surplus call's callee.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Connecting {
+#[serde(rename = "Connecting")]
+pub struct AwaitingAgent {
     /// When it began.
     pub since: TimeMs,
     /// The agent's phones are asked to auto-answer.
@@ -483,7 +489,8 @@ pub enum AbandonStep {
 
 /// A recording is played to the caller; then the call ends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Replaying {
+#[serde(rename = "Replaying")]
+pub struct RecordingPlayback {
     /// The recording.
     pub recording: RecordingId,
     /// Where it was begun, or where the last key has led, ms.
@@ -520,7 +527,7 @@ pub struct SpokenAnswer {
     /// The mailbox or queue that gets it, besides the call.
     pub owner: Option<RecordingOwner>,
     /// The sound.
-    pub speaking: Speaking,
+    pub speaking: VoiceCapture,
     /// The silence that ends it, ms.
     pub silence_ms: u64,
     /// The room that it takes, ms: while the caller speaks, as much as it may become.
@@ -529,7 +536,8 @@ pub struct SpokenAnswer {
 
 /// The caller is being told something.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Telling {
+#[serde(rename = "Telling")]
+pub struct FinalAnnouncement {
     /// Language of the announcement.
     pub language: Language,
     /// The announcement.

@@ -10,9 +10,9 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::host::{Bar, Disk, Host};
+use super::host::{AddressBarReason, DiskStatus, HostReport};
 use crate::ids::NodeId;
-use crate::operations::condition::Condition;
+use crate::operations::condition::NodeAlarm;
 use crate::time::TimeMs;
 
 /// A node as the log knows it.
@@ -38,9 +38,9 @@ pub struct NodeRow {
     /// node has been removed.
     pub diverged: Option<u64>,
     /// Its alarms: those of this incarnation, or of the last one if the node is down.
-    pub conditions: Vec<Condition>,
+    pub conditions: Vec<NodeAlarm>,
     /// Its machine, as the node last reported it.
-    pub host: Host,
+    pub host: HostReport,
     /// It votes, but holds no service address and stores no recordings.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub witness: bool,
@@ -55,12 +55,12 @@ impl NodeRow {
     /// True while it takes no new addresses and gives its own away: an operator drains it, or
     /// its disk has no room for new work.
     pub fn is_leaving(&self) -> bool {
-        self.draining || self.host.disk == Disk::Full
+        self.draining || self.host.disk == DiskStatus::Full
     }
 
     /// True while it can make new copies of recordings: its disk has room for more than calls need.
-    pub fn takes_copies(&self) -> bool {
-        self.is_serving() && !self.draining && self.host.disk == Disk::Fine
+    pub fn accepts_replicas(&self) -> bool {
+        self.is_serving() && !self.draining && self.host.disk == DiskStatus::Fine
     }
 }
 
@@ -80,10 +80,10 @@ pub struct AddressRow {
     pub place: u32,
     /// Nodes that cannot have it, and why. A node may be given it again after a restart, or once it
     /// says that it can have it.
-    pub barred: BTreeMap<NodeId, Bar>,
+    pub barred: BTreeMap<NodeId, AddressBarReason>,
     /// Why its holder does not serve it at present. The holder keeps it because no other node can
     /// have it.
-    pub trouble: Option<Bar>,
+    pub trouble: Option<AddressBarReason>,
     /// The IPv4 address that this IPv6 address accompanies: it goes wherever that one goes. Calls
     /// belong to the IPv4 address, whichever of the two their parties use. `None` for an address
     /// that goes its own way.
@@ -93,7 +93,7 @@ pub struct AddressRow {
 
 /// The address that each IPv6 service address accompanies: the first one the first IPv4 address, the
 /// second one the second, and so on.
-pub fn leads(addresses: &[IpAddr]) -> impl Iterator<Item = (IpAddr, IpAddr)> {
+pub fn dual_stack_pairs(addresses: &[IpAddr]) -> impl Iterator<Item = (IpAddr, IpAddr)> {
     let leads = addresses.iter().filter(|one| one.is_ipv4());
     let others = addresses.iter().filter(|one| one.is_ipv6());
     others.copied().zip(leads.copied())

@@ -24,7 +24,7 @@ pub struct ClockRow {
     pub unconfirmed_ms: u64,
     /// Backward steps, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub reversals: Vec<Reversal>,
+    pub reversals: Vec<ClockReversal>,
     /// The business hours were computed for a later date.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub has_stale_hours: bool,
@@ -35,7 +35,8 @@ pub struct ClockRow {
 
 /// A backward step. Either the date before it or the one after it was wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reversal {
+#[serde(rename = "Reversal")]
+pub struct ClockReversal {
     /// Ids from this one on were minted after it.
     pub first_id: u64,
     /// The date after it.
@@ -128,7 +129,7 @@ impl ClockRow {
         for step in &mut self.reversals {
             cancel(&mut undone, &mut step.regained_ms);
         }
-        self.reversals.push(Reversal {
+        self.reversals.push(ClockReversal {
             first_id,
             to,
             by_ms,

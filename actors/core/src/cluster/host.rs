@@ -15,14 +15,15 @@ use crate::time::TimeMs;
 
 /// The machine of a node, as the node last reported it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Host {
+#[serde(rename = "Host")]
+pub struct HostReport {
     /// The networks of its interfaces, with its own address in each. Empty until the first report.
     pub networks: Vec<IpNet>,
     /// The room on the disk of its data.
-    pub disk: Disk,
+    pub disk: DiskStatus,
     /// The backups that were taken through this node.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub backups: Backups,
+    pub backups: BackupStatus,
     /// The disk of this node has nothing more of people who were erased up to this log index.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub wiped: u64,
@@ -34,14 +35,15 @@ pub struct Host {
 /// The last backups that were taken through a node. Each is one of the whole exchange.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Backups {
+#[serde(rename = "Backups")]
+pub struct BackupStatus {
     /// When the newest one was complete, by the clock of its machine; `None` if there was none.
     pub taken_at: Option<TimeMs>,
     /// The last attempt, if it failed.
     pub failed: Option<FailedBackup>,
     /// Those that are probably still there, oldest first.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub kept: Vec<KeptBackup>,
+    pub kept: Vec<RetainedBackup>,
     /// Somebody has saved the key that opens the backups of this exchange, through this node.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub key_saved: bool,
@@ -49,7 +51,8 @@ pub struct Backups {
 
 /// A backup, as the machine that has taken it remembers it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KeptBackup {
+#[serde(rename = "KeptBackup")]
+pub struct RetainedBackup {
     /// When it was begun, by the clock of that machine. Nothing that came later has changed it.
     pub at: TimeMs,
     /// Its folder there.
@@ -68,11 +71,11 @@ pub struct FailedBackup {
     pub why: String,
 }
 
-impl Backups {
+impl BackupStatus {
     /// The same with texts that are not longer, and with no more backups, than a row may hold. Those stay that nothing
     /// removes, and the newest.
     #[must_use]
-    pub fn bounded(mut self) -> Self {
+    pub fn truncated(mut self) -> Self {
         let more = self.kept.len().saturating_sub(limits::BACKUPS_TOLD);
         self.kept.sort_by_key(|one| (one.keep == 0, one.at));
         self.kept.drain(..more);
@@ -91,7 +94,8 @@ impl Backups {
 
 /// The room on a disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Disk {
+#[serde(rename = "Disk")]
+pub enum DiskStatus {
     /// Enough.
     #[default]
     Fine,
@@ -103,7 +107,8 @@ pub enum Disk {
 
 /// Why a node cannot have a service address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Bar {
+#[serde(rename = "Bar")]
+pub enum AddressBarReason {
     /// The address is not one of its machine, and addresses do not move (`takeover =
     /// "reinvite"`).
     NotHere,
@@ -121,9 +126,9 @@ pub enum Bar {
     Refused,
 }
 
-impl Bar {
+impl AddressBarReason {
     /// The next step for an operator.
-    pub fn next(&self) -> &'static str {
+    pub fn remedy(&self) -> &'static str {
         match self {
             Self::NotHere => "assign this address to a host, or remove it from the site file",
             Self::NoNetwork => {
@@ -140,7 +145,7 @@ impl Bar {
     }
 }
 
-impl fmt::Display for Bar {
+impl fmt::Display for AddressBarReason {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
             Self::NotHere => "its machine does not have the address",

@@ -10,7 +10,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::call::{Cause, LegTarget, Shown};
+use crate::call::{Cause, LegTarget, PresentedCallerId};
 use crate::ids::{CallId, LegId, TenantId, TrunkName};
 use crate::time::TimeMs;
 
@@ -30,7 +30,7 @@ pub struct OrphanedLegRow {
     /// The trunk whose channel it holds.
     pub trunk: Option<TrunkName>,
     /// The caller, as the leg's INVITE showed it.
-    pub from: Shown,
+    pub from: PresentedCallerId,
     /// Where the INVITE went; `None` for the caller's leg.
     pub target: Option<LegTarget>,
     /// The exported dialog; `None` when it was never answered.

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::message::within;
-use super::{Attachment, Content, MessageId, Party, Sender};
+use super::message::check_sizes;
+use super::{Attachment, ConversationParty, MessageContent, MessageId, MessageSender};
 use crate::ids::{
     AccountId, AgentId, AttachmentId, CampaignName, CaseId, CustomerId, InteractionId, QueueName,
 };
@@ -11,7 +11,8 @@ use crate::limits;
 
 /// What becomes of an inbound message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Routing {
+#[serde(rename = "Routing")]
+pub enum InboundRouting {
     /// An agent gets it.
     #[default]
     Queue,
@@ -25,15 +26,16 @@ pub enum Routing {
 
 /// A message from an external party.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Inbound {
+#[serde(rename = "Inbound")]
+pub struct InboundMessage {
     /// The receiving account. A fax needs no configured account if `queue` is set.
     pub account: AccountId,
     /// The sender.
-    pub from: Party,
+    pub from: ConversationParty,
     /// The subject of a new conversation.
     pub subject: String,
     /// The body.
-    pub content: Content,
+    pub content: MessageContent,
     /// The source's id, unique per account and sender. A repeated id stores only the cursor.
     pub dedup: Option<String>,
     /// The account's new cursor.
@@ -45,22 +47,23 @@ pub struct Inbound {
     /// The queue of a new conversation, instead of the account's.
     pub queue: Option<QueueName>,
     /// Whether an agent gets it.
-    pub routing: Routing,
+    pub routing: InboundRouting,
 }
 
 /// A message that starts a conversation, or joins the party's open SMS or messenger conversation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Outbound {
+#[serde(rename = "Outbound")]
+pub struct OutboundMessage {
     /// The sending account.
     pub account: AccountId,
     /// The recipient.
-    pub to: Party,
+    pub to: ConversationParty,
     /// The subject.
     pub subject: String,
     /// The body.
-    pub content: Content,
+    pub content: MessageContent,
     /// Its origin. A reply is routed to that agent first.
-    pub sender: Sender,
+    pub sender: MessageSender,
     /// An idempotency key, unique per account and recipient.
     pub dedup: Option<String>,
     /// The customer, if not the one with this address.
@@ -99,14 +102,14 @@ pub enum ConversationAction {
     /// Adds a reply or an internal note.
     Send {
         /// Its origin.
-        sender: Sender,
+        sender: MessageSender,
         /// Its body.
-        content: Content,
+        content: MessageContent,
         /// An idempotency key.
         dedup: Option<String>,
     },
     /// Saves the draft; an empty one deletes it.
-    Draft(Content),
+    Draft(MessageContent),
     /// Transfers it to a queue, reopening it if necessary.
     ToQueue(QueueName),
     /// Assigns it to an agent, reopening it if necessary.
@@ -141,9 +144,9 @@ pub enum ConversationAction {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConversationChange {
     /// Stores an inbound message.
-    Receive(Inbound),
+    Receive(InboundMessage),
     /// Queues an outbound message.
-    Start(Outbound),
+    Start(OutboundMessage),
     /// Operates on one conversation.
     Act {
         /// The conversation.
@@ -231,12 +234,12 @@ impl ConversationChange {
             Self::Act {
                 action: ConversationAction::Close { note, .. },
                 ..
-            } => within(&[("bytes of note", note.len(), limits::NOTE_BYTES)]),
+            } => check_sizes(&[("bytes of note", note.len(), limits::NOTE_BYTES)]),
             Self::Cursor(_, key) | Self::Receipt { part: key, .. } => {
                 check_keys(0, std::iter::once(key))
             }
             Self::Settle(_, _, SendResult::Sent(parts)) => check_keys(parts.len(), parts.iter()),
-            Self::Upload { file, .. } => within(&[
+            Self::Upload { file, .. } => check_sizes(&[
                 ("bytes of file name", file.name.len(), limits::LABEL_BYTES),
                 (
                     "bytes of media type",
@@ -255,12 +258,12 @@ impl ConversationChange {
 }
 
 pub(super) fn check_envelope(
-    party: &Party,
+    party: &ConversationParty,
     subject: &str,
-    content: &Content,
+    content: &MessageContent,
 ) -> Result<(), String> {
     content.check()?;
-    within(&[
+    check_sizes(&[
         (
             "bytes of address",
             party.address.len().max(party.claimed.len()),
@@ -273,7 +276,7 @@ pub(super) fn check_envelope(
 
 fn check_keys<'k>(count: usize, keys: impl Iterator<Item = &'k String>) -> Result<(), String> {
     let longest = keys.map(String::len).max().unwrap_or(0);
-    within(&[
+    check_sizes(&[
         ("ids", count, limits::THREAD_KEYS),
         ("bytes of id", longest, limits::LABEL_BYTES),
     ])
@@ -296,7 +299,7 @@ pub struct ConversationReply {
 
 /// The subject of a wake-up.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Topic {
+pub enum WakeTopic {
     /// A conversation or one of its messages.
     Conversation(InteractionId),
     /// Any conversation that this agent holds, or held until now.

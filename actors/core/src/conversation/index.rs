@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{ConversationRow, Medium, Outbound, Phase};
+use super::{ConversationPhase, ConversationRow, Medium, OutboundMessage};
 use crate::acd::dispatch::Dispatch;
-use crate::acd::waiting_line::Line;
+use crate::acd::waiting_line::WaitingLine;
 use crate::ids::{AccountId, InteractionId, QueueName, TenantId};
 
 /// The indexes of open conversations.
@@ -12,7 +12,7 @@ use crate::ids::{AccountId, InteractionId, QueueName, TenantId};
 pub(crate) struct ConversationIndex {
     /// The ACD pools of each channel in use.
     pub(crate) lanes: BTreeMap<Medium, Dispatch>,
-    pub(crate) lines: BTreeMap<((TenantId, QueueName), Medium), Line>,
+    pub(crate) lines: BTreeMap<((TenantId, QueueName), Medium), WaitingLine>,
     /// Grouped by everything that their release depends on.
     pub(crate) deferred: BTreeMap<(TenantId, AccountId, QueueName), BTreeSet<InteractionId>>,
     pub(crate) open: BTreeMap<(TenantId, AccountId), usize>,
@@ -24,14 +24,14 @@ impl ConversationIndex {
             .open
             .entry((row.tenant.clone(), row.account.clone()))
             .or_default() += 1;
-        if let Some(visit) = row.visit() {
+        if let Some(visit) = row.queue_entry() {
             let line = self
                 .lines
                 .entry(((row.tenant.clone(), row.queue.clone()), row.medium()))
                 .or_default();
             line.insert(visit.priority, visit.since, visit.order);
         }
-        if row.phase == Phase::Deferred {
+        if row.phase == ConversationPhase::Deferred {
             self.deferred
                 .entry((row.tenant.clone(), row.account.clone(), row.queue.clone()))
                 .or_default()
@@ -48,7 +48,7 @@ impl ConversationIndex {
                 *count == 0
             },
         );
-        if let Some(visit) = row.visit() {
+        if let Some(visit) = row.queue_entry() {
             shrink(
                 &mut self.lines,
                 &((row.tenant.clone(), row.queue.clone()), row.medium()),
@@ -78,11 +78,11 @@ fn shrink<K: Ord, V>(map: &mut BTreeMap<K, V>, key: &K, change: impl FnOnce(&mut
 
 /// Input of the follow-up rules.
 #[derive(Debug, Default)]
-pub(crate) struct Pending {
+pub(crate) struct PendingConversationWork {
     /// Conversations whose deadline, agent or configuration needs checking.
     pub(crate) review: BTreeSet<InteractionId>,
     /// Messages from rules that have no access to stored rows.
-    pub(crate) outbound: Vec<(TenantId, Outbound)>,
+    pub(crate) outbound: Vec<(TenantId, OutboundMessage)>,
     /// Retention is due.
     pub(crate) prune: bool,
     /// Tenants whose customers are being indexed by e-mail address.

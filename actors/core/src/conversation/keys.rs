@@ -13,7 +13,7 @@ pub(crate) const UPLOADS: &[u8] = b"u";
 
 /// The kinds of external id that lead to a message.
 #[derive(Clone, Copy)]
-pub(crate) enum Alias {
+pub(crate) enum AliasKind {
     /// The party's address alone.
     Address = 0,
     /// A threading key.
@@ -38,7 +38,7 @@ fn digest(parts: &[&str]) -> Vec<u8> {
 }
 
 pub(crate) fn alias(
-    kind: Alias,
+    kind: AliasKind,
     (tenant, account, address): (&TenantId, &AccountId, &str),
     id: &str,
 ) -> Vec<u8> {

@@ -44,7 +44,7 @@ impl Medium {
     }
 
     /// The channel with this name.
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|medium| medium.as_str() == name)
     }
 
@@ -89,7 +89,7 @@ impl AccountId {
         self.as_str()
             .split(':')
             .next()
-            .and_then(Medium::named)
+            .and_then(Medium::from_name)
             .unwrap_or_default()
     }
 

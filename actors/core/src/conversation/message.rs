@@ -68,7 +68,7 @@ pub struct AttachmentRow {
 /// The body of a message or draft.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "MessageContent")]
-pub struct Content {
+pub struct MessageContent {
     /// Plain text.
     pub text: String,
     /// HTML that the channel has sanitised.
@@ -79,7 +79,7 @@ pub struct Content {
     pub headers: BTreeMap<String, String>,
 }
 
-impl Content {
+impl MessageContent {
     /// A plain-text body.
     pub fn text(text: impl Into<String>) -> Self {
         Self {
@@ -107,7 +107,7 @@ impl Content {
             .attachments
             .iter()
             .fold(0, |sum: u64, file| sum.saturating_add(file.bytes));
-        within(&[
+        check_sizes(&[
             ("bytes of text", self.text.len(), limits::BODY_BYTES),
             (
                 "bytes of HTML",
@@ -126,7 +126,7 @@ impl Content {
 }
 
 /// Checks (unit, amount, limit) triples.
-pub(super) fn within(sizes: &[(&str, usize, usize)]) -> Result<(), String> {
+pub(super) fn check_sizes(sizes: &[(&str, usize, usize)]) -> Result<(), String> {
     match sizes.iter().find(|(_, size, max)| size > max) {
         Some((unit, size, max)) => Err(format!("{size} {unit} exceed the limit of {max}")),
         None => Ok(()),
@@ -135,7 +135,8 @@ pub(super) fn within(sizes: &[(&str, usize, usize)]) -> Result<(), String> {
 
 /// The origin of a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Sender {
+#[serde(rename = "Sender")]
+pub enum MessageSender {
     /// The external party.
     Customer,
     /// An agent by id, or another user by name.
@@ -147,7 +148,7 @@ pub enum Sender {
     Automatic,
 }
 
-impl Sender {
+impl MessageSender {
     /// Its name in the API.
     pub fn as_str(&self) -> &'static str {
         match self {
@@ -169,7 +170,8 @@ impl Sender {
 
 /// The delivery status of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Status {
+#[serde(rename = "Status")]
+pub enum MessageStatus {
     /// Inbound, or an internal note.
     Received,
     /// Inbound and unreadable.
@@ -188,7 +190,7 @@ pub enum Status {
     Unknown,
 }
 
-impl Status {
+impl MessageStatus {
     /// Its name in the API.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -212,11 +214,11 @@ pub struct Message {
     /// When it was committed.
     pub at: TimeMs,
     /// Its origin.
-    pub sender: Sender,
+    pub sender: MessageSender,
     /// Its body.
-    pub content: Content,
+    pub content: MessageContent,
     /// Its delivery status.
-    pub status: Status,
+    pub status: MessageStatus,
     /// Why it was set aside, or why the last attempt failed.
     pub error: Option<String>,
     /// How often it was claimed.
@@ -235,7 +237,7 @@ impl Message {
         !self.dismissed
             && matches!(
                 self.status,
-                Status::SetAside | Status::Failed | Status::Unknown
+                MessageStatus::SetAside | MessageStatus::Failed | MessageStatus::Unknown
             )
     }
 }

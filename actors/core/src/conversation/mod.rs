@@ -14,9 +14,14 @@ pub(crate) mod rules;
 pub mod sms;
 
 pub use self::change::{
-    ConversationAction, ConversationChange, ConversationReply, Inbound, Outbound, Routing,
-    SendResult, Topic,
+    ConversationAction, ConversationChange, ConversationReply, InboundMessage, InboundRouting,
+    OutboundMessage, SendResult, WakeTopic,
 };
 pub use self::medium::Medium;
-pub use self::message::{Attachment, AttachmentRow, Content, Message, MessageId, Sender, Status};
-pub use self::row::{AccountRow, CloseReason, ConversationRow, Inbox, Party, Phase, Slot};
+pub use self::message::{
+    Attachment, AttachmentRow, Message, MessageContent, MessageId, MessageSender, MessageStatus,
+};
+pub use self::row::{
+    AccountRow, CloseReason, ConversationParty, ConversationPhase, ConversationRow, Inbox,
+    InboxSlot,
+};

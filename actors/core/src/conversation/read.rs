@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use super::keys::{self, Alias};
-use super::{AttachmentRow, Content, ConversationRow, Message, MessageId};
+use super::keys::{self, AliasKind};
+use super::{AttachmentRow, ConversationRow, Message, MessageContent, MessageId};
 use crate::crm::case::{Case, read_case};
-use crate::crm::customer::{customers_with, read_customer};
+use crate::crm::customer::{customers_by_number, read_customer};
 use crate::crm::field::is_email;
 use crate::crm::keys::id_after;
-use crate::crm::merge::present_id;
+use crate::crm::merge::canonical_id;
 use crate::crm::{Customer, Profile};
 use crate::encoding::decode_row;
 use crate::ids::{AccountId, AttachmentId, InteractionId, TenantId};
@@ -58,7 +58,7 @@ fn decode_closed(rows: &(impl RowsRead + ?Sized), value: &[u8]) -> Option<Conver
     row.customer = row
         .customer
         .take()
-        .map(|id| present_id(rows, &row.tenant, id));
+        .map(|id| canonical_id(rows, &row.tenant, id));
     Some(row)
 }
 
@@ -71,16 +71,16 @@ pub fn latest(
 ) -> Option<ConversationRow> {
     conversation(
         rows,
-        resolve(
+        resolve_alias(
             rows,
-            &keys::alias(Alias::Address, (tenant, account, address), ""),
+            &keys::alias(AliasKind::Address, (tenant, account, address), ""),
         )?
         .conversation,
     )
 }
 
 /// The message that an alias leads to.
-pub(crate) fn resolve(rows: &(impl RowsRead + ?Sized), alias: &[u8]) -> Option<MessageId> {
+pub(crate) fn resolve_alias(rows: &(impl RowsRead + ?Sized), alias: &[u8]) -> Option<MessageId> {
     decode_row(&rows.get(Table::ConversationIndex, alias)?)
 }
 
@@ -123,7 +123,7 @@ pub fn problems(
 }
 
 /// The unsent reply of a conversation.
-pub fn draft(rows: &(impl RowsRead + ?Sized), id: InteractionId) -> Option<Content> {
+pub fn draft(rows: &(impl RowsRead + ?Sized), id: InteractionId) -> Option<MessageContent> {
     decode_row(&rows.get(Table::ConversationDraft, &id.0.to_be_bytes())?)
 }
 
@@ -163,7 +163,7 @@ pub fn customers_at(
     address: &str,
 ) -> Vec<Customer> {
     if let Some(number) = phone_number(address) {
-        return customers_with(rows, tenant, number);
+        return customers_by_number(rows, tenant, number);
     }
     let prefix = keys::email(tenant, address);
     let page = rows.scan(

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::Medium;
-use crate::call::Visit;
+use crate::call::QueueEntry;
 use crate::crm::Direction;
 use crate::ids::{
     AccountId, AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, InteractionId,
@@ -15,7 +15,8 @@ use crate::time::TimeMs;
 
 /// The external party.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Party {
+#[serde(rename = "Party")]
+pub struct ConversationParty {
     /// Where replies go: an e-mail address, an E.164 number, or the id of a visitor or messenger user.
     /// Except in web chat, an e-mail address or number also identifies the customer.
     pub address: String,
@@ -56,11 +57,11 @@ impl CloseReason {
 /// The routing state of a conversation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ConversationPhase")]
-pub enum Phase {
+pub enum ConversationPhase {
     /// Held until business hours begin, or until its queue exists again.
     Deferred,
     /// In its queue, and possibly offered.
-    Waiting(Box<Visit>),
+    Waiting(Box<QueueEntry>),
     /// With its agent, since this time.
     Active(TimeMs),
     /// Closed at this time.
@@ -79,11 +80,11 @@ pub struct ConversationRow {
     /// Who wrote first.
     pub direction: Direction,
     /// The external party.
-    pub party: Party,
+    pub party: ConversationParty,
     /// The subject; may be empty.
     pub subject: String,
     /// Its routing state.
-    pub phase: Phase,
+    pub phase: ConversationPhase,
     /// The current or last queue.
     pub queue: QueueName,
     /// Every queue it has been in.
@@ -148,8 +149,8 @@ impl ConversationRow {
     }
 
     /// Its queue entry, while it waits.
-    pub fn visit(&self) -> Option<&Visit> {
-        let Phase::Waiting(visit) = &self.phase else {
+    pub fn queue_entry(&self) -> Option<&QueueEntry> {
+        let ConversationPhase::Waiting(visit) = &self.phase else {
             return None;
         };
         Some(visit)
@@ -157,7 +158,7 @@ impl ConversationRow {
 
     /// When and why it was closed.
     pub fn closed(&self) -> Option<(TimeMs, CloseReason)> {
-        let Phase::Closed(at, reason) = self.phase else {
+        let ConversationPhase::Closed(at, reason) = self.phase else {
             return None;
         };
         Some((at, reason))
@@ -165,19 +166,19 @@ impl ConversationRow {
 
     /// True while an agent handles it.
     pub fn is_active(&self) -> bool {
-        matches!(self.phase, Phase::Active(_))
+        matches!(self.phase, ConversationPhase::Active(_))
     }
 
     /// The agent who handles it or is offered it.
-    pub fn holder(&self) -> Option<&AgentId> {
-        let offered = self.visit().and_then(|visit| visit.offers.first());
+    pub fn assignee(&self) -> Option<&AgentId> {
+        let offered = self.queue_entry().and_then(|visit| visit.offers.first());
         offered
             .map(|offer| &offer.agent)
             .or(self.agent.as_ref().filter(|_| self.is_active()))
     }
 
     /// Since when a reply is owed.
-    pub fn awaits_reply(&self) -> Option<TimeMs> {
+    pub fn awaiting_reply_since(&self) -> Option<TimeMs> {
         self.unanswered_since
             .filter(|_| self.offline || !self.customer_left)
     }
@@ -185,16 +186,16 @@ impl ConversationRow {
     /// Its state in the API.
     pub fn state(&self) -> &'static str {
         match &self.phase {
-            Phase::Deferred => "deferred",
-            Phase::Waiting(visit) if visit.offers.is_empty() => "waiting",
-            Phase::Waiting(_) => "offered",
-            Phase::Active(_) => "active",
-            Phase::Closed(..) => "closed",
+            ConversationPhase::Deferred => "deferred",
+            ConversationPhase::Waiting(visit) if visit.offers.is_empty() => "waiting",
+            ConversationPhase::Waiting(_) => "offered",
+            ConversationPhase::Active(_) => "active",
+            ConversationPhase::Closed(..) => "closed",
         }
     }
 
     /// Its key in the ACD. Calls and conversations are minted from one sequence, so their ids never collide.
-    pub fn seeker(&self) -> CallId {
+    pub fn routing_id(&self) -> CallId {
         CallId(self.id.0)
     }
 }
@@ -223,7 +224,8 @@ pub struct AccountRow {
 
 /// The capacity that one conversation takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Slot {
+#[serde(rename = "Slot")]
+pub struct InboxSlot {
     /// Its channel.
     pub medium: Medium,
     /// The agent is offered no calls meanwhile.
@@ -234,7 +236,7 @@ pub struct Slot {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inbox {
     /// Those that are offered or active.
-    pub slots: BTreeMap<InteractionId, Slot>,
+    pub slots: BTreeMap<InteractionId, InboxSlot>,
     /// Consecutive timeouts.
     pub missed: u32,
     /// Too many timeouts: no more offers until the agent presses Ready. Calls are not affected.

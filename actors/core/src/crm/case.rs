@@ -16,12 +16,12 @@ use serde::{Deserialize, Serialize};
 
 pub use self::count::{CaseCount, CountBy, DayCount, count_cases};
 pub use self::index::{
-    CaseList, Found, PLACE_BYTES, Search, case_key, cases_of_call, find_cases, read_case,
+    CaseList, CaseMatches, CaseSearch, PLACE_BYTES, case_key, cases_of_call, find_cases, read_case,
 };
 pub(crate) use self::index::{due_cases, first_due, index_rows, next_timer};
-pub use self::term::{Term, TermUnit};
-use super::customer::{check_fields, line};
-use super::field::{FieldForm, FieldSpec};
+pub use self::term::{SlaDuration, SlaUnit};
+use super::customer::{check_fields, check_single_line};
+use super::field::{FieldSpec, FieldType};
 use super::history::WrittenBy;
 use crate::ids::{
     AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, HoursName, KindName, QueueName,
@@ -77,7 +77,7 @@ impl CaseState {
     }
 
     /// The state with this word.
-    pub fn named(word: &str) -> Option<Self> {
+    pub fn from_name(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|one| one.as_str() == word)
     }
 }
@@ -105,7 +105,7 @@ impl fmt::Display for CaseOwner {
 
 impl CaseOwner {
     /// Reads an owner such as `agent:anna`, `team:service` or `queue:main`.
-    pub fn read(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (kind, name) = text.split_once(':')?;
         let name = Some(name.trim()).filter(|name| !name.is_empty())?;
         match kind.trim() {
@@ -124,7 +124,7 @@ pub struct CaseStep {
     pub title: String,
     /// How long it may take; `None` = as long as the case.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub due: Option<Term>,
+    pub due: Option<SlaDuration>,
 }
 
 /// A kind of case.
@@ -135,10 +135,10 @@ pub struct CaseSpec {
     pub title: String,
     /// How long it may take; `None` = until the date that somebody gives.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub due: Option<Term>,
+    pub due: Option<SlaDuration>,
     /// So long before that the owner is reminded; `None` = not at all.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub remind: Option<Term>,
+    pub remind: Option<SlaDuration>,
     /// Only the time counts in which these are open; `None` = all time does.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub hours: Option<HoursName>,
@@ -215,7 +215,7 @@ impl CaseContent {
     /// # Errors
     /// The fault, in words for the person who wrote the case.
     pub fn check(&self) -> Result<(), String> {
-        line("the subject", &self.subject, limits::CASE_SUBJECT_BYTES)?;
+        check_single_line("the subject", &self.subject, limits::CASE_SUBJECT_BYTES)?;
         let bytes = check_fields(&self.fields)?;
         if bytes > limits::CUSTOMER_BYTES {
             let max = limits::CUSTOMER_BYTES;
@@ -225,7 +225,7 @@ impl CaseContent {
     }
 
     /// The texts that are no fields of the kind, by the names in [`OWN_FIELDS`].
-    pub fn own_texts(&self) -> Vec<(&'static str, String)> {
+    pub fn built_in_fields(&self) -> Vec<(&'static str, String)> {
         fn text(of: Option<&impl ToString>) -> String {
             of.map(ToString::to_string).unwrap_or_default()
         }
@@ -348,7 +348,7 @@ impl Case {
     /// The product that it is about: the first of its fields that names one.
     pub fn product(&self, spec: &CaseSpec) -> Option<&str> {
         let is_product = |field: &&FieldSpec| match &field.form {
-            FieldForm::Link(kind) => kind.as_str() == "product",
+            FieldType::Link(kind) => kind.as_str() == "product",
             _ => false,
         };
         let field = spec.fields.iter().find(is_product)?;
@@ -408,7 +408,7 @@ pub struct NewCase {
 
 impl NewCase {
     /// A case of this kind, of which nothing else is known.
-    pub fn of(kind: KindName) -> Self {
+    pub fn new(kind: KindName) -> Self {
         Self {
             kind,
             subject: String::new(),
@@ -439,7 +439,7 @@ pub struct CaseEdit {
     pub state: Option<CaseState>,
     /// Another step.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub step: Option<StepTo>,
+    pub step: Option<CaseStepTarget>,
     /// Another owner.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub owner: Option<CaseOwner>,
@@ -468,7 +468,8 @@ pub struct CaseEdit {
 
 /// The step to which a case goes on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum StepTo {
+#[serde(rename = "StepTo")]
+pub enum CaseStepTarget {
     /// The one behind the present one.
     Next,
     /// The one with this title.
@@ -476,13 +477,13 @@ pub enum StepTo {
 }
 
 /// The kinds that every site has, unless it names one of them itself.
-pub fn built_in() -> &'static BTreeMap<KindName, CaseSpec> {
+pub fn built_in_kinds() -> &'static BTreeMap<KindName, CaseSpec> {
     static KINDS: LazyLock<BTreeMap<KindName, CaseSpec>> = LazyLock::new(make_built_in);
     &KINDS
 }
 
 fn make_built_in() -> BTreeMap<KindName, CaseSpec> {
-    use FieldForm::{Date, Link, Text};
+    use FieldType::{Date, Link, Text};
     let product = || FieldSpec::new("product", "Product", Link(KindName::from("product")));
     let text = |name: &str, title: &str| FieldSpec::new(name, title, Text);
     let kind = |name: &str, title: &str, (due, remind), fields| {
@@ -496,8 +497,8 @@ fn make_built_in() -> BTreeMap<KindName, CaseSpec> {
         (KindName::from(name), spec)
     };
     let (days, hours) = (
-        |count| Some(Term::days(count)),
-        |count| Some(Term::hours(count)),
+        |count| Some(SlaDuration::days(count)),
+        |count| Some(SlaDuration::hours(count)),
     );
     let (serial, place) = (text("serial", "Serial number"), text("place", "Place"));
     let day = FieldSpec::new("day", "Day", Date);
@@ -531,11 +532,11 @@ mod tests {
     #[test]
     fn owners_are_written_as_they_are_read() {
         for text in ["agent:anna", "team:service", "queue:main"] {
-            let owner = CaseOwner::read(text).unwrap_or_else(|| panic!("{text} is an owner"));
+            let owner = CaseOwner::parse(text).unwrap_or_else(|| panic!("{text} is an owner"));
             assert_eq!(owner.to_string(), text);
         }
         for text in ["anna", "agent:", "phone:101", "nobody", ""] {
-            assert_eq!(CaseOwner::read(text), None, "{text}");
+            assert_eq!(CaseOwner::parse(text), None, "{text}");
         }
     }
 

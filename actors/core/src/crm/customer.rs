@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::confirm::Confirmations;
-use super::fetched::Fetched;
+use super::confirm::FieldConfirmations;
+use super::fetched::FetchOrigin;
 use super::field::FieldSpec;
 use super::history::WrittenBy;
-use super::segmentation::{Offered, Standing};
+use super::segmentation::{DerivedProfile, LastOffer};
 use crate::crm::keys;
 use crate::encoding::decode_row;
 use crate::ids::{AgentId, ClientName, CustomerId, TenantId};
@@ -67,41 +67,41 @@ pub struct Customer {
     pub copied: BTreeMap<String, u64>,
     /// The company's own system from which the profile was fetched, and when; `None` if it never was.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub fetched: Option<Fetched>,
+    pub fetched: Option<FetchOrigin>,
     /// The writer of this version of the profile.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub written_by: WrittenBy,
     /// Everything that was worked out about the customer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub standing: Standing,
+    pub standing: DerivedProfile,
     /// The last offer that the customer has answered.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub offered: Option<Offered>,
+    pub offered: Option<LastOffer>,
     /// The log index of the entry in which something has happened to the customer last. 0 in a row of an older program,
     /// which is not among the numbers of standings before the customer is sorted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub touched: u64,
     /// Values that somebody has confirmed, by the names of their fields.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub confirmed: Confirmations,
+    pub confirmed: FieldConfirmations,
 }
 
 impl Customer {
     /// The agent the customer would best talk to: the owner, else the agent of the last talk.
-    pub fn preferred(&self) -> Option<&AgentId> {
+    pub fn preferred_agent(&self) -> Option<&AgentId> {
         self.profile.owner.as_ref().or(self.last_agent.as_ref())
     }
 
     /// False for the customer of another client company than the one that is called: what one company knows is not
     /// told to those who answer for another.
-    pub fn is_known_to(&self, called: Option<&ClientName>) -> bool {
+    pub fn is_visible_to(&self, called: Option<&ClientName>) -> bool {
         let own = self.profile.client.as_ref();
         own.is_none() || called.is_none() || own == called
     }
 }
 
 /// Refuses a text that has several lines or is longer than `max` bytes.
-pub(super) fn line(what: &str, text: &str, max: usize) -> Result<(), String> {
+pub(super) fn check_single_line(what: &str, text: &str, max: usize) -> Result<(), String> {
     if text.len() > max {
         return Err(format!("{what} is longer than {max} bytes"));
     }
@@ -122,7 +122,7 @@ fn count(what: &str, length: usize, max: usize) -> Result<(), String> {
 pub(super) fn check_fields(fields: &BTreeMap<String, String>) -> Result<usize, String> {
     count("fields", fields.len(), limits::CUSTOMER_FIELDS)?;
     for (name, text) in fields {
-        line("the name of a field", name, limits::CUSTOMER_NAME_BYTES)?;
+        check_single_line("the name of a field", name, limits::CUSTOMER_NAME_BYTES)?;
         // A field may hold notes of several lines.
         if text.len() > limits::CUSTOMER_FIELD_BYTES {
             let max = limits::CUSTOMER_FIELD_BYTES;
@@ -144,7 +144,7 @@ impl Profile {
 
     /// This profile as far as a source has these columns, and `known` in everything else.
     #[must_use]
-    pub fn over(self, known: &Self, columns: &BTreeSet<String>) -> Self {
+    pub fn overlay(self, known: &Self, columns: &BTreeSet<String>) -> Self {
         let has = |name: &str| columns.contains(name);
         let stays = known.fields.iter().filter(|(name, _)| !has(name));
         let stays = stays.map(|(name, text)| (name.clone(), text.clone()));
@@ -176,7 +176,7 @@ impl Profile {
     }
 
     /// The texts that are no further fields, by the names in [`OWN_FIELDS`].
-    pub fn own_texts(&self) -> Vec<(&'static str, String)> {
+    pub fn built_in_fields(&self) -> Vec<(&'static str, String)> {
         let numbers: Vec<String> = self.numbers.iter().map(ToString::to_string).collect();
         let tags: Vec<&str> = self.tags.iter().map(String::as_str).collect();
         let owner = self.owner.as_ref().map(ToString::to_string);
@@ -193,7 +193,7 @@ impl Profile {
     }
 
     /// True if a field is filled in, in the form that the site gives it.
-    pub fn has(&self, field: &FieldSpec) -> bool {
+    pub fn has_field(&self, field: &FieldSpec) -> bool {
         match field.name.as_str() {
             "id" => true,
             "name" => !self.name.is_empty(),
@@ -204,15 +204,15 @@ impl Profile {
             "client" => self.client.is_some(),
             name => {
                 let text = self.fields.get(name);
-                text.is_some_and(|text| field.form.read(text).is_some())
+                text.is_some_and(|text| field.form.parse(text).is_some())
             }
         }
     }
 
     /// The key fields that are missing, in the order of the site. Without any, the customer is of full use.
-    pub fn missing<'f>(&self, fields: &'f [FieldSpec]) -> Vec<&'f FieldSpec> {
+    pub fn missing_fields<'f>(&self, fields: &'f [FieldSpec]) -> Vec<&'f FieldSpec> {
         let keys = fields.iter().filter(|field| field.key);
-        keys.filter(|field| !self.has(field)).collect()
+        keys.filter(|field| !self.has_field(field)).collect()
     }
 
     /// Checks lengths and counts.
@@ -221,18 +221,18 @@ impl Profile {
     /// The fault, in words for the person who wrote the profile.
     pub fn check(&self) -> Result<(), String> {
         let name_max = limits::CUSTOMER_NAME_BYTES;
-        line("the id", self.id.as_str(), limits::CUSTOMER_ID_BYTES)?;
-        line("the name", &self.name, name_max)?;
-        line("the tier", self.tier.as_deref().unwrap_or(""), name_max)?;
+        check_single_line("the id", self.id.as_str(), limits::CUSTOMER_ID_BYTES)?;
+        check_single_line("the name", &self.name, name_max)?;
+        check_single_line("the tier", self.tier.as_deref().unwrap_or(""), name_max)?;
         let owner = self.owner.as_ref().map_or("", AgentId::as_str);
-        line("the owner", owner, limits::CUSTOMER_ID_BYTES)?;
+        check_single_line("the owner", owner, limits::CUSTOMER_ID_BYTES)?;
         let client = self.client.as_ref().map_or("", ClientName::as_str);
-        line("the client", client, name_max)?;
+        check_single_line("the client", client, name_max)?;
         count("numbers", self.numbers.len(), limits::CUSTOMER_NUMBERS)?;
         count("tags", self.tags.len(), limits::CUSTOMER_TAGS)?;
         self.tags
             .iter()
-            .try_for_each(|tag| line("a tag", tag, name_max))?;
+            .try_for_each(|tag| check_single_line("a tag", tag, name_max))?;
         let of_fields = check_fields(&self.fields)?;
         let distinct: BTreeSet<E164> = self.numbers.iter().copied().collect();
         if distinct.len() < self.numbers.len() {
@@ -257,7 +257,7 @@ pub fn read_customer(
 }
 
 /// The customers with this number, by id, at most [`limits::CUSTOMERS_PER_NUMBER`].
-pub fn customers_with(
+pub fn customers_by_number(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
     number: E164,

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::Person;
+use super::DataSubject;
 use super::sharing::SharedAddresses;
 use crate::ids::{ClientName, CustomerId, ErasureId, RecordingId, TenantId};
 use crate::number::E164;
@@ -21,11 +21,12 @@ use crate::ports::Table;
 use crate::time::TimeMs;
 
 /// A hash of the id or of a number of a person.
-pub type Mark = [u8; 16];
+pub type Tombstone = [u8; 16];
 
 /// The wish to erase a person.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EraseWish {
+#[serde(rename = "EraseWish")]
+pub struct EraseRequest {
     /// The customer …
     pub customer: Option<CustomerId>,
     /// … or the number of somebody who is no customer.
@@ -34,7 +35,7 @@ pub struct EraseWish {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub email: Option<String>,
     /// The marks of the id and of all numbers, at most [`crate::limits::ERASURE_MARKS`].
-    pub marks: Vec<Mark>,
+    pub marks: Vec<Tombstone>,
     /// The sealed key with which the marks were made, if the exchange had none yet.
     #[serde(
         default,
@@ -100,11 +101,12 @@ pub struct RowCounts {
 }
 
 /// Counts by table name.
-pub type Receipt = BTreeMap<String, RowCounts>;
+pub type ErasureTableCounts = BTreeMap<String, RowCounts>;
 
 /// A row that speaks of a person, or the place behind which the search goes on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FoundRow {
+#[serde(rename = "FoundRow")]
+pub struct ErasureMatch {
     /// The number of its table.
     pub table: u8,
     /// Its key.
@@ -112,7 +114,7 @@ pub struct FoundRow {
     pub key: Vec<u8>,
 }
 
-impl FoundRow {
+impl ErasureMatch {
     /// The row with this key.
     pub fn new(table: Table, key: impl Into<Vec<u8>>) -> Self {
         Self {
@@ -124,13 +126,14 @@ impl FoundRow {
 
 /// The next rows that speak of a person. A node has found them; what becomes of each is decided when they are erased.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ErasePortion {
+#[serde(rename = "ErasePortion")]
+pub struct EraseBatch {
     /// The erasure.
     pub erasure: ErasureId,
     /// The rows, at most [`crate::limits::ERASED_AT_ONCE`].
-    pub found: Vec<FoundRow>,
+    pub found: Vec<ErasureMatch>,
     /// The last row that was searched; `None` when all were.
-    pub next: Option<FoundRow>,
+    pub next: Option<ErasureMatch>,
 }
 
 /// How much of a person was erased.
@@ -163,16 +166,16 @@ pub struct ErasureRow {
     /// The name of that token.
     pub by: String,
     /// By them the person is found in an older backup.
-    pub marks: Vec<Mark>,
+    pub marks: Vec<Tombstone>,
     /// The person, until no row speaks of anybody like that any more.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub person: Option<Person>,
+    pub person: Option<DataSubject>,
     /// The customer's card with all that belongs to it is gone.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_card_gone: bool,
     /// The last row that was searched; `None` before the first one, and in the end.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub searched: Option<FoundRow>,
+    pub searched: Option<ErasureMatch>,
     /// How much was erased so far.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub counts: ErasedCounts,
@@ -190,7 +193,7 @@ pub struct ErasureRow {
     pub confirmed_at: Option<TimeMs>,
     /// The rows erased so far.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub tables: Receipt,
+    pub tables: ErasureTableCounts,
     /// The client that it is confined to.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,

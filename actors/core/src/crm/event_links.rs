@@ -2,9 +2,9 @@
 
 use super::Customer;
 use super::customer::read_customer;
-use super::merge::present_id;
-use super::personal_data::{Trace, Traces};
-use crate::call::cdr::record_of;
+use super::merge::canonical_id;
+use super::personal_data::{ErasureAction, SubjectScanner};
+use crate::call::cdr::read_cdr;
 use crate::conversation::read::conversation;
 use crate::encoding::{decode_row, encode_row};
 use crate::ids::{CallId, CustomerId};
@@ -24,7 +24,7 @@ fn field<'r>(event: &'r EventRow, wanted: &str) -> Option<&'r str> {
     }
 }
 
-impl Traces<'_> {
+impl SubjectScanner<'_> {
     /// An event as the person may see it; `None` if it does not mention them, or is another customer's.
     pub fn disclosed_event(
         &self,
@@ -34,7 +34,8 @@ impl Traces<'_> {
     ) -> Option<EventRow> {
         let mut event: EventRow = decode_row(value)?;
         event.fields.retain(|(name, _)| name != OTHER_CUSTOMERS);
-        let is_mention = self.of(rows, Table::Event, key, &encode_row(&event)) != Trace::Stays;
+        let is_mention =
+            self.action_for(rows, Table::Event, key, &encode_row(&event)) != ErasureAction::Stays;
         (is_mention && !self.is_others_event(rows, &event)).then_some(event)
     }
 
@@ -68,7 +69,7 @@ impl Traces<'_> {
         link: Option<CustomerId>,
     ) -> Option<Customer> {
         let id = link.filter(|id| !self.person.is_customer(Some(id)))?;
-        read_customer(rows, self.tenant, &present_id(rows, self.tenant, id))
+        read_customer(rows, self.tenant, &canonical_id(rows, self.tenant, id))
     }
 
     fn is_others_event(&self, rows: &dyn RowsRead, event: &EventRow) -> bool {
@@ -100,7 +101,7 @@ impl Traces<'_> {
 
     /// The customer of a call, unless its CDR is the person's regardless.
     fn call_link(&self, rows: &dyn RowsRead, call: CallId) -> Option<CustomerId> {
-        match record_of(rows, call) {
+        match read_cdr(rows, call) {
             Some(cdr) if self.owns(rows, &CDR, &cdr) => None,
             Some(cdr) => cdr.customer,
             None => CALL.read(rows, &call.0.to_be_bytes())?.customer,

@@ -1,6 +1,6 @@
 //! All that the exchange knows about a customer, gathered for rules and formulas: what people have written, the
 //! records, the things that these name, the cases, the tasks of campaigns, and the contacts. A formula is worked out for
-//! [`Facts`] as they are; the file `source` says which names it can use.
+//! [`CustomerFacts`] as they are; the file `source` says which names it can use.
 //!
 //! Reading is bounded: of a customer with more records of a kind, contacts, cases or tasks than [`limits::FACTS`], the
 //! newest count; of cases, those that are open count first.
@@ -9,16 +9,16 @@ mod source;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::case::{Case, CaseList, Search, find_cases};
-use super::field::{self, FieldForm, FieldSpec, FieldValue};
+use super::case::{Case, CaseList, CaseSearch, find_cases};
+use super::field::{self, FieldSpec, FieldType, FieldValue};
 use super::formula::{Date, Formula};
-use super::lead::says_when;
+use super::lead::is_event_date;
 use super::record::{KindName, RecordId, read_record, records_of};
 use super::{Customer, Interaction, Record, keys};
 use crate::encoding::decode_row;
 use crate::ids::{AgentId, ClientName};
 use crate::limits;
-use crate::outbound::task::{Task, keys as task_keys, tasks_at};
+use crate::outbound::task::{Task, keys as task_keys, tasks_by_index};
 use crate::ports::{RowsRead, Table};
 use crate::site::Site;
 use crate::time::TimeMs;
@@ -37,7 +37,7 @@ const NEWEST: &str = "last_";
 
 /// The facts that somebody needs. Others are not read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Needs {
+pub struct RequiredFacts {
     /// Kinds of record.
     pub kinds: BTreeSet<KindName>,
     /// The contacts.
@@ -50,7 +50,7 @@ pub struct Needs {
     pub links: bool,
 }
 
-impl Needs {
+impl RequiredFacts {
     /// Everything that a site knows of customers.
     pub fn all(site: &Site) -> Self {
         Self {
@@ -63,10 +63,10 @@ impl Needs {
     }
 
     /// The facts that these formulas of a site need, all together.
-    pub fn of<'f>(site: &Site, formulas: impl IntoIterator<Item = &'f Formula>) -> Self {
+    pub fn for_formulas<'f>(site: &Site, formulas: impl IntoIterator<Item = &'f Formula>) -> Self {
         let mut needs = Self::default();
         for formula in formulas {
-            let uses = formula.uses();
+            let uses = formula.references();
             for field in uses.fields {
                 needs.links |= field.contains('.');
                 match newest_of(site, field) {
@@ -93,7 +93,7 @@ impl Needs {
 
 /// The facts about a customer.
 #[derive(Clone, Debug)]
-pub struct Facts<'s> {
+pub struct CustomerFacts<'s> {
     site: &'s Site,
     /// The customer.
     pub customer: Customer,
@@ -111,13 +111,13 @@ pub struct Facts<'s> {
     linked: BTreeMap<(KindName, RecordId), Record>,
 }
 
-impl<'s> Facts<'s> {
+impl<'s> CustomerFacts<'s> {
     /// Gathers the needed facts about a customer of this site.
-    pub fn gather(
+    pub fn load(
         rows: &(impl RowsRead + ?Sized),
         site: &'s Site,
         customer: Customer,
-        needs: &Needs,
+        needs: &RequiredFacts,
     ) -> Self {
         let mut facts = Self {
             site,
@@ -132,7 +132,7 @@ impl<'s> Facts<'s> {
         let (tenant, id) = (&site.tenant, &facts.customer.profile.id);
         // Most customers of a large list have nothing yet: one look says so for all kinds.
         let has_some = needs.kinds.len() < 2 || {
-            let all = keys::all_of_customer(tenant, id);
+            let all = keys::customer_records(tenant, id);
             let first = rows.scan(Table::RecordByCustomer, &all, None, 1);
             !first.is_empty()
         };
@@ -148,19 +148,19 @@ impl<'s> Facts<'s> {
             facts.contacts = contacts.collect();
         }
         if needs.cases {
-            let search = Search {
+            let search = CaseSearch {
                 lists: vec![CaseList::Customer(id.clone())],
                 most: limits::FACTS,
                 look_at: limits::FACTS,
-                ..Search::default()
+                ..CaseSearch::default()
             };
             let mut cases = find_cases(rows, tenant, &search, |_| true).cases;
             cases.sort_by_key(|case| std::cmp::Reverse((case.opened_at, case.id)));
             facts.cases = cases;
         }
         if needs.tasks {
-            let all = task_keys::of_customer(tenant, id);
-            facts.tasks = tasks_at(rows, tenant, (&all, None), limits::FACTS);
+            let all = task_keys::by_customer(tenant, id);
+            facts.tasks = tasks_by_index(rows, tenant, (&all, None), limits::FACTS);
         }
         if needs.links {
             facts.follow_links(rows);
@@ -204,7 +204,13 @@ impl<'s> Facts<'s> {
             "number" => self.number.as_deref(),
             "owner" => profile.owner.as_ref().map(AgentId::as_str),
             "client" => profile.client.as_ref().map(ClientName::as_str),
-            name => return field::value(&self.site.records.customer_fields, &profile.fields, name),
+            name => {
+                return field::parse_value(
+                    &self.site.records.customer_fields,
+                    &profile.fields,
+                    name,
+                );
+            }
         };
         text.filter(|text| !text.is_empty()).map(FieldValue::Text)
     }
@@ -234,14 +240,14 @@ impl<'s> Facts<'s> {
     /// The record that a field of a case names, such as the product of a complaint.
     pub fn linked_of_case(&self, case: &Case, name: &str) -> Option<&Record> {
         let spec = self.site.case_kind(&case.content.kind)?;
-        let field = field::named(&spec.fields, name)?;
+        let field = field::find_spec(&spec.fields, name)?;
         let mut keys = links(std::slice::from_ref(field), &case.content.fields);
         self.linked.get(&keys.next()?)
     }
 
     /// The record that a field of the customer names.
     pub fn linked_of_customer(&self, name: &str) -> Option<&Record> {
-        let fields = field::named(&self.site.records.customer_fields, name);
+        let fields = field::find_spec(&self.site.records.customer_fields, name);
         let key = links(
             fields.map_or(&[], std::slice::from_ref),
             &self.customer.profile.fields,
@@ -255,7 +261,7 @@ impl<'s> Facts<'s> {
 fn newest_of(site: &Site, field: &str) -> Option<KindName> {
     let kind = KindName::from(field.strip_prefix(NEWEST)?);
     let is_kind = matches!(kind.as_str(), CONTACT | CASE | TASK) || site.kind(&kind).is_some();
-    let is_declared = field::named(&site.records.customer_fields, field).is_some();
+    let is_declared = field::find_spec(&site.records.customer_fields, field).is_some();
     (is_kind && !is_declared).then_some(kind)
 }
 
@@ -269,7 +275,7 @@ fn links<'t>(
     texts: &'t BTreeMap<String, String>,
 ) -> impl Iterator<Item = (KindName, RecordId)> + 't {
     fields.iter().filter_map(move |field| {
-        let FieldForm::Link(kind) = &field.form else {
+        let FieldType::Link(kind) = &field.form else {
             return None;
         };
         let id = texts.get(&field.name)?;
@@ -280,9 +286,9 @@ fn links<'t>(
 /// When a record happened: the day in the first field of its kind that is a date, or else when it was made.
 fn happened(fields: &[FieldSpec], record: &Record) -> Date {
     let kind = &record.content.kind;
-    let date = fields.iter().find(|field| says_when(kind, field));
+    let date = fields.iter().find(|field| is_event_date(kind, field));
     let date = date.and_then(|date| record.content.fields.get(&date.name));
-    let date = date.and_then(|text| Date::read(text));
+    let date = date.and_then(|text| Date::parse(text));
     date.unwrap_or(Date::Time(record.created_at))
 }
 

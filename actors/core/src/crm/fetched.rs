@@ -14,7 +14,8 @@ use crate::time::TimeMs;
 
 /// Where a customer was fetched from, and when.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fetched {
+#[serde(rename = "Fetched")]
+pub struct FetchOrigin {
     /// The company's own system.
     pub from: CrmName,
     /// When it was asked last, with success.
@@ -23,7 +24,8 @@ pub struct Fetched {
 
 /// The question to a company's own system which customer a call is with. The owner of the call asks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CallerCard {
+#[serde(rename = "CallerCard")]
+pub struct ScreenPop {
     /// The system.
     pub from: CrmName,
     /// The number outside.
@@ -38,7 +40,8 @@ pub struct CallerCard {
 
 /// A customer as a company's own system has it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Card {
+#[serde(rename = "Card")]
+pub struct ExternalContact {
     /// The customer.
     pub profile: Profile,
     /// Everything that the system tells of a customer, by the names that columns of a table have. Other things
@@ -48,7 +51,8 @@ pub struct Card {
 
 /// The answer to such a question.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CardAnswer {
+#[serde(rename = "CardAnswer")]
+pub struct ScreenPopResponse {
     /// The system.
     pub crm: CrmName,
     /// The number that it was asked about.
@@ -56,12 +60,13 @@ pub struct CardAnswer {
     /// The call.
     pub call: CallId,
     /// The customer; `None` if the system knows none, or did not answer.
-    pub card: Option<Card>,
+    pub card: Option<ExternalContact>,
 }
 
 /// A call that is still to be written to a company's own system. Its record says the rest.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Owed {
+#[serde(rename = "Owed")]
+pub struct WriteBack {
     /// The call.
     pub call: CallId,
     /// A hash of the party outside: its calls are written in their order.

@@ -14,7 +14,8 @@ use crate::number::E164;
 
 /// The form in which the values of a field are kept.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum FieldForm {
+#[serde(rename = "FieldForm")]
+pub enum FieldType {
     /// Any text.
     #[default]
     Text,
@@ -36,7 +37,7 @@ pub enum FieldForm {
     Link(KindName),
 }
 
-impl FieldForm {
+impl FieldType {
     /// The word in the site file.
     pub fn as_str(&self) -> &'static str {
         match self {
@@ -53,7 +54,7 @@ impl FieldForm {
     }
 
     /// The values that it takes, in words that follow "is not".
-    pub fn wanted(&self) -> String {
+    pub fn expected_format(&self) -> String {
         let words = match self {
             Self::Text => "a text",
             Self::Number => "a number such as 12.5",
@@ -70,10 +71,10 @@ impl FieldForm {
 
     /// The value that a kept text stands for. `None` if it is empty or has another form, as after a change of
     /// the site.
-    pub fn read<'t>(&self, text: &'t str) -> Option<FieldValue<'t>> {
+    pub fn parse<'t>(&self, text: &'t str) -> Option<FieldValue<'t>> {
         let is_word = match self {
             _ if text.is_empty() => false,
-            Self::Number | Self::Money => return Decimal::read(text).map(FieldValue::Number),
+            Self::Number | Self::Money => return Decimal::parse(text).map(FieldValue::Number),
             Self::Date => {
                 let date = text.parse::<Date>().ok();
                 // Other ways to write the same day are not kept.
@@ -148,17 +149,17 @@ impl Decimal {
     }
 
     /// The number in a kept text; `None` if it is written in another way.
-    pub fn read(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (is_negative, digits) = match text.strip_prefix('-') {
             Some(digits) => (true, digits),
             None => (false, text),
         };
         let (whole, rest) = digits.split_once('.').unwrap_or((digits, ""));
-        Self::of_digits(is_negative, whole, rest).filter(|number| number.to_string() == text)
+        Self::from_digits(is_negative, whole, rest).filter(|number| number.to_string() == text)
     }
 
     /// The number with these digits before and behind the point. Digits behind the sixth are rounded.
-    pub fn of_digits(is_negative: bool, whole: &str, rest: &str) -> Option<Self> {
+    pub fn from_digits(is_negative: bool, whole: &str, rest: &str) -> Option<Self> {
         let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
         let whole = whole.trim_start_matches('0');
         if whole.len() > Self::WHOLE_DIGITS || !are_digits(whole) || !are_digits(rest) {
@@ -201,7 +202,7 @@ pub struct FieldSpec {
     pub title: String,
     /// The form in which its values are kept.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub form: FieldForm,
+    pub form: FieldType,
     /// True if a customer is not of full use before it is filled in.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub key: bool,
@@ -216,7 +217,7 @@ pub struct FieldSpec {
 
 impl FieldSpec {
     /// A field of this form.
-    pub fn new(name: &str, title: &str, form: FieldForm) -> Self {
+    pub fn new(name: &str, title: &str, form: FieldType) -> Self {
         Self {
             name: name.to_owned(),
             title: title.to_owned(),
@@ -229,20 +230,20 @@ impl FieldSpec {
 }
 
 /// The field of this name.
-pub fn named<'f>(fields: &'f [FieldSpec], name: &str) -> Option<&'f FieldSpec> {
+pub fn find_spec<'f>(fields: &'f [FieldSpec], name: &str) -> Option<&'f FieldSpec> {
     fields.iter().find(|field| field.name == name)
 }
 
 /// The value of a field among these texts. A field that the site does not declare is a text.
-pub fn value<'t>(
+pub fn parse_value<'t>(
     fields: &[FieldSpec],
     texts: &'t BTreeMap<String, String>,
     name: &str,
 ) -> Option<FieldValue<'t>> {
     let text = texts.get(name)?;
-    match named(fields, name) {
-        Some(field) => field.form.read(text),
-        None => FieldForm::Text.read(text),
+    match find_spec(fields, name) {
+        Some(field) => field.form.parse(text),
+        None => FieldType::Text.parse(text),
     }
 }
 
@@ -251,7 +252,7 @@ pub fn value<'t>(
 ///
 /// # Errors
 /// The first field that has a wrong value, in words.
-pub fn check(
+pub fn check_values(
     fields: &[FieldSpec],
     before: Option<&BTreeMap<String, String>>,
     texts: &BTreeMap<String, String>,
@@ -260,9 +261,9 @@ pub fn check(
         let text = texts.get(&field.name);
         let is_same = text == before.and_then(|before| before.get(&field.name));
         if let Some(text) = text.filter(|_| !is_same)
-            && field.form.read(text).is_none()
+            && field.form.parse(text).is_none()
         {
-            let (name, wanted) = (&field.name, field.form.wanted());
+            let (name, wanted) = (&field.name, field.form.expected_format());
             return Err(format!("the field {name} is not {wanted}"));
         }
     }
@@ -285,63 +286,69 @@ mod tests {
             "1234.567",
             "-0.000001",
         ] {
-            let number = Decimal::read(text).unwrap_or_else(|| panic!("{text} is kept like this"));
+            let number = Decimal::parse(text).unwrap_or_else(|| panic!("{text} is kept like this"));
             assert_eq!(number.to_string(), text);
         }
         for text in [
             "", "-", "-0", "007", "1.50", "1.", ".5", "1,5", "1.234", "1e3", "٣",
         ] {
-            assert_eq!(Decimal::read(text), None, "{text}");
+            assert_eq!(Decimal::parse(text), None, "{text}");
         }
         let most = "999999999999.999999";
-        assert_eq!(Decimal::read(most).expect("it fits").to_string(), most);
-        assert_eq!(Decimal::read("1000000000000"), None);
-        let rounded = Decimal::of_digits(false, "999999999999", "9999995");
+        assert_eq!(Decimal::parse(most).expect("it fits").to_string(), most);
+        assert_eq!(Decimal::parse("1000000000000"), None);
+        let rounded = Decimal::from_digits(false, "999999999999", "9999995");
         assert_eq!(rounded, None, "it would have a digit too many");
-        let third = Decimal::of_digits(true, "0033", "3333335");
+        let third = Decimal::from_digits(true, "0033", "3333335");
         assert_eq!(third, Some(Decimal::from_millionths(-33_333_334)));
     }
 
     #[test]
     fn each_form_reads_its_own_texts_and_no_others() {
-        let words = FieldForm::Choice(vec!["north".to_owned(), "south".to_owned()]);
+        let words = FieldType::Choice(vec!["north".to_owned(), "south".to_owned()]);
         let day = Date::new(2026, 11, 22).expect("a day");
         for (form, text, wanted) in [
-            (FieldForm::Date, "2026-11-22", Some(FieldValue::Date(day))),
-            (FieldForm::Date, "2026-02-30", None),
-            (FieldForm::Date, "20261122", None),
-            (FieldForm::Date, "2026-11-22T10:00", None),
-            (FieldForm::Yes, "no", Some(FieldValue::Yes(false))),
-            (FieldForm::Yes, "No", None),
+            (FieldType::Date, "2026-11-22", Some(FieldValue::Date(day))),
+            (FieldType::Date, "2026-02-30", None),
+            (FieldType::Date, "20261122", None),
+            (FieldType::Date, "2026-11-22T10:00", None),
+            (FieldType::Yes, "no", Some(FieldValue::Yes(false))),
+            (FieldType::Yes, "No", None),
             (words.clone(), "north", Some(FieldValue::Text("north"))),
             (words, "east", None),
             (
-                FieldForm::Phone,
+                FieldType::Phone,
                 "+861062345678",
                 Some(FieldValue::Text("+861062345678")),
             ),
-            (FieldForm::Phone, "62345678", None),
+            (FieldType::Phone, "62345678", None),
             (
-                FieldForm::Email,
+                FieldType::Email,
                 "Li@example.com",
                 Some(FieldValue::Text("Li@example.com")),
             ),
-            (FieldForm::Email, "li@Example.com", None),
-            (FieldForm::Email, "Li <li@example.com>", None),
-            (FieldForm::Text, "", None),
+            (FieldType::Email, "li@Example.com", None),
+            (FieldType::Email, "Li <li@example.com>", None),
+            (FieldType::Text, "", None),
         ] {
-            assert_eq!(form.read(text), wanted, "{form:?}: {text}");
+            assert_eq!(form.parse(text), wanted, "{form:?}: {text}");
         }
     }
 
     #[test]
     fn only_values_that_change_are_checked() {
         let texts = |age: &str| BTreeMap::from([("age".to_owned(), age.to_owned())]);
-        let fields = [FieldSpec::new("age", "Age", FieldForm::Number)];
-        assert_eq!(check(&fields, None, &texts("7")), Ok(()));
-        assert_eq!(check(&fields, Some(&texts("old")), &texts("old")), Ok(()));
-        let why = check(&fields, Some(&texts("7")), &texts("old")).expect_err("no number");
+        let fields = [FieldSpec::new("age", "Age", FieldType::Number)];
+        assert_eq!(check_values(&fields, None, &texts("7")), Ok(()));
+        assert_eq!(
+            check_values(&fields, Some(&texts("old")), &texts("old")),
+            Ok(())
+        );
+        let why = check_values(&fields, Some(&texts("7")), &texts("old")).expect_err("no number");
         assert!(why.contains("age is not a number"), "{why}");
-        assert_eq!(check(&fields, Some(&texts("7")), &BTreeMap::new()), Ok(()));
+        assert_eq!(
+            check_values(&fields, Some(&texts("7")), &BTreeMap::new()),
+            Ok(())
+        );
     }
 }

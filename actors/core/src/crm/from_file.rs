@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Content, Customer, Profile, Record};
+use super::{Customer, Profile, Record, RecordContent};
 
 /// Begins the names of columns among the hashes of a customer, which has those of periodic copies as well.
 const COLUMN: &str = "=";
@@ -15,7 +15,7 @@ const COLUMN: &str = "=";
 type Texts = BTreeMap<String, String>;
 
 /// Hashes of the texts that came from a file last, by the names of their columns.
-pub type Hashes = BTreeMap<String, u64>;
+pub type ColumnHashes = BTreeMap<String, u64>;
 
 /// The columns of a file, and how it treats what people have written.
 #[derive(Clone, Copy, Debug)]
@@ -28,37 +28,45 @@ pub struct FileColumns<'c> {
 
 impl FileColumns<'_> {
     /// The profile of a customer once this row is taken, and the hashes for the next file.
-    pub fn customer(self, known: Option<&Customer>, mut row: Profile) -> (Profile, Hashes) {
-        let said = texts(row.own_texts(), &row.fields);
+    pub fn merge_customer(
+        self,
+        known: Option<&Customer>,
+        mut row: Profile,
+    ) -> (Profile, ColumnHashes) {
+        let said = texts(row.built_in_fields(), &row.fields);
         let Some(known) = known else {
-            let mut hashes = Hashes::new();
+            let mut hashes = ColumnHashes::new();
             self.counting(&said, &Texts::new(), &mut hashes);
             return (row, hashes);
         };
         let mut hashes = known.copied.clone();
-        let now = texts(known.profile.own_texts(), &known.profile.fields);
+        let now = texts(known.profile.built_in_fields(), &known.profile.fields);
         let counting = self.counting(&said, &now, &mut hashes);
         row.fields.retain(|name, _| counting.contains(name));
-        (row.over(&known.profile, &counting), hashes)
+        (row.overlay(&known.profile, &counting), hashes)
     }
 
     /// The same for a record.
-    pub fn record(self, known: Option<&Record>, mut row: Content) -> (Content, Hashes) {
-        let said = texts(row.own_texts(), &row.fields);
+    pub fn merge_record(
+        self,
+        known: Option<&Record>,
+        mut row: RecordContent,
+    ) -> (RecordContent, ColumnHashes) {
+        let said = texts(row.built_in_fields(), &row.fields);
         let Some(known) = known else {
-            let mut hashes = Hashes::new();
+            let mut hashes = ColumnHashes::new();
             self.counting(&said, &Texts::new(), &mut hashes);
             return (row, hashes);
         };
         let mut hashes = known.copied.clone();
-        let now = texts(known.content.own_texts(), &known.content.fields);
+        let now = texts(known.content.built_in_fields(), &known.content.fields);
         let counting = self.counting(&said, &now, &mut hashes);
         row.fields.retain(|name, _| counting.contains(name));
-        (row.over(&known.content, &counting), hashes)
+        (row.overlay(&known.content, &counting), hashes)
     }
 
     /// The columns in which the file counts before what is known `now`. `hashes` become those of its own texts.
-    fn counting(self, said: &Texts, now: &Texts, hashes: &mut Hashes) -> BTreeSet<String> {
+    fn counting(self, said: &Texts, now: &Texts, hashes: &mut ColumnHashes) -> BTreeSet<String> {
         let mut counting = BTreeSet::new();
         for name in self.names.iter().filter(|name| name.as_str() != "id") {
             let (text, key) = (text_of(said, name), format!("{COLUMN}{name}"));

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::case::read_case;
 use super::record::read_record;
-use super::{Case, CaseContent, Content, Customer, Profile, Record, keys};
+use super::{Case, CaseContent, Customer, Profile, Record, RecordContent, keys};
 use crate::crm::customer::read_customer;
 use crate::encoding::decode_row;
 use crate::ids::{CaseId, CrmName, CustomerId, KindName, RecordId, TenantId};
@@ -33,7 +33,7 @@ pub enum WrittenBy {
 
 impl WrittenBy {
     /// The writer in words; `None` for the exchange itself.
-    pub fn words(&self) -> Option<String> {
+    pub fn label(&self) -> Option<String> {
         match self {
             Self::Exchange => None,
             Self::Token(name) => Some(name.clone()),
@@ -45,7 +45,7 @@ impl WrittenBy {
 
 /// Something that has a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum HistoryOf {
+pub enum HistorySubject {
     /// A customer.
     Customer(CustomerId),
     /// A record.
@@ -56,22 +56,23 @@ pub enum HistoryOf {
 
 /// The content of a version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Versioned {
+#[serde(rename = "Versioned")]
+pub enum VersionContent {
     /// Of a customer.
     Customer(Profile),
     /// Of a record.
-    Record(Content),
+    Record(RecordContent),
     /// Of a case.
     Case(CaseContent),
 }
 
-impl Versioned {
+impl VersionContent {
     /// All that it says, as texts by name. Things that are not filled in are left out.
-    pub fn texts(&self) -> BTreeMap<String, String> {
+    pub fn field_texts(&self) -> BTreeMap<String, String> {
         let (own, fields) = match self {
-            Self::Customer(profile) => (profile.own_texts(), &profile.fields),
-            Self::Record(content) => (content.own_texts(), &content.fields),
-            Self::Case(content) => (content.own_texts(), &content.fields),
+            Self::Customer(profile) => (profile.built_in_fields(), &profile.fields),
+            Self::Record(content) => (content.built_in_fields(), &content.fields),
+            Self::Case(content) => (content.built_in_fields(), &content.fields),
         };
         let fields = fields.iter();
         let mut texts: BTreeMap<String, String> = fields
@@ -98,7 +99,7 @@ pub struct Version {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub by: WrittenBy,
     /// The content.
-    pub content: Versioned,
+    pub content: VersionContent,
 }
 
 impl From<&Customer> for Version {
@@ -108,7 +109,7 @@ impl From<&Customer> for Version {
             from: row.updated_at,
             until: None,
             by: row.written_by.clone(),
-            content: Versioned::Customer(row.profile.clone()),
+            content: VersionContent::Customer(row.profile.clone()),
         }
     }
 }
@@ -120,7 +121,7 @@ impl From<&Record> for Version {
             from: row.updated_at,
             until: None,
             by: row.written_by.clone(),
-            content: Versioned::Record(row.content.clone()),
+            content: VersionContent::Record(row.content.clone()),
         }
     }
 }
@@ -132,7 +133,7 @@ impl From<&Case> for Version {
             from: row.updated_at,
             until: None,
             by: row.written_by.clone(),
-            content: Versioned::Case(row.content.clone()),
+            content: VersionContent::Case(row.content.clone()),
         }
     }
 }
@@ -142,18 +143,18 @@ impl From<&Case> for Version {
 pub fn versions(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
-    of: &HistoryOf,
+    of: &HistorySubject,
 ) -> Vec<Version> {
     let present = match of {
-        HistoryOf::Customer(id) => {
+        HistorySubject::Customer(id) => {
             let row = read_customer(rows, tenant, id);
             row.as_ref().map(Version::from)
         }
-        HistoryOf::Record(kind, id) => {
+        HistorySubject::Record(kind, id) => {
             let row = read_record(rows, tenant, kind, id);
             row.as_ref().map(Version::from)
         }
-        HistoryOf::Case(id) => {
+        HistorySubject::Case(id) => {
             let row = read_case(rows, tenant, *id);
             row.as_ref().map(Version::from)
         }
@@ -170,7 +171,7 @@ pub fn versions(
 pub fn former_versions(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
-    of: &HistoryOf,
+    of: &HistorySubject,
 ) -> Vec<Version> {
     let most = usize::try_from(limits::VERSIONS_KEPT).unwrap_or(usize::MAX);
     let page = rows.scan(Table::History, &keys::history(tenant, of), None, most);
@@ -194,7 +195,7 @@ mod tests {
             from: TimeMs(from),
             until: until.map(TimeMs),
             by: WrittenBy::Exchange,
-            content: Versioned::Record(Content {
+            content: VersionContent::Record(RecordContent {
                 kind: "product".into(),
                 id: "1".into(),
                 customer: None,

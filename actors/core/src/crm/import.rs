@@ -71,7 +71,7 @@ impl ImportRow {
     /// The same import, begun anew. A periodic copy keeps the state of the source that it has taken
     /// completely, until the next is complete.
     #[must_use]
-    pub fn again(self, now: TimeMs) -> Self {
+    pub fn restarted(self, now: TimeMs) -> Self {
         // One undo then covers both attempts.
         let is_retry =
             self.ended_at.is_none() && now.since(self.updated_at) < limits::IMPORT_RETRY_MS;
@@ -93,7 +93,8 @@ pub fn last_import(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> Option
     let imports = page
         .iter()
         .filter_map(|(_, row)| decode_row::<ImportRow>(row));
-    let own = imports.filter(|one| !CopyName::is_import(&one.id) && one.created + one.updated > 0);
+    let own =
+        imports.filter(|one| !CopyName::is_import_id(&one.id) && one.created + one.updated > 0);
     own.filter_map(|one| one.ended_at).max()
 }
 
@@ -113,7 +114,8 @@ pub fn is_importing(
 
 /// A line that was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reject {
+#[serde(rename = "Reject")]
+pub struct RejectedRow {
     /// Line of the file, from 1.
     pub line: u64,
     /// Why.

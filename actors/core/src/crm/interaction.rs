@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::customer::line;
+use super::customer::check_single_line;
 use super::segmentation::OfferResult;
 use crate::call::Disposition;
 use crate::call::cdr::CdrRow;
 use crate::conversation::Medium;
-use crate::desktop::notes::Summary;
+use crate::desktop::notes::WrapUpSummary;
 use crate::ids::{
     AgentId, CallId, CampaignName, CustomerId, InteractionId, QueueName, RecordingId, TenantId,
 };
@@ -119,9 +119,12 @@ pub struct Interaction {
 impl Interaction {
     /// The contact that belongs to a call's record; `None` if the call was with no known customer, or if the customer
     /// was not called because nobody picked up at the phone that was to call. A message that was left in the call is
-    /// added with [`Interaction::has_left`].
-    pub fn of_call(id: InteractionId, cdr: &CdrRow) -> Option<Self> {
-        let customer = cdr.customer.clone().filter(|_| !cdr.was_untaken())?;
+    /// added with [`Interaction::set_voicemail`].
+    pub fn from_cdr(id: InteractionId, cdr: &CdrRow) -> Option<Self> {
+        let customer = cdr
+            .customer
+            .clone()
+            .filter(|_| !cdr.is_unanswered_originate())?;
         let survey = cdr.survey.as_ref().map(|survey| survey.answers.clone());
         let mut contact = Self {
             id,
@@ -148,12 +151,12 @@ impl Interaction {
             message: None,
             campaign: cdr.task.as_ref().map(|task| task.campaign.clone()),
         };
-        contact.take_summary(&cdr.summary);
+        contact.apply_summary(&cdr.summary);
         Some(contact)
     }
 
     /// The customer has left this message in the call.
-    pub fn has_left(&mut self, message: RecordingId) {
+    pub fn set_voicemail(&mut self, message: RecordingId) {
         self.message = Some(message);
         if self.agent.is_none() && self.channel == Channel::Call {
             self.channel = Channel::Message;
@@ -161,11 +164,11 @@ impl Interaction {
     }
 
     /// Takes up what agents have written about the call.
-    pub fn take_summary(&mut self, summary: &Summary) {
+    pub fn apply_summary(&mut self, summary: &WrapUpSummary) {
         self.outcome = summary.outcome().map(str::to_owned);
         self.note = summary.joined_notes();
         self.offer = summary.answer.as_ref().map(|answer| answer.result);
-        self.guides = summary.joined_guides();
+        self.guides = summary.joined_script_paths();
     }
 }
 
@@ -200,10 +203,10 @@ impl PastContact {
             return Err("the contact belongs to a call".to_owned());
         }
         let agent = contact.agent.as_ref().map_or("", AgentId::as_str);
-        line("the agent", agent, limits::CUSTOMER_ID_BYTES)?;
+        check_single_line("the agent", agent, limits::CUSTOMER_ID_BYTES)?;
         let outcome = contact.outcome.as_deref().unwrap_or_default();
-        line("the outcome", outcome, limits::IMPORT_TEXT_BYTES)?;
+        check_single_line("the outcome", outcome, limits::IMPORT_TEXT_BYTES)?;
         let note = contact.note.replace(['\n', '\t'], " ");
-        line("the note", &note, limits::NOTE_BYTES)
+        check_single_line("the note", &note, limits::NOTE_BYTES)
     }
 }

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::case::case_key;
-use super::erasure::Receipt;
-use super::personal_data::{Trace, Traces};
-use super::{HistoryOf, keys};
+use super::erasure::ErasureTableCounts;
+use super::personal_data::{ErasureAction, SubjectScanner};
+use super::{HistorySubject, keys};
 use crate::conversation::read::anonymous_case;
 use crate::encoding::decode_row;
 use crate::ports::{Row, RowsRead, Table};
@@ -17,14 +17,14 @@ use crate::tables::{self, PersonalData, RowRef};
 #[derive(Debug, Default)]
 pub struct ErasurePreview {
     /// The rows that it would change.
-    pub erased: Receipt,
+    pub erased: ErasureTableCounts,
     /// The person's rows that would remain, by table name.
     pub retained: BTreeMap<String, u64>,
 }
 
-impl Traces<'_> {
+impl SubjectScanner<'_> {
     /// The rows of a table that the person may see: their own, or those that mention them if rows are nobody's.
-    pub fn disclosed(&self, rows: &dyn RowsRead, table: Table, limit: usize) -> Vec<Vec<u8>> {
+    pub fn disclosed_rows(&self, rows: &dyn RowsRead, table: Table, limit: usize) -> Vec<Vec<u8>> {
         let declared = tables::declaration(table);
         let is_mention = match declared.personal_data() {
             PersonalData::None | PersonalData::Derived => return Vec::new(),
@@ -34,7 +34,7 @@ impl Traces<'_> {
         let found =
             scan_all(rows, table, Vec::new(), None).filter(|(key, value)| match is_mention {
                 true => {
-                    self.of(rows, table, key, value) != Trace::Stays
+                    self.action_for(rows, table, key, value) != ErasureAction::Stays
                         && (table != Table::Event
                             || self.disclosed_event(rows, key, value).is_some())
                 }
@@ -64,13 +64,13 @@ impl Traces<'_> {
                 }
                 // CDRs are anonymised. The person's other rows are deleted, most of them with their parent.
                 let trace = match is_owned && table != Table::Cdr {
-                    true => Trace::Goes,
-                    false => self.of(rows, table, &key, &value),
+                    true => ErasureAction::Goes,
+                    false => self.action_for(rows, table, &key, &value),
                 };
-                if trace != Trace::Stays {
+                if trace != ErasureAction::Stays {
                     let counts = preview.erased.entry(table.name().to_owned()).or_default();
-                    counts.deleted += u64::from(trace == Trace::Goes);
-                    counts.redacted += u64::from(trace != Trace::Goes);
+                    counts.deleted += u64::from(trace == ErasureAction::Goes);
+                    counts.redacted += u64::from(trace != ErasureAction::Goes);
                 }
             }
         }
@@ -86,7 +86,7 @@ fn case_rows(rows: &dyn RowsRead, conversation: &[u8]) -> Vec<RowRef> {
     let versions = scan_all(
         rows,
         Table::History,
-        keys::history(&case.tenant, &HistoryOf::Case(case.id)),
+        keys::history(&case.tenant, &HistorySubject::Case(case.id)),
         None,
     );
     versions

@@ -5,8 +5,11 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::from_file::Hashes;
-use super::{Confirmations, Customer, HistoryOf, Interaction, Record, Version, Versioned, keys};
+use super::from_file::ColumnHashes;
+use super::{
+    Customer, FieldConfirmations, HistorySubject, Interaction, Record, Version, VersionContent,
+    keys,
+};
 use crate::encoding::{decode_row, encode};
 use crate::ids::{CustomerId, ImportRunId, InteractionId, KindName, RecordId, TenantId};
 use crate::number::E164;
@@ -63,7 +66,7 @@ pub struct JournalEntry {
     pub change: ImportedChange,
     /// Why an undo does not revert it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub spared: Option<SpareReason>,
+    pub spared: Option<UndoSkipReason>,
 }
 
 /// What an import wrote.
@@ -96,10 +99,10 @@ pub struct ReplacedVersion {
     /// Its number in the history.
     pub number: u64,
     /// The hashes by which a reimport recognises unchanged cells.
-    pub copied: Hashes,
+    pub copied: ColumnHashes,
     /// A customer's confirmed fields.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub confirmed: Confirmations,
+    pub confirmed: FieldConfirmations,
 }
 
 /// A past contact that an import wrote.
@@ -121,7 +124,8 @@ pub struct ImportedContact {
 
 /// Why an undo leaves a row as it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum SpareReason {
+#[serde(rename = "SpareReason")]
+pub enum UndoSkipReason {
     /// It was edited after the import.
     Edited,
     /// The new customer has gained calls, conversations, cases or records.
@@ -138,7 +142,7 @@ pub enum SpareReason {
     Confirmed,
 }
 
-impl SpareReason {
+impl UndoSkipReason {
     /// The word in the API.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -189,7 +193,7 @@ impl ImportCounts {
 }
 
 impl ImportedChange {
-    pub(crate) fn of_customer(old: Option<&Customer>, new: &Customer) -> Self {
+    pub(crate) fn for_customer(old: Option<&Customer>, new: &Customer) -> Self {
         let version = ImportedVersion {
             digest: digest(&new.profile, new.created_at),
             replaced: old.map(|old| ReplacedVersion {
@@ -201,14 +205,14 @@ impl ImportedChange {
         Self::Customer(new.profile.id.clone(), version)
     }
 
-    pub(crate) fn of_record(old: Option<&Record>, new: &Record) -> Self {
+    pub(crate) fn for_record(old: Option<&Record>, new: &Record) -> Self {
         let content = &new.content;
         let version = ImportedVersion {
             digest: digest(content, new.created_at),
             replaced: old.map(|old| ReplacedVersion {
                 number: old.version,
                 copied: old.copied.clone(),
-                confirmed: Confirmations::new(),
+                confirmed: FieldConfirmations::new(),
             }),
         };
         Self::Record(
@@ -234,11 +238,11 @@ impl ImportedChange {
         &self,
         rows: &(impl RowsRead + ?Sized),
         tenant: &TenantId,
-    ) -> Option<Versioned> {
+    ) -> Option<VersionContent> {
         let (of, version) = match self {
-            Self::Customer(id, version) => (HistoryOf::Customer(id.clone()), version),
+            Self::Customer(id, version) => (HistorySubject::Customer(id.clone()), version),
             Self::Record(kind, id, _, version) => {
-                (HistoryOf::Record(kind.clone(), id.clone()), version)
+                (HistorySubject::Record(kind.clone(), id.clone()), version)
             }
             Self::Contact(_) | Self::Dnc(..) => return None,
         };

@@ -1,7 +1,7 @@
 //! Keys of customers and of the rows that belong to them. Names end with a zero byte, which no name
 //! contains, so that no key is the beginning of another tenant's or customer's.
 
-use super::history::HistoryOf;
+use super::history::HistorySubject;
 use crate::ids::{
     CrmName, CustomerId, ErasureId, ImportRunId, InteractionId, KindName, RecordId, TenantId,
 };
@@ -176,19 +176,19 @@ pub fn reject(tenant: &TenantId, import: &str, line: u64) -> Vec<u8> {
 }
 
 /// Beginning of the keys of the calls that are still to be written to a company's own system.
-pub fn all_owed(tenant: &TenantId, crm: &CrmName) -> Vec<u8> {
+pub fn write_backs(tenant: &TenantId, crm: &CrmName) -> Vec<u8> {
     ended(&[tenant.as_str(), crm.as_str()])
 }
 
 /// Key of such a call. The number rises with the log, so the oldest comes first.
-pub fn owed(tenant: &TenantId, crm: &CrmName, number: u64) -> Vec<u8> {
-    let mut key = all_owed(tenant, crm);
+pub fn write_back(tenant: &TenantId, crm: &CrmName, number: u64) -> Vec<u8> {
+    let mut key = write_backs(tenant, crm);
     key.extend_from_slice(&number.to_be_bytes());
     key
 }
 
 /// The parts of such a key.
-pub fn owed_parts(key: &[u8]) -> Option<(TenantId, CrmName, u64)> {
+pub fn parse_write_back(key: &[u8]) -> Option<(TenantId, CrmName, u64)> {
     let (names, number) = key.split_at_checked(key.len().checked_sub(8)?)?;
     let names = std::str::from_utf8(names).ok()?;
     let (tenant, crm) = names.strip_suffix('\0')?.split_once('\0')?;
@@ -197,13 +197,13 @@ pub fn owed_parts(key: &[u8]) -> Option<(TenantId, CrmName, u64)> {
 }
 
 /// Beginning of the keys of a tenant's erasures that all nodes have confirmed.
-pub fn all_erased(tenant: &TenantId) -> Vec<u8> {
+pub fn completed_erasures(tenant: &TenantId) -> Vec<u8> {
     ended(&[tenant.as_str()])
 }
 
 /// Key of such an erasure. The id rises with the log, so the oldest comes first.
-pub fn erased(tenant: &TenantId, id: ErasureId) -> Vec<u8> {
-    let mut key = all_erased(tenant);
+pub fn completed_erasure(tenant: &TenantId, id: ErasureId) -> Vec<u8> {
+    let mut key = completed_erasures(tenant);
     key.extend_from_slice(&id.0.to_be_bytes());
     key
 }
@@ -221,31 +221,35 @@ pub fn record(tenant: &TenantId, kind: &KindName, id: &RecordId) -> Vec<u8> {
 }
 
 /// Beginning of the index rows of a customer's records.
-pub fn all_of_customer(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
+pub fn customer_records(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
     ended(&[tenant.as_str(), customer.as_str()])
 }
 
 /// Beginning of the index rows of a customer's records of this kind.
-pub fn kind_of_customer(tenant: &TenantId, customer: &CustomerId, kind: &KindName) -> Vec<u8> {
+pub fn customer_records_of_kind(
+    tenant: &TenantId,
+    customer: &CustomerId,
+    kind: &KindName,
+) -> Vec<u8> {
     ended(&[tenant.as_str(), customer.as_str(), kind.as_str()])
 }
 
 /// Index row of a customer's record that was made at this time. Time counts down in it, so the newest comes first.
-pub fn of_customer(
+pub fn customer_record(
     tenant: &TenantId,
     customer: &CustomerId,
     kind: &KindName,
     made_at: TimeMs,
     id: &RecordId,
 ) -> Vec<u8> {
-    let mut key = kind_of_customer(tenant, customer, kind);
+    let mut key = customer_records_of_kind(tenant, customer, kind);
     key.extend_from_slice(&(!made_at.0).to_be_bytes());
     key.extend_from_slice(id.as_str().as_bytes());
     key
 }
 
 /// Kind and id of the record to which such an index row leads.
-pub fn record_of_customer(key: &[u8]) -> Option<(KindName, RecordId)> {
+pub fn parse_customer_record(key: &[u8]) -> Option<(KindName, RecordId)> {
     // Tenant, customer, kind, and the rest: eight bytes of time, which may be zero, and the id.
     let mut parts = key.splitn(4, |byte| *byte == 0).skip(2);
     let (kind, rest) = (parts.next()?, parts.next()?);
@@ -255,18 +259,18 @@ pub fn record_of_customer(key: &[u8]) -> Option<(KindName, RecordId)> {
 }
 
 /// Beginning of the keys of the former versions of a thing.
-pub fn history(tenant: &TenantId, of: &HistoryOf) -> Vec<u8> {
+pub fn history(tenant: &TenantId, of: &HistorySubject) -> Vec<u8> {
     match of {
-        HistoryOf::Customer(id) => ended(&[tenant.as_str(), "customer", id.as_str()]),
-        HistoryOf::Record(kind, id) => {
+        HistorySubject::Customer(id) => ended(&[tenant.as_str(), "customer", id.as_str()]),
+        HistorySubject::Record(kind, id) => {
             ended(&[tenant.as_str(), "record", kind.as_str(), id.as_str()])
         }
-        HistoryOf::Case(id) => ended(&[tenant.as_str(), "case", &id.to_string()]),
+        HistorySubject::Case(id) => ended(&[tenant.as_str(), "case", &id.to_string()]),
     }
 }
 
 /// Key of a former version. Numbers count down in it, so the newest comes first.
-pub fn version(tenant: &TenantId, of: &HistoryOf, number: u64) -> Vec<u8> {
+pub fn version(tenant: &TenantId, of: &HistorySubject, number: u64) -> Vec<u8> {
     let mut key = history(tenant, of);
     key.extend_from_slice(&(!number).to_be_bytes());
     key
@@ -278,7 +282,7 @@ pub fn by_age(until: TimeMs, version: &[u8]) -> Vec<u8> {
 }
 
 /// The tenant, the time and the key of the version of such an index row.
-pub fn aged(key: &[u8]) -> Option<(TenantId, TimeMs, &[u8])> {
+pub fn parse_by_age(key: &[u8]) -> Option<(TenantId, TimeMs, &[u8])> {
     let (until, version) = key.split_at_checked(8)?;
     let until = TimeMs(u64::from_be_bytes(until.try_into().ok()?));
     let tenant = version.split(|byte| *byte == 0).next()?;
@@ -304,13 +308,13 @@ mod tests {
         let (tenant, crm) = (TenantId::from("t"), CrmName::from("own"));
         // The number has zero bytes, as the ends of names.
         for number in [0, 1, 256, u64::MAX] {
-            let key = owed(&tenant, &crm, number);
-            assert!(key.starts_with(&all_owed(&tenant, &crm)));
+            let key = write_back(&tenant, &crm, number);
+            assert!(key.starts_with(&write_backs(&tenant, &crm)));
             let parts = Some((tenant.clone(), crm.clone(), number));
-            assert_eq!(owed_parts(&key), parts);
+            assert_eq!(parse_write_back(&key), parts);
         }
-        assert!(owed(&tenant, &crm, 255) < owed(&tenant, &crm, 256));
-        assert_eq!(owed_parts(b"t"), None);
+        assert!(write_back(&tenant, &crm, 255) < write_back(&tenant, &crm, 256));
+        assert_eq!(parse_write_back(b"t"), None);
     }
 
     #[test]
@@ -351,14 +355,17 @@ mod tests {
         let (kind, id) = (KindName::from("purchase"), RecordId::from("P1"));
         // These times have bytes that are zero, and none.
         for at in [0, 256, u64::MAX, u64::MAX - 255] {
-            let key = of_customer(&tenant, &customer, &kind, TimeMs(at), &id);
-            let found = record_of_customer(&key);
+            let key = customer_record(&tenant, &customer, &kind, TimeMs(at), &id);
+            let found = parse_customer_record(&key);
             assert_eq!(found, Some((kind.clone(), id.clone())), "{at}");
         }
-        let of = HistoryOf::Record(kind, id);
+        let of = HistorySubject::Record(kind, id);
         let version = super::version(&tenant, &of, 3);
         assert!(version < super::version(&tenant, &of, 2), "newest first");
         let key = by_age(TimeMs(7), &version);
-        assert_eq!(aged(&key), Some((tenant, TimeMs(7), version.as_slice())));
+        assert_eq!(
+            parse_by_age(&key),
+            Some((tenant, TimeMs(7), version.as_slice()))
+        );
     }
 }

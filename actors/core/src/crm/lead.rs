@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::field::{FieldForm, FieldSpec};
+use super::field::{FieldSpec, FieldType};
 use super::formula::Date;
 use super::keys;
 use super::record::{Record, read_record, records_of};
@@ -44,19 +44,20 @@ pub fn kind() -> KindName {
 }
 
 /// True for a field that says when a record of this kind happened: a date, but not the one on which a lead goes on.
-pub fn says_when(kind: &KindName, field: &FieldSpec) -> bool {
+pub fn is_event_date(kind: &KindName, field: &FieldSpec) -> bool {
     let is_ahead = kind.as_str() == KIND && field.name == NEXT;
-    field.form == FieldForm::Date && !is_ahead
+    field.form == FieldType::Date && !is_ahead
 }
 
 /// The id of the lead from a call.
-pub fn id_of(call: CallId) -> RecordId {
+pub fn id_for_call(call: CallId) -> RecordId {
     RecordId::minted(&kind(), call.0)
 }
 
 /// Something that an agent writes about the lead from a talk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TalkLead {
+#[serde(rename = "TalkLead")]
+pub struct LeadInput {
     /// The call.
     pub call: CallId,
     /// The agent whose talk it is; `None` = somebody else writes about the call.
@@ -74,7 +75,7 @@ fn next_day(lead: &Record) -> Option<i32> {
     let is_over = fields
         .get(stage)
         .is_some_and(|word| over.contains(&word.as_str()));
-    match Date::read(fields.get(NEXT)?)? {
+    match Date::parse(fields.get(NEXT)?)? {
         Date::Day(day) if lead.content.kind.as_str() == KIND && !is_over => Some(day),
         Date::Day(_) | Date::Time(_) => None,
     }
@@ -86,7 +87,7 @@ fn list_of(agent: &str) -> CustomerId {
 }
 
 /// The row that puts a lead on the list of its owner; `None` if it stands on none.
-pub fn list_row(lead: &Record) -> Option<Vec<u8>> {
+pub fn owner_index_key(lead: &Record) -> Option<Vec<u8>> {
     let content = &lead.content;
     let owner = content.fields.get(OWNER)?;
     let day = u64::try_from(next_day(lead)?).ok()?;
@@ -96,7 +97,7 @@ pub fn list_row(lead: &Record) -> Option<Vec<u8>> {
     // Times count down in such rows, and the earliest day is to come first.
     let at = TimeMs(!day.saturating_mul(DAY_MS));
     let list = list_of(owner);
-    Some(keys::of_customer(
+    Some(keys::customer_record(
         &lead.tenant,
         &list,
         &content.kind,
@@ -114,11 +115,11 @@ pub fn leads_due(
 ) -> Vec<Record> {
     let (tenant, kind) = (&site.tenant, kind());
     let today = site.clock(now).day(Date::Time(now));
-    let prefix = keys::kind_of_customer(tenant, &list_of(agent.as_str()), &kind);
+    let prefix = keys::customer_records_of_kind(tenant, &list_of(agent.as_str()), &kind);
     let page = rows.scan(Table::RecordByCustomer, &prefix, None, most);
     let ids = page
         .iter()
-        .filter_map(|(key, _)| keys::record_of_customer(key));
+        .filter_map(|(key, _)| keys::parse_customer_record(key));
     let leads = ids.filter_map(|(_, id)| read_record(rows, tenant, &kind, &id));
     leads
         .take_while(|lead| next_day(lead).is_some_and(|day| day <= today))
@@ -128,14 +129,14 @@ pub fn leads_due(
 /// The lead about which a talk is: the one that was written down in it, or else one of the customer with which somebody
 /// was to go on by now, or has done so since the call `began`. What one client company knows of a customer is not told to
 /// those who answer for another: `client` is the one for which the call is.
-pub fn lead_in(
+pub fn lead_for_call(
     rows: &(impl RowsRead + ?Sized),
     site: &Site,
     (call, customer, client): (CallId, Option<&CustomerId>, Option<&ClientName>),
     (began, now): (TimeMs, TimeMs),
 ) -> Option<Record> {
     let (tenant, kind) = (&site.tenant, kind());
-    if let Some(own) = read_record(rows, tenant, &kind, &id_of(call)) {
+    if let Some(own) = read_record(rows, tenant, &kind, &id_for_call(call)) {
         return Some(own);
     }
     let today = site.clock(now).day(Date::Time(now));

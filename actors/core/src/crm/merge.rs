@@ -27,7 +27,7 @@ pub struct MergedRow {
     pub version: u64,
     /// The version of the other card that has taken it in.
     pub taken_with: u64,
-    /// The numbers of the card that went. See [`keep_numbers`].
+    /// The numbers of the card that went. See [`restore_merged_numbers`].
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub numbers: Vec<E164>,
     /// When they were merged.
@@ -76,7 +76,7 @@ pub fn read_merged(
 }
 
 /// The id under which a customer is known now: another one if the customer was merged.
-pub fn present_id(
+pub fn canonical_id(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
     id: CustomerId,
@@ -85,7 +85,7 @@ pub fn present_id(
 }
 
 /// Those who were merged into a customer, by their former ids; at most [`limits::MERGED_INTO_ONE`].
-pub fn former_of(
+pub fn merged_into(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
     into: &CustomerId,
@@ -101,7 +101,11 @@ pub fn former_of(
 
 /// Puts numbers back on a new profile that `known` has from merged customers. A source that still has two customers says
 /// nothing of them for this one, and its row for the other one is not taken: nobody would be found by them any more.
-pub fn keep_numbers(rows: &(impl RowsRead + ?Sized), known: &Customer, profile: &mut Profile) {
+pub fn restore_merged_numbers(
+    rows: &(impl RowsRead + ?Sized),
+    known: &Customer,
+    profile: &mut Profile,
+) {
     let numbers = known.profile.numbers.iter().copied();
     let lost: Vec<E164> = numbers
         .filter(|number| !profile.numbers.contains(number))
@@ -109,7 +113,7 @@ pub fn keep_numbers(rows: &(impl RowsRead + ?Sized), known: &Customer, profile: 
     if lost.is_empty() {
         return;
     }
-    let former = former_of(rows, &known.tenant, &known.profile.id);
+    let former = merged_into(rows, &known.tenant, &known.profile.id);
     let is_theirs = |number: &E164| former.iter().any(|row| row.numbers.contains(number));
     let room = limits::CUSTOMER_NUMBERS.saturating_sub(profile.numbers.len());
     let kept = lost.into_iter().filter(is_theirs).take(room);
@@ -118,7 +122,7 @@ pub fn keep_numbers(rows: &(impl RowsRead + ?Sized), known: &Customer, profile: 
 
 /// A text of the card that goes for which the other card has another one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LeftOut {
+pub struct MergeFieldConflict {
     /// The name of the field.
     pub name: String,
     /// The text that stays.
@@ -129,11 +133,11 @@ pub struct LeftOut {
 
 /// The card that two customers have together.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Plan {
+pub struct MergePlan {
     /// The card.
     pub profile: Profile,
     /// The texts that are not on it.
-    pub left_out: Vec<LeftOut>,
+    pub left_out: Vec<MergeFieldConflict>,
 }
 
 /// Makes one card of two. What the card of `into` says counts; `from` adds what is missing there. Numbers and tags are
@@ -141,7 +145,7 @@ pub struct Plan {
 ///
 /// # Errors
 /// The reason why they stay apart, in words for the person who wants to merge them.
-pub fn plan(from: &Customer, into: &Customer) -> Result<Plan, String> {
+pub fn plan(from: &Customer, into: &Customer) -> Result<MergePlan, String> {
     let (old, new) = (&from.profile, &into.profile);
     if old.id == new.id {
         return Err(format!("{} is one customer already", old.id));
@@ -163,14 +167,14 @@ pub fn plan(from: &Customer, into: &Customer) -> Result<Plan, String> {
     let mut left_out = Vec::new();
     let mut leave = |name: &str, stays: &str, goes: &str| {
         if !stays.is_empty() && !goes.is_empty() && stays != goes {
-            left_out.push(LeftOut {
+            left_out.push(MergeFieldConflict {
                 name: name.to_owned(),
                 stays: stays.to_owned(),
                 goes: goes.to_owned(),
             });
         }
     };
-    let texts = new.own_texts().into_iter().zip(old.own_texts());
+    let texts = new.built_in_fields().into_iter().zip(old.built_in_fields());
     for ((name, stays), (_, goes)) in texts {
         if ["name", "tier", "owner"].contains(&name) {
             leave(name, &stays, &goes);
@@ -197,7 +201,7 @@ pub fn plan(from: &Customer, into: &Customer) -> Result<Plan, String> {
     }
     let fits = profile.check();
     fits.map_err(|why| format!("the two do not fit on one card: {why}"))?;
-    Ok(Plan { profile, left_out })
+    Ok(MergePlan { profile, left_out })
 }
 
 #[cfg(test)]
@@ -205,7 +209,7 @@ mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
     use super::*;
-    use crate::crm::Standing;
+    use crate::crm::DerivedProfile;
 
     fn customer(id: &str, numbers: &[&str], fields: &[(&str, &str)]) -> Customer {
         let text = |(name, text): &(&str, &str)| ((*name).to_owned(), (*text).to_owned());
@@ -230,7 +234,7 @@ mod tests {
             copied: BTreeMap::new(),
             fetched: None,
             written_by: WrittenBy::Exchange,
-            standing: Standing::default(),
+            standing: DerivedProfile::default(),
             offered: None,
             touched: 1,
             confirmed: BTreeMap::new(),

@@ -37,16 +37,16 @@ pub mod segmentation;
 pub mod sharing;
 
 pub use case::{Case, CaseContent, CaseSpec};
-pub use confirm::{Confirmation, Confirmations};
+pub use confirm::{FieldConfirmation, FieldConfirmations};
 pub use customer::{Customer, Profile};
-pub use erasure::{ErasePortion, EraseWish, ErasureRow, FoundRow, Mark};
-pub use fetched::{CallerCard, Card, CardAnswer, Fetched, Owed};
-pub use field::{FieldForm, FieldSpec, FieldValue};
-pub use history::{HistoryOf, Version, Versioned, WrittenBy};
-pub use import::{ImportRow, Reject, is_importing, last_import};
+pub use erasure::{EraseBatch, EraseRequest, ErasureMatch, ErasureRow, Tombstone};
+pub use fetched::{ExternalContact, FetchOrigin, ScreenPop, ScreenPopResponse, WriteBack};
+pub use field::{FieldSpec, FieldType, FieldValue};
+pub use history::{HistorySubject, Version, VersionContent, WrittenBy};
+pub use import::{ImportRow, RejectedRow, is_importing, last_import};
 pub use interaction::{Channel, Direction, Interaction, PastContact};
 pub use merge::MergedRow;
-pub use person::Person;
-pub use record::{Content, KindSpec, Record};
+pub use person::DataSubject;
+pub use record::{KindSpec, Record, RecordContent};
 
-pub use self::segmentation::{OfferResult, Offered, Standing};
+pub use self::segmentation::{DerivedProfile, LastOffer, OfferResult};

@@ -1,14 +1,14 @@
-//! Which rows belong to a person. Each table declares how its rows identify somebody, and [`Traces::is_subject`] decides.
+//! Which rows belong to a person. Each table declares how its rows identify somebody, and [`SubjectScanner::is_subject`] decides.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
 use super::customer::read_customer;
-use super::merge::present_id;
-use super::personal_data::Traces;
+use super::merge::canonical_id;
+use super::personal_data::SubjectScanner;
 use super::sharing::SharedAddresses;
-use super::{Customer, Person, Profile};
+use super::{Customer, DataSubject, Profile};
 use crate::acd::abandoned::is_same_number;
 use crate::call::Caller;
 use crate::conversation::read::emails;
@@ -63,7 +63,7 @@ fn third_parties(profile: &Profile) -> Vec<String> {
         .collect()
 }
 
-impl Person {
+impl DataSubject {
     /// A customer with their scope.
     pub fn scoped(rows: &dyn RowsRead, customer: &Customer, shared: SharedAddresses) -> Self {
         let profile = &customer.profile;
@@ -85,7 +85,7 @@ impl Person {
                 third_parties: third_parties(profile),
                 is_unlinked: false,
             }),
-            ..Self::of(rows, customer)
+            ..Self::from_customer(rows, customer)
         }
     }
 
@@ -95,7 +95,7 @@ impl Person {
     }
 
     /// True for an agent's last call with the person.
-    pub(crate) fn had_talk(&self, site: &Site, last: &LastTalk) -> bool {
+    pub(crate) fn matches_last_talk(&self, site: &Site, last: &LastTalk) -> bool {
         let client = || {
             last.client
                 .as_ref()
@@ -104,11 +104,11 @@ impl Person {
         };
         self.is_customer(last.customer.as_ref())
             || self.claims(&last.number, last.customer.as_ref(), client().as_ref())
-            || self.has(&last.number) && self.reaches(client)
+            || self.owns_number(&last.number) && self.covers_client(client)
     }
 
     /// False for the data of another client.
-    pub fn reaches(&self, client: impl FnOnce() -> Option<ClientName>) -> bool {
+    pub fn covers_client(&self, client: impl FnOnce() -> Option<ClientName>) -> bool {
         self.client()
             .is_none_or(|own| client().is_none_or(|client| client == *own))
     }
@@ -116,7 +116,7 @@ impl Person {
 
 /// How a row identifies its data subject.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Identity {
+pub struct SubjectIdentity {
     /// The row's tenant.
     pub tenant: TenantId,
     /// The customer that it is linked to.
@@ -127,7 +127,7 @@ pub struct Identity {
     pub emails: Vec<String>,
 }
 
-impl Identity {
+impl SubjectIdentity {
     pub(crate) fn new(tenant: &TenantId, customer: Option<&CustomerId>) -> Self {
         Self {
             tenant: tenant.clone(),
@@ -137,25 +137,28 @@ impl Identity {
         }
     }
 
-    pub(crate) fn at<N: ToString>(mut self, numbers: impl IntoIterator<Item = N>) -> Self {
+    pub(crate) fn with_numbers<N: ToString>(
+        mut self,
+        numbers: impl IntoIterator<Item = N>,
+    ) -> Self {
         self.numbers
             .extend(numbers.into_iter().map(|number| number.to_string()));
         self
     }
 
-    pub(crate) fn caller(self, from: &Caller) -> Self {
-        self.at([&from.number]).at(from.e164)
+    pub(crate) fn with_caller(self, from: &Caller) -> Self {
+        self.with_numbers([&from.number]).with_numbers(from.e164)
     }
 }
 
-impl Traces<'_> {
+impl SubjectScanner<'_> {
     /// True if a row belongs to the person: it is linked to them, or it has a number or address that only they have
     /// within its client, and belongs to no other customer or client.
     pub fn is_subject(
         &self,
         rows: &dyn RowsRead,
         table: Table,
-        row: &Identity,
+        row: &SubjectIdentity,
         client: &dyn Fn() -> Option<ClientName>,
     ) -> bool {
         let (tenant, person) = (self.tenant, self.person);
@@ -189,7 +192,7 @@ impl Traces<'_> {
         let client = client();
         let is_mislinked = |other: Customer| {
             is_from(&third_parties(&other.profile))
-                || person.customer.is_some() && !other.is_known_to(client.as_ref())
+                || person.customer.is_some() && !other.is_visible_to(client.as_ref())
         };
         matches
             .iter()
@@ -197,21 +200,28 @@ impl Traces<'_> {
             && self
                 .other_customer(rows, row.customer.clone())
                 .is_none_or(is_mislinked)
-            && person.reaches(|| client.clone())
+            && person.covers_client(|| client.clone())
     }
 
     /// The decision of feature levels 1 and 2.
-    fn is_subject_when_sealed(&self, rows: &dyn RowsRead, table: Table, row: &Identity) -> bool {
+    fn is_subject_when_sealed(
+        &self,
+        rows: &dyn RowsRead,
+        table: Table,
+        row: &SubjectIdentity,
+    ) -> bool {
         let (tenant, person) = (self.tenant, self.person);
         let has_number = |number: &String| match table {
-            Table::Cdr | Table::Recording | Table::Case | Table::Task => self.has(number),
-            _ => person.has(number),
+            Table::Cdr | Table::Recording | Table::Case | Table::Task => {
+                self.matches_number(number)
+            }
+            _ => person.owns_number(number),
         };
         let is_other = |id: &CustomerId| match table {
             Table::Case => true,
             Table::Cdr | Table::Recording => read_customer(rows, tenant, id).is_some(),
             Table::Conversation | Table::ClosedConversation => {
-                read_customer(rows, tenant, &present_id(rows, tenant, id.clone())).is_some()
+                read_customer(rows, tenant, &canonical_id(rows, tenant, id.clone())).is_some()
             }
             _ => false,
         };

@@ -4,12 +4,12 @@
 use serde::{Deserialize, Serialize};
 
 use super::Customer;
-use super::merge::former_of;
+use super::merge::merged_into;
 use super::ownership::PersonScope;
 use crate::acd::abandoned::is_same_number;
 use crate::call::{CallRow, Caller, LegRole};
 use crate::conversation::read::emails;
-use crate::crm::customer::customers_with;
+use crate::crm::customer::customers_by_number;
 use crate::ids::CustomerId;
 use crate::number::{DIGITS_MIN, E164};
 use crate::ports::RowsRead;
@@ -30,7 +30,8 @@ const COUNTRY_DIGITS: usize = 3;
 
 /// A person outside.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Person {
+#[serde(rename = "Person")]
+pub struct DataSubject {
     /// The customer; `None` for somebody of whom only a number is known.
     pub customer: Option<CustomerId>,
     /// Ids that the customer had before two cards were made one. Old rows still name them.
@@ -52,17 +53,17 @@ pub struct Person {
     pub scope: Option<PersonScope>,
 }
 
-impl Person {
+impl DataSubject {
     /// A customer.
-    pub fn of(rows: &(impl RowsRead + ?Sized), customer: &Customer) -> Self {
+    pub fn from_customer(rows: &(impl RowsRead + ?Sized), customer: &Customer) -> Self {
         let (tenant, profile) = (&customer.tenant, &customer.profile);
         let is_shared = |number: &E164| {
-            let owners = customers_with(rows, tenant, *number);
+            let owners = customers_by_number(rows, tenant, *number);
             owners.iter().any(|owner| owner.profile.id != profile.id)
         };
         let numbers = profile.numbers.iter().copied();
         let (shared, numbers): (Vec<E164>, Vec<E164>) = numbers.partition(is_shared);
-        let former = former_of(rows, tenant, &profile.id);
+        let former = merged_into(rows, tenant, &profile.id);
         Self {
             customer: Some(profile.id.clone()),
             former: former.into_iter().map(|row| row.from).collect(),
@@ -75,7 +76,7 @@ impl Person {
     }
 
     /// Somebody of whom only a number is known.
-    pub fn at(number: E164) -> Self {
+    pub fn from_number(number: E164) -> Self {
         Self {
             numbers: vec![number],
             ..Self::default()
@@ -83,7 +84,7 @@ impl Person {
     }
 
     /// Somebody of whom only an e-mail address is known.
-    pub fn with_email(address: &str) -> Self {
+    pub fn from_email(address: &str) -> Self {
         Self {
             emails: vec![address.to_lowercase()],
             ..Self::default()
@@ -101,23 +102,26 @@ impl Person {
     }
 
     /// True if a number belongs to nobody but this person.
-    pub fn has(&self, number: &str) -> bool {
+    pub fn owns_number(&self, number: &str) -> bool {
         let mut own = self.numbers.iter();
         own.any(|own| is_same_number(&own.to_string(), number))
     }
 
     /// True for a caller with such a number, or in a row of the customer.
-    pub fn is(&self, customer: Option<&CustomerId>, from: &Caller) -> bool {
+    pub fn matches_caller(&self, customer: Option<&CustomerId>, from: &Caller) -> bool {
         let e164 = from.e164.as_ref();
         let is_customer = self.is_customer(customer);
-        is_customer || e164.is_some_and(|one| self.numbers.contains(one)) || self.has(&from.number)
+        is_customer
+            || e164.is_some_and(|one| self.numbers.contains(one))
+            || self.owns_number(&from.number)
     }
 
     /// True if the person takes part in a live call. The number that somebody outside has dialled is one of the house.
-    pub fn is_in(&self, call: &CallRow) -> bool {
+    pub fn is_in_call(&self, call: &CallRow) -> bool {
         let is_out = call.from.extension.is_some();
         let has = |number: &str| {
-            self.has(number) || self.claims(number, call.customer.as_ref(), call.client.as_ref())
+            self.owns_number(number)
+                || self.claims(number, call.customer.as_ref(), call.client.as_ref())
         };
         let is_called = |role: &LegRole| match role {
             LegRole::Trunk(_, number) => has(number),
@@ -126,33 +130,33 @@ impl Person {
             | LegRole::Agent(_)
             | LegRole::Supervisor(_) => false,
         };
-        self.is(call.customer.as_ref(), &call.from)
+        self.matches_caller(call.customer.as_ref(), &call.from)
             || has(&call.from.number)
             || (is_out && has(&call.to))
             || call.legs.iter().any(|leg| is_called(&leg.role))
     }
 
     /// A text without the numbers of the person; `None` if it has none.
-    pub fn without(&self, text: &str) -> Option<String> {
+    pub fn redact(&self, text: &str) -> Option<String> {
         let is_own = |number: &str| {
             let mut own = self.numbers.iter();
-            own.any(|own| is_written(&own.to_string(), number))
+            own.any(|own| matches_number(&own.to_string(), number))
         };
-        without_numbers(text, is_own)
+        redact_numbers(text, is_own)
     }
 
     /// True if a text names the customer or has a number of the person.
     pub fn is_named_in(&self, text: &str) -> bool {
         let has_id = self
             .ids()
-            .any(|id| without_word(text, id.as_str()).is_some());
-        has_id || self.without(text).is_some()
+            .any(|id| redact_word(text, id.as_str()).is_some());
+        has_id || self.redact(text).is_some()
     }
 }
 
 /// True if the digits `found` in a text are the number `own`, which has its country code. They may lack that, but not
 /// more: many orders and devices have numbers that are the end of somebody's telephone number.
-pub(super) fn is_written(own: &str, found: &str) -> bool {
+pub(super) fn matches_number(own: &str, found: &str) -> bool {
     let digits = found.trim_start_matches(['+', '0']).len();
     let complete = own.trim_start_matches('+').len();
     digits + COUNTRY_DIGITS >= complete && is_same_number(own, found)
@@ -160,7 +164,7 @@ pub(super) fn is_written(own: &str, found: &str) -> bool {
 
 /// A text without the numbers that are meant; `None` if it has none. `is_meant` is given digits, with the `+` before
 /// them if there is one. A text that is nothing but such a number becomes empty.
-pub fn without_numbers(text: &str, is_meant: impl Fn(&str) -> bool) -> Option<String> {
+pub fn redact_numbers(text: &str, is_meant: impl Fn(&str) -> bool) -> Option<String> {
     if text.len() < DIGITS_MIN {
         return None;
     }
@@ -197,12 +201,12 @@ pub fn without_numbers(text: &str, is_meant: impl Fn(&str) -> bool) -> Option<St
 }
 
 /// A text without a word, such as an id; `None` if it is not there.
-pub fn without_word(text: &str, word: &str) -> Option<String> {
+pub fn redact_word(text: &str, word: &str) -> Option<String> {
     without_matches(text, text, word)
 }
 
 /// The same, ignoring ASCII case. Unicode's case mapping may differ between two nodes' builds.
-pub(super) fn without_any_case(text: &str, word: &str) -> Option<String> {
+pub(super) fn redact_word_ignore_case(text: &str, word: &str) -> Option<String> {
     without_matches(text, &text.to_ascii_lowercase(), &word.to_ascii_lowercase())
 }
 
@@ -284,11 +288,11 @@ fn digits(number: &str) -> String {
 mod tests {
     use super::*;
 
-    fn anna() -> Person {
-        Person {
+    fn anna() -> DataSubject {
+        DataSubject {
             customer: Some(CustomerId::from("C-7")),
             name: "Anna Meyer".to_owned(),
-            ..Person::at("+493012345678".parse().expect("a number"))
+            ..DataSubject::from_number("+493012345678".parse().expect("a number"))
         }
     }
 
@@ -309,7 +313,7 @@ mod tests {
             ("0+493012345678", "0[erased]"),
             ("030 12345678 and 030 12345678", "[erased] and [erased]"),
         ] {
-            assert_eq!(anna().without(text).as_deref(), Some(wanted), "{text}");
+            assert_eq!(anna().redact(text).as_deref(), Some(wanted), "{text}");
         }
         for stays in [
             "",
@@ -321,13 +325,13 @@ mod tests {
             "12345678901234567890",
             "order 12345678",
         ] {
-            assert_eq!(anna().without(stays), None, "{stays}");
+            assert_eq!(anna().redact(stays), None, "{stays}");
         }
     }
 
     #[test]
     fn an_id_is_found_as_a_whole_word() {
-        let without = |text: &str| without_word(text, "C-7");
+        let without = |text: &str| redact_word(text, "C-7");
         assert_eq!(
             without("customer C-7").as_deref(),
             Some("customer [erased]")
@@ -336,7 +340,7 @@ mod tests {
         for other in ["C-77", "AC-7", "C-7-1", "", "c-7"] {
             assert_eq!(without(other), None, "{other}");
         }
-        assert_eq!(without_word("anything", ""), None);
+        assert_eq!(redact_word("anything", ""), None);
         assert!(anna().is_named_in("no such customer C-7"));
         assert!(anna().is_named_in("030 12345678 is no option"));
         assert!(!anna().is_named_in("no such customer C-8"));

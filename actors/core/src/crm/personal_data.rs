@@ -1,18 +1,20 @@
 //! What an erasure does with each kind of row. The table declarations choose among these rules.
 //!
-//! Finding and erasing are one function ([`Traces::of`]): a row in which nothing is left is one that it lets stay.
+//! Finding and erasing are one function ([`SubjectScanner::action_for`]): a row in which nothing is left is one that it lets stay.
 
 use super::case::{Case, CaseContent};
-use super::journal::{ImportedChange, JournalEntry, SpareReason};
-use super::person::{Person, is_written, without_any_case, without_numbers, without_word};
-use super::{Owed, Version, Versioned};
+use super::journal::{ImportedChange, JournalEntry, UndoSkipReason};
+use super::person::{
+    DataSubject, matches_number, redact_numbers, redact_word, redact_word_ignore_case,
+};
+use super::{Version, VersionContent, WriteBack};
 use crate::acd::abandoned::is_same_number;
 use crate::acd::agent::AgentRow;
 use crate::call::LegRole;
-use crate::call::cdr::{CdrRow, record_of};
+use crate::call::cdr::{CdrRow, read_cdr};
 use crate::conversation::ConversationRow;
 use crate::conversation::read::emails;
-use crate::encoding::{decode_row, encode_row, retold};
+use crate::encoding::{decode_row, encode_row, rewrite_strings};
 use crate::ids::{CustomerId, Extension, TenantId};
 use crate::number::E164;
 use crate::operations::dead_letter::{DeadLetterRow, Delivery};
@@ -44,7 +46,7 @@ const FREE_TEXT: [&str; 5] = ["text", "what", "error", "why", "reason"];
 
 /// The tables that are searched for a person, in this order: first the records of calls, since others follow from
 /// them, and last the events, among which are those of the search itself.
-pub fn searched() -> Vec<Table> {
+pub fn searched_tables() -> Vec<Table> {
     let searched = tables::all().filter(|declared| declared.is_searched());
     let mut tables: Vec<Table> = searched.map(|declared| declared.table()).collect();
     tables.sort_by_key(|table| match table {
@@ -57,7 +59,7 @@ pub fn searched() -> Vec<Table> {
 
 /// The fate of a row when the person is erased.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Trace {
+pub enum ErasureAction {
     /// It has nothing of the person, or has to be kept.
     Stays,
     /// It is about the person alone.
@@ -66,7 +68,7 @@ pub enum Trace {
     Becomes(Vec<u8>),
 }
 
-impl From<Option<Vec<u8>>> for Trace {
+impl From<Option<Vec<u8>>> for ErasureAction {
     fn from(value: Option<Vec<u8>>) -> Self {
         value.map_or(Self::Stays, Self::Becomes)
     }
@@ -74,17 +76,17 @@ impl From<Option<Vec<u8>>> for Trace {
 
 /// A row about somebody or something else, with other words where `change` says so; `None` if it stays as it is.
 fn in_words(value: &[u8], change: impl Fn(&str) -> Option<String>) -> Option<Vec<u8>> {
-    retold(value, |field, text| match NAMES.contains(&field) {
+    rewrite_strings(value, |field, text| match NAMES.contains(&field) {
         true => None,
         false => change(text),
     })
 }
 
 /// Looks for a person in rows.
-pub struct Traces<'a> {
+pub struct SubjectScanner<'a> {
     pub(super) tenant: &'a TenantId,
     site: &'a Site,
-    pub(super) person: &'a Person,
+    pub(super) person: &'a DataSubject,
     /// The numbers that identify the person in some rows. [`Self::narrowed`] selects those for one row.
     pub(super) own: Vec<String>,
     /// Likewise, the e-mail addresses.
@@ -97,9 +99,9 @@ pub struct Traces<'a> {
     is_foreign: bool,
 }
 
-impl<'a> Traces<'a> {
+impl<'a> SubjectScanner<'a> {
     /// Looks for this person in the rows of a tenant with this site.
-    pub fn new(tenant: &'a TenantId, site: &'a Site, person: &'a Person) -> Self {
+    pub fn new(tenant: &'a TenantId, site: &'a Site, person: &'a DataSubject) -> Self {
         // Somebody may have written a number of the house on a card. Nobody is found by that.
         let is_outside = |number: &String| {
             let numbers = site.numbers.keys().map(String::as_str);
@@ -142,26 +144,32 @@ impl<'a> Traces<'a> {
     }
 
     /// What the erasure does with a stored row.
-    pub fn of(&self, rows: &dyn RowsRead, table: Table, key: &[u8], value: &[u8]) -> Trace {
+    pub fn action_for(
+        &self,
+        rows: &dyn RowsRead,
+        table: Table,
+        key: &[u8],
+        value: &[u8],
+    ) -> ErasureAction {
         let (declared, at) = (tables::declaration(table), self.context(rows, key));
         let mut trace = declared.trace(self, &at, value);
-        if trace != Trace::Stays
+        if trace != ErasureAction::Stays
             && let Some(narrowed) = self.narrowed(table, &at, value)
             && !declared.belongs_to(self, &at, value)
         {
             trace = declared.trace(&narrowed, &at, value);
         }
         let rest = match &trace {
-            Trace::Goes => return trace,
-            Trace::Stays => value,
-            Trace::Becomes(rest) => rest.as_slice(),
+            ErasureAction::Goes => return trace,
+            ErasureAction::Stays => value,
+            ErasureAction::Becomes(rest) => rest.as_slice(),
         };
         let is_conversation = matches!(table, Table::Conversation | Table::ClosedConversation);
         match is_conversation
             .then(|| self.unlinked(&decode_row(rest)?))
             .flatten()
         {
-            Some(row) => Trace::Becomes(encode_row(&row)),
+            Some(row) => ErasureAction::Becomes(encode_row(&row)),
             None => trace,
         }
     }
@@ -183,7 +191,7 @@ impl<'a> Traces<'a> {
             return None;
         }
         let client = tables::declaration(table).client(at, value);
-        let is_foreign = !person.reaches(|| client.clone())
+        let is_foreign = !person.covers_client(|| client.clone())
             || person.is_unlinked() && !self.logs_unlinked_contact(at.rows, table, value);
         let unambiguous = |addresses: &[String]| -> Vec<String> {
             addresses
@@ -207,7 +215,7 @@ impl<'a> Traces<'a> {
     }
 
     /// Free text without the person's numbers, addresses, name and IDs; `None` if it has none, and before level 3.
-    pub(crate) fn without_mention(&self, text: &str) -> Option<String> {
+    pub(crate) fn redact_mentions(&self, text: &str) -> Option<String> {
         self.person.scope.as_ref()?;
         let ids = self.person.ids().map(CustomerId::as_str).map(|id| {
             // A plain word or number may as well be an agent or an extension.
@@ -228,13 +236,13 @@ impl<'a> Traces<'a> {
             .cloned()
             .chain(ids)
             .fold(self.without(text), |changed, word| {
-                without_any_case(changed.as_deref().unwrap_or(text), &word).or(changed)
+                redact_word_ignore_case(changed.as_deref().unwrap_or(text), &word).or(changed)
             })
     }
 
     /// The reason for a rejection, which may quote its input.
     fn without_quote(&self, text: &str) -> Option<String> {
-        self.without_mention(text)
+        self.redact_mentions(text)
             .or_else(|| self.without_name(text, self.without(text)))
     }
 
@@ -261,26 +269,26 @@ impl<'a> Traces<'a> {
         !(table == Table::Cdr || is_by_id) || self.parts.iter().any(occurs)
     }
 
-    pub(crate) fn in_write_back(&self, at: &Context<'_>, value: &[u8]) -> Trace {
-        match decode_row::<Owed>(value).and_then(|row| record_of(at.rows, row.call)) {
-            Some(record) if record.is_erased => Trace::Goes,
-            _ => Trace::Stays,
+    pub(crate) fn scan_write_back(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+        match decode_row::<WriteBack>(value).and_then(|row| read_cdr(at.rows, row.call)) {
+            Some(record) if record.is_erased => ErasureAction::Goes,
+            _ => ErasureAction::Stays,
         }
     }
 
     /// A segmentation run resumes after its last customer. Without that one it restarts.
-    pub(crate) fn in_standing(&self, value: &[u8]) -> Trace {
+    pub(crate) fn scan_segmentation(&self, value: &[u8]) -> ErasureAction {
         in_words(value, |text| self.is_customer(text).then(String::new)).into()
     }
 
     /// So does a campaign's list rule, which lists nobody twice.
-    pub(crate) fn in_campaign(&self, row: &CampaignRow) -> Option<CampaignRow> {
+    pub(crate) fn redact_campaign(&self, row: &CampaignRow) -> Option<CampaignRow> {
         let mut row = row.clone();
         let is_changed = self.take_out_customer(&mut row.round.as_mut()?.after);
         (is_changed && row.tenant == *self.tenant).then_some(row)
     }
 
-    pub(crate) fn in_import(&self, at: &Context<'_>, value: &[u8]) -> Trace {
+    pub(crate) fn scan_import(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
         match crate::encoding::decode(value).ok() {
             Some(entry) => self.in_journal(at.rows, entry),
             // The reason why a line was rejected may quote it.
@@ -288,15 +296,15 @@ impl<'a> Traces<'a> {
         }
     }
 
-    pub(crate) fn in_agent(&self, row: &AgentRow) -> Option<AgentRow> {
+    pub(crate) fn redact_agent(&self, row: &AgentRow) -> Option<AgentRow> {
         let (person, mut work) = (self.person, row.workplace.clone());
         let is_named = |text: &str| match person.scope {
-            Some(_) => self.without_mention(text).is_some(),
+            Some(_) => self.redact_mentions(text).is_some(),
             None => person.is_named_in(text),
         };
         // The agent may still choose an outcome for the call.
         if let Some(last) = &mut work.last
-            && person.had_talk(self.site, last)
+            && person.matches_last_talk(self.site, last)
         {
             work.draft.take_if(|draft| draft.call == last.call);
             (last.number, last.name) = (String::new(), String::new());
@@ -304,7 +312,7 @@ impl<'a> Traces<'a> {
         }
         if let Some(help) = work.help.as_mut().filter(|help| {
             is_named(&help.text)
-                && person.reaches(|| self.site.client_of_queue(help.queue.as_ref()?).cloned())
+                && person.covers_client(|| self.site.client_of_queue(help.queue.as_ref()?).cloned())
         }) {
             help.text.clear();
         }
@@ -315,16 +323,16 @@ impl<'a> Traces<'a> {
         })
     }
 
-    pub(crate) fn in_spending(&self, row: &SpendingRow) -> Option<SpendingRow> {
+    pub(crate) fn redact_spending(&self, row: &SpendingRow) -> Option<SpendingRow> {
         let mut erased = row.clone();
-        erased
-            .hits
-            .retain(|hit| self.is_foreign || !(self.person.has(&hit.to) || self.has(&hit.to)));
+        erased.hits.retain(|hit| {
+            self.is_foreign || !(self.person.owns_number(&hit.to) || self.matches_number(&hit.to))
+        });
         (row.tenant == *self.tenant && erased.hits.len() < row.hits.len()).then_some(erased)
     }
 
     /// True for a number that identifies the person in some rows.
-    pub fn has(&self, number: &str) -> bool {
+    pub fn matches_number(&self, number: &str) -> bool {
         self.own.iter().any(|own| is_same_number(own, number))
     }
 
@@ -334,14 +342,14 @@ impl<'a> Traces<'a> {
     }
 
     fn without(&self, text: &str) -> Option<String> {
-        let is_own = |number: &str| self.own.iter().any(|own| is_written(own, number));
-        without_numbers(text, is_own)
+        let is_own = |number: &str| self.own.iter().any(|own| matches_number(own, number));
+        redact_numbers(text, is_own)
     }
 
     /// A text that has changed already, or not, without the name of the person as well.
     fn without_name(&self, text: &str, changed: Option<String>) -> Option<String> {
         let present = changed.as_deref().unwrap_or(text);
-        without_word(present, &self.person.name)
+        redact_word(present, &self.person.name)
             .filter(|_| !self.is_foreign)
             .or(changed)
     }
@@ -351,7 +359,7 @@ impl<'a> Traces<'a> {
     }
 
     /// The record of a call: it stays for the sums, as one with nobody.
-    pub(crate) fn in_record(&self, at: &Context<'_>, value: &[u8]) -> Trace {
+    pub(crate) fn scan_cdr(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
         let row = CDR
             .belongs_to(self, at, value)
             .then(|| decode_row::<CdrRow>(value))
@@ -362,13 +370,13 @@ impl<'a> Traces<'a> {
         };
         self.take_out(&mut row);
         let erased = encode_row(&row);
-        let rest = retold(&erased, |_, text| self.without(text));
-        Trace::Becomes(rest.unwrap_or(erased))
+        let rest = rewrite_strings(&erased, |_, text| self.without(text));
+        ErasureAction::Becomes(rest.unwrap_or(erased))
     }
 
     fn take_out(&self, row: &mut CdrRow) {
         // Any number from which the person has called is one of the person.
-        let outside = row.outside().to_owned();
+        let outside = row.external_number().to_owned();
         let extension = Extension::from(outside.as_str());
         let is_outside = !row.is_erased && !self.site.extensions.contains_key(&extension);
         let is_theirs = |number: &str| {
@@ -438,77 +446,81 @@ impl<'a> Traces<'a> {
     }
 
     /// A case that waits for the person goes. Others may have the number as the one to be called back.
-    pub(crate) fn in_case(&self, at: &Context<'_>, value: &[u8]) -> Trace {
+    pub(crate) fn scan_case(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<Case>(value) else {
-            return Trace::Stays;
+            return ErasureAction::Stays;
         };
         if CASE.is_owned_by(self, at, &row) {
-            return Trace::Goes;
+            return ErasureAction::Goes;
         }
         let is_changed = self.take_out_of_case(&mut row.content);
-        self.without_texts(value, is_changed.then(|| encode_row(&row)))
+        self.redact_texts(value, is_changed.then(|| encode_row(&row)))
     }
 
     /// A task goes if it is to call the person. Somebody else may have been called at the number before.
-    pub(crate) fn in_task(&self, at: &Context<'_>, value: &[u8]) -> Trace {
+    pub(crate) fn scan_task(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<Task>(value) else {
-            return Trace::Stays;
+            return ErasureAction::Stays;
         };
         if TASK.is_owned_by(self, at, &row) {
-            return Trace::Goes;
+            return ErasureAction::Goes;
         }
         let attempts = row.attempts.len();
         row.attempts.retain(|one| !self.has_number(one.number));
         let is_changed = row.attempts.len() != attempts;
-        self.without_texts(value, is_changed.then(|| encode_row(&row)))
+        self.redact_texts(value, is_changed.then(|| encode_row(&row)))
     }
 
     /// An import's change of the person goes. One that overwrote the person with somebody else can no longer be undone.
     /// That is read from the history, which is searched later.
-    fn in_journal(&self, rows: &(impl RowsRead + ?Sized), mut entry: JournalEntry) -> Trace {
+    fn in_journal(
+        &self,
+        rows: &(impl RowsRead + ?Sized),
+        mut entry: JournalEntry,
+    ) -> ErasureAction {
         let is_their_dnc = matches!(&entry.change, ImportedChange::Dnc(number, _) if self.has_ever(&number.to_string()));
         if is_their_dnc || self.person.is_customer(entry.change.customer()) {
-            return Trace::Goes;
+            return ErasureAction::Goes;
         }
         let is_theirs = match entry.change.replaced_content(rows, self.tenant) {
-            Some(Versioned::Customer(old)) => {
+            Some(VersionContent::Customer(old)) => {
                 old.numbers.iter().any(|number| self.has_number(*number))
                     || emails(&old)
                         .iter()
                         .any(|address| self.person.emails.contains(address))
             }
-            Some(Versioned::Record(old)) => self.person.is_customer(old.customer.as_ref()),
-            Some(Versioned::Case(_)) | None => false,
+            Some(VersionContent::Record(old)) => self.person.is_customer(old.customer.as_ref()),
+            Some(VersionContent::Case(_)) | None => false,
         };
         match &mut entry.change {
             ImportedChange::Customer(_, version) | ImportedChange::Record(.., version)
                 if is_theirs =>
             {
-                (version.replaced, entry.spared) = (None, Some(SpareReason::Erased));
-                Trace::Becomes(encode_row(&entry))
+                (version.replaced, entry.spared) = (None, Some(UndoSkipReason::Erased));
+                ErasureAction::Becomes(encode_row(&entry))
             }
-            ImportedChange::Contact(_) => self.without_texts(&encode_row(&entry), None),
+            ImportedChange::Contact(_) => self.redact_texts(&encode_row(&entry), None),
             ImportedChange::Customer(..) | ImportedChange::Record(..) | ImportedChange::Dnc(..) => {
-                Trace::Stays
+                ErasureAction::Stays
             }
         }
     }
 
     /// Former versions of things that belong to others now.
-    pub(crate) fn in_version(&self, value: &[u8]) -> Trace {
+    pub(crate) fn scan_version(&self, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<Version>(value) else {
-            return Trace::Stays;
+            return ErasureAction::Stays;
         };
         let is_changed = match &mut row.content {
-            Versioned::Case(content) => self.take_out_of_case(content),
-            Versioned::Record(content) => self.take_out_customer(&mut content.customer),
-            Versioned::Customer(_) => false,
+            VersionContent::Case(content) => self.take_out_of_case(content),
+            VersionContent::Record(content) => self.take_out_customer(&mut content.customer),
+            VersionContent::Customer(_) => false,
         };
-        self.without_texts(value, is_changed.then(|| encode_row(&row)))
+        self.redact_texts(value, is_changed.then(|| encode_row(&row)))
     }
 
     fn has_number(&self, number: E164) -> bool {
-        self.has(&number.to_string())
+        self.matches_number(&number.to_string())
     }
 
     /// Takes the person out of the parts of a case that are no texts. True if there was something.
@@ -525,7 +537,7 @@ impl<'a> Traces<'a> {
 
     /// The fate of a row whose texts may have a number of the person. `changed` is the row without other traces, if it
     /// had some.
-    pub(crate) fn without_texts(&self, value: &[u8], changed: Option<Vec<u8>>) -> Trace {
+    pub(crate) fn redact_texts(&self, value: &[u8], changed: Option<Vec<u8>>) -> ErasureAction {
         let present = changed.as_deref().unwrap_or(value);
         in_words(present, |text| self.without(text))
             .or(changed)
@@ -534,7 +546,7 @@ impl<'a> Traces<'a> {
 
     /// The beginning of a number, as far as a rate of the site needs it.
     fn priced(&self, number: &str) -> String {
-        let whole = self.site.whole_number(number);
+        let whole = self.site.normalize_number(number);
         let rates = self.site.tariff.rates.iter();
         let fits = rates.filter(|rate| {
             whole.starts_with(&rate.prefix) && rate.prefix.len() + DIGITS_GONE <= whole.len()
@@ -545,14 +557,14 @@ impl<'a> Traces<'a> {
 
     /// A recording goes with its call, unless somebody has to keep it. That may be words that the caller has spoken for
     /// a flow.
-    pub(crate) fn in_recording(&self, at: &Context<'_>, value: &[u8]) -> Trace {
+    pub(crate) fn scan_recording(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
         let Some(row) = decode_row::<RecordingRow>(value) else {
-            return Trace::Stays;
+            return ErasureAction::Stays;
         };
         if row.is_held || row.ended_at.is_none() {
-            return Trace::Stays;
+            return ErasureAction::Stays;
         }
-        let is_theirs = match record_of(at.rows, row.call) {
+        let is_theirs = match read_cdr(at.rows, row.call) {
             Some(record) => record.is_erased,
             // Its mailbox row has the link to a customer, and decides.
             None if row.is_message && self.person.is_unlinked() => false,
@@ -560,13 +572,13 @@ impl<'a> Traces<'a> {
             None => RECORDING.is_owned_by(self, at, &row),
         };
         if is_theirs && row.tenant == *self.tenant {
-            return Trace::Goes;
+            return ErasureAction::Goes;
         }
         in_words(value, |text| self.without(text)).into()
     }
 
     /// The person's own transcripts go with their recordings. Others lose the number, unless they are on legal hold.
-    pub(crate) fn in_transcript(&self, at: &Context<'_>, value: &[u8]) -> Trace {
+    pub(crate) fn scan_transcript(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
         let recording = || {
             let id = decode_row::<crate::transcript::TranscriptRow>(value)?.recording;
             decode_row::<RecordingRow>(&at.rows.get(Table::Recording, &id.0.to_be_bytes())?)
@@ -577,36 +589,36 @@ impl<'a> Traces<'a> {
     }
 
     /// A dead letter without the person; `None` if it has no trace of them.
-    pub(crate) fn in_dead_letter(&self, row: &DeadLetterRow) -> Option<DeadLetterRow> {
+    pub(crate) fn redact_dead_letter(&self, row: &DeadLetterRow) -> Option<DeadLetterRow> {
         let mut erased = row.clone();
         if let Some(reason) = self.without_quote(&row.reason) {
             erased.reason = reason;
         }
         if let Delivery::Event { event, .. } = &mut erased.delivery
-            && let Trace::Becomes(value) = self.in_event(&encode_row(event))
+            && let ErasureAction::Becomes(value) = self.scan_event(&encode_row(event))
         {
             *event = decode_row(&value)?;
         }
         (erased != *row).then_some(erased)
     }
 
-    pub(crate) fn in_event(&self, value: &[u8]) -> Trace {
+    pub(crate) fn scan_event(&self, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<EventRow>(value) else {
-            return Trace::Stays;
+            return ErasureAction::Stays;
         };
         let is_customers = row.kind.starts_with("customer.") && self.is_customer(&row.entity);
         let names_customer = |(name, value): &(String, Value)| match value {
             Value::Text(text) => match name.as_str() {
                 "customer" => self.is_customer(text),
                 "others" => text.split(',').any(|id| self.is_customer(id)),
-                name if FREE_TEXT.contains(&name) && self.without_mention(text).is_some() => true,
+                name if FREE_TEXT.contains(&name) && self.redact_mentions(text).is_some() => true,
                 _ => self.without(text).is_some(),
             },
             Value::Number(_) | Value::Absent => false,
         };
         let is_about = is_customers || row.fields.iter().any(names_customer);
         if !is_about && self.without(&row.entity).is_none() {
-            return Trace::Stays;
+            return ErasureAction::Stays;
         }
         if is_customers {
             row.entity.clear();
@@ -629,17 +641,17 @@ impl<'a> Traces<'a> {
             }
         }
         let erased = encode_row(&row);
-        Trace::from(Some(erased).filter(|erased| erased != value))
+        ErasureAction::from(Some(erased).filter(|erased| erased != value))
     }
 
     /// The audit trail still says what was done, when and by whom.
-    pub(crate) fn in_audit(&self, value: &[u8]) -> Trace {
+    pub(crate) fn scan_audit(&self, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<AuditRow>(value) else {
-            return Trace::Stays;
+            return ErasureAction::Stays;
         };
         row.refused = row
             .refused
-            .map(|text| self.without_mention(&text).unwrap_or(text));
+            .map(|text| self.redact_mentions(&text).unwrap_or(text));
         // Other things, such as queues and agents, may have the same id or name.
         let is_of_customers = row.what.contains("customer");
         let texts = [Some(&mut row.on), row.refused.as_mut()];
@@ -649,7 +661,7 @@ impl<'a> Traces<'a> {
                 changed = self.without_name(text, changed);
                 for id in self.person.ids() {
                     let present = changed.as_deref().unwrap_or(text);
-                    changed = without_word(present, id.as_str()).or(changed);
+                    changed = redact_word(present, id.as_str()).or(changed);
                 }
             }
             if let Some(changed) = changed {
@@ -657,7 +669,7 @@ impl<'a> Traces<'a> {
             }
         }
         let erased = encode_row(&row);
-        Trace::from(Some(erased).filter(|erased| erased != value))
+        ErasureAction::from(Some(erased).filter(|erased| erased != value))
     }
 }
 
@@ -689,13 +701,13 @@ mod tests {
         site.extensions.insert(house, ExtensionSpec::default());
         let numbers = ["+493012345678", "+4930500500"];
         let numbers: [E164; 2] = numbers.map(|one| one.parse().expect("a number"));
-        let person = Person {
+        let person = DataSubject {
             name: "Anna".to_owned(),
             numbers: numbers.into(),
-            ..Person::default()
+            ..DataSubject::default()
         };
         let tenant = TenantId::from("t");
-        let traces = Traces::new(&tenant, &site, &person);
+        let traces = SubjectScanner::new(&tenant, &site, &person);
         let record = |serial| {
             let texts = [
                 ("id", "03012345678"),
@@ -705,8 +717,8 @@ mod tests {
             encode_row(&BTreeMap::from(texts))
         };
         assert_eq!(
-            traces.of(&NoRows, Table::Record, &[], &record("03012345678")),
-            Trace::Becomes(record(""))
+            traces.action_for(&NoRows, Table::Record, &[], &record("03012345678")),
+            ErasureAction::Becomes(record(""))
         );
         let deed = |what: &str, on: &str| AuditRow {
             at: TimeMs(1),
@@ -716,15 +728,18 @@ mod tests {
             on: on.to_owned(),
             refused: None,
         };
-        let fate = |row: &AuditRow| traces.of(&NoRows, Table::Audit, &[], &encode_row(row));
-        assert_eq!(fate(&deed("queue edit", "Anna")), Trace::Stays);
+        let fate = |row: &AuditRow| traces.action_for(&NoRows, Table::Audit, &[], &encode_row(row));
+        assert_eq!(fate(&deed("queue edit", "Anna")), ErasureAction::Stays);
         let wanted = encode_row(&deed("customer list", "[erased]"));
-        assert_eq!(fate(&deed("customer list", "Anna")), Trace::Becomes(wanted));
+        assert_eq!(
+            fate(&deed("customer list", "Anna")),
+            ErasureAction::Becomes(wanted)
+        );
     }
 
     #[test]
     fn records_are_searched_first_and_events_last() {
-        let tables = searched();
+        let tables = searched_tables();
         assert_eq!(tables.first(), Some(&Table::Cdr));
         assert_eq!(tables.last(), Some(&Table::Event));
     }
@@ -739,8 +754,8 @@ mod tests {
                 per_minute,
             })
             .to_vec();
-        let (tenant, person) = (TenantId::from("t"), Person::default());
-        let traces = Traces::new(&tenant, &site, &person);
+        let (tenant, person) = (TenantId::from("t"), DataSubject::default());
+        let traces = SubjectScanner::new(&tenant, &site, &person);
         for (number, wanted) in [
             ("+493012345678", "+4930"),
             ("+4930123", "+49"),

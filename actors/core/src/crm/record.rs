@@ -8,8 +8,8 @@ use std::sync::LazyLock;
 
 use serde::{Deserialize, Serialize};
 
-use super::customer::{check_fields, line};
-use super::field::{FieldForm, FieldSpec, FieldValue, named};
+use super::customer::{check_fields, check_single_line};
+use super::field::{FieldSpec, FieldType, FieldValue, find_spec};
 use super::history::WrittenBy;
 use super::{keys, lead};
 use crate::encoding::decode_row;
@@ -31,7 +31,7 @@ pub struct KindSpec {
 impl KindSpec {
     /// The field of this name.
     pub fn field(&self, name: &str) -> Option<&FieldSpec> {
-        named(&self.fields, name)
+        find_spec(&self.fields, name)
     }
 }
 
@@ -40,7 +40,8 @@ pub const OWN_FIELDS: [&str; 3] = ["id", "customer", "client"];
 
 /// The part of a record that people write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Content {
+#[serde(rename = "Content")]
+pub struct RecordContent {
     /// The kind.
     pub kind: KindName,
     /// The id in the company's own system; empty in a command that lets `apply` mint one.
@@ -56,7 +57,7 @@ pub struct Content {
     pub fields: BTreeMap<String, String>,
 }
 
-impl Content {
+impl RecordContent {
     /// Checks lengths and counts, whatever the kind is.
     ///
     /// # Errors
@@ -65,9 +66,9 @@ impl Content {
         let (id_max, name_max) = (limits::CUSTOMER_ID_BYTES, limits::CUSTOMER_NAME_BYTES);
         let customer = self.customer.as_ref().map_or("", CustomerId::as_str);
         let client = self.client.as_ref().map_or("", ClientName::as_str);
-        line("the id", self.id.as_str(), id_max)?;
-        line("the customer", customer, id_max)?;
-        line("the client", client, name_max)?;
+        check_single_line("the id", self.id.as_str(), id_max)?;
+        check_single_line("the customer", customer, id_max)?;
+        check_single_line("the client", client, name_max)?;
         let bytes = check_fields(&self.fields)?;
         if bytes > limits::CUSTOMER_BYTES {
             let max = limits::CUSTOMER_BYTES;
@@ -78,7 +79,7 @@ impl Content {
 
     /// This content as far as a file has these columns, and `known` in everything else.
     #[must_use]
-    pub fn over(self, known: &Self, columns: &BTreeSet<String>) -> Self {
+    pub fn overlay(self, known: &Self, columns: &BTreeSet<String>) -> Self {
         let has = |name: &str| columns.contains(name);
         let stays = known.fields.iter().filter(|(name, _)| !has(name));
         let stays = stays.map(|(name, text)| (name.clone(), text.clone()));
@@ -102,7 +103,7 @@ impl Content {
     }
 
     /// The texts that are no fields of the kind, by the names in [`OWN_FIELDS`].
-    pub fn own_texts(&self) -> Vec<(&'static str, String)> {
+    pub fn built_in_fields(&self) -> Vec<(&'static str, String)> {
         let customer = self.customer.as_ref().map(ToString::to_string);
         let client = self.client.as_ref().map(ToString::to_string);
         vec![
@@ -119,7 +120,7 @@ pub struct Record {
     /// Its tenant.
     pub tenant: TenantId,
     /// The part that people write.
-    pub content: Content,
+    pub content: RecordContent,
     /// Rises by one with each change of the content, from 1.
     pub version: u64,
     /// When it was made.
@@ -150,13 +151,13 @@ impl Record {
                 let client = content.client.as_ref().map(ClientName::as_str);
                 client.map(FieldValue::Text)
             }
-            name => kind.field(name)?.form.read(content.fields.get(name)?),
+            name => kind.field(name)?.form.parse(content.fields.get(name)?),
         }
     }
 
     /// The kind and id of the record that a field names, such as the product of a purchase.
     pub fn link(&self, kind: &KindSpec, name: &str) -> Option<(KindName, RecordId)> {
-        let FieldForm::Link(to) = &kind.field(name)?.form else {
+        let FieldType::Link(to) = &kind.field(name)?.form else {
             return None;
         };
         let id = self.content.fields.get(name)?;
@@ -165,13 +166,13 @@ impl Record {
 }
 
 /// The kinds that every site has, unless it names one of them with further fields.
-pub fn built_in() -> &'static BTreeMap<KindName, KindSpec> {
+pub fn built_in_kinds() -> &'static BTreeMap<KindName, KindSpec> {
     static KINDS: LazyLock<BTreeMap<KindName, KindSpec>> = LazyLock::new(make_built_in);
     &KINDS
 }
 
 fn make_built_in() -> BTreeMap<KindName, KindSpec> {
-    use FieldForm::{Choice, Date, Link, Money, Number, Text};
+    use FieldType::{Choice, Date, Link, Money, Number, Text};
     let choice = |words: &[&str]| Choice(words.iter().map(|word| (*word).to_owned()).collect());
     let product = || Link(KindName::from("product"));
     let (interest, stage) = (
@@ -239,16 +240,16 @@ pub fn records_of(
     after: Option<&Record>,
     most: usize,
 ) -> Vec<Record> {
-    let prefix = keys::kind_of_customer(tenant, customer, kind);
+    let prefix = keys::customer_records_of_kind(tenant, customer, kind);
     let place = |one: &Record| {
         let id = &one.content.id;
-        keys::of_customer(tenant, customer, kind, one.created_at, id)
+        keys::customer_record(tenant, customer, kind, one.created_at, id)
     };
     let after = after.map(place);
     let page = rows.scan(Table::RecordByCustomer, &prefix, after.as_deref(), most);
     let ids = page
         .iter()
-        .filter_map(|(key, _)| keys::record_of_customer(key).map(|(_, id)| id));
+        .filter_map(|(key, _)| keys::parse_customer_record(key).map(|(_, id)| id));
     ids.filter_map(|id| read_record(rows, tenant, kind, &id))
         .collect()
 }
@@ -280,7 +281,7 @@ mod tests {
         let fields = fields.map(|(name, text)| (name.to_owned(), text.to_owned()));
         let purchase = Record {
             tenant: "t".into(),
-            content: Content {
+            content: RecordContent {
                 kind: "purchase".into(),
                 id: "P1".into(),
                 customer: Some("C1".into()),

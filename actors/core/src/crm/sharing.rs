@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::customer::customers_with;
+use super::customer::customers_by_number;
 use super::ownership::{PersonScope, own_emails};
-use super::{Customer, Person, Profile};
+use super::{Customer, DataSubject, Profile};
 use crate::acd::abandoned::is_same_number;
 use crate::conversation::read::customers_at;
 use crate::ids::{ClientName, CustomerId};
@@ -46,8 +46,8 @@ pub fn unambiguous_clients(
         .filter(|client| {
             let client = Some(*client);
             is_complete
-                && customer.is_known_to(client)
-                && !others.iter().any(|other| other.is_known_to(client))
+                && customer.is_visible_to(client)
+                && !others.iter().any(|other| other.is_visible_to(client))
         });
     (!others.is_empty()).then(|| clients.cloned().collect())
 }
@@ -60,10 +60,12 @@ pub fn shared_addresses(
     mut known: SharedAddresses,
 ) -> SharedAddresses {
     let (tenant, profile) = (&customer.tenant, &customer.profile);
-    let numbers = profile
-        .numbers
-        .iter()
-        .map(|number| (customers_with(rows, tenant, *number), number.to_string()));
+    let numbers = profile.numbers.iter().map(|number| {
+        (
+            customers_by_number(rows, tenant, *number),
+            number.to_string(),
+        )
+    });
     let emails = own_emails(profile)
         .into_iter()
         .map(|address| (customers_at(rows, tenant, &address), address));
@@ -78,7 +80,7 @@ pub fn shared_addresses(
     known
 }
 
-impl Person {
+impl DataSubject {
     /// The subject of the rows with a number (E.164) or e-mail address that are linked to no customer.
     pub fn unlinked(address: &str, client: Option<ClientName>) -> Self {
         Self {

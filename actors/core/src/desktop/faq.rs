@@ -18,7 +18,7 @@ pub struct FaqRow {
 }
 
 /// Beginning of the keys of a tenant's questions.
-pub fn faqs(tenant: &TenantId) -> Vec<u8> {
+pub fn faq_prefix(tenant: &TenantId) -> Vec<u8> {
     let mut key = tenant.as_str().as_bytes().to_vec();
     key.push(0);
     key
@@ -27,13 +27,17 @@ pub fn faqs(tenant: &TenantId) -> Vec<u8> {
 /// Key of a question. It has a hash of it, since a question may be long.
 pub fn faq_key(tenant: &TenantId, question: &str) -> Vec<u8> {
     let hash = blake3::hash(question.as_bytes());
-    let mut key = faqs(tenant);
+    let mut key = faq_prefix(tenant);
     key.extend(hash.as_bytes().iter().take(16));
     key
 }
 
 /// Use of a question so far.
-pub fn faq_use(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, question: &str) -> FaqRow {
+pub fn read_faq_usage(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    question: &str,
+) -> FaqRow {
     let row = rows.get(Table::Faq, &faq_key(tenant, question));
     row.and_then(|row| decode_row(&row)).unwrap_or_default()
 }

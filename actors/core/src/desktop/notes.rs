@@ -72,7 +72,8 @@ pub struct OfferAnswer {
 
 /// The way that a talk took through a script: the answers of the other party, from the first step of the script on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GuideWay {
+#[serde(rename = "GuideWay")]
+pub struct AgentScriptPath {
     /// The name of the script in the site.
     pub guide: String,
     /// The answers, as the script words them, in the order in which they were given.
@@ -87,7 +88,8 @@ pub struct GuideWay {
 
 /// The result of a question for secret digits in a talk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum SecretOutcome {
+#[serde(rename = "SecretOutcome")]
+pub enum SecureDtmfOutcome {
     /// They were right.
     Valid,
     /// They were wrong, each time.
@@ -100,7 +102,7 @@ pub enum SecretOutcome {
     Unfinished,
 }
 
-impl SecretOutcome {
+impl SecureDtmfOutcome {
     /// The word in events and records.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -115,11 +117,12 @@ impl SecretOutcome {
 
 /// Secret digits for which somebody has asked in a talk, and all that is kept of them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GivenSecret {
+#[serde(rename = "GivenSecret")]
+pub struct SecureDtmfCapture {
     /// Which ones, by the name that agents read.
     pub secret: String,
     /// Whether they were right.
-    pub outcome: SecretOutcome,
+    pub outcome: SecureDtmfOutcome,
     /// The agent who has asked, if one did.
     pub agent: Option<AgentId>,
     /// When that was known; of an unfinished question, when it was put.
@@ -129,7 +132,8 @@ pub struct GivenSecret {
 /// Outcomes and notes of a call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Summary {
+#[serde(rename = "Summary")]
+pub struct WrapUpSummary {
     /// Every outcome that was chosen, oldest first. `CdrRow::final_outcomes` says which count.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub outcomes: Vec<ChosenOutcome>,
@@ -147,15 +151,15 @@ pub struct Summary {
     pub answer: Option<OfferAnswer>,
     /// The ways through scripts, in the order in which they were begun: one for each agent and script.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub guides: Vec<GuideWay>,
+    pub guides: Vec<AgentScriptPath>,
     /// Secret digits for which somebody has asked, oldest first.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub secrets: Vec<GivenSecret>,
+    pub secrets: Vec<SecureDtmfCapture>,
 }
 
 /// Something to be written about a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Written {
+pub enum SummaryEntry {
     /// Another outcome.
     Outcome(ChosenOutcome),
     /// [`NONE_GIVEN`]. It is listed first, so that it never replaces a chosen outcome.
@@ -166,14 +170,14 @@ pub enum Written {
     Answer(OfferAnswer),
     /// A way through a script, in the place of the one that the same agent took through it before. One without
     /// answers removes that.
-    Guide(GuideWay),
+    Guide(AgentScriptPath),
 }
 
-impl Summary {
+impl WrapUpSummary {
     /// Writes an entry. False if that changes nothing.
-    pub fn write(&mut self, entry: Written) -> bool {
+    pub fn write(&mut self, entry: SummaryEntry) -> bool {
         match entry {
-            Written::Outcome(outcome) => {
+            SummaryEntry::Outcome(outcome) => {
                 let is_same = |last: &ChosenOutcome| {
                     last.name == outcome.name
                         && last.agent == outcome.agent
@@ -187,13 +191,13 @@ impl Summary {
                 }
                 self.outcomes.push(outcome);
             }
-            Written::MissingOutcome(_) if self.outcomes.len() >= limits::OUTCOMES_PER_CALL => {
+            SummaryEntry::MissingOutcome(_) if self.outcomes.len() >= limits::OUTCOMES_PER_CALL => {
                 return false;
             }
-            Written::MissingOutcome(outcome) => self.outcomes.insert(0, outcome),
-            Written::Note(note) => return self.write_note(note),
-            Written::Guide(way) => return self.write_guide(way),
-            Written::Answer(answer) => {
+            SummaryEntry::MissingOutcome(outcome) => self.outcomes.insert(0, outcome),
+            SummaryEntry::Note(note) => return self.write_note(note),
+            SummaryEntry::Guide(way) => return self.write_guide(way),
+            SummaryEntry::Answer(answer) => {
                 let before = self.answer.replace(answer);
                 let same = |one: &OfferAnswer| one.result;
                 return before.as_ref().map(same) != self.answer.as_ref().map(same);
@@ -203,8 +207,8 @@ impl Summary {
     }
 
     /// Notes a question for secret digits, and later its result in the same place.
-    pub fn note_secret(&mut self, given: GivenSecret) {
-        let is_open = |one: &GivenSecret| one.outcome == SecretOutcome::Unfinished;
+    pub fn record_secure_dtmf(&mut self, given: SecureDtmfCapture) {
+        let is_open = |one: &SecureDtmfCapture| one.outcome == SecureDtmfOutcome::Unfinished;
         if !is_open(&given) && self.secrets.last().is_some_and(is_open) {
             self.secrets.pop();
         }
@@ -233,7 +237,7 @@ impl Summary {
         true
     }
 
-    fn write_guide(&mut self, way: GuideWay) -> bool {
+    fn write_guide(&mut self, way: AgentScriptPath) -> bool {
         let known = self.way_of(way.agent.as_ref(), &way.guide);
         match known {
             Some(place) if way.answers.is_empty() => {
@@ -259,12 +263,12 @@ impl Summary {
     }
 
     /// True if there is a way of this agent through a script.
-    pub fn has_way(&self, agent: Option<&AgentId>, guide: &str) -> bool {
+    pub fn has_script_path(&self, agent: Option<&AgentId>, guide: &str) -> bool {
         self.way_of(agent, guide).is_some()
     }
 
     /// All ways through scripts as one text, such as `order: new customer → by post`; empty if there are none.
-    pub fn joined_guides(&self) -> String {
+    pub fn joined_script_paths(&self) -> String {
         let ways = self.guides.iter();
         let ways = ways.map(|one| format!("{}: {}", one.guide, one.answers.join(" → ")));
         ways.collect::<Vec<_>>().join("; ")
@@ -325,8 +329,8 @@ impl Summary {
 mod tests {
     use super::*;
 
-    fn chosen(name: &str, agent: &str, at: u64) -> Written {
-        Written::Outcome(ChosenOutcome {
+    fn chosen(name: &str, agent: &str, at: u64) -> SummaryEntry {
+        SummaryEntry::Outcome(ChosenOutcome {
             name: name.to_owned(),
             agent: Some(AgentId::from(agent)),
             by: agent.to_owned(),
@@ -337,7 +341,7 @@ mod tests {
 
     #[test]
     fn last_outcome_holds_and_earlier_ones_stay() {
-        let mut summary = Summary::default();
+        let mut summary = WrapUpSummary::default();
         assert!(summary.write(chosen("order", "a1", 1)));
         assert!(
             !summary.write(chosen("order", "a1", 2)),
@@ -356,16 +360,16 @@ mod tests {
     #[test]
     fn each_agent_has_one_note_in_a_call() {
         let note = |agent: Option<&str>, by: &str, text: &str| {
-            Written::Note(TalkNote {
+            SummaryEntry::Note(TalkNote {
                 agent: agent.map(AgentId::from),
                 by: by.to_owned(),
                 at: TimeMs(1),
                 text: text.to_owned(),
             })
         };
-        let mut summary = Summary {
+        let mut summary = WrapUpSummary {
             note: "old".to_owned(),
-            ..Summary::default()
+            ..WrapUpSummary::default()
         };
         assert!(summary.write(note(Some("a1"), "a1", "wants")));
         assert!(summary.write(note(Some("b1"), "b1", "gets it")));
@@ -391,7 +395,7 @@ mod tests {
     #[test]
     fn each_agent_has_one_way_through_a_script() {
         let way = |guide: &str, agent: &str, answers: &[&str]| {
-            Written::Guide(GuideWay {
+            SummaryEntry::Guide(AgentScriptPath {
                 guide: guide.to_owned(),
                 answers: answers.iter().map(|one| (*one).to_owned()).collect(),
                 agent: Some(AgentId::from(agent)),
@@ -399,18 +403,18 @@ mod tests {
                 at: TimeMs(1),
             })
         };
-        let mut summary = Summary::default();
+        let mut summary = WrapUpSummary::default();
         assert!(!summary.write(way("order", "a1", &[])), "nothing is chosen");
         assert!(summary.write(way("order", "a1", &["new"])));
         assert!(summary.write(way("order", "a1", &["new", "by post"])));
         assert!(!summary.write(way("order", "a1", &["new", "by post"])));
         assert!(summary.write(way("repair", "b1", &["leaks"])));
         assert_eq!(
-            summary.joined_guides(),
+            summary.joined_script_paths(),
             "order: new → by post; repair: leaks"
         );
         assert!(summary.write(way("order", "a1", &[])), "it begins anew");
-        assert_eq!(summary.joined_guides(), "repair: leaks");
+        assert_eq!(summary.joined_script_paths(), "repair: leaks");
         for agent in 0..100 {
             summary.write(way("order", &format!("c{agent}"), &["new"]));
         }

@@ -14,31 +14,33 @@ use crate::time::TimeMs;
 /// The part of an agent's row for the agent's screen.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Workplace {
+#[serde(rename = "Workplace")]
+pub struct DesktopSession {
     /// The talk that ended last.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub last: Option<LastTalk>,
     /// The agent has called for a supervisor, and none has reacted yet.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub help: Option<HelpWanted>,
+    pub help: Option<HelpRequest>,
     /// Messages of supervisors since sign-in, oldest first.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub messages: Vec<Memo>,
     /// The agent has begun to write something that belongs to the end of a talk.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub draft: Option<Box<TalkDraft>>,
+    pub draft: Option<Box<WrapUpDraft>>,
     /// Recordings of own talks on which supervisors have left a mark, the latest one last. Some may be deleted
     /// by now.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub reviewed: Vec<RecordingId>,
     /// The last call that the agent has made in vain.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub unanswered: Option<Unanswered>,
+    pub unanswered: Option<UnansweredCall>,
 }
 
 /// A party that an agent has called, for a talk or in one, and that has not answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Unanswered {
+#[serde(rename = "Unanswered")]
+pub struct UnansweredCall {
     /// The call.
     pub call: CallId,
     /// Why the party has not answered.
@@ -50,7 +52,8 @@ pub struct Unanswered {
 /// A case and a next call that an agent has begun to write, in a talk or in its wrap-up. They are written with the end
 /// of the talk, or when wrap-up ends without that.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TalkDraft {
+#[serde(rename = "TalkDraft")]
+pub struct WrapUpDraft {
     /// The call.
     pub call: CallId,
     /// The case that is to be opened or changed.
@@ -61,7 +64,7 @@ pub struct TalkDraft {
     pub next: Option<NewTask>,
 }
 
-impl TalkDraft {
+impl WrapUpDraft {
     /// True if nothing is written there any more.
     pub fn is_empty(&self) -> bool {
         self.case.is_none() && self.next.is_none()
@@ -104,7 +107,7 @@ pub struct LastTalk {
 
 impl LastTalk {
     /// When wrap-up ends if the agent does nothing.
-    pub fn ends_at(&self) -> TimeMs {
+    pub fn wrap_up_ends_at(&self) -> TimeMs {
         let extra = if self.awaits_outcome {
             limits::OUTCOME_WAIT_MS
         } else {
@@ -116,7 +119,8 @@ impl LastTalk {
 
 /// An agent's call for a supervisor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HelpWanted {
+#[serde(rename = "HelpWanted")]
+pub struct HelpRequest {
     /// Since when.
     pub at: TimeMs,
     /// A sentence of the agent; may be empty.

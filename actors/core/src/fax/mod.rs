@@ -5,7 +5,7 @@ pub mod stages;
 
 use serde::{Deserialize, Serialize};
 
-use crate::conversation::{Inbound, MessageId};
+use crate::conversation::{InboundMessage, MessageId};
 use crate::ids::{InteractionId, LegId, TenantId};
 use crate::time::TimeMs;
 
@@ -70,7 +70,7 @@ pub struct FaxMailRow {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FaxChange {
     /// Pages were received. The line decides the queue and routing.
-    Received(Box<Inbound>),
+    Received(Box<InboundMessage>),
     /// A transmission is over.
     Transmitted {
         /// Which one.

@@ -5,25 +5,27 @@ use serde::{Deserialize, Serialize};
 
 use super::numerals::{Numerals, number, quantity};
 use super::speech::Language;
-use crate::call::Confirmation;
+use crate::call::ConfirmationTone;
 
 /// Digits of a number that are read out; the rest is left out.
 const DIGITS_MAX: usize = 20;
 
 /// A report to the phone that has dialled a code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Report {
+#[serde(rename = "Report")]
+pub struct FeatureCodeReport {
     /// Language of the words.
     pub language: Language,
     /// The tone that comes first.
-    pub result: Confirmation,
+    pub result: ConfirmationTone,
     /// The words after it, in order.
-    pub said: Vec<Said>,
+    pub said: Vec<ReportPhrase>,
 }
 
 /// Something that is said in a report.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Said {
+#[serde(rename = "Said")]
+pub enum ReportPhrase {
     /// The code is not possible now.
     Refused,
     /// No agent works at this phone.
@@ -74,35 +76,35 @@ pub enum Said {
 }
 
 /// The names of the recordings that say this.
-pub fn report_words<'t>(language: impl Numerals<'t>, said: &Said) -> Vec<&'t str> {
+pub fn report_prompts<'t>(language: impl Numerals<'t>, said: &ReportPhrase) -> Vec<&'t str> {
     let one = match said {
-        Said::Refused => "mail-refused",
-        Said::NoAgent => "agent-none",
-        Said::SignedOut => "agent-signed-out",
-        Said::Ready => "agent-ready",
-        Said::Paused => "agent-paused",
-        Said::WrapUp => "agent-wrap-up",
-        Said::ChooseOutcome => "agent-choose-outcome",
-        Said::NoPhone => "agent-no-phone",
-        Said::InCall => "agent-in-call",
-        Said::Afterwards => "agent-afterwards",
-        Said::Outcome => "agent-outcome",
-        Said::HelpCalled => "agent-help-called",
-        Said::NoLastCaller => "agent-no-last-caller",
-        Said::Waiting(count) => {
+        ReportPhrase::Refused => "mail-refused",
+        ReportPhrase::NoAgent => "agent-none",
+        ReportPhrase::SignedOut => "agent-signed-out",
+        ReportPhrase::Ready => "agent-ready",
+        ReportPhrase::Paused => "agent-paused",
+        ReportPhrase::WrapUp => "agent-wrap-up",
+        ReportPhrase::ChooseOutcome => "agent-choose-outcome",
+        ReportPhrase::NoPhone => "agent-no-phone",
+        ReportPhrase::InCall => "agent-in-call",
+        ReportPhrase::Afterwards => "agent-afterwards",
+        ReportPhrase::Outcome => "agent-outcome",
+        ReportPhrase::HelpCalled => "agent-help-called",
+        ReportPhrase::NoLastCaller => "agent-no-last-caller",
+        ReportPhrase::Waiting(count) => {
             return quantity(
                 language,
                 *count,
                 ["agent-caller-waits", "agent-callers-wait"],
             );
         }
-        Said::ForwardsTo => "forwards-to",
-        Said::ForwardEnded => "forward-ended",
-        Said::ForwardsEnded => "forwards-ended",
-        Said::Silent => "phone-silent",
-        Said::Rings => "phone-rings",
-        Said::Name { place, .. } => return number(language, (*place).into()),
-        Said::Digits(digits) => {
+        ReportPhrase::ForwardsTo => "forwards-to",
+        ReportPhrase::ForwardEnded => "forward-ended",
+        ReportPhrase::ForwardsEnded => "forwards-ended",
+        ReportPhrase::Silent => "phone-silent",
+        ReportPhrase::Rings => "phone-rings",
+        ReportPhrase::Name { place, .. } => return number(language, (*place).into()),
+        ReportPhrase::Digits(digits) => {
             let digits = digits.chars().filter_map(|one| one.to_digit(10));
             let digits = digits.take(DIGITS_MAX);
             return digits
@@ -119,22 +121,22 @@ mod tests {
 
     #[test]
     fn names_without_a_voice_are_said_by_their_place() {
-        let words = |language, said| report_words(language, &said).join(" ");
-        let lunch = Said::Name {
+        let words = |language, said| report_prompts(language, &said).join(" ");
+        let lunch = ReportPhrase::Name {
             text: "lunch".to_owned(),
             place: 2,
         };
         assert_eq!(words(Language::En, lunch), "2");
         assert_eq!(
-            words(Language::Zh, Said::Waiting(2)),
+            words(Language::Zh, ReportPhrase::Waiting(2)),
             "two agent-callers-wait"
         );
         assert_eq!(
-            words(Language::En, Said::Waiting(1)),
+            words(Language::En, ReportPhrase::Waiting(1)),
             "1 agent-caller-waits"
         );
         assert_eq!(
-            words(Language::En, Said::Digits("+49 30".to_owned())),
+            words(Language::En, ReportPhrase::Digits("+49 30".to_owned())),
             "4 9 3 0"
         );
     }

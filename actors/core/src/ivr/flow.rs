@@ -1,11 +1,11 @@
 //! Leads a caller through the menus and flows of a site, as a pure state machine. Live calls use it
-//! ([`guided`](crate::call::stages)), and so does `strowger flow test`.
+//! ([`ivr`](crate::call::stages)), and so does `strowger flow test`.
 //!
 //! Invariants: each prompt gets one answer, and an answer to an earlier prompt changes nothing; one
 //! answer causes a bounded number of steps; secret digits never come here, only whether they were right.
 //!
 //! A new kind of step is a variant of [`FlowStep`] and its arms here: in `follow` if it takes no time,
-//! else in [`ScriptRun::answer`] and [`ScriptRun::expects`].
+//! else in [`ScriptRun::handle_input`] and [`ScriptRun::expected_input`].
 
 pub mod bot;
 pub mod dtmf;
@@ -17,15 +17,15 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use self::record::Take;
-use self::secure_dtmf::SecretAsked;
+use self::record::RecordPhase;
+use self::secure_dtmf::SecureDtmfPrompt;
 use crate::call::LegRole;
 use crate::call::data::Variables;
 use crate::ids::HoursName;
-use crate::ivr::speech::Key;
+use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 use crate::site::{
-    AskedDigits, Attribute, FlowStep, MenuSpec, Onward, Prompt, Script, Site, Target,
+    Attribute, DigitRule, FlowStep, IvrTarget, MenuSpec, Prompt, Script, Site, Target,
 };
 use crate::targets::canary::{CanaryChoice, version_of};
 use crate::time::TimeMs;
@@ -47,7 +47,7 @@ pub struct ScriptRun {
     pub before: Vec<Script>,
     /// How far the caller has come at a step that records.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub take: Take,
+    pub take: RecordPhase,
     /// Attributes that steps have set, until they are moved to the call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub assigned: Vec<Attribute>,
@@ -63,7 +63,7 @@ pub enum MenuAnswer {
     /// looked up.
     Silence,
     /// A key of a menu.
-    Key(Key),
+    Key(DtmfDigit),
     /// Digits of a question.
     Digits(String),
     /// A secret code, of which nothing else is known.
@@ -81,19 +81,19 @@ pub enum MenuAnswer {
 
 /// The keys that answer a prompt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Expects {
+pub enum ExpectedInput {
     /// None: the caller only has to hear it.
     Nothing,
     /// A single one.
     Key,
     /// This single one, or none at all. Others change nothing, and are not kept for a later prompt.
-    Only(Option<Key>),
+    Only(Option<DtmfDigit>),
     /// So many digits at most.
     Digits(usize),
     /// These digits, which are secret.
     Code(String),
     /// Secret digits that are checked before anything is committed.
-    Secret(SecretAsked),
+    Secret(SecureDtmfPrompt),
     /// Any: the site has changed, and does not have the question any more. They may be secret.
     Outdated,
     /// None: something is looked up. Keys are kept for the next question.
@@ -102,10 +102,10 @@ pub enum Expects {
 
 /// The next thing for a caller in a menu or flow.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Next {
-    /// A prompt: [`ScriptRun::heard`] says which.
+pub enum IvrAction {
+    /// A prompt: [`ScriptRun::current_prompt`] says which.
     Hears,
-    /// The answer to something that is looked up: [`ScriptRun::asks`] says what.
+    /// The answer to something that is looked up: [`ScriptRun::pending_lookup`] says what.
     LooksUp,
     /// A voice bot: [`ScriptRun::bot_step`] says which.
     Bot,
@@ -121,11 +121,11 @@ pub enum Next {
 
 /// The effect of an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answered {
+pub struct IvrTransition {
     /// The keys as the record of the call names them; `None` if they chose nothing, or are secret.
     pub chosen: Option<String>,
     /// The next thing for the caller.
-    pub next: Next,
+    pub next: IvrAction,
 }
 
 /// A caller's stay in a menu or flow, for the record of the call.
@@ -177,7 +177,7 @@ impl ScriptRun {
         mut canaries: Vec<CanaryChoice>,
         site: &Site,
         is_open: IsOpen<'_>,
-    ) -> (Self, Next) {
+    ) -> (Self, IvrAction) {
         let caller = caller.map(|number| (lookup::CALLER.to_owned(), number));
         let mut run = Self {
             script: version_of(&mut canaries, None, script),
@@ -188,26 +188,26 @@ impl ScriptRun {
             values: data.into_iter().chain(caller).collect(),
             assigned: Vec::new(),
             before: Vec::new(),
-            take: Take::default(),
+            take: RecordPhase::default(),
         };
         let next = run.follow(site, is_open);
         (run, next)
     }
 
     /// The site has changed what the caller hears: the menu or flow begins anew.
-    pub fn begin_anew(&mut self, site: &Site, is_open: IsOpen<'_>) -> Answered {
+    pub fn restart(&mut self, site: &Site, is_open: IsOpen<'_>) -> IvrTransition {
         self.begins_at(0);
         let next = self.follow(site, is_open);
-        Answered { chosen: None, next }
+        IvrTransition { chosen: None, next }
     }
 
     /// The prompt that the caller hears now, and how long the exchange waits for a key behind it, ms.
-    pub fn heard<'s>(&self, site: &'s Site) -> Option<(&'s Prompt, u64)> {
+    pub fn current_prompt<'s>(&self, site: &'s Site) -> Option<(&'s Prompt, u64)> {
         match self.present(site)? {
             Present::Menu(menu) => Some((&menu.prompt, menu.wait_ms)),
             Present::Step(FlowStep::Play(prompt)) => Some((prompt, 0)),
             Present::Step(FlowStep::Ask(ask)) => Some((&ask.prompt, ask.wait_ms)),
-            Present::Step(FlowStep::Record(step)) => self.take.heard(step),
+            Present::Step(FlowStep::Record(step)) => self.take.current_prompt(step),
             Present::Step(
                 FlowStep::When { .. }
                 | FlowStep::During { .. }
@@ -221,21 +221,21 @@ impl ScriptRun {
     }
 
     /// The keys that answer the present prompt.
-    pub fn expects(&self, site: &Site) -> Expects {
+    pub fn expected_input(&self, site: &Site) -> ExpectedInput {
         match self.present(site) {
-            Some(Present::Menu(_)) => Expects::Key,
+            Some(Present::Menu(_)) => ExpectedInput::Key,
             Some(Present::Step(FlowStep::Ask(ask))) => match &ask.digits {
-                AskedDigits::Any { most, .. } => Expects::Digits(*most),
-                AskedDigits::Code(code) => Expects::Code(code.clone()),
-                AskedDigits::Checked(check) => Expects::Secret(SecretAsked {
+                DigitRule::Any { most, .. } => ExpectedInput::Digits(*most),
+                DigitRule::Code(code) => ExpectedInput::Code(code.clone()),
+                DigitRule::Checked(check) => ExpectedInput::Secret(SecureDtmfPrompt {
                     check: check.clone(),
                     values: self.values.clone(),
                     wants_values: true,
                 }),
             },
-            Some(Present::Step(FlowStep::LookUp(_))) => Expects::LookUp,
-            Some(Present::Step(FlowStep::Bot(_))) => Expects::Only(None),
-            Some(Present::Step(FlowStep::Record(_))) => self.take.expects(),
+            Some(Present::Step(FlowStep::LookUp(_))) => ExpectedInput::LookUp,
+            Some(Present::Step(FlowStep::Bot(_))) => ExpectedInput::Only(None),
+            Some(Present::Step(FlowStep::Record(_))) => self.take.expected_input(),
             Some(Present::Step(
                 FlowStep::Play(_)
                 | FlowStep::When { .. }
@@ -244,15 +244,20 @@ impl ScriptRun {
                 | FlowStep::Assign(_)
                 | FlowStep::Go(_),
             ))
-            | None => Expects::Nothing,
+            | None => ExpectedInput::Nothing,
         }
     }
 
     /// The caller has answered the present prompt.
-    pub fn answer(&mut self, site: &Site, is_open: IsOpen<'_>, answer: &MenuAnswer) -> Answered {
+    pub fn handle_input(
+        &mut self,
+        site: &Site,
+        is_open: IsOpen<'_>,
+        answer: &MenuAnswer,
+    ) -> IvrTransition {
         let mut chosen = None;
         let next = match self.present(site) {
-            None => Next::Gone,
+            None => IvrAction::Gone,
             Some(Present::Menu(menu)) => {
                 let choice = match answer {
                     MenuAnswer::Key(key) => menu.keys.get(key).map(|way| (key, way)),
@@ -277,7 +282,7 @@ impl ScriptRun {
             }
             Some(Present::Step(FlowStep::Ask(ask))) => {
                 let is_taken = match (&ask.digits, answer) {
-                    (AskedDigits::Any { least, most, into }, MenuAnswer::Digits(digits)) => {
+                    (DigitRule::Any { least, most, into }, MenuAnswer::Digits(digits)) => {
                         let fits = (*least..=*most).contains(&digits.len());
                         if fits {
                             self.values.insert(into.clone(), digits.clone());
@@ -285,12 +290,11 @@ impl ScriptRun {
                         }
                         fits
                     }
-                    (
-                        AskedDigits::Code(_) | AskedDigits::Checked(_),
-                        MenuAnswer::Code { is_right },
-                    ) => *is_right,
-                    (AskedDigits::Checked(check), MenuAnswer::Found(found)) => {
-                        self.take_checked(site, check, found);
+                    (DigitRule::Code(_) | DigitRule::Checked(_), MenuAnswer::Code { is_right }) => {
+                        *is_right
+                    }
+                    (DigitRule::Checked(check), MenuAnswer::Found(found)) => {
+                        self.apply_secret_check(site, check, found);
                         true
                     }
                     _ => false,
@@ -302,25 +306,27 @@ impl ScriptRun {
                 }
             }
             Some(Present::Step(FlowStep::LookUp(step))) => {
-                match self.take_found(site, step, answer) {
+                match self.apply_lookup_result(site, step, answer) {
                     Some(way) => self.lead(way, By::Rule, site, is_open),
                     None => self.pass(site, is_open),
                 }
             }
-            Some(Present::Step(FlowStep::Record(_))) => self.goes_on(site, is_open, answer),
+            Some(Present::Step(FlowStep::Record(_))) => {
+                self.handle_record_input(site, is_open, answer)
+            }
             // It has been heard, or the site has changed meanwhile.
             Some(Present::Step(_)) => self.pass(site, is_open),
         };
-        Answered { chosen, next }
+        IvrTransition { chosen, next }
     }
 
     /// The values that the caller has typed or spoken, without those that were set or looked up.
-    pub fn typed(&self, site: &Site) -> BTreeMap<String, String> {
+    pub fn collected_values(&self, site: &Site) -> BTreeMap<String, String> {
         let steps = site.flows.values().flat_map(|flow| &flow.steps);
         let names = steps.filter_map(|step| match step {
             FlowStep::Ask(ask) => match &ask.digits {
-                AskedDigits::Any { into, .. } => Some(into),
-                AskedDigits::Code(_) | AskedDigits::Checked(_) => None,
+                DigitRule::Any { into, .. } => Some(into),
+                DigitRule::Code(_) | DigitRule::Checked(_) => None,
             },
             FlowStep::Record(step) => Some(&step.into),
             FlowStep::Play(_)
@@ -353,26 +359,32 @@ impl ScriptRun {
 
     /// This step of a flow begins, or a menu.
     fn begins_at(&mut self, step: usize) {
-        (self.step, self.failed, self.take) = (step, 0, Take::default());
+        (self.step, self.failed, self.take) = (step, 0, RecordPhase::default());
     }
 
     /// The next step of the flow follows.
-    fn pass(&mut self, site: &Site, is_open: IsOpen<'_>) -> Next {
+    fn pass(&mut self, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
         self.begins_at(self.step + 1);
         self.follow(site, is_open)
     }
 
     /// The caller has not given an answer that the menu or question takes.
-    fn fail(&mut self, tries: u32, otherwise: &Onward, site: &Site, is_open: IsOpen<'_>) -> Next {
+    fn fail(
+        &mut self,
+        tries: u32,
+        otherwise: &IvrTarget,
+        site: &Site,
+        is_open: IsOpen<'_>,
+    ) -> IvrAction {
         self.failed += 1;
-        self.take = Take::default();
+        self.take = RecordPhase::default();
         if self.failed >= tries {
             return self.lead(otherwise, By::Rule, site, is_open);
         }
         self.follow(site, is_open)
     }
 
-    fn lead(&mut self, way: &Onward, by: By, site: &Site, is_open: IsOpen<'_>) -> Next {
+    fn lead(&mut self, way: &IvrTarget, by: By, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
         match self.leaves(way, by) {
             Some(next) => next,
             None => self.follow(site, is_open),
@@ -380,9 +392,9 @@ impl ScriptRun {
     }
 
     /// Goes where the site leads. Returns what comes next if that is no menu or flow.
-    fn leaves(&mut self, way: &Onward, by: By) -> Option<Next> {
+    fn leaves(&mut self, way: &IvrTarget, by: By) -> Option<IvrAction> {
         let script = match way {
-            Onward::To(Target::Script(script)) if script.is_ivr() => {
+            IvrTarget::To(Target::Script(script)) if script.is_ivr() => {
                 let script = version_of(&mut self.canaries, Some(&self.script), script.clone());
                 let from = std::mem::replace(&mut self.script, script);
                 if self.before.len() >= limits::SCRIPTS_BACK {
@@ -391,12 +403,12 @@ impl ScriptRun {
                 self.before.push(from);
                 None
             }
-            Onward::To(target) => return Some(Next::Leaves(target.clone())),
-            Onward::HangUp => return Some(Next::Ends),
-            Onward::Repeat => None,
-            Onward::Back => match self.before.pop() {
+            IvrTarget::To(target) => return Some(IvrAction::Leaves(target.clone())),
+            IvrTarget::HangUp => return Some(IvrAction::Ends),
+            IvrTarget::Repeat => None,
+            IvrTarget::Back => match self.before.pop() {
                 // Without a key the caller would be led in a circle.
-                None if by == By::Rule => return Some(Next::Ends),
+                None if by == By::Rule => return Some(IvrAction::Ends),
                 before => before,
             },
         };
@@ -408,33 +420,33 @@ impl ScriptRun {
     }
 
     /// Carries out the steps that take no time, up to the next prompt.
-    fn follow(&mut self, site: &Site, is_open: IsOpen<'_>) -> Next {
+    fn follow(&mut self, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
         for _ in 0..limits::SCRIPT_STEPS {
             let step = match self.present(site) {
-                None => return Next::Gone,
-                Some(Present::Menu(_)) => return self.stop(Next::Hears),
+                None => return IvrAction::Gone,
+                Some(Present::Menu(_)) => return self.stop(IvrAction::Hears),
                 Some(Present::Step(step)) => step,
             };
             let way = match step {
                 FlowStep::Play(_) | FlowStep::Ask(_) | FlowStep::Record(_) => {
-                    return self.stop(Next::Hears);
+                    return self.stop(IvrAction::Hears);
                 }
-                FlowStep::Bot(_) => return self.stop(Next::Bot),
-                FlowStep::LookUp(step) if self.question(step).is_some() => {
-                    return self.stop(Next::LooksUp);
+                FlowStep::Bot(_) => return self.stop(IvrAction::Bot),
+                FlowStep::LookUp(step) if self.lookup_request(step).is_some() => {
+                    return self.stop(IvrAction::LooksUp);
                 }
                 // A value in the key is missing, such as the number of a caller who hides it.
                 FlowStep::LookUp(step) => {
-                    self.forget_found(site, &step.look_up);
-                    Some(step.if_unknown())
+                    self.clear_lookup_values(site, &step.look_up);
+                    Some(step.not_found_target())
                 }
                 FlowStep::Assign(Attribute::Customer(id)) => {
                     self.assigned
-                        .extend(lookup::filled(id, &self.values).map(Attribute::Customer));
+                        .extend(lookup::expand_bounded(id, &self.values).map(Attribute::Customer));
                     None
                 }
                 FlowStep::Assign(Attribute::Sms(account, text)) => {
-                    let text = lookup::expanded(text, &self.values);
+                    let text = lookup::expand(text, &self.values);
                     self.assigned
                         .extend(text.map(|text| Attribute::Sms(account.clone(), text)));
                     None
@@ -463,14 +475,14 @@ impl ScriptRun {
                 }
             }
         }
-        Next::Ends
+        IvrAction::Ends
     }
 
     /// The caller stays at this step until there is an answer.
-    fn stop(&mut self, next: Next) -> Next {
+    fn stop(&mut self, next: IvrAction) -> IvrAction {
         self.prompt = self.prompt.saturating_add(1);
         if self.prompt > limits::PROMPTS_PER_CALL {
-            return Next::Ends;
+            return IvrAction::Ends;
         }
         next
     }

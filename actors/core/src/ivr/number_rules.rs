@@ -18,7 +18,7 @@ pub const NUMBER: &str = "number";
 /// A mistake in the text of rules.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {what}")]
-pub struct Mistake {
+pub struct NumberRuleError {
     /// Its line, from 1.
     pub line: usize,
     /// The reason why it is wrong.
@@ -73,11 +73,11 @@ impl<'t> NumberRules<'t> {
     ///
     /// # Errors
     /// The first mistake.
-    pub fn parse(text: &'t str) -> Result<Self, Mistake> {
+    pub fn parse(text: &'t str) -> Result<Self, NumberRuleError> {
         let mut sets: BTreeMap<&'t str, Set<'t>> = BTreeMap::new();
         let mut present = None;
         for (number, line) in (1..).zip(text.lines()) {
-            let mistake = |what: String| Mistake { line: number, what };
+            let mistake = |what: String| NumberRuleError { line: number, what };
             let mut rules = line.trim();
             if rules.starts_with('#') {
                 continue;
@@ -114,19 +114,19 @@ impl<'t> NumberRules<'t> {
         match unknown {
             Some((line, name)) => {
                 let what = format!("unknown rule set `%{name}`");
-                Err(Mistake { line, what })
+                Err(NumberRuleError { line, what })
             }
             None => Ok(Self { sets }),
         }
     }
 
     /// True if there are rules of this name.
-    pub fn has(&self, set: &str) -> bool {
+    pub fn has_set(&self, set: &str) -> bool {
         self.sets.contains_key(set)
     }
 
     /// The words of a number by the rules of this name; `None` if they do not say it. [`JOINT`] may stand between them.
-    pub fn say(&self, set: &str, number: u64) -> Option<Vec<&'t str>> {
+    pub fn spell_out(&self, set: &str, number: u64) -> Option<Vec<&'t str>> {
         let mut saying = Saying {
             rules: self,
             words: Vec::new(),
@@ -137,19 +137,19 @@ impl<'t> NumberRules<'t> {
     }
 
     /// The words of a value below zero whose size has these words. `None` without a rule for that.
-    pub fn below_zero(&self, size: &[&'t str]) -> Option<Vec<&'t str>> {
+    pub fn spell_negative(&self, size: &[&'t str]) -> Option<Vec<&'t str>> {
         let rule = self.sets.get(NUMBER)?.below_zero.as_ref()?;
         filled(rule, &[], size)
     }
 
     /// The words of a number with decimals. `None` without a rule for that.
-    pub fn with_decimals(&self, whole: &[&'t str], decimals: &[&'t str]) -> Option<Vec<&'t str>> {
+    pub fn spell_decimal(&self, whole: &[&'t str], decimals: &[&'t str]) -> Option<Vec<&'t str>> {
         let rule = self.sets.get(NUMBER)?.with_decimals.as_ref()?;
         filled(rule, whole, decimals)
     }
 
     /// All words to which the rules of this name can lead.
-    pub fn words(&self, set: &str) -> BTreeSet<&'t str> {
+    pub fn vocabulary(&self, set: &str) -> BTreeSet<&'t str> {
         let (mut words, mut seen, mut open) = (BTreeSet::new(), BTreeSet::new(), vec![set]);
         while let Some(name) = open.pop() {
             let Some(set) = self.sets.get(name).filter(|_| seen.insert(name)) else {
@@ -362,7 +362,7 @@ mod tests {
 
     fn said(rules: &str, number: u64) -> Option<String> {
         let rules = NumberRules::parse(rules).expect(rules);
-        let words = rules.say(NUMBER, number);
+        let words = rules.spell_out(NUMBER, number);
         words.map(|words| words.join(" "))
     }
 
@@ -401,7 +401,7 @@ mod tests {
         assert_eq!(said(rules, 20).as_deref(), Some("zwanzig"));
         assert_eq!(said(rules, 102).as_deref(), Some("ein + hundert + zwei"));
         let rules = NumberRules::parse(rules).expect("valid");
-        let words: Vec<&str> = rules.words(NUMBER).into_iter().collect();
+        let words: Vec<&str> = rules.vocabulary(NUMBER).into_iter().collect();
         assert_eq!(words, ["0", "ein", "hundert", "und", "zwanzig", "zwei"]);
     }
 
@@ -428,8 +428,8 @@ mod tests {
         let (minus, point) = (">> ".repeat(5_000), "<< ".repeat(5_000));
         let rules = format!("%number: -x: {minus}; x.x: {point}; 0: x;");
         let rules = NumberRules::parse(&rules).expect("valid");
-        assert_eq!(rules.below_zero(&["x"]), None);
-        assert_eq!(rules.with_decimals(&["x"], &["x"]), None);
+        assert_eq!(rules.spell_negative(&["x"]), None);
+        assert_eq!(rules.spell_decimal(&["x"], &["x"]), None);
     }
 
     #[test]

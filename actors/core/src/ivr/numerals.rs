@@ -4,7 +4,7 @@
 use std::sync::LazyLock;
 
 use super::number_rules::{JOINT, NUMBER, NumberRules};
-use super::speech::{Language, Word};
+use super::speech::{Language, PromptToken};
 
 /// The largest number that can be said; for larger ones this is said.
 pub const NUMBER_MAX: u64 = 999_999_999_999;
@@ -23,7 +23,7 @@ fn read(rules: &'static str) -> NumberRules<'static> {
 }
 
 /// The built-in rules of a language.
-pub fn rules_of(language: Language) -> &'static NumberRules<'static> {
+pub fn built_in_rules(language: Language) -> &'static NumberRules<'static> {
     match language {
         Language::En | Language::Pack(_) => &ENGLISH,
         Language::Zh => &MANDARIN,
@@ -38,7 +38,7 @@ pub trait Numerals<'t>: Copy {
 
 impl Numerals<'static> for Language {
     fn rules(&self) -> &NumberRules<'static> {
-        rules_of(*self)
+        built_in_rules(*self)
     }
 }
 
@@ -57,13 +57,13 @@ pub fn quantity_rules(plural: &str) -> String {
 pub fn quantity<'t>(
     language: impl Numerals<'t>,
     n: u16,
-    [singular, plural]: [Word; 2],
+    [singular, plural]: [PromptToken; 2],
 ) -> Vec<&'t str> {
     let set = quantity_rules(plural);
-    if language.rules().has(&set) {
+    if language.rules().has_set(&set) {
         return by_rules(language, &set, n.into());
     }
-    let mut words = counted(language, n.into());
+    let mut words = attributive(language, n.into());
     words.push(if n == 1 { singular } else { plural });
     words
 }
@@ -74,13 +74,13 @@ pub fn number<'t>(language: impl Numerals<'t>, n: u64) -> Vec<&'t str> {
 }
 
 /// A number before the thing it counts.
-pub fn counted<'t>(language: impl Numerals<'t>, n: u64) -> Vec<&'t str> {
-    let has_others = language.rules().has(COUNT);
+pub fn attributive<'t>(language: impl Numerals<'t>, n: u64) -> Vec<&'t str> {
+    let has_others = language.rules().has_set(COUNT);
     by_rules(language, if has_others { COUNT } else { NUMBER }, n)
 }
 
 fn by_rules<'t>(language: impl Numerals<'t>, set: &str, n: u64) -> Vec<&'t str> {
-    let said = language.rules().say(set, n.min(NUMBER_MAX));
+    let said = language.rules().spell_out(set, n.min(NUMBER_MAX));
     let mut words = said.unwrap_or_default();
     words.retain(|word| *word != JOINT);
     words

@@ -6,57 +6,59 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::number_rules::{JOINT, NumberRules};
-use super::value::{ValueKind, words_by};
+use super::value::{ValueKind, spell_out};
 use crate::ids::BlobId;
 
 /// The words of a language, and the rules that put them together.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OwnWords {
+#[serde(rename = "OwnWords")]
+pub struct CustomPromptSet {
     /// The text of the rules, see [`NumberRules`].
     pub rules: String,
     /// The words, by their names in the rules.
-    pub words: BTreeMap<String, OwnWord>,
+    pub words: BTreeMap<String, CustomPrompt>,
 }
 
 /// A word of a site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OwnWord {
+#[serde(rename = "OwnWord")]
+pub struct CustomPrompt {
     /// The word in writing.
     pub text: String,
     /// Its sound.
     pub sound: BlobId,
 }
 
-impl OwnWords {
+impl CustomPromptSet {
     /// The names of the words of a value, with joints between some of them. `None` if one of them is missing or the
     /// rules do not say such a value: then a voice has to read it.
     fn say(&self, kind: ValueKind, value: &str) -> Option<Vec<&str>> {
         let rules = NumberRules::parse(&self.rules).ok()?;
-        let words = words_by(&rules, kind, value)?;
+        let words = spell_out(&rules, kind, value)?;
         let is_known = |word: &&str| *word == JOINT || self.words.contains_key(*word);
         words.iter().all(is_known).then_some(words)
     }
 
     /// The sounds of a value, in order. `None` if a voice has to read it.
-    pub fn sounds(&self, kind: ValueKind, value: &str) -> Option<Vec<BlobId>> {
+    pub fn audio_for(&self, kind: ValueKind, value: &str) -> Option<Vec<BlobId>> {
         let words = self.say(kind, value)?.into_iter();
         let words = words.filter_map(|word| self.words.get(word));
         Some(words.map(|word| word.sound).collect())
     }
 
     /// A value in writing. `None` if a voice has to read it.
-    pub fn in_writing(&self, kind: ValueKind, value: &str) -> Option<String> {
+    pub fn spell_out(&self, kind: ValueKind, value: &str) -> Option<String> {
         let words = self.say(kind, value)?.into_iter();
         let texts = words.map(|name| match self.words.get(name) {
             Some(word) => word.text.as_str(),
             None => name,
         });
-        Some(joined(texts))
+        Some(join_words(texts))
     }
 }
 
 /// Words in writing, with blanks between them. Around Chinese characters and where a [`JOINT`] stands there is none.
-pub fn joined<'w>(words: impl IntoIterator<Item = &'w str>) -> String {
+pub fn join_words<'w>(words: impl IntoIterator<Item = &'w str>) -> String {
     let (mut text, mut is_joined) = (String::new(), true);
     for word in words {
         if word == JOINT {
@@ -87,9 +89,9 @@ mod tests {
         let word = |name: &str, text: &str, byte: u8| {
             let sound = BlobId([byte; 32]);
             let text = text.to_owned();
-            (name.to_owned(), OwnWord { text, sound })
+            (name.to_owned(), CustomPrompt { text, sound })
         };
-        let own = OwnWords {
+        let own = CustomPromptSet {
             rules: "%number: null; ein; zwei; 20: [>>+und+]zwanzig; 30: dreißig;".to_owned(),
             words: BTreeMap::from([
                 word("ein", "ein", 1),
@@ -98,22 +100,24 @@ mod tests {
                 word("zwanzig", "zwanzig", 4),
             ]),
         };
-        let number = |value: &str| own.in_writing(ValueKind::Number, value);
+        let number = |value: &str| own.spell_out(ValueKind::Number, value);
         assert_eq!(number("22").as_deref(), Some("zweiundzwanzig"));
         assert_eq!(number("30"), None, "its word is missing");
         assert_eq!(number("two"), None, "it is no number");
-        assert_eq!(own.in_writing(ValueKind::Date, "2026-12-24"), None);
-        let sounds = own.sounds(ValueKind::Number, "21").expect("all are there");
+        assert_eq!(own.spell_out(ValueKind::Date, "2026-12-24"), None);
+        let sounds = own
+            .audio_for(ValueKind::Number, "21")
+            .expect("all are there");
         let sounds: Vec<u8> = sounds.iter().map(|sound| sound.0[0]).collect();
         assert_eq!(sounds, [1, 3, 4]);
-        let digits = own.in_writing(ValueKind::Text, "12");
+        let digits = own.spell_out(ValueKind::Text, "12");
         assert_eq!(digits.as_deref(), Some("ein zwei"));
     }
 
     #[test]
     fn chinese_words_have_no_blanks_between_them() {
-        assert_eq!(joined(["twelve", "yuan"]), "twelve yuan");
-        assert_eq!(joined(["十", "二", "元"]), "十二元");
-        assert_eq!(joined(["八", "K"]), "八K");
+        assert_eq!(join_words(["twelve", "yuan"]), "twelve yuan");
+        assert_eq!(join_words(["十", "二", "元"]), "十二元");
+        assert_eq!(join_words(["八", "K"]), "八K");
     }
 }

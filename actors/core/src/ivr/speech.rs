@@ -46,7 +46,7 @@ impl Language {
     }
 
     /// The language of the prompt pack with this code.
-    pub fn pack(code: &str) -> Option<Self> {
+    pub fn from_pack_code(code: &str) -> Option<Self> {
         match *code.as_bytes() {
             [first, second] => Some(Self::Pack([first, second, 0])),
             [first, second, third] => Some(Self::Pack([first, second, third])),
@@ -64,16 +64,17 @@ impl Language {
 
 /// A key of a telephone, as its character: `0` to `9`, `*`, `#`, `A` to `D`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Key(u8);
+#[serde(rename = "Key")]
+pub struct DtmfDigit(u8);
 
-impl Default for Key {
+impl Default for DtmfDigit {
     /// The key `0`.
     fn default() -> Self {
         Self(b'0')
     }
 }
 
-impl Key {
+impl DtmfDigit {
     /// The key with this character; letters in either case.
     pub fn parse(c: char) -> Option<Self> {
         let c = c.to_ascii_uppercase();
@@ -125,7 +126,7 @@ pub enum Announcement {
 
 impl Announcement {
     /// True if the caller is asked for a PIN. Only the PIN counts then, not the end of the question.
-    pub fn asks_for_pin(&self) -> bool {
+    pub fn is_pin_prompt(&self) -> bool {
         matches!(self, Self::PinAsked | Self::PinWrong(_))
     }
 }
@@ -141,11 +142,11 @@ pub struct QueueAnnouncement {
     /// known.
     pub wait_min: Option<u16>,
     /// The key that takes a callback.
-    pub callback: Option<Key>,
+    pub callback: Option<DtmfDigit>,
     /// The key that plays adverts.
-    pub advert: Option<Key>,
+    pub advert: Option<DtmfDigit>,
     /// The key that leaves the queue.
-    pub exit: Option<Key>,
+    pub exit: Option<DtmfDigit>,
 }
 
 impl QueueAnnouncement {
@@ -156,10 +157,13 @@ impl QueueAnnouncement {
 }
 
 /// The name of a recording.
-pub type Word = &'static str;
+pub type PromptToken = &'static str;
 
 /// The words of an announcement.
-pub fn words<'t>(language: impl Numerals<'t>, announcement: &Announcement) -> Vec<&'t str> {
+pub fn announcement_prompts<'t>(
+    language: impl Numerals<'t>,
+    announcement: &Announcement,
+) -> Vec<&'t str> {
     match announcement {
         Announcement::Waiting(content) => waiting_words(language, content),
         Announcement::CallbackKept => vec!["callback-kept"],
@@ -199,7 +203,7 @@ fn waiting_words<'t>(language: impl Numerals<'t>, content: &QueueAnnouncement) -
     ];
     for (key, what) in choices {
         // Keys without a digit have no recording: such a choice is left to the greeting.
-        if let Some(digit) = key.and_then(Key::digit) {
+        if let Some(digit) = key.and_then(DtmfDigit::digit) {
             words.push("press");
             words.extend(number(language, digit));
             words.push(what);
@@ -217,11 +221,12 @@ mod tests {
         let content = QueueAnnouncement {
             position: Some(3),
             wait_min: Some(2),
-            callback: Key::parse('1'),
+            callback: DtmfDigit::parse('1'),
             advert: None,
-            exit: Key::parse('*'),
+            exit: DtmfDigit::parse('*'),
         };
-        let said = |language| words(language, &Announcement::Waiting(content)).join(" ");
+        let said =
+            |language| announcement_prompts(language, &Announcement::Waiting(content)).join(" ");
         assert_eq!(
             said(Language::En),
             "position 3 in-line wait 2 minutes press 1 for-callback"
@@ -231,16 +236,16 @@ mod tests {
             "position 3 in-line wait two minutes press 1 for-callback"
         );
         let nothing = Announcement::Waiting(QueueAnnouncement::default());
-        assert!(words(Language::En, &nothing).is_empty());
+        assert!(announcement_prompts(Language::En, &nothing).is_empty());
     }
 
     #[test]
     fn keys_are_those_of_a_telephone() {
         for c in "0123456789*#ABCDabcd".chars() {
-            let key = Key::parse(c).expect("a key");
+            let key = DtmfDigit::parse(c).expect("a key");
             assert_eq!(key.as_char(), c.to_ascii_uppercase());
         }
-        assert_eq!(Key::parse('x'), None);
-        assert_eq!(Key::parse('五'), None);
+        assert_eq!(DtmfDigit::parse('x'), None);
+        assert_eq!(DtmfDigit::parse('五'), None);
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::speech::Language;
-use super::value::{ValueKind, in_figures};
+use super::value::{ValueKind, format_for_tts};
 use crate::ids::BlobId;
 
 /// A text of a site.
@@ -71,7 +71,7 @@ pub enum SpokenPart {
 
 impl TextSpec {
     /// The values in it, by name.
-    pub fn values(&self) -> impl Iterator<Item = &str> {
+    pub fn variable_names(&self) -> impl Iterator<Item = &str> {
         self.parts.iter().filter_map(|part| match part {
             TextPart::Fixed { .. } => None,
             TextPart::Value { name, .. } => Some(name.as_str()),
@@ -79,13 +79,13 @@ impl TextSpec {
     }
 
     /// The text as a caller with these values hears it. Nothing stands for a value that was not set.
-    pub fn with(&self, values: &BTreeMap<String, String>) -> SpokenText {
+    pub fn render(&self, values: &BTreeMap<String, String>) -> SpokenText {
         let parts = self.parts.iter().filter_map(|part| match part {
             TextPart::Fixed { sound, .. } => sound.map(SpokenPart::Sound),
             TextPart::Value { name, kind } => {
                 let value = values.get(name)?;
                 let given = match (self.language, &self.own_words) {
-                    (None, None) => in_figures(*kind, value),
+                    (None, None) => format_for_tts(*kind, value),
                     _ => value.clone(),
                 };
                 Some(SpokenPart::Value(*kind, given))
@@ -117,7 +117,7 @@ mod tests {
                 }],
             };
             let values = BTreeMap::from([("order".to_owned(), value.to_owned())]);
-            match text.with(&values).parts.pop() {
+            match text.render(&values).parts.pop() {
                 Some(SpokenPart::Value(_, said)) => said,
                 other => panic!("{other:?}"),
             }

@@ -8,8 +8,8 @@ use jiff::civil::Date;
 use serde::{Deserialize, Serialize};
 
 use super::number_rules::{NUMBER, NumberRules};
-use super::numerals::{NUMBER_MAX, rules_of};
-use super::speech::{Language, Word};
+use super::numerals::{NUMBER_MAX, built_in_rules};
+use super::speech::{Language, PromptToken};
 use crate::limits;
 
 /// How a value is said.
@@ -76,7 +76,7 @@ const SIGNS: [(&str, Currency); 10] = [
     ("元", Currency::Cny),
 ];
 
-const LETTERS: [Word; 26] = [
+const LETTERS: [PromptToken; 26] = [
     "a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m", "n", "o", "p", "q", "r", "s",
     "t", "u", "v", "w", "x", "y", "z",
 ];
@@ -90,7 +90,7 @@ const MONEY: &str = "money";
 
 impl ValueKind {
     /// The names of the rules that such values need.
-    pub fn rules(self) -> &'static [&'static str] {
+    pub fn required_rules(self) -> &'static [&'static str] {
         match self {
             Self::Text | Self::Digits => &[],
             Self::Number => &[NUMBER],
@@ -105,7 +105,7 @@ impl ValueKind {
 
     /// The names of further rules for them: an amount may name another currency than its text. Without these rules, a
     /// voice reads it.
-    pub fn other_rules(self) -> &'static [&'static str] {
+    pub fn optional_rules(self) -> &'static [&'static str] {
         match self {
             Self::Money(_) => &["usd", "eur", "cny"],
             Self::Text | Self::Digits | Self::Number | Self::Date | Self::Time => &[],
@@ -125,15 +125,19 @@ impl Currency {
 }
 
 /// The words of a value. `None` for a text, which only a voice can say.
-pub fn words(language: Language, kind: ValueKind, value: &str) -> Option<Vec<Word>> {
-    let rules = rules_of(language);
-    let said = words_by(rules, kind, value);
+pub fn value_prompts(language: Language, kind: ValueKind, value: &str) -> Option<Vec<PromptToken>> {
+    let rules = built_in_rules(language);
+    let said = spell_out(rules, kind, value);
     said.or_else(|| (kind != ValueKind::Text).then(|| letters(rules, value)))
 }
 
 /// The words of a value by rules that may be anybody's, with joints between some of them. `None` for a text, for a value
 /// of another form, and for one that these rules do not say.
-pub fn words_by<'t>(rules: &NumberRules<'t>, kind: ValueKind, value: &str) -> Option<Vec<&'t str>> {
+pub fn spell_out<'t>(
+    rules: &NumberRules<'t>,
+    kind: ValueKind,
+    value: &str,
+) -> Option<Vec<&'t str>> {
     let value = value.trim();
     match kind {
         ValueKind::Text if !value.bytes().all(|one| one.is_ascii_digit()) => None,
@@ -147,7 +151,7 @@ pub fn words_by<'t>(rules: &NumberRules<'t>, kind: ValueKind, value: &str) -> Op
 
 /// A value as a voice gets it whose language has no recorded words. Such a voice reads numbers and amounts by itself.
 /// Nearly all these languages write a comma before decimals.
-pub fn in_figures(kind: ValueKind, value: &str) -> String {
+pub fn format_for_tts(kind: ValueKind, value: &str) -> String {
     let value = value.trim();
     let said = match kind {
         ValueKind::Text if !value.bytes().all(|one| one.is_ascii_digit()) => Some(value.to_owned()),
@@ -163,19 +167,19 @@ pub fn in_figures(kind: ValueKind, value: &str) -> String {
 }
 
 fn number_in_figures(text: &str) -> Option<String> {
-    let (is_negative, text) = signed(text);
-    let (whole, decimals) = decimal(text)?;
+    let (is_negative, text) = split_sign(text);
+    let (whole, decimals) = parse_decimal(text)?;
     let minus = if is_negative { "minus " } else { "" };
     let comma = if decimals.is_empty() { "" } else { "," };
     Some(format!("{minus}{whole}{comma}{decimals}"))
 }
 
 fn money_in_figures(text: &str, usual: Option<Currency>) -> Option<String> {
-    let (before, text) = signed(text);
-    let (amount, named) = amount(text);
-    let (behind, amount) = signed(amount);
+    let (before, text) = split_sign(text);
+    let (amount, named) = split_currency(text);
+    let (behind, amount) = split_sign(amount);
     let minus = if before || behind { "minus " } else { "" };
-    let (whole, decimals) = decimal(amount)?;
+    let (whole, decimals) = parse_decimal(amount)?;
     let cents: u64 = format!("{decimals:0<2.2}").parse().ok()?;
     let currency = match named.or(usual) {
         Some(Currency::Usd) => " $",
@@ -200,7 +204,7 @@ fn letters<'t>(rules: &NumberRules<'t>, value: &str) -> Vec<&'t str> {
         }
         if let Some(digit) = one.to_digit(10) {
             // Rules that anybody may have written are asked once for each digit.
-            let say = || rules.say(NUMBER, digit.into()).unwrap_or_default();
+            let say = || rules.spell_out(NUMBER, digit.into()).unwrap_or_default();
             words.extend(digits.entry(digit).or_insert_with(say).iter().copied());
         } else {
             let small_letter = one.to_ascii_lowercase();
@@ -212,7 +216,7 @@ fn letters<'t>(rules: &NumberRules<'t>, value: &str) -> Vec<&'t str> {
 }
 
 /// Takes the minus from the front of a number. True if there is one.
-pub(crate) fn signed(text: &str) -> (bool, &str) {
+pub(crate) fn split_sign(text: &str) -> (bool, &str) {
     match text.strip_prefix(['-', '−']) {
         Some(rest) => (true, rest.trim_start()),
         None => (false, text),
@@ -220,7 +224,7 @@ pub(crate) fn signed(text: &str) -> (bool, &str) {
 }
 
 /// The whole part and the decimals of a number such as `1,234.50` or `12,5`.
-pub(crate) fn decimal(text: &str) -> Option<(u64, &str)> {
+pub(crate) fn parse_decimal(text: &str) -> Option<(u64, &str)> {
     let (whole, decimals) = match (text.split_once('.'), text.rsplit_once(',')) {
         (Some(parts), _) => parts,
         // Half of the world writes 12,50 for 12.50; behind a comma between thousands there are three digits.
@@ -236,20 +240,20 @@ pub(crate) fn decimal(text: &str) -> Option<(u64, &str)> {
 }
 
 fn number_words<'t>(rules: &NumberRules<'t>, text: &str) -> Option<Vec<&'t str>> {
-    let (is_negative, text) = signed(text);
-    let (whole, decimals) = decimal(text)?;
-    let mut words = rules.say(NUMBER, whole)?;
+    let (is_negative, text) = split_sign(text);
+    let (whole, decimals) = parse_decimal(text)?;
+    let mut words = rules.spell_out(NUMBER, whole)?;
     if !decimals.is_empty() {
-        words = rules.with_decimals(&words, &letters(rules, decimals))?;
+        words = rules.spell_decimal(&words, &letters(rules, decimals))?;
     }
     if is_negative {
-        words = rules.below_zero(&words)?;
+        words = rules.spell_negative(&words)?;
     }
     Some(words)
 }
 
 /// An amount without the name of its currency, and that currency if it names one.
-pub(crate) fn amount(text: &str) -> (&str, Option<Currency>) {
+pub(crate) fn split_currency(text: &str) -> (&str, Option<Currency>) {
     let named = SIGNS.into_iter().find_map(|(sign, currency)| {
         let rest = text.strip_prefix(sign).or(text.strip_suffix(sign))?;
         Some((rest.trim(), Some(currency)))
@@ -258,22 +262,22 @@ pub(crate) fn amount(text: &str) -> (&str, Option<Currency>) {
 }
 
 fn money<'t>(rules: &NumberRules<'t>, text: &str, usual: Option<Currency>) -> Option<Vec<&'t str>> {
-    let (before, text) = signed(text);
-    let (amount, named) = amount(text);
+    let (before, text) = split_sign(text);
+    let (amount, named) = split_currency(text);
     // Some write "$-5", others "-$5".
-    let (behind, amount) = signed(amount);
-    let (whole, decimals) = decimal(amount)?;
+    let (behind, amount) = split_sign(amount);
+    let (whole, decimals) = parse_decimal(amount)?;
     let cents: u64 = format!("{decimals:0<2.2}").parse().ok()?;
     let set = named.or(usual).map_or(MONEY, Currency::rules);
-    let words = rules.say(set, whole * 100 + cents)?;
+    let words = rules.spell_out(set, whole * 100 + cents)?;
     if before || behind {
-        return rules.below_zero(&words);
+        return rules.spell_negative(&words);
     }
     Some(words)
 }
 
 /// The day that a date such as `2026-12-24` or `2026/12/24 15:30` names.
-pub(crate) fn calendar_day(text: &str) -> Option<Date> {
+pub(crate) fn parse_date(text: &str) -> Option<Date> {
     let mut parts = text.split(['T', ' ']).next()?.split(['-', '/']);
     let (year, month, day) = (parts.next()?, parts.next()?, parts.next()?);
     // Other orders of the three are not the same everywhere.
@@ -283,10 +287,10 @@ pub(crate) fn calendar_day(text: &str) -> Option<Date> {
 }
 
 fn date<'t>(rules: &NumberRules<'t>, text: &str) -> Option<Vec<&'t str>> {
-    let date = calendar_day(text)?;
+    let date = parse_date(text)?;
     let month = u64::try_from(date.month()).ok()?;
     let day = u64::try_from(date.day()).ok()?;
-    rules.say(DATE, month * 100 + day)
+    rules.spell_out(DATE, month * 100 + day)
 }
 
 fn time<'t>(rules: &NumberRules<'t>, text: &str) -> Option<Vec<&'t str>> {
@@ -296,7 +300,7 @@ fn time<'t>(rules: &NumberRules<'t>, text: &str) -> Option<Vec<&'t str>> {
     if hour > 23 || minute > 59 {
         return None;
     }
-    rules.say(TIME, hour * 100 + minute)
+    rules.spell_out(TIME, hour * 100 + minute)
 }
 
 #[cfg(test)]
@@ -305,7 +309,7 @@ mod tests {
 
     fn said(language: Language, kind: &str, value: &str) -> String {
         let kind = ValueKind::parse(kind).expect(kind);
-        let words = words(language, kind, value);
+        let words = value_prompts(language, kind, value);
         words.map_or("spoken".to_owned(), |words| words.join(" "))
     }
 
@@ -315,7 +319,7 @@ mod tests {
         assert_eq!(said(Language::Zh, "text", "陈晓明"), "spoken");
         assert_eq!(said(Language::En, "text", "4711"), "4 7 1 1");
         assert_eq!(said(Language::En, "text", ""), "");
-        let long = words(Language::En, ValueKind::Text, &"7".repeat(9_000));
+        let long = value_prompts(Language::En, ValueKind::Text, &"7".repeat(9_000));
         let length = long.map(|words| words.len());
         assert_eq!(length, Some(limits::VALUE_WORDS_MAX));
     }
@@ -336,7 +340,7 @@ mod tests {
             ("money", "soon", "s o o n"),
         ] {
             let parsed = ValueKind::parse(kind).expect(kind);
-            assert_eq!(in_figures(parsed, value), wanted, "{kind} {value}");
+            assert_eq!(format_for_tts(parsed, value), wanted, "{kind} {value}");
         }
     }
 

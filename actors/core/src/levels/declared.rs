@@ -52,7 +52,7 @@ macro_rules! variants {
 }
 
 variants! {
-    crate::acd::agent::Activity as Activity { 1: Idle Offered Talking WrapUp; }
+    crate::acd::agent::AgentActivity as Activity { 1: Idle Offered Talking WrapUp; }
     crate::acd::agent::AgentState as AgentState {
         1: SignedOut Ready Offered Talking Held WrapUp Paused NoPhone;
     }
@@ -64,22 +64,22 @@ variants! {
         1: Skills Missed State Meant;
         2: Capacity Away;
     }
-    crate::acd::monitoring::Listens as Listens { 1: Hears Whispers Joins TakesOver; }
+    crate::acd::monitoring::MonitorMode as Listens { 1: Hears Whispers Joins TakesOver; }
     crate::acd::skill::SkillRule as SkillRule { 1: Anyone AtLeast All Either; }
-    crate::acd::wait_reason::Hindrance as Hindrance { 1: NobodyAtWork AllBusy Skills Kept; }
+    crate::acd::wait_reason::WaitReason as Hindrance { 1: NobodyAtWork AllBusy Skills Kept; }
     crate::call::AckProof as AckProof { 1: Unneeded Awaited Doubted; }
-    crate::call::Confirmation as Confirmation { 1: Done Refused; }
-    crate::call::Desired as Desired { 1: Alert Answer End; }
+    crate::call::ConfirmationTone as Confirmation { 1: Done Refused; }
+    crate::call::DesiredLegState as Desired { 1: Alert Answer End; }
     crate::call::Disposition as Disposition {
         1: Answered Abandoned Busy NoAnswer Rejected Failed Overflowed CallbackTaken NodeLost;
         2: SelfService;
     }
     crate::call::ExitCause as ExitCause { 1: MaxWait Full Unstaffed Key; }
     crate::call::LegRole as LegRole { 1: Caller Extension Agent Trunk Supervisor; }
-    crate::call::Observed as Observed { 1: Fresh Answered Ended; }
-    crate::call::Stranger as Stranger { 1: Silent Heard; }
+    crate::call::ObservedLegState as Observed { 1: Fresh Answered Ended; }
+    crate::call::GuestState as Stranger { 1: Silent Heard; }
     crate::call::Transport as Transport { 1: Udp Tcp Tls Ws Wss; }
-    crate::call::Why as Why { 1: Phone Set Transfer; }
+    crate::call::ForwardReason as Why { 1: Phone Set Transfer; }
     crate::call::segment::SegmentKind as SegmentKind {
         1: Ring Queue Talk Hold Park Consult Conference;
     }
@@ -96,10 +96,10 @@ variants! {
            Arriving;
         2: Preview Outdial Detecting Connecting AbandonMessage HotDesk Paging Training Fax Outage;
     }
-    crate::cluster::host::Bar as Bar {
+    crate::cluster::host::AddressBarReason as Bar {
         1: NotHere NoNetwork LinkDown NoRights PortTaken Answers Refused;
     }
-    crate::cluster::host::Disk as Disk { 1: Fine Low Full; }
+    crate::cluster::host::DiskStatus as Disk { 1: Fine Low Full; }
     crate::conversation::CloseReason as CloseReason {
         2: Resolved Abandoned Idle Automatic SetAside;
     }
@@ -110,11 +110,11 @@ variants! {
         2: Receive Start Act Sms Cursor Claim Settle Receipt Upload;
     }
     crate::conversation::Medium as Medium { 2: Chat Sms Connector Email Fax; }
-    crate::conversation::Phase as ConversationPhase { 2: Deferred Waiting Active Closed; }
-    crate::conversation::Routing as Routing { 2: Queue Offline Store SetAside; }
+    crate::conversation::ConversationPhase as ConversationPhase { 2: Deferred Waiting Active Closed; }
+    crate::conversation::InboundRouting as Routing { 2: Queue Offline Store SetAside; }
     crate::conversation::SendResult as SendResult { 2: Sent Retry Failed Unknown; }
-    crate::conversation::Sender as Sender { 2: Customer Agent Note Automatic; }
-    crate::conversation::Status as Status {
+    crate::conversation::MessageSender as Sender { 2: Customer Agent Note Automatic; }
+    crate::conversation::MessageStatus as Status {
         2: Received SetAside Queued Sending Sent Delivered Failed Unknown;
     }
     crate::conversation::sms::Reassembly as Reassembly { 2: Duplicate Pending Finished; }
@@ -122,12 +122,12 @@ variants! {
     crate::crm::case::CaseChange as CaseChange { 1: Open Edit; }
     crate::crm::case::CaseOwner as CaseOwner { 1: Agent Team Queue; }
     crate::crm::case::CaseState as CaseState { 1: Open Waiting Closed; }
-    crate::crm::case::StepTo as StepTo { 1: Next Named; }
-    crate::crm::case::TermUnit as TermUnit { 1: Minute Hour Day; }
-    crate::crm::field::FieldForm as FieldForm {
+    crate::crm::case::CaseStepTarget as StepTo { 1: Next Named; }
+    crate::crm::case::SlaUnit as TermUnit { 1: Minute Hour Day; }
+    crate::crm::field::FieldType as FieldForm {
         1: Text Number Money Date Yes Choice Phone Email Link;
     }
-    crate::crm::history::Versioned as Versioned { 1: Customer Record Case; }
+    crate::crm::history::VersionContent as Versioned { 1: Customer Record Case; }
     crate::crm::history::WrittenBy as WrittenBy { 1: Exchange Token Import Crm; }
     crate::crm::interaction::Channel as Channel { 1: Call Message Callback Campaign; 2: Digital; }
     crate::crm::interaction::Direction as Direction { 1: In Out; }
@@ -135,17 +135,17 @@ variants! {
     crate::crm::erasure::ManualAction as ManualAction {
         3: SiteFile SharedAddress OtherClients ThirdParty CrmSync ExternalCrm;
     }
-    crate::crm::journal::SpareReason as SpareReason {
+    crate::crm::journal::UndoSkipReason as SpareReason {
         3: Edited InUse Merged Deleted HistoryExpired Erased Confirmed;
     }
     crate::crm::segmentation::OfferResult as OfferResult { 1: Taken Declined; }
-    crate::crm::segmentation::SortStep as SortStep { 1: Begin Portion; }
-    crate::crm::segmentation::Worth as Worth { 1: Number Text Day Yes; }
-    crate::desktop::notes::SecretOutcome as SecretOutcome {
+    crate::crm::segmentation::SegmentationStep as SortStep { 1: Begin Portion; }
+    crate::crm::segmentation::DerivedValue as Worth { 1: Number Text Day Yes; }
+    crate::desktop::notes::SecureDtmfOutcome as SecretOutcome {
         1: Valid Invalid Unchecked Missing Unfinished;
     }
     crate::fax::FaxChange as FaxChange { 2: Received Transmitted Mailed; }
-    crate::ivr::feature_code_result::Said as Said {
+    crate::ivr::feature_code_result::ReportPhrase as Said {
         1: Refused NoAgent SignedOut Ready Paused WrapUp ChooseOutcome NoPhone InCall Afterwards
            Outcome HelpCalled NoLastCaller Waiting ForwardsTo ForwardEnded ForwardsEnded Silent
            Rings Name Digits;
@@ -159,7 +159,7 @@ variants! {
     crate::ivr::flow::bot::BotStatus as BotStatus {
         2: Connecting Active Completed Handover Failed;
     }
-    crate::ivr::flow::record::Take as Take { 1: Asked Speaks Saves Chooses Hears; }
+    crate::ivr::flow::record::RecordPhase as Take { 1: Asked Speaks Saves Chooses Hears; }
     crate::ivr::speech::Announcement as Announcement {
         1: Waiting CallbackKept CallerLeft Closed PinAsked PinWrong PinRefused RoomFull SoundMissing
            NotCalled;
@@ -176,7 +176,7 @@ variants! {
     }
     crate::operations::dead_letter::Delivery as Delivery { 2: Event Call; }
     crate::operations::event::Value as Value { 1: Text Number Absent; }
-    crate::operations::progress::Duty as Duty { 1: Report Webhook; }
+    crate::operations::progress::ClusterJob as Duty { 1: Report Webhook; }
     crate::operations::removed::RemovedContent as RemovedContent {
         2: Forwarding Usage Phone Token User Progress Hours;
     }
@@ -186,14 +186,14 @@ variants! {
     crate::operations::restore_hold::RestoreHoldChange as RestoreHoldChange {
         3: Begin Resume DiscardCallbacks DiscardNotifications;
     }
-    crate::outbound::compliance::Fate as Fate {
+    crate::outbound::compliance::PredictiveCallStatus as Fate {
         2: Reserved Ringing Machine Waiting Connected Abandoned;
     }
     crate::outbound::response::SurveyStatus as SurveyStatus { 2: Partial Complete OverQuota; }
     crate::outbound::task::TaskState as TaskState { 1: Due Dialling Again Done Never; }
     crate::pbx::forwarding::ForwardWhen as ForwardWhen { 1: Always Busy NoAnswer Unreachable; }
     crate::pbx::phone::PhoneName as PhoneName { 1: Extension Agent; }
-    crate::pbx::transfer::Progress as Progress { 1: Rings Returns Over; }
+    crate::pbx::transfer::TransferProgress as Progress { 1: Rings Returns Over; }
     crate::quality::review::Contact as ReviewContact { 2: Call Conversation Training; }
     crate::quality::review::Origin as ReviewOrigin {
         2: Manual Sampling Keyword Training Calibration;
@@ -207,8 +207,8 @@ variants! {
     }
     crate::security::access::Author as Author { 1: Admin Token; }
     crate::security::access::Role as Role { 1: Admin Supervisor Agent Reader; }
-    crate::security::ban::Hold as Hold { 1: Account Slowed Logins Banned; }
-    crate::security::ban::Offence as Offence { 1: Guesses Scan ByHand ManyAccounts; }
+    crate::security::ban::BanLevel as Hold { 1: Account Slowed Logins Banned; }
+    crate::security::ban::BanReason as Offence { 1: Guesses Scan ByHand ManyAccounts; }
     crate::security::extension_route::RouteSource as RouteSource { 3: Number Queue Menu; }
     crate::security::spending::Limit as Limit {
         1: Calls CallsPerHour MinutesPerDay MinutesPerMonth CostPerDay CostPerMonth Numbers Hours
@@ -218,7 +218,7 @@ variants! {
     crate::security::tenure::NameKind as NameKind {
         3: Client Team Queue Campaign Agent Extension;
     }
-    crate::security::usage::Unusual as Unusual {
+    crate::security::usage::UsageAnomaly as Unusual {
         1: AtBound ManyCalls NewCountries Crowded Emergencies Queued;
     }
     crate::security::user::Credential as Credential { 2: Password Oidc; }
@@ -226,25 +226,25 @@ variants! {
         2: Login LoginFailed Password Totp Pin Reset Logout Remove;
         3: Disable Enable;
     }
-    crate::site::AnswersFrom as AnswersFrom { 1: Customers Url Line; }
-    crate::site::AskedDigits as AskedDigits { 1: Any Code Checked; }
+    crate::site::LookupSource as AnswersFrom { 1: Customers Url Line; }
+    crate::site::DigitRule as AskedDigits { 1: Any Code Checked; }
     crate::site::Attribute as Attribute { 2: Customer Skill Priority Sms; }
     crate::site::CallerId as CallerId { 1: Fixed Own; }
-    crate::site::CallsTo as CallsTo { 1: Url Line; }
-    crate::site::Closed as Closed { 1: To Told; }
-    crate::site::CopyFrom as CopyFrom { 1: Url File Line; }
-    crate::site::DialAs as DialAs { 1: AsDialled E164 National; 2: E164NoPlus; }
+    crate::site::CallLogTarget as CallsTo { 1: Url Line; }
+    crate::site::AfterHoursAction as Closed { 1: To Told; }
+    crate::site::SyncSource as CopyFrom { 1: Url File Line; }
+    crate::site::DialFormat as DialAs { 1: AsDialled E164 National; 2: E164NoPlus; }
     crate::site::DiallingMode as DiallingMode { 1: Preview Progressive; 2: Predictive Agentless; }
     crate::site::DigestAlgorithm as DigestAlgorithm { 1: Md5 Sha256; }
     crate::site::FlowStep as FlowStep {
         1: Play Ask When During Set Go LookUp Record;
         2: Assign Bot;
     }
-    crate::site::FromAs as FromAs { 1: Caller Account; }
-    crate::site::KeysAs as KeysAs { 1: Events Info Sound; }
-    crate::site::Listening as Listening { 1: Shown Hidden; }
+    crate::site::FromUserMode as FromAs { 1: Caller Account; }
+    crate::site::TrunkDtmfMode as KeysAs { 1: Events Info Sound; }
+    crate::site::MonitoringVisibility as Listening { 1: Shown Hidden; }
     crate::site::MailboxOwner as MailboxOwner { 1: Extension Queue; }
-    crate::site::Onward as Onward { 1: To Repeat Back HangUp; }
+    crate::site::IvrTarget as Onward { 1: To Repeat Back HangUp; }
     crate::site::OutcomeRule as OutcomeRule { 1: Asked Forced; }
     crate::site::PricedUnit as PricedUnit {
         1: Call Minute Outcome Month AgentMinute TrunkMinute;
@@ -262,16 +262,16 @@ variants! {
     }
     crate::site::Retry as Retry { 1: Done Again Never; }
     crate::site::RingOrder as RingOrder { 1: All InTurn; }
-    crate::site::RungFirst as RungFirst { 1: Customer Agent; }
+    crate::site::CallbackOrder as RungFirst { 1: Customer Agent; }
     crate::site::Script as Script { 1: Menu Flow Mailbox; 2: Fax; }
-    crate::site::Secure as Secure { 1: Off Wanted Required; }
-    crate::site::Shows as Shows { 1: Full LastFour Nothing; }
+    crate::site::EncryptionPolicy as Secure { 1: Off Wanted Required; }
+    crate::site::PrivacyLevel as Shows { 1: Full LastFour Nothing; }
     crate::site::SmsAlphabet as SmsAlphabet { 2: Gsm Latin1; }
     crate::site::SmsProtocol as SmsProtocol { 2: Http Kannel Smpp Twilio; }
     crate::site::Strategy as Strategy {
         1: LongestIdle RoundRobin FewestCalls LeastTalk Linear RingAll Random;
     }
-    crate::site::TakeoverMode as TakeoverMode { 1: Address Reinvite; }
+    crate::site::FailoverMode as TakeoverMode { 1: Address Reinvite; }
     crate::site::Target as Target { 1: Queue Extension Outside Group Script; }
     crate::site::TrunkAuth as TrunkAuth { 1: Ip Register Both; }
     crate::site::ValueForm as ValueForm { 1: Number Text Date Yes; }
@@ -295,14 +295,14 @@ variants! {
         3: ClockStep ConfirmDate;
         3: NodeRepair RestoreHold SipPasswordReset;
     }
-    crate::state::command::CopyNote as CopyNote { 1: Wanted Failed; }
+    crate::state::command::SyncUpdate as CopyNote { 1: Wanted Failed; }
     crate::state::command::CrmChange as CrmChange {
         1: Put Delete Import Attach Copy Card Written PutRecord DeleteRecord Case DeleteCase EndTalk
            Sort Task Erase EraseOn Draft CallFor Meet Merge Lead FaqOpened Confirm;
         3: ImportWithDnc UndoImport;
     }
     crate::state::command::LegAction as LegAction { 2: Answer Hold Resume Hangup; }
-    crate::state::command::MessageChange as MessageChange { 1: Remove Heard PassOn Mailed; }
+    crate::state::command::VoicemailChange as MessageChange { 1: Remove Heard PassOn Mailed; }
     crate::state::command::Observation as Observation {
         1: LegAnswered LegEnded LegHeld Confirmed KeyPressed LegSilent Introduced Referred Dialled
            PinTyped MenuAnswered DigitsTyped SoundKept LegMedia LegHeard SoundMissing;
@@ -310,7 +310,7 @@ variants! {
         3: Admitted;
     }
     crate::state::command::RecordingChange as RecordingChange { 1: Review Hold Remove; }
-    crate::state::command::Refusal as Refusal {
+    crate::state::command::Rejection as Refusal {
         1: Unreadable Stale Forgotten NotFound OutOfOrder TooManyContacts Conflict Unauthorized
            NobodyDue CallersWait;
         3: Quarantined;
@@ -351,9 +351,9 @@ variants! {
     crate::targets::metric::Metric as Metric { 2: ServiceLevel Abandonment Fcr Csat Quality; }
     crate::transcript::Speaker as Speaker { 2: Customer Agent; }
     crate::transcript::TranscriptChange as TranscriptChange { 2: Request Done Failed; }
-    crate::trunk::Reach as Reach { 1: Down Unknown Up; }
-    crate::voicemail::mailbox::MailSound as MailSound { 1: Words Site Spoken Tone; }
-    crate::voicemail::prompts::MailWords as MailWords {
+    crate::trunk::TrunkReachability as Reach { 1: Down Unknown Up; }
+    crate::voicemail::mailbox::MailboxAudio as MailSound { 1: Words Site Spoken Tone; }
+    crate::voicemail::prompts::VoicemailPrompt as MailWords {
         1: Greeting Saved Unsaved Full Pin Count From Choices Deleted Dial PassedOn Refused NoMore
            Speak GreetingSaved Missing;
     }

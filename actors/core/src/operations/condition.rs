@@ -38,7 +38,8 @@ impl Severity {
 
 /// One thing that is wrong with a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Condition {
+#[serde(rename = "Condition")]
+pub struct NodeAlarm {
     /// Its code, such as `SW0107`; each has a page in `docs/errors`.
     pub code: String,
     /// The thing it is about, such as an address; tells conditions of one code apart.
@@ -53,15 +54,15 @@ pub struct Condition {
     pub since: TimeMs,
 }
 
-impl Condition {
+impl NodeAlarm {
     /// True when both are about the same thing, whatever they say of it.
-    pub fn is_same(&self, other: &Self) -> bool {
+    pub fn has_same_key(&self, other: &Self) -> bool {
         self.code == other.code && self.key == other.key
     }
 
     /// The same with texts that are not longer than a row may hold.
     #[must_use]
-    pub fn bounded(mut self) -> Self {
+    pub fn truncated(mut self) -> Self {
         for text in [
             &mut self.code,
             &mut self.key,

@@ -9,14 +9,15 @@ use crate::ids::{NodeId, ReportName, TenantId, WebhookName};
 
 /// Such a duty.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Duty {
+#[serde(rename = "Duty")]
+pub enum ClusterJob {
     /// Writing a report of the site.
     Report(ReportName),
     /// Sending events to an address of the site.
     Webhook(WebhookName),
 }
 
-impl fmt::Display for Duty {
+impl fmt::Display for ClusterJob {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Report(name) => write!(out, "report:{name}"),
@@ -27,11 +28,12 @@ impl fmt::Display for Duty {
 
 /// How far a duty has come.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ProgressRow {
+#[serde(rename = "ProgressRow")]
+pub struct JobCursor {
     /// The tenant of the site that has it.
     pub tenant: TenantId,
     /// The duty.
-    pub duty: Duty,
+    pub duty: ClusterJob,
     /// Of a report: the end of the last period, ms since 1970. Of a webhook: the log index of the
     /// last event that needs no more sending.
     pub done: u64,
@@ -43,9 +45,9 @@ pub struct ProgressRow {
     pub node: NodeId,
 }
 
-impl ProgressRow {
+impl JobCursor {
     /// Its key.
-    pub fn key(&self) -> (TenantId, Duty) {
+    pub fn key(&self) -> (TenantId, ClusterJob) {
         (self.tenant.clone(), self.duty.clone())
     }
 }

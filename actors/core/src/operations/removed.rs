@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::progress::ProgressRow;
+use super::progress::JobCursor;
 use crate::ids::TenantId;
 use crate::pbx::business_hours::HoursRow;
 use crate::pbx::forwarding::ForwardingRow;
@@ -50,7 +50,7 @@ pub enum RemovedContent {
     /// A user of an agent or client. Its TOTP key stays among the secrets.
     User(Box<UserRow>),
     /// The position of a webhook or scheduled report.
-    Progress(ProgressRow),
+    Progress(JobCursor),
     /// Business hours with a manual override.
     Hours(HoursRow),
 }

@@ -21,7 +21,7 @@ pub struct CalleeZones(pub BTreeMap<String, String>);
 impl CalleeZones {
     /// The earliest time from `now` at which `hours` may be open in all zones of a number; `now` exactly if they are open.
     /// `None` if its zone is unknown.
-    pub fn opening(&self, hours: &HoursSpec, number: E164, now: TimeMs) -> Option<TimeMs> {
+    pub fn next_opening(&self, hours: &HoursSpec, number: E164, now: TimeMs) -> Option<TimeMs> {
         let zones = self.zones_of(number);
         let mut at = now;
         for _ in 0..STEPS {

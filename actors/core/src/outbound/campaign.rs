@@ -44,20 +44,20 @@ impl TaskCounts {
     }
 
     /// Counts a task no more, because it counts elsewhere from now on.
-    pub fn take_out(&mut self, task: &Task) {
+    pub fn remove(&mut self, task: &Task) {
         let state = self.of_state(&task.state);
         *state = state.saturating_sub(1);
         self.reached = self.reached.saturating_sub(u64::from(task.is_reached));
     }
 
     /// Tasks that are open.
-    pub fn left(&self) -> u64 {
+    pub fn remaining(&self) -> u64 {
         self.due + self.dialling + self.again
     }
 
     /// All tasks.
-    pub fn all(&self) -> u64 {
-        self.left() + self.done + self.never
+    pub fn total(&self) -> u64 {
+        self.remaining() + self.done + self.never
     }
 }
 
@@ -65,7 +65,8 @@ impl TaskCounts {
 /// on with it if that node dies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Round {
+#[serde(rename = "Round")]
+pub struct ListScan {
     /// When it began.
     pub begun_at: TimeMs,
     /// When it ended; `None` while it goes on.
@@ -107,7 +108,7 @@ pub struct CampaignRow {
     pub calls: u32,
     /// The last look at all customers; `None` if there was none.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub round: Option<Round>,
+    pub round: Option<ListScan>,
     /// Its results.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub responses: ResponseCounts,
@@ -140,12 +141,12 @@ impl CampaignRow {
     }
 
     /// Counts a call on this day.
-    pub fn begin_call(&mut self, day: u32) {
+    pub fn count_call(&mut self, day: u32) {
         (self.day, self.calls) = (day, self.calls_on(day).saturating_add(1));
     }
 
     /// Counts a call of this day no more, because the customer was not dialled.
-    pub fn take_call_back(&mut self, day: u32) {
+    pub fn uncount_call(&mut self, day: u32) {
         if self.day == day {
             self.calls = self.calls.saturating_sub(1);
         }

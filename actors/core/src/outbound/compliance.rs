@@ -16,7 +16,8 @@ use crate::ports::{RowsRead, Table};
 
 /// How far a call of a predictive campaign has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Fate {
+#[serde(rename = "Fate")]
+pub enum PredictiveCallStatus {
     /// Its agent was connected before the callee was dialled.
     Reserved,
     /// A surplus call that no person is known to have answered.
@@ -72,7 +73,7 @@ impl DialerState {
     }
 
     /// How many more surplus calls the limit admits on `day`.
-    pub fn allowance(&self, limit_percent: u32, day: u32) -> u64 {
+    pub fn abandon_budget(&self, limit_percent: u32, day: u32) -> u64 {
         let (answered, abandoned) = self.counts_on(day);
         let limit = u64::from(limit_percent.min(99));
         // The largest n with (abandoned + n) / (answered + n) <= limit / 100.

@@ -88,14 +88,14 @@ impl Model {
     }
 
     /// The probability that `load` occupies an agent in `ahead` ms.
-    fn occupies(&self, load: Load, ahead: u64) -> f64 {
+    fn occupies(&self, load: PacingLoad, ahead: u64) -> f64 {
         match load {
-            Load::WrapUp { left_ms } => f64::from(u8::from(left_ms > ahead)),
-            Load::Talking { wrap_ms } if self.talk_ms == 0 || ahead <= wrap_ms => 1.0,
-            Load::Talking { wrap_ms } => {
+            PacingLoad::WrapUp { left_ms } => f64::from(u8::from(left_ms > ahead)),
+            PacingLoad::Talking { wrap_ms } if self.talk_ms == 0 || ahead <= wrap_ms => 1.0,
+            PacingLoad::Talking { wrap_ms } => {
                 float(self.talk_ms) / float(self.talk_ms + ahead - wrap_ms)
             }
-            Load::Ringing { age_ms } => {
+            PacingLoad::Ringing { age_ms } => {
                 let answers = longer_than(&self.answered, age_ms);
                 let all = answers + longer_than(&self.unanswered, age_ms);
                 (answers - longer_than(&self.answered, age_ms + ahead)) / all.max(1.0)
@@ -106,7 +106,7 @@ impl Model {
 
 /// Something that occupies an agent of the pool, or may soon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Load {
+pub enum PacingLoad {
     /// An agent in wrap-up.
     WrapUp {
         /// Its remaining time.
@@ -150,7 +150,7 @@ impl Forecast {
 /// How many calls to add for a pool of `agents`. `allowance` is the number of surplus calls that the limit admits.
 pub fn calls_to_add(
     profile: &CallProfile,
-    (agents, loads): (usize, &[Load]),
+    (agents, loads): (usize, &[PacingLoad]),
     (limit_percent, allowance): (u32, u64),
 ) -> usize {
     let model = Model::new(profile);
@@ -164,7 +164,7 @@ pub fn calls_to_add(
             weight: f64::from(count) / answers,
             mean: 0.0,
             variance: 0.0,
-            earlier: model.occupies(Load::Ringing { age_ms: 0 }, ahead),
+            earlier: model.occupies(PacingLoad::Ringing { age_ms: 0 }, ahead),
         };
         for load in loads {
             forecast.add(model.occupies(*load, ahead));
@@ -179,7 +179,7 @@ pub fn calls_to_add(
     let threshold = (f64::from(limit_percent) / 100.0 * factor).min(0.5);
     let ringing = loads
         .iter()
-        .filter(|load| matches!(load, Load::Ringing { .. }));
+        .filter(|load| matches!(load, PacingLoad::Ringing { .. }));
     let most = (agents * CALLS_PER_AGENT).saturating_sub(ringing.count());
     let most = most.min(usize::try_from(allowance).unwrap_or(usize::MAX));
     for added in 0..most {

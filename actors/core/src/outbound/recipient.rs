@@ -16,7 +16,7 @@ use crate::outbound::task::{NewTask, Task};
 use crate::ports::RowsRead;
 use crate::site::{ContentSpec, VariantSpec};
 use crate::time::TimeMs;
-use crate::trunk::mix;
+use crate::trunk::splitmix64;
 
 /// The variable with the recipient's name.
 pub const NAME: &str = "name";
@@ -84,7 +84,7 @@ pub(crate) fn is_machine(values: &Variables) -> bool {
 /// Stored keys depend on it, so it must never change.
 fn stable_hash(text: &str) -> u64 {
     text.bytes()
-        .fold(0, |hash, byte| mix(hash ^ u64::from(byte)))
+        .fold(0, |hash, byte| splitmix64(hash ^ u64::from(byte)))
 }
 
 /// Replaces each `{variable}`. Values are not expanded again.

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::call::data::Variables;
-use crate::conversation::{MessageId, Status};
+use crate::conversation::{MessageId, MessageStatus};
 use crate::outbound::task::Task;
 use crate::site::ContentSpec;
 use crate::time::TimeMs;
@@ -43,7 +43,7 @@ pub struct TaskMessage {
     /// When it entered the outbox.
     pub at: TimeMs,
     /// Its delivery status.
-    pub status: Status,
+    pub status: MessageStatus,
 }
 
 /// What came of one task.

@@ -16,7 +16,7 @@ use crate::ids::{
 };
 use crate::limits;
 use crate::number::E164;
-use crate::outbound::compliance::Fate;
+use crate::outbound::compliance::PredictiveCallStatus;
 use crate::outbound::recipient::TaskData;
 use crate::outbound::response::TaskResponse;
 use crate::ports::{RowsRead, Table};
@@ -166,7 +166,7 @@ impl Task {
     }
 
     /// When anybody may take it: the agent who has promised to call comes first for a while.
-    pub fn open_to_all(&self) -> TimeMs {
+    pub fn open_to_all_at(&self) -> TimeMs {
         match &self.agent {
             Some(_) => self.due.plus(limits::TASK_KEPT_MS),
             None => self.due,
@@ -174,7 +174,7 @@ impl Task {
     }
 
     /// Somebody is to call again at this time, on which the customer has agreed.
-    pub fn call_again(&mut self, at: TimeMs) {
+    pub fn reschedule(&mut self, at: TimeMs) {
         self.state = if self.attempts.is_empty() {
             TaskState::Due
         } else {
@@ -272,7 +272,7 @@ pub struct CallTask {
     pub is_preview: bool,
     /// How the call counts for the abandon limit; `None` unless the campaign is predictive.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub fate: Option<Fate>,
+    pub fate: Option<PredictiveCallStatus>,
     /// The day on which it counts there.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub day: u32,
@@ -340,7 +340,7 @@ pub fn read_opt_out(
 }
 
 /// Tasks to which the index rows lead that begin like this, in the order of the rows, at most so many.
-pub fn tasks_at(
+pub fn tasks_by_index(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
     (prefix, after): (&[u8], Option<&[u8]>),

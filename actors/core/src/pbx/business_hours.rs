@@ -84,24 +84,24 @@ pub struct HoursRow {
 
 impl HoursRow {
     /// The override in force.
-    pub fn overridden(&self, now: TimeMs) -> Option<Override> {
+    pub fn active_override(&self, now: TimeMs) -> Option<Override> {
         self.spoken.filter(|spoken| now < spoken.until)
     }
 
     /// True when they are open.
     pub fn is_open(&self, now: TimeMs) -> bool {
-        match self.overridden(now) {
+        match self.active_override(now) {
             Some(spoken) => spoken.open,
             None => self.times.is_open(now),
         }
     }
 
     /// The first time from `at` on at which they are open; `None` if that is not known.
-    pub fn open_from(&self, at: TimeMs) -> Option<TimeMs> {
+    pub fn next_open_at(&self, at: TimeMs) -> Option<TimeMs> {
         if self.is_open(at) {
             return Some(at);
         }
-        let at = self.overridden(at).map_or(at, |spoken| spoken.until);
+        let at = self.active_override(at).map_or(at, |spoken| spoken.until);
         let (opens, _) = self.times.spans(at, 2).next()?;
         Some(opens.max(at))
     }
@@ -109,7 +109,7 @@ impl HoursRow {
     /// When they open or close next; `None` when that is not known.
     pub fn next_change(&self, now: TimeMs) -> Option<TimeMs> {
         let open = self.is_open(now);
-        let spoken = self.overridden(now).map(|spoken| spoken.until);
+        let spoken = self.active_override(now).map(|spoken| spoken.until);
         let ends = self.times.open.iter().flat_map(|(from, to)| [*from, *to]);
         let known = ends.filter(|at| *at < self.times.until);
         let mut times: Vec<TimeMs> = known.chain(spoken).filter(|at| *at > now).collect();
@@ -119,7 +119,7 @@ impl HoursRow {
 
     /// When to look again whether they are open: at the next change known, or else when the known
     /// times end.
-    pub fn next_look(&self, now: TimeMs) -> TimeMs {
+    pub fn next_check_at(&self, now: TimeMs) -> TimeMs {
         let known = Some(self.times.until).filter(|until| *until > now);
         let next = self.next_change(now).or(known);
         next.unwrap_or_else(|| now.plus(limits::HOURS_LOOK_MS))
@@ -185,13 +185,13 @@ mod tests {
             look_at: TimeMs(0),
         };
         for (at, wanted) in [(50, 100), (150, 150), (200, 300)] {
-            assert_eq!(row(None).open_from(TimeMs(at)), Some(TimeMs(wanted)));
+            assert_eq!(row(None).next_open_at(TimeMs(at)), Some(TimeMs(wanted)));
         }
         let closed = Override {
             open: false,
             until: TimeMs(350),
         };
-        let opens = row(Some(closed)).open_from(TimeMs(120));
+        let opens = row(Some(closed)).next_open_at(TimeMs(120));
         assert_eq!(opens, Some(TimeMs(350)));
     }
 
@@ -236,10 +236,10 @@ mod tests {
             noted: false,
             look_at: TimeMs(0),
         };
-        assert_eq!(row.next_look(TimeMs(0)), TimeMs(100));
-        assert_eq!(row.next_look(TimeMs(400)), TimeMs(WEEK_MS));
+        assert_eq!(row.next_check_at(TimeMs(0)), TimeMs(100));
+        assert_eq!(row.next_check_at(TimeMs(400)), TimeMs(WEEK_MS));
         let late = TimeMs(WEEK_MS);
-        assert_eq!(row.next_look(late), late.plus(limits::HOURS_LOOK_MS));
+        assert_eq!(row.next_check_at(late), late.plus(limits::HOURS_LOOK_MS));
         assert_eq!(row.next_change(TimeMs(0)), Some(TimeMs(100)));
         assert_eq!(row.next_change(TimeMs(100)), Some(TimeMs(200)));
         assert_eq!(row.next_change(TimeMs(400)), None);

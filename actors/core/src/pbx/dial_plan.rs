@@ -7,13 +7,13 @@
 //! site says so.
 //!
 //! Two exchanges may each think that the other one has a number. So no number is sent back over the
-//! trunk from which it was dialled ([`back`]).
+//! trunk from which it was dialled ([`hairpin_trunk`]).
 
 use crate::call::{Caller, Cause};
 use crate::ids::{BlobId, Extension, GroupName, HoursName, QueueName, TrunkName};
 use crate::ivr::speech::Language;
 use crate::pbx::forwarding::ForwardWhen;
-use crate::site::{Closed, NumberSpec, RouteSpec, Script, Site, Target};
+use crate::site::{AfterHoursAction, NumberSpec, RouteSpec, Script, Site, Target};
 
 /// Digits of the place of an outcome that a phone dials.
 const OUTCOME_DIGITS: usize = 3;
@@ -59,7 +59,7 @@ pub enum FeatureCode {
 
 impl FeatureCode {
     /// The code with these digits at a site, which may have changed some.
-    pub fn of(site: &Site, digits: &str) -> Option<Self> {
+    pub fn for_site(site: &Site, digits: &str) -> Option<Self> {
         let codes = &site.codes;
         if site.pages.contains_key(digits) {
             return Some(Self::Page(digits.to_owned()));
@@ -69,7 +69,7 @@ impl FeatureCode {
         {
             return Some(Self::Intercom(to.into()));
         }
-        if let Some((when, _, to)) = codes.forward(digits) {
+        if let Some((when, _, to)) = codes.parse_forward(digits) {
             let to = Some(to).filter(|to| !to.is_empty());
             return Some(Self::Forward(when, to.map(str::to_owned)));
         }
@@ -136,7 +136,7 @@ pub enum Destination {
         /// Music while waiting.
         music: Option<BlobId>,
     },
-    /// Out over a trunk of the rule that [`beyond`] finds.
+    /// Out over a trunk of the rule that [`outbound_route`] finds.
     Trunk {
         /// The number that the rule takes: the dialled one, or the one to which it leads.
         to: String,
@@ -171,13 +171,13 @@ pub fn route(
     from: &Caller,
     to: &str,
 ) -> Destination {
-    if let (Some(code), Some(extension)) = (FeatureCode::of(site, to), &from.extension) {
+    if let (Some(code), Some(extension)) = (FeatureCode::for_site(site, to), &from.extension) {
         return Destination::Code(code, extension.clone());
     }
     if let Some(number) = emergency(site, &is_open, from, to) {
         return Destination::Emergency { number };
     }
-    let trusted = from.is_proven();
+    let trusted = from.is_authenticated();
     let extension = Extension::from(to);
     if site.extensions.contains_key(&extension) {
         return if trusted {
@@ -206,20 +206,20 @@ pub fn route(
     } else {
         Cause::FORBIDDEN
     });
-    let way = may_dial_out(site, from).then(|| to_trunk(site, from, (to, to)));
+    let way = can_dial_out(site, from).then(|| to_trunk(site, from, (to, to)));
     way.flatten().unwrap_or(refused)
 }
 
 /// True for a caller who may take the routes and reach emergency services: an extension, or somebody
 /// who calls over a trunk for which the site allows it.
-pub fn may_dial_out(site: &Site, from: &Caller) -> bool {
+pub fn can_dial_out(site: &Site, from: &Caller) -> bool {
     let trunk = || site.trunks.get(from.trunk.as_ref()?);
     from.extension.is_some() || trunk().is_some_and(|trunk| trunk.may_dial_out)
 }
 
 /// The trunk over which a call may not go out to this number: the one it came over, if the number was
 /// dialled there.
-pub fn back<'c>(from: &'c Caller, dialled: &str, to: &str) -> Option<&'c TrunkName> {
+pub fn hairpin_trunk<'c>(from: &'c Caller, dialled: &str, to: &str) -> Option<&'c TrunkName> {
     from.trunk.as_ref().filter(|_| dialled == to)
 }
 
@@ -242,7 +242,7 @@ fn emergency(
     from: &Caller,
     to: &str,
 ) -> Option<String> {
-    if !may_dial_out(site, from) {
+    if !can_dial_out(site, from) {
         return None;
     }
     let service = emergency_service(site, to)?;
@@ -285,7 +285,7 @@ fn to_number(
     from: &Caller,
     (dialled, number): (&str, &NumberSpec),
 ) -> Destination {
-    if !number.public && !from.is_proven() {
+    if !number.public && !from.is_authenticated() {
         return Destination::Refused(Cause::FORBIDDEN);
     }
     let to_target = |target: &Target, greeting| match target {
@@ -304,8 +304,8 @@ fn to_number(
     match &number.hours {
         Some((hours, closed)) if !is_open(hours) => match closed {
             // The greeting belongs to the target of the open hours.
-            Closed::To(target) => to_target(target, None),
-            Closed::Told(language) => Destination::Closed(*language),
+            AfterHoursAction::To(target) => to_target(target, None),
+            AfterHoursAction::Told(language) => Destination::Closed(*language),
         },
         _ => to_target(&number.target, number.greeting),
     }
@@ -313,7 +313,7 @@ fn to_number(
 
 /// The rule that sends `to` out over trunks, and the number dialled beyond them. No rule takes a number that a
 /// carrier might read as another one.
-pub fn beyond<'s>(site: &'s Site, to: &str) -> Option<(&'s RouteSpec, String)> {
+pub fn outbound_route<'s>(site: &'s Site, to: &str) -> Option<(&'s RouteSpec, String)> {
     let found = site
         .routes
         .iter()
@@ -325,8 +325,8 @@ pub fn beyond<'s>(site: &'s Site, to: &str) -> Option<(&'s RouteSpec, String)> {
 
 /// Out to a number to which the dialled one leads, unless the only way is back.
 fn to_trunk(site: &Site, from: &Caller, (dialled, to): (&str, &str)) -> Option<Destination> {
-    let (rule, number) = beyond(site, to)?;
-    let back = back(from, dialled, to);
+    let (rule, number) = outbound_route(site, to)?;
+    let back = hairpin_trunk(from, dialled, to);
     let mut trunks = rule.trunks.iter();
     let leads_out = trunks.any(|trunk| Some(&trunk.what) != back);
     let to = to.to_owned();

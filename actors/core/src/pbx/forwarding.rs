@@ -58,7 +58,8 @@ pub struct ForwardingRow {
 
 /// A change of what an extension forwards.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ForwardWish {
+#[serde(rename = "ForwardWish")]
+pub struct ForwardRequest {
     /// Forwards that are not named end.
     pub anew: bool,
     /// The forwards that change.
@@ -92,7 +93,7 @@ impl ForwardingRow {
     }
 
     /// The number to which such calls go.
-    pub fn to(&self, when: ForwardWhen) -> Option<&str> {
+    pub fn target_for(&self, when: ForwardWhen) -> Option<&str> {
         let to = match when {
             ForwardWhen::Always => &self.always,
             ForwardWhen::Busy => &self.busy,
@@ -104,12 +105,14 @@ impl ForwardingRow {
 
     /// True if it says nothing that differs from an extension without a row.
     pub fn is_empty(&self) -> bool {
-        let forwards = ForwardWhen::ALL.iter().any(|when| self.to(*when).is_some());
+        let forwards = ForwardWhen::ALL
+            .iter()
+            .any(|when| self.target_for(*when).is_some());
         !forwards && !self.do_not_disturb && self.no_answer_ms == limits::NO_ANSWER_MS
     }
 
     /// Changes the forwards.
-    pub fn change(&mut self, wish: ForwardWish) {
+    pub fn apply(&mut self, wish: ForwardRequest) {
         if wish.anew {
             let kept = self.do_not_disturb;
             *self = Self::new(self.tenant.clone(), self.extension.clone());

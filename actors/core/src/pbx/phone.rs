@@ -30,7 +30,8 @@ impl fmt::Display for PhoneName {
 
 /// A phone that fails.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FailingRow {
+#[serde(rename = "FailingRow")]
+pub struct UnreachablePhoneRow {
     /// The phone's tenant.
     pub tenant: TenantId,
     /// The phone.
@@ -41,9 +42,9 @@ pub struct FailingRow {
     pub since: TimeMs,
 }
 
-impl FailingRow {
+impl UnreachablePhoneRow {
     /// Why, in words.
-    pub fn why(&self) -> String {
+    pub fn reason(&self) -> String {
         match self.status {
             408 => String::from("phone does not answer"),
             status => format!("phone answers {status}"),

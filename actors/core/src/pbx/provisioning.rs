@@ -37,7 +37,7 @@ impl PhoneSpec {
     ///
     /// # Errors
     /// The mistake, in words.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), String> {
         let mac = self.mac;
         let (lines, most) = (self.extensions.len(), limits::PHONE_LINES);
         if lines == 0 || lines > most {
@@ -72,7 +72,7 @@ impl PhoneSpec {
     }
 
     /// The first extension or lamp that is not in the site, as a refusal names it.
-    pub fn unknown(&self, site: &Site) -> Option<String> {
+    pub fn unknown_reference(&self, site: &Site) -> Option<String> {
         let is_known = |one: &Extension| site.extensions.contains_key(one);
         let lamps = self.lamps.iter().filter_map(|lamp| match lamp {
             Target::Extension(extension) => {
@@ -112,12 +112,13 @@ pub struct PhoneRow {
     /// It gets a new password with the settings it fetches next.
     pub is_due: bool,
     /// When it last got a password.
-    pub fetched: Option<Fetch>,
+    pub fetched: Option<PasswordFetch>,
 }
 
 /// A password was given out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fetch {
+#[serde(rename = "Fetch")]
+pub struct PasswordFetch {
     /// When.
     pub at: TimeMs,
     /// To this address.
@@ -127,7 +128,7 @@ pub struct Fetch {
 impl PhoneRow {
     /// True if an address gets the password at `now`: it is due, or this address got it a moment
     /// ago, and the answer may have been lost.
-    pub fn gives_password(&self, from: IpAddr, now: TimeMs) -> bool {
+    pub fn can_fetch_password(&self, from: IpAddr, now: TimeMs) -> bool {
         let got = self.fetched.filter(|fetch| fetch.from == from);
         let got_just_now = got.is_some_and(|fetch| now < fetch.at.plus(limits::PHONE_REFETCH_MS));
         self.is_due || got_just_now

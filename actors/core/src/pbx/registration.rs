@@ -30,7 +30,7 @@ pub struct Binding {
     pub seen_at: TimeMs,
     /// True if the phone has not responded at all to a call since then.
     pub is_silent: bool,
-    /// See [`ContactWish::server`].
+    /// See [`ContactRequest::server`].
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub server: Option<String>,
     /// The session or token of an agent desktop's softphone. The binding ends with it.
@@ -48,7 +48,7 @@ impl Binding {
     }
 
     /// True if a leg to `target` was sent to this phone.
-    pub fn is_at(&self, target: &LegTarget) -> bool {
+    pub fn matches_target(&self, target: &LegTarget) -> bool {
         let remote = target.flow.as_ref().map(|flow| flow.remote);
         remote == Some(self.flow.remote) && target.uri == self.contact
     }
@@ -66,7 +66,7 @@ impl Binding {
     /// are the same phone only if it calls from the same address, through the same proxies: then it
     /// has forgotten its first instance. One instance with two flow numbers has two contacts (RFC
     /// 5626).
-    fn is_same(&self, wish: &ContactWish, flow: &FlowRef) -> bool {
+    fn is_same(&self, wish: &ContactRequest, flow: &FlowRef) -> bool {
         let same_contact = self.contact == wish.contact;
         match (&self.instance, &wish.instance) {
             (Some(ours), Some(theirs)) => {
@@ -81,7 +81,8 @@ impl Binding {
 
 /// One contact in a REGISTER, with the request for it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ContactWish {
+#[serde(rename = "ContactWish")]
+pub struct ContactRequest {
     /// Contact URI.
     pub contact: String,
     /// Wanted lifetime, s; 0 removes the binding.
@@ -117,7 +118,7 @@ pub struct Register {
     /// CSeq number.
     pub cseq: u32,
     /// Contacts; empty with `remove_all` unset asks for the list only.
-    pub contacts: Vec<ContactWish>,
+    pub contacts: Vec<ContactRequest>,
     /// `Contact: *` with `Expires: 0`.
     pub remove_all: bool,
 }
@@ -137,7 +138,7 @@ pub struct RegistrationRow {
 
 /// The result of a REGISTER.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Registered {
+pub struct RegisterResult {
     /// The contacts of its extension.
     pub row: RegistrationRow,
     /// The contact that had to leave, if it is the first since the extension had fewer than it may.
@@ -147,7 +148,7 @@ pub struct Registered {
 
 /// Why a REGISTER was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RegisterRefusal {
+pub enum RegisterRejection {
     /// An older CSeq of the same Call-ID (RFC 3261 §10.3 step 7): answered 500.
     OutOfOrder,
     /// It names more contacts than an extension may have: answered 403.
@@ -156,7 +157,7 @@ pub enum RegisterRefusal {
 
 impl RegistrationRow {
     /// True if a phone of the extension knows this exchange by that name.
-    pub fn knows_server(&self, name: &str) -> bool {
+    pub fn uses_server_name(&self, name: &str) -> bool {
         let mut servers = self.bindings.iter().filter_map(|one| one.server.as_ref());
         servers.any(|server| server.eq_ignore_ascii_case(name))
     }
@@ -167,14 +168,18 @@ impl RegistrationRow {
     /// call first, then the least recently refreshed one of the host with the most. So a program
     /// that takes a new port at each start never locks itself out, and one that fills all places
     /// from its host displaces only its own.
-    pub fn after(&self, wish: &Register, now: TimeMs) -> Result<Registered, RegisterRefusal> {
+    pub fn with_register(
+        &self,
+        wish: &Register,
+        now: TimeMs,
+    ) -> Result<RegisterResult, RegisterRejection> {
         let mut bindings = self.bindings.clone();
         bindings.retain(|binding| binding.expires_at > now);
         let is_crowded = self.is_crowded && bindings.len() >= limits::BINDINGS_PER_EXTENSION;
         let stale = |binding: &Binding| binding.call_id == wish.call_id && binding.cseq > wish.cseq;
         if wish.remove_all {
             if bindings.iter().any(stale) {
-                return Err(RegisterRefusal::OutOfOrder);
+                return Err(RegisterRejection::OutOfOrder);
             }
             bindings.clear();
         }
@@ -186,7 +191,7 @@ impl RegistrationRow {
                 .and_then(|place| bindings.get(place))
                 .is_some_and(stale)
             {
-                return Err(RegisterRefusal::OutOfOrder);
+                return Err(RegisterRejection::OutOfOrder);
             }
             let place = place.unwrap_or(bindings.len());
             if contact.expires_s == 0 {
@@ -223,11 +228,11 @@ impl RegistrationRow {
         }
         let mut displaced = None;
         while bindings.len() > limits::BINDINGS_PER_EXTENSION {
-            let place = first_to_leave(&bindings, wish).ok_or(RegisterRefusal::TooMany)?;
+            let place = first_to_leave(&bindings, wish).ok_or(RegisterRejection::TooMany)?;
             let gone = bindings.remove(place);
             displaced.get_or_insert(gone.contact);
         }
-        Ok(Registered {
+        Ok(RegisterResult {
             row: Self {
                 tenant: self.tenant.clone(),
                 extension: self.extension.clone(),
@@ -284,11 +289,11 @@ mod tests {
             cseq,
             contacts: contacts
                 .iter()
-                .map(|(contact, expires_s)| ContactWish {
+                .map(|(contact, expires_s)| ContactRequest {
                     contact: (*contact).to_owned(),
                     expires_s: *expires_s,
                     q: 1000,
-                    ..ContactWish::default()
+                    ..ContactRequest::default()
                 })
                 .collect(),
             remove_all: false,
@@ -309,8 +314,8 @@ mod tests {
         row: &mut RegistrationRow,
         wish: &Register,
         now: TimeMs,
-    ) -> Result<Option<String>, RegisterRefusal> {
-        let done = row.after(wish, now)?;
+    ) -> Result<Option<String>, RegisterRejection> {
+        let done = row.with_register(wish, now)?;
         *row = done.row;
         Ok(done.displaced)
     }
@@ -373,7 +378,7 @@ mod tests {
             &wish(4, &[("sip:b@h", 60), ("sip:a@h", 0)]),
             TimeMs(1),
         );
-        assert_eq!(late, Err(RegisterRefusal::OutOfOrder));
+        assert_eq!(late, Err(RegisterRejection::OutOfOrder));
         assert_eq!(row.bindings.len(), 1);
     }
 
@@ -384,7 +389,7 @@ mod tests {
         let list: Vec<(&str, u32)> = contacts.iter().map(|text| (text.as_str(), 60)).collect();
         assert_eq!(
             register(&mut row, &wish(1, &list), TimeMs(0)),
-            Err(RegisterRefusal::TooMany)
+            Err(RegisterRejection::TooMany)
         );
         assert!(row.bindings.is_empty());
     }

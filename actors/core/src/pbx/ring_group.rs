@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::call::Forwarded;
+use crate::call::ForwardInfo;
 use crate::ids::GroupName;
 
 /// A ring group whose members ring for a call.
@@ -15,5 +15,5 @@ pub struct GroupRing {
     /// How many groups the call has come to in a row.
     pub groups: usize,
     /// How the call came to the group, if it was forwarded.
-    pub forwarded: Option<Forwarded>,
+    pub forwarded: Option<ForwardInfo>,
 }

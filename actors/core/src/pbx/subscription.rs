@@ -43,7 +43,7 @@ pub struct SubscriptionRow {
 
 impl SubscriptionRow {
     /// The row of a subscription that the log entry at this index begins.
-    pub fn begun(wish: Subscribe, index: u64, until: TimeMs) -> Self {
+    pub fn new(wish: Subscribe, index: u64, until: TimeMs) -> Self {
         Self {
             tenant: wish.tenant,
             by: wish.by,
@@ -67,7 +67,7 @@ impl SubscriptionRow {
     /// The number (CSeq) of a report about the state at this index of the log: 1 at the entry that
     /// began the subscription, and one more for each further entry. `None` above the highest number
     /// that SIP allows (RFC 3261 §8.1.1.5), which a busy cluster reaches after a hundred days.
-    pub fn number_at(&self, index: u64) -> Option<u32> {
+    pub fn cseq_at(&self, index: u64) -> Option<u32> {
         let entries = index.checked_sub(self.begun)?;
         let number = u32::try_from(entries).ok()?.checked_add(1)?;
         (number < 1 << 31).then_some(number)

@@ -21,7 +21,7 @@ pub struct Transfer {
     /// When it was asked for.
     pub at: TimeMs,
     /// How far it has come.
-    pub progress: Progress,
+    pub progress: TransferProgress,
     /// When it had come so far.
     pub since: TimeMs,
     /// The talk that it ended.
@@ -36,7 +36,8 @@ pub struct Transfer {
 
 /// How far a transfer has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Progress {
+#[serde(rename = "Progress")]
+pub enum TransferProgress {
     /// Phones ring for the party passed on.
     Rings,
     /// Nobody answered, for this reason; the phones of the party that asked ring again.

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::scorecard::{Answers, Grade, Scorecard};
+use super::scorecard::{CriterionRatings, Grade, Scorecard};
 use crate::ids::{
     AgentId, CallId, ClientName, InteractionId, QueueName, RecordingId, ReviewId, TenantId,
 };
@@ -116,7 +116,7 @@ impl ReviewState {
     }
 
     /// The state with this name.
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|state| state.as_str() == name)
     }
 
@@ -134,7 +134,7 @@ impl ReviewState {
 /// One agent's part of a contact.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ReviewedWork")]
-pub struct Work {
+pub struct ReviewedWork {
     /// The tenant.
     pub tenant: TenantId,
     /// The contact.
@@ -167,7 +167,7 @@ pub struct Evaluation {
     /// When it was submitted.
     pub at: TimeMs,
     /// The ratings.
-    pub answers: Answers,
+    pub answers: CriterionRatings,
     /// Their result.
     pub grade: Grade,
     /// Overall feedback.
@@ -208,7 +208,7 @@ pub struct ReviewRow {
     /// Its id.
     pub id: ReviewId,
     /// What is reviewed.
-    pub work: Work,
+    pub work: ReviewedWork,
     /// Why.
     pub origins: BTreeSet<Origin>,
     /// When it was opened.
@@ -297,7 +297,7 @@ pub enum ReviewAction {
     /// Submits the scorecard.
     Score {
         /// The ratings.
-        answers: Answers,
+        answers: CriterionRatings,
         /// Overall feedback.
         feedback: String,
         /// It is meant to replace a published score.

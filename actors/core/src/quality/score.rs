@@ -42,7 +42,7 @@ pub struct ScoreRow {
 
 impl ScoreRow {
     /// The score of a review, if it counts.
-    pub fn of(review: &ReviewRow) -> Option<Self> {
+    pub fn from_review(review: &ReviewRow) -> Option<Self> {
         let work = &review.work;
         let evaluation = review
             .current()

@@ -11,7 +11,7 @@ use crate::ids::{AgentId, ClientName, QueueName, TeamName};
 const COMMON_SCALE: u64 = 2_520;
 
 /// Ratings by criterion; `None` is N/A.
-pub type Answers = BTreeMap<String, Option<u8>>;
+pub type CriterionRatings = BTreeMap<String, Option<u8>>;
 
 /// A site's quality settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -95,7 +95,7 @@ pub struct Grade {
 
 impl Scorecard {
     /// True if it may score this client's contacts.
-    pub fn serves(&self, client: Option<&ClientName>) -> bool {
+    pub fn applies_to(&self, client: Option<&ClientName>) -> bool {
         self.client.is_none() || self.client.as_ref() == client
     }
 
@@ -103,7 +103,7 @@ impl Scorecard {
     ///
     /// # Errors
     /// An answer is unknown, missing or out of range, or no weighted criterion applies.
-    pub fn grade(&self, answers: &Answers) -> Result<Grade, String> {
+    pub fn grade(&self, answers: &CriterionRatings) -> Result<Grade, String> {
         let mut names: Vec<&str> = self.criteria.iter().map(|one| one.name.as_str()).collect();
         if let Some(unknown) = answers.keys().find(|name| !names.contains(&name.as_str())) {
             return Err(format!(
@@ -152,12 +152,12 @@ impl Scorecard {
 
 impl Criterion {
     /// Its rating, unless it is N/A.
-    pub fn rating(&self, answers: &Answers) -> Option<u64> {
+    pub fn rating(&self, answers: &CriterionRatings) -> Option<u64> {
         answers.get(&self.name).copied().flatten().map(u64::from)
     }
 
     /// Its own result, which passes with any rating above 0.
-    pub fn result(&self, answers: &Answers) -> Option<Grade> {
+    pub fn result(&self, answers: &CriterionRatings) -> Option<Grade> {
         let rating = self.rating(answers)?;
         Some(Grade {
             permille: (rating * 1_000).checked_div(u64::from(self.scale))?,
@@ -220,7 +220,7 @@ impl Default for SamplingRule {
 
 impl SamplingRule {
     /// True if a contact is in the sample. The hash includes the rule's name, so that rules draw independently.
-    pub fn draws(&self, name: &str, contact: u64) -> bool {
+    pub fn is_sampled(&self, name: &str, contact: u64) -> bool {
         let hash = blake3::hash(&[name.as_bytes(), &contact.to_be_bytes()[..]].concat());
         let [a, b, c, d, ..] = *hash.as_bytes();
         u64::from(u32::from_be_bytes([a, b, c, d])) % 100 < self.percent

@@ -18,7 +18,7 @@ pub struct SamplingQuotaRow {
 
 /// A list in [`Table::ReviewIndex`].
 #[derive(Clone, Copy, Debug)]
-pub enum Index<'a> {
+pub enum ReviewIndex<'a> {
     /// Every review.
     All,
     /// Those of a contact.
@@ -31,7 +31,7 @@ pub enum Index<'a> {
     AgentState(&'a AgentId, ReviewState),
 }
 
-impl Index<'_> {
+impl ReviewIndex<'_> {
     /// The prefix of its keys.
     pub fn prefix(self) -> Vec<u8> {
         let text = match self {
@@ -58,11 +58,11 @@ impl ReviewRow {
     pub(crate) fn index_keys(&self) -> [Vec<u8>; 5] {
         let (work, state) = (&self.work, self.state);
         [
-            Index::All,
-            Index::Contact(work.contact),
-            Index::State(state),
-            Index::Agent(&work.agent),
-            Index::AgentState(&work.agent, state),
+            ReviewIndex::All,
+            ReviewIndex::Contact(work.contact),
+            ReviewIndex::State(state),
+            ReviewIndex::Agent(&work.agent),
+            ReviewIndex::AgentState(&work.agent, state),
         ]
         .map(|index| index.entry(self.id))
     }
@@ -74,9 +74,9 @@ pub fn read_review(rows: &(impl RowsRead + ?Sized), id: ReviewId) -> Option<Revi
 }
 
 /// The reviews of an index that are older than `after`.
-pub fn indexed<R: RowsRead + ?Sized>(
+pub fn reviews_by_index<R: RowsRead + ?Sized>(
     rows: &R,
-    index: Index<'_>,
+    index: ReviewIndex<'_>,
     after: Option<ReviewId>,
 ) -> impl Iterator<Item = ReviewRow> {
     scan_all(
@@ -92,5 +92,5 @@ pub fn indexed<R: RowsRead + ?Sized>(
 
 /// The reviews of a contact.
 pub fn reviews_of(rows: &(impl RowsRead + ?Sized), contact: Contact) -> Vec<ReviewRow> {
-    indexed(rows, Index::Contact(contact), None).collect()
+    reviews_by_index(rows, ReviewIndex::Contact(contact), None).collect()
 }

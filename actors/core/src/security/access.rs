@@ -44,7 +44,7 @@ impl Role {
     }
 
     /// The role with this name.
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|role| role.as_str() == name)
     }
 }
@@ -142,7 +142,7 @@ impl TokenSpec {
     ///
     /// # Errors
     /// The mistake, in words.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), String> {
         if self.name.len() > limits::TOKEN_NAME_BYTES {
             let most = limits::TOKEN_NAME_BYTES;
             return Err(format!("the name of the token has more than {most} bytes"));

@@ -33,7 +33,8 @@ pub fn banned_network(network: IpNet) -> IpNet {
 
 /// The reason for which a source is held back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Offence {
+#[serde(rename = "Offence")]
+pub enum BanReason {
     /// Wrong passwords.
     Guesses,
     /// Many requests that were asked for a password and never gave one.
@@ -44,7 +45,7 @@ pub enum Offence {
     ManyAccounts,
 }
 
-impl Offence {
+impl BanReason {
     /// The word in lists.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -58,7 +59,8 @@ impl Offence {
 
 /// How far a source is held back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Hold {
+#[serde(rename = "Hold")]
+pub enum BanLevel {
     /// Passwords of one account are not checked there. Others log in as always.
     Account,
     /// Senders that nobody knows have little room. Phones that are known go on.
@@ -69,7 +71,7 @@ pub enum Hold {
     Banned,
 }
 
-impl Hold {
+impl BanLevel {
     /// The word in lists.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -89,7 +91,7 @@ pub struct Suspect {
     /// The account, if only one was tried.
     pub account: Option<String>,
     /// The reason.
-    pub why: Offence,
+    pub why: BanReason,
     /// Wrong passwords, or requests without one.
     pub count: u64,
 }
@@ -118,9 +120,9 @@ pub struct BanRow {
     /// The account that is concerned; empty if all senders there are.
     pub account: String,
     /// How far it is held back.
-    pub hold: Hold,
+    pub hold: BanLevel,
     /// The reason.
-    pub why: Offence,
+    pub why: BanReason,
     /// Wrong passwords, or requests without one, that the node had counted.
     pub count: u64,
     /// The node that has noticed it.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{Extension, MenuName, QueueName};
-use crate::site::{Closed, Onward, Script, Site, Target};
+use crate::site::{AfterHoursAction, IvrTarget, Script, Site, Target};
 
 /// The object whose destination is an extension.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -41,7 +41,7 @@ impl Site {
         };
         for (number, spec) in &self.numbers {
             add(RouteSource::Number(number.clone()), &spec.target);
-            if let Some((_, Closed::To(target))) = &spec.hours {
+            if let Some((_, AfterHoursAction::To(target))) = &spec.hours {
                 add(RouteSource::Number(number.clone()), target);
             }
         }
@@ -58,8 +58,8 @@ impl Site {
             }
         }
         for name in self.menus.keys() {
-            for way in self.ways_from(&Script::Menu(name.clone())) {
-                if let Onward::To(target) = way {
+            for way in self.targets_from(&Script::Menu(name.clone())) {
+                if let IvrTarget::To(target) = way {
                     add(RouteSource::Menu(name.clone()), target);
                 }
             }

@@ -112,7 +112,7 @@ impl Limit {
     }
 
     /// The trouble, as people read it behind the name of the one who pays.
-    pub fn words(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             Self::Calls => "has as many calls outside at once as it may",
             Self::CallsPerHour => "has begun as many calls outside within an hour as it may",
@@ -130,7 +130,7 @@ impl Limit {
 
     /// True for a limit that a person meets by dialling a wrong number: it is an alarm only if that happens
     /// again and again.
-    pub fn is_common(self) -> bool {
+    pub fn is_likely_misdial(self) -> bool {
         matches!(self, Self::Numbers | Self::Hours | Self::Price)
     }
 
@@ -187,7 +187,7 @@ pub struct Spent {
 
 impl Spent {
     /// As much as was spent in this period.
-    pub fn within(self, period: u32) -> Self {
+    pub fn in_period(self, period: u32) -> Self {
         if self.period == period {
             self
         } else {
@@ -199,7 +199,7 @@ impl Spent {
     }
 
     fn add(&mut self, period: u32, minutes: u64, price: u64) {
-        *self = self.within(period);
+        *self = self.in_period(period);
         self.minutes = self.minutes.saturating_add(minutes);
         self.cost = self.cost.saturating_add(price.saturating_mul(minutes));
     }
@@ -263,7 +263,7 @@ impl SpendingRow {
 
     /// Calls that began within the last hour. Those of its first minute count as a whole, so that no hour
     /// has more than the limit, wherever it begins.
-    pub fn begun_lately(&self, now: TimeMs) -> u32 {
+    pub fn calls_last_hour(&self, now: TimeMs) -> u32 {
         let minute = now.0 / MINUTE_MS;
         let recent = self.begun.iter();
         let recent = recent.filter(|(at, _)| at.saturating_add(HOUR_MIN) >= minute);
@@ -271,7 +271,7 @@ impl SpendingRow {
     }
 
     /// A call begins.
-    pub(crate) fn begin(&mut self, now: TimeMs) {
+    pub(crate) fn count_call(&mut self, now: TimeMs) {
         let minute = now.0 / MINUTE_MS;
         self.calls = self.calls.saturating_add(1);
         self.begun
@@ -283,7 +283,7 @@ impl SpendingRow {
     }
 
     /// The call that began then goes another way, and is counted there.
-    pub(crate) fn has_not_begun(&mut self, at: TimeMs) {
+    pub(crate) fn uncount_call(&mut self, at: TimeMs) {
         let minute = at.0 / MINUTE_MS;
         let own = self.begun.iter_mut().find(|(begun, _)| *begun == minute);
         if let Some((_, count)) = own {
@@ -298,13 +298,13 @@ impl SpendingRow {
     }
 
     /// Minutes that were reserved then were not needed.
-    pub(crate) fn give_back(&mut self, at: Periods, minutes: u64, price: u64) {
+    pub(crate) fn refund(&mut self, at: Periods, minutes: u64, price: u64) {
         self.day.take_back(at.day, minutes, price);
         self.month.take_back(at.month, minutes, price);
     }
 
     /// Notes a call that a limit has refused or ended.
-    pub(crate) fn note(&mut self, hit: LimitHit) {
+    pub(crate) fn record_hit(&mut self, hit: LimitHit) {
         if self.hits.len() >= limits::LIMIT_HITS {
             self.hits.remove(0);
         }
@@ -313,12 +313,12 @@ impl SpendingRow {
 
     /// The calls that an alarm is about: those that limits have refused or ended within the last hour. None
     /// if they look like wrong numbers.
-    pub fn alarming(&self, now: TimeMs) -> Vec<&LimitHit> {
+    pub fn alarming_hits(&self, now: TimeMs) -> Vec<&LimitHit> {
         let recent = self.hits.iter();
         let recent = recent.filter(|hit| now.since(hit.at) < limits::USAGE_WINDOW_MS);
         let recent: Vec<&LimitHit> = recent.collect();
         let few = u32::try_from(recent.len()).unwrap_or(u32::MAX) < limits::UNUSUAL_REFUSED;
-        if few && recent.iter().all(|hit| hit.limit.is_common()) {
+        if few && recent.iter().all(|hit| hit.limit.is_likely_misdial()) {
             return Vec::new();
         }
         recent
@@ -354,7 +354,7 @@ pub struct BillRow {
 
 impl BillRow {
     /// The keys of those who pay.
-    pub fn keys(&self) -> impl Iterator<Item = (TenantId, Payer)> {
+    pub fn payer_keys(&self) -> impl Iterator<Item = (TenantId, Payer)> {
         let payers = self.payers.iter().cloned();
         payers.map(move |payer| (self.tenant.clone(), payer))
     }
@@ -410,8 +410,8 @@ mod tests {
         let mut begun = Vec::new();
         for s in 0..20_000_u64 {
             let now = TimeMs(1_790_000_000_000 + s * 1_000);
-            if row.begun_lately(now) < 7 {
-                row.begin(now);
+            if row.calls_last_hour(now) < 7 {
+                row.count_call(now);
                 begun.push(now);
             }
         }
@@ -428,7 +428,7 @@ mod tests {
         let at = |day| Periods { day, month: 1 };
         row.spend(at(1), 1, 30);
         row.spend(at(2), 1, 30);
-        row.give_back(at(1), 1, 30);
+        row.refund(at(1), 1, 30);
         assert_eq!(
             (row.day.minutes, row.day.cost),
             (1, 30),
@@ -448,16 +448,16 @@ mod tests {
             has_ended: false,
         };
         for _ in 1..limits::UNUSUAL_REFUSED {
-            row.note(hit(Limit::Numbers));
-            assert!(row.alarming(TimeMs(2_000)).is_empty());
+            row.record_hit(hit(Limit::Numbers));
+            assert!(row.alarming_hits(TimeMs(2_000)).is_empty());
         }
-        row.note(hit(Limit::Numbers));
-        assert!(!row.alarming(TimeMs(2_000)).is_empty());
+        row.record_hit(hit(Limit::Numbers));
+        assert!(!row.alarming_hits(TimeMs(2_000)).is_empty());
         assert!(
-            row.alarming(TimeMs(1_000 + limits::USAGE_WINDOW_MS))
+            row.alarming_hits(TimeMs(1_000 + limits::USAGE_WINDOW_MS))
                 .is_empty()
         );
         row.hits = vec![hit(Limit::MinutesPerDay)];
-        assert_eq!(row.alarming(TimeMs(2_000)).len(), 1);
+        assert_eq!(row.alarming_hits(TimeMs(2_000)).len(), 1);
     }
 }

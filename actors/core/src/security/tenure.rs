@@ -8,11 +8,11 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::clock::Reversal;
+use crate::cluster::clock::ClockReversal;
 use crate::ids::{ClientName, QueueName};
 use crate::ports::time::OUTAGE_MS_MAX;
 use crate::statistics::shares::{QueueOwner, QueueOwners};
-use crate::statistics::tally::{Subject, Tally};
+use crate::statistics::tally::{StatsCounters, Subject};
 use crate::time::TimeMs;
 
 /// Terms per name, since every site version stores them. Beyond it, the two oldest are merged.
@@ -61,7 +61,7 @@ impl NameKind {
     }
 
     /// The kind of name that a subject of statistics has.
-    pub fn of_subject(subject: &Subject) -> Option<Self> {
+    pub fn for_subject(subject: &Subject) -> Option<Self> {
         match subject {
             Subject::Queue(_) | Subject::ChannelQueue(..) => Some(Self::Queue),
             Subject::Agent(_) | Subject::ChannelAgent(..) => Some(Self::Agent),
@@ -135,7 +135,7 @@ pub struct NameTerm {
     pub ownership: Ownership,
     /// The name's cumulative statistics at the start.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub baselines: Vec<(Subject, Tally)>,
+    pub baselines: Vec<(Subject, StatsCounters)>,
 }
 
 impl NameTerm {
@@ -145,13 +145,13 @@ impl NameTerm {
     }
 
     /// The cumulative statistics of a subject at the start.
-    pub fn baseline_of(&self, subject: &Subject) -> Tally {
+    pub fn baseline_of(&self, subject: &Subject) -> StatsCounters {
         let found = self.baselines.iter().find(|(own, _)| own == subject);
         found.map(|(_, tally)| tally.clone()).unwrap_or_default()
     }
 
     /// The dates that its rows may carry, for rows without an id. Dates that occurred twice are included.
-    pub fn date_range(&self, reversals: &[Reversal]) -> Range<TimeMs> {
+    pub fn date_range(&self, reversals: &[ClockReversal]) -> Range<TimeMs> {
         let mut dates = self.from.at
             ..self
                 .until

@@ -14,7 +14,8 @@ use crate::time::TimeMs;
 
 /// The ways in which an extension's calls can be unusual.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Unusual {
+#[serde(rename = "Unusual")]
+pub enum UsageAnomaly {
     /// It asked again and again for more calls at once than it may have.
     AtBound,
     /// Many calls began within the hour.
@@ -29,9 +30,9 @@ pub enum Unusual {
     Queued,
 }
 
-impl Unusual {
+impl UsageAnomaly {
     /// The words an operator reads.
-    pub fn words(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             Self::AtBound => "wants more calls over trunks at once than it may have",
             Self::ManyCalls => "begins unusually many calls over trunks",
@@ -62,7 +63,7 @@ pub struct UsageRow {
     /// [`limits::COUNTRIES_KNOWN`].
     pub countries: Vec<u16>,
     /// The unusual use found last, and until when it is shown.
-    pub unusual: Option<(Unusual, TimeMs)>,
+    pub unusual: Option<(UsageAnomaly, TimeMs)>,
     /// Calls refused since because the extension had as many live calls as it may, in all or in queues.
     pub crowded: u32,
     /// How often its emergency calls have ended other calls since.
@@ -100,13 +101,18 @@ impl UsageRow {
     }
 
     /// When the hour that is counted is over.
-    pub fn until(&self) -> TimeMs {
+    pub fn window_end(&self) -> TimeMs {
         self.since.plus(limits::USAGE_WINDOW_MS)
     }
 
     /// Notes a call, with its number if that is abroad. Returns a use that has become unusual by
     /// it.
-    pub fn note(&mut self, refused: bool, abroad: Option<E164>, now: TimeMs) -> Option<Unusual> {
+    pub fn record_call(
+        &mut self,
+        refused: bool,
+        abroad: Option<E164>,
+        now: TimeMs,
+    ) -> Option<UsageAnomaly> {
         self.begin_hour(now);
         if refused {
             self.refused = self.refused.saturating_add(1);
@@ -121,11 +127,11 @@ impl UsageRow {
             self.new_countries += 1;
         }
         let found = if self.new_countries >= limits::UNUSUAL_COUNTRIES {
-            Unusual::NewCountries
+            UsageAnomaly::NewCountries
         } else if self.refused >= limits::UNUSUAL_REFUSED {
-            Unusual::AtBound
+            UsageAnomaly::AtBound
         } else if self.calls >= limits::UNUSUAL_CALLS {
-            Unusual::ManyCalls
+            UsageAnomaly::ManyCalls
         } else {
             return None;
         };
@@ -134,7 +140,11 @@ impl UsageRow {
 
     /// Notes a call that was refused because the extension has as many live calls as it may, in all or in queues, which
     /// is what was `found`. Returns that use if it is new.
-    pub fn note_crowded(&mut self, found: Unusual, now: TimeMs) -> Option<Unusual> {
+    pub fn record_limit_rejection(
+        &mut self,
+        found: UsageAnomaly,
+        now: TimeMs,
+    ) -> Option<UsageAnomaly> {
         self.begin_hour(now);
         self.crowded = self.crowded.saturating_add(1);
         self.stands(found, now)
@@ -149,30 +159,34 @@ impl UsageRow {
     }
 
     /// Notes that the extension has more live emergency calls than people make. Returns that use if it is new.
-    pub fn note_emergencies(&mut self, now: TimeMs) -> Option<Unusual> {
+    pub fn record_excess_emergencies(&mut self, now: TimeMs) -> Option<UsageAnomaly> {
         self.begin_hour(now);
-        self.stands(Unusual::Emergencies, now)
+        self.stands(UsageAnomaly::Emergencies, now)
     }
 
     /// True when so many calls were refused at the limit that a further one leaves no record.
-    pub fn is_told(&self, now: TimeMs) -> bool {
-        self.until() > now && self.crowded >= limits::CROWDED_RECORDED
+    pub fn is_cdr_suppressed(&self, now: TimeMs) -> bool {
+        self.window_end() > now && self.crowded >= limits::CROWDED_RECORDED
     }
 
     /// How often emergency calls of the extension have ended other calls within the hour.
-    pub fn cleared_lately(&self, now: TimeMs) -> u32 {
-        if self.until() <= now { 0 } else { self.cleared }
+    pub fn recent_preemptions(&self, now: TimeMs) -> u32 {
+        if self.window_end() <= now {
+            0
+        } else {
+            self.cleared
+        }
     }
 
     /// Notes that an emergency call of the extension has ended another call.
-    pub fn note_cleared(&mut self, now: TimeMs) {
+    pub fn record_preemption(&mut self, now: TimeMs) {
         self.begin_hour(now);
         self.cleared = self.cleared.saturating_add(1);
     }
 
     /// How many wrong PINs there were within the hour.
-    pub fn wrong_pins_lately(&self, now: TimeMs) -> u32 {
-        if self.until() <= now {
+    pub fn recent_wrong_pins(&self, now: TimeMs) -> u32 {
+        if self.window_end() <= now {
             0
         } else {
             self.wrong_pins
@@ -180,13 +194,13 @@ impl UsageRow {
     }
 
     /// Notes a wrong PIN.
-    pub fn note_wrong_pin(&mut self, now: TimeMs) {
+    pub fn record_wrong_pin(&mut self, now: TimeMs) {
         self.begin_hour(now);
         self.wrong_pins = self.wrong_pins.saturating_add(1);
     }
 
     fn begin_hour(&mut self, now: TimeMs) {
-        if self.until() <= now {
+        if self.window_end() <= now {
             (self.since, self.calls, self.refused) = (now, 0, 0);
             (self.new_countries, self.crowded, self.cleared) = (0, 0, 0);
             self.wrong_pins = 0;
@@ -194,7 +208,7 @@ impl UsageRow {
     }
 
     /// Shows an unusual use for an hour from now on. Returns it when it is new.
-    fn stands(&mut self, found: Unusual, now: TimeMs) -> Option<Unusual> {
+    fn stands(&mut self, found: UsageAnomaly, now: TimeMs) -> Option<UsageAnomaly> {
         let before = self.unusual.map(|(before, _)| before);
         self.unusual = Some((found, now.plus(limits::USAGE_WINDOW_MS)));
         (before != Some(found)).then_some(found)
@@ -211,7 +225,7 @@ pub const ISLANDS: [u16; 27] = [
 
 /// True for a number outside the country with the code `home`; false if that is empty. The
 /// [`ISLANDS`] are abroad for everybody, although they share their code with the USA.
-pub(crate) fn is_abroad(number: E164, home: &str) -> bool {
+pub(crate) fn is_international(number: E164, home: &str) -> bool {
     let text = number.to_string();
     let shares_code = text.trim_start_matches('+').starts_with(home);
     !home.is_empty() && (!shares_code || is_on_island(number))
@@ -266,11 +280,11 @@ mod tests {
 
     /// The unusual uses that are found while an extension calls these numbers, all at one time. A
     /// text that is no number stands for a call at home.
-    fn found(numbers: &[&str]) -> Vec<Unusual> {
+    fn found(numbers: &[&str]) -> Vec<UsageAnomaly> {
         let mut row = UsageRow::new(TenantId::from("t"), Extension::from("1001"), TimeMs(0));
         let found = numbers.iter().filter_map(|number| {
             let abroad = number.parse::<E164>().ok();
-            row.note(false, abroad, TimeMs(1_000))
+            row.record_call(false, abroad, TimeMs(1_000))
         });
         found.collect()
     }
@@ -286,10 +300,13 @@ mod tests {
             "+45321234567",
         ];
         assert_eq!(found(&countries[..4]), []);
-        assert_eq!(found(&countries), [Unusual::NewCountries]);
+        assert_eq!(found(&countries), [UsageAnomaly::NewCountries]);
         let calls = usize::try_from(limits::UNUSUAL_CALLS).expect("small");
         assert_eq!(found(&vec!["at home"; calls - 1]), []);
-        assert_eq!(found(&vec!["at home"; calls + 1]), [Unusual::ManyCalls]);
+        assert_eq!(
+            found(&vec!["at home"; calls + 1]),
+            [UsageAnomaly::ManyCalls]
+        );
     }
 
     #[test]
@@ -307,7 +324,7 @@ mod tests {
     #[test]
     fn islands_are_abroad_for_those_who_share_their_code() {
         let is_abroad =
-            |number: &str, home: &str| super::is_abroad(number.parse().expect(number), home);
+            |number: &str, home: &str| super::is_international(number.parse().expect(number), home);
         assert!(is_abroad("+18095550100", "1"));
         assert!(!is_abroad("+12125550100", "1"));
         assert!(is_abroad("+12125550100", "49"));

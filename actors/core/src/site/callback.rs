@@ -3,13 +3,13 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ids::HoursName;
-use crate::ivr::speech::Key;
+use crate::ivr::speech::DtmfDigit;
 
 /// How a queue calls back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Callback {
     /// The key that takes a callback.
-    pub key: Key,
+    pub key: DtmfDigit,
     /// How long a caller waits before a callback is offered and the key works, ms.
     pub after_ms: u64,
     /// Attempts to reach the customer.
@@ -22,7 +22,7 @@ pub struct Callback {
     /// Hours outside which nobody is called back; `None` = at any time.
     pub hours: Option<HoursName>,
     /// The party that is rung first.
-    pub first: RungFirst,
+    pub first: CallbackOrder,
     /// Callers cannot ask for a callback: agents only call back for messages in the mailbox of the queue.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub messages_only: bool,
@@ -30,15 +30,15 @@ pub struct Callback {
 
 impl Callback {
     /// The rule of a queue that has a mailbox and offers no callbacks.
-    pub fn for_messages() -> Self {
+    pub fn for_voicemail() -> Self {
         Self {
             messages_only: true,
-            ..Self::usual(Key::default())
+            ..Self::with_defaults(DtmfDigit::default())
         }
     }
 
     /// A callback taken by this key, with the usual times.
-    pub fn usual(key: Key) -> Self {
+    pub fn with_defaults(key: DtmfDigit) -> Self {
         Self {
             key,
             after_ms: 0,
@@ -46,7 +46,7 @@ impl Callback {
             pause_ms: 600_000,
             prefix: String::new(),
             hours: None,
-            first: RungFirst::default(),
+            first: CallbackOrder::default(),
             messages_only: false,
         }
     }
@@ -54,7 +54,8 @@ impl Callback {
 
 /// The party that is rung first for a callback.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RungFirst {
+#[serde(rename = "RungFirst")]
+pub enum CallbackOrder {
     /// The customer, while an agent is kept free.
     #[default]
     Customer,
@@ -62,7 +63,7 @@ pub enum RungFirst {
     Agent,
 }
 
-impl RungFirst {
+impl CallbackOrder {
     /// Both, in the order documents list them.
     pub const ALL: [Self; 2] = [Self::Customer, Self::Agent];
 
@@ -75,7 +76,7 @@ impl RungFirst {
     }
 
     /// The one with this word.
-    pub fn from_word(word: &str) -> Option<Self> {
+    pub fn from_name(word: &str) -> Option<Self> {
         [Self::Customer, Self::Agent]
             .into_iter()
             .find(|one| one.as_str() == word)

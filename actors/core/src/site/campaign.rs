@@ -153,22 +153,22 @@ impl Default for CampaignSpec {
 
 impl CampaignSpec {
     /// True for an agent who may make its calls.
-    pub fn invites(&self, id: &AgentId, agent: &AgentSpec) -> bool {
+    pub fn admits_agent(&self, id: &AgentId, agent: &AgentSpec) -> bool {
         let serves = |queue: &QueueName| agent.queues.contains(queue);
         let is_meant = self.agents.contains(id) || self.queue.as_ref().is_some_and(serves);
         let is_open = self.agents.is_empty() && self.queue.is_none();
         (is_meant || is_open)
-            && self.skills.fits(&agent.skills)
+            && self.skills.matches(&agent.skills)
             && self.pace != DiallingMode::Agentless
     }
 
     /// The hours in which a number may be called.
     pub fn hours_of(&self, number: E164) -> &HoursName {
-        self.hours_abroad(number).unwrap_or(&self.hours)
+        self.international_hours(number).unwrap_or(&self.hours)
     }
 
     /// The hours that `abroad` sets for a number.
-    pub fn hours_abroad(&self, number: E164) -> Option<&HoursName> {
+    pub fn international_hours(&self, number: E164) -> Option<&HoursName> {
         let number = number.to_string();
         let fits = self.abroad.iter();
         let fits = fits.filter(|(beginning, _)| number.starts_with(beginning.as_str()));
@@ -211,7 +211,9 @@ impl Site {
             return Vec::new();
         };
         let all = self.records.campaigns.iter();
-        let mut own: Vec<_> = all.filter(|(_, one)| one.invites(agent, spec)).collect();
+        let mut own: Vec<_> = all
+            .filter(|(_, one)| one.admits_agent(agent, spec))
+            .collect();
         own.sort_by_key(|(_, one)| one.place);
         own
     }
@@ -284,14 +286,17 @@ mod tests {
             queues: BTreeSet::from(["service".into()]),
             ..AgentSpec::default()
         };
-        assert!(campaign.invites(&amy, &agent), "no rule says who may call");
+        assert!(
+            campaign.admits_agent(&amy, &agent),
+            "no rule says who may call"
+        );
         campaign.queue = Some("sales".into());
-        assert!(!campaign.invites(&amy, &agent));
+        assert!(!campaign.admits_agent(&amy, &agent));
         campaign.agents.insert(amy.clone());
-        assert!(campaign.invites(&amy, &agent) && !campaign.invites(&bob, &agent));
+        assert!(campaign.admits_agent(&amy, &agent) && !campaign.admits_agent(&bob, &agent));
         campaign.queue = Some("service".into());
-        assert!(campaign.invites(&bob, &agent));
+        assert!(campaign.admits_agent(&bob, &agent));
         campaign.skills = SkillRule::AtLeast("heating".into(), 2);
-        assert!(!campaign.invites(&amy, &agent));
+        assert!(!campaign.admits_agent(&amy, &agent));
     }
 }

@@ -3,19 +3,19 @@
 use std::collections::BTreeMap;
 
 use super::Site;
-use crate::crm::case::{CaseOwner, CaseSpec, built_in};
+use crate::crm::case::{CaseOwner, CaseSpec, built_in_kinds};
 use crate::ids::{AgentId, KindName};
 
 impl Site {
     /// A kind of case, as the site names it, or else as it is built in.
     pub fn case_kind(&self, name: &KindName) -> Option<&CaseSpec> {
         let own = self.records.cases.get(name);
-        own.or_else(|| built_in().get(name))
+        own.or_else(|| built_in_kinds().get(name))
     }
 
     /// All kinds of case by name.
     pub fn case_kinds(&self) -> BTreeMap<&KindName, &CaseSpec> {
-        built_in().iter().chain(&self.records.cases).collect()
+        built_in_kinds().iter().chain(&self.records.cases).collect()
     }
 
     /// The name of a kind of case as people read it.

@@ -47,7 +47,7 @@ impl Default for ChatSpec {
 
 impl ChatSpec {
     /// True if a page with this Origin header may embed the chat.
-    pub fn allows(&self, origin: &str) -> bool {
+    pub fn allows_origin(&self, origin: &str) -> bool {
         self.origins
             .iter()
             .any(|allowed| match allowed.split_once('*') {

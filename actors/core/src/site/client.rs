@@ -34,7 +34,7 @@ pub struct ClientSpec {
     pub limits: LimitSpec,
     /// The service level that was agreed on.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub agreed: Agreed,
+    pub agreed: SlaSpec,
     /// The prices that it pays, in the order written.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub prices: Vec<PriceSpec>,
@@ -103,7 +103,8 @@ impl ClientSpec {
 /// targets of their own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Agreed {
+#[serde(rename = "Agreed")]
+pub struct SlaSpec {
     /// A caller who is answered within this, ms, is served in time.
     pub sl_ms: u64,
     /// The share of callers to be served in time, in percent; `None` if none was agreed on.
@@ -114,7 +115,7 @@ pub struct Agreed {
     pub sl_formula: Formula,
 }
 
-impl Default for Agreed {
+impl Default for SlaSpec {
     fn default() -> Self {
         Self {
             sl_ms: limits::SL_TARGET_MS,
@@ -230,7 +231,7 @@ impl Site {
     }
 
     /// False if the agent script belongs to another client.
-    pub fn may_use_script(&self, client: Option<&ClientName>, script: &str) -> bool {
+    pub fn can_use_script(&self, client: Option<&ClientName>, script: &str) -> bool {
         self.clients
             .iter()
             .all(|(name, spec)| Some(name) == client || !spec.scripts.contains(script))

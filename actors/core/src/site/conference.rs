@@ -37,7 +37,7 @@ pub struct RoomSpec {
 const OF: &str = " of ";
 
 /// The number and the extension in the name of an extension's own room; `None` for any other room.
-pub fn own_room(name: &str) -> Option<(&str, &str)> {
+pub fn parse_personal_room(name: &str) -> Option<(&str, &str)> {
     name.split_once(OF)
 }
 
@@ -58,7 +58,7 @@ impl Default for RoomSpec {
 impl RoomSpec {
     /// The name of the room that a party enters by this number, or into which it passes another one on. To
     /// own rooms, only extensions are led.
-    pub fn entered(&self, number: String, by: Option<&Extension>) -> String {
+    pub fn name_for(&self, number: String, by: Option<&Extension>) -> String {
         match by.filter(|_| self.personal) {
             Some(own) => format!("{number}{OF}{own}"),
             None => number,
@@ -78,7 +78,7 @@ impl Site {
 
     /// The room with this name: its number, or that of an extension's own room.
     pub fn room(&self, name: &str) -> Option<&RoomSpec> {
-        let number = own_room(name).map_or(name, |(number, _)| number);
+        let number = parse_personal_room(name).map_or(name, |(number, _)| number);
         self.rooms.get(number)
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{AnswersFrom, Site};
+use super::{LookupSource, Site};
 use crate::ids::{ClientName, CrmName, CustomerId, LookUpName, QueueName};
 
 /// A company's own system that keeps customers.
@@ -22,7 +22,7 @@ pub struct CrmSpec {
     /// 0 = not at all.
     pub wait_ms: u64,
     /// Where calls are written; `None` = nowhere.
-    pub calls: Option<CallsTo>,
+    pub calls: Option<CallLogTarget>,
     /// Whether the exchange has a secret for it, which is kept apart, sealed.
     pub has_secret: bool,
     /// Certificates of the authorities that may vouch for the host, in PEM; `None` = the usual ones.
@@ -41,19 +41,20 @@ pub struct CrmSpec {
 
 /// A place where calls are written.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CallsTo {
+#[serde(rename = "CallsTo")]
+pub enum CallLogTarget {
     /// An HTTP address.
     Url(String),
     /// A program at `HOST:PORT` that speaks the line protocol of `docs/integrators/line-protocol.md`.
     Line(String),
 }
 
-impl CallsTo {
+impl CallLogTarget {
     /// The host, as look-ups name it.
-    pub fn host(&self) -> AnswersFrom {
+    pub fn host(&self) -> LookupSource {
         match self {
-            Self::Url(url) => AnswersFrom::Url(url.clone()),
-            Self::Line(address) => AnswersFrom::Line(address.clone()),
+            Self::Url(url) => LookupSource::Url(url.clone()),
+            Self::Line(address) => LookupSource::Line(address.clone()),
         }
     }
 
@@ -86,7 +87,7 @@ impl Default for CrmSpec {
 
 impl CrmSpec {
     /// True if it is only for some callers. Two such systems may have customers with the same id.
-    pub fn is_for_some(&self) -> bool {
+    pub fn is_scoped(&self) -> bool {
         self.client.is_some() || !self.queues.is_empty()
     }
 
@@ -110,8 +111,8 @@ impl CrmName {
     }
 
     /// The id that a customer of this system has here.
-    pub fn id_here(&self, spec: &CrmSpec, own: &str) -> CustomerId {
-        if spec.is_for_some() {
+    pub fn local_id(&self, spec: &CrmSpec, own: &str) -> CustomerId {
+        if spec.is_scoped() {
             CustomerId::from(format!("{self}:{own}"))
         } else {
             CustomerId::from(own)
@@ -137,17 +138,17 @@ impl Site {
             let client = client?;
             self.find_crm(|spec| spec.client.as_ref() == Some(client))
         };
-        let of_all = || self.find_crm(|spec| !spec.is_for_some());
+        let of_all = || self.find_crm(|spec| !spec.is_scoped());
         of_queue.or_else(of_client).or_else(of_all)
     }
 
     /// The id by which this system knows a customer; `None` for a customer of another company, whose id may be
     /// somebody else's there. Without a system, the id that was written here.
-    pub fn id_there<'c>(&self, crm: Option<&CrmName>, id: &'c CustomerId) -> Option<&'c str> {
+    pub fn external_id<'c>(&self, crm: Option<&CrmName>, id: &'c CustomerId) -> Option<&'c str> {
         let whole = id.as_str();
         let told = whole.split_once(':').filter(|(from, _)| {
             let spec = self.crms.get(&CrmName::from(*from));
-            spec.is_some_and(CrmSpec::is_for_some)
+            spec.is_some_and(CrmSpec::is_scoped)
         });
         if let Some((from, own)) = told {
             let is_theirs = crm.is_some_and(|crm| crm.as_str() == from);
@@ -155,7 +156,7 @@ impl Site {
         }
         // If such a system tells who calls, its customers have its name before their ids.
         let spec = crm.and_then(|crm| self.crms.get(crm));
-        let is_others = spec.is_some_and(|spec| spec.is_for_some() && spec.card.is_some());
+        let is_others = spec.is_some_and(|spec| spec.is_scoped() && spec.card.is_some());
         (!is_others).then_some(whole)
     }
 }
@@ -208,12 +209,12 @@ mod tests {
         let site = site();
         let there = |crm: &str, id: &str| {
             let id = CustomerId::from(id);
-            let own = site.id_there(Some(&CrmName::from(crm)), &id);
+            let own = site.external_id(Some(&CrmName::from(crm)), &id);
             own.map(str::to_owned)
         };
         for (name, here) in [("all", "7"), ("of-acme", "of-acme:7")] {
             let crm = CrmName::from(name);
-            assert_eq!(crm.id_here(&site.crms[&crm], "7").as_str(), here);
+            assert_eq!(crm.local_id(&site.crms[&crm], "7").as_str(), here);
             assert_eq!(there(name, here).as_deref(), Some("7"));
         }
         for (name, id) in [

@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{AnswersFrom, CallsTo, Site};
+use super::{CallLogTarget, LookupSource, Site};
 use crate::ids::{CopyName, LookUpName};
 
 /// A table of customers at a place of the company.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CopySpec {
+#[serde(rename = "CopySpec")]
+pub struct SyncSpec {
     /// Where the table is.
-    pub from: CopyFrom,
+    pub from: SyncSource,
     /// Whether the exchange has a secret for it, which is kept apart, sealed.
     pub has_secret: bool,
     /// Certificates of the authorities that may vouch for the host, in PEM; `None` = the usual ones.
@@ -25,7 +26,8 @@ pub struct CopySpec {
 
 /// The place of such a table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CopyFrom {
+#[serde(rename = "CopyFrom")]
+pub enum SyncSource {
     /// A CSV file at an HTTP address.
     Url(String),
     /// A CSV file of this name in a folder that every machine has for them.
@@ -34,21 +36,21 @@ pub enum CopyFrom {
     Line(String),
 }
 
-impl CopyFrom {
+impl SyncSource {
     /// The host that is asked, as look-ups name it. A file has none.
-    pub fn host(&self) -> AnswersFrom {
+    pub fn host(&self) -> LookupSource {
         match self {
-            Self::Url(url) => AnswersFrom::Url(url.clone()),
-            Self::File(_) => AnswersFrom::Customers,
-            Self::Line(address) => AnswersFrom::Line(address.clone()),
+            Self::Url(url) => LookupSource::Url(url.clone()),
+            Self::File(_) => LookupSource::Customers,
+            Self::Line(address) => LookupSource::Line(address.clone()),
         }
     }
 }
 
-impl Default for CopySpec {
+impl Default for SyncSpec {
     fn default() -> Self {
         Self {
-            from: CopyFrom::Url(String::new()),
+            from: SyncSource::Url(String::new()),
             has_secret: false,
             authorities: None,
             every_ms: 900_000,
@@ -62,12 +64,12 @@ impl CopyName {
     const IMPORT: &'static str = "copy:";
 
     /// The id of its import among those of the customers.
-    pub fn import(&self) -> String {
+    pub fn import_id(&self) -> String {
         format!("{}{self}", Self::IMPORT)
     }
 
     /// True for the id of an import that is a periodic copy.
-    pub fn is_import(id: &str) -> bool {
+    pub fn is_import_id(id: &str) -> bool {
         id.starts_with(Self::IMPORT)
     }
 
@@ -81,7 +83,7 @@ impl CopyName {
 impl Site {
     /// The host that gets the secret of this name; `None` if the site has no such look-up, copy or system of
     /// a company.
-    pub fn host_of(&self, secret: &LookUpName) -> Option<AnswersFrom> {
+    pub fn host_of(&self, secret: &LookUpName) -> Option<LookupSource> {
         let mut copies = self.copies.iter();
         let mut crms = self.crms.iter();
         match self.look_ups.get(secret) {
@@ -91,7 +93,7 @@ impl Site {
                 let crm = crms.find(|(name, _)| name.secret() == *secret);
                 let calls = crm.and_then(|(_, spec)| spec.calls.as_ref());
                 let copy = copy.map(|(_, spec)| spec.from.host());
-                copy.or_else(|| calls.map(CallsTo::host))
+                copy.or_else(|| calls.map(CallLogTarget::host))
                     .or_else(|| self.network_secrets().remove(secret))
             }
         }
@@ -99,7 +101,7 @@ impl Site {
 
     /// The hosts that are asked with a secret, by the name under which that is kept: those of look-ups, of
     /// copies, and of companies' own systems.
-    pub fn hosts_with_secret(&self) -> BTreeMap<LookUpName, AnswersFrom> {
+    pub fn hosts_with_secret(&self) -> BTreeMap<LookUpName, LookupSource> {
         let look_ups = self.look_ups.iter().filter(|(_, spec)| spec.has_secret);
         let look_ups = look_ups.map(|(name, spec)| (name.clone(), spec.from.clone()));
         let copies = self.copies.iter().filter(|(_, spec)| spec.has_secret);

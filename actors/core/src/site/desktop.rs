@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::SecretSpec;
+use super::SecureDtmfSpec;
 use crate::ids::{BlobId, ClientName, KindName};
 
 /// The parts of a site for the screens of agents.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct WorkplaceSpec {
+#[serde(rename = "WorkplaceSpec")]
+pub struct DesktopSpec {
     /// The shared outcomes, in the order written: up to three levels with `/` between them. Phones
     /// choose one by its place, from 1.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
@@ -21,7 +22,7 @@ pub struct WorkplaceSpec {
     pub cases: BTreeMap<String, KindName>,
     /// Scripts for talks, by name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub guides: BTreeMap<String, GuideSpec>,
+    pub guides: BTreeMap<String, AgentScriptSpec>,
     /// Usual questions with their answers, in sites that were written before these had a file of their own.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub faq: Vec<FaqEntry>,
@@ -34,7 +35,7 @@ pub struct WorkplaceSpec {
     pub cities: BTreeMap<String, String>,
     /// Secret digits for which agents can ask in a talk, by name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub secrets: BTreeMap<String, SecretSpec>,
+    pub secrets: BTreeMap<String, SecureDtmfSpec>,
 }
 
 /// Whether agents have to choose an outcome after the talks of a queue.
@@ -62,14 +63,15 @@ impl OutcomeRule {
 
 /// A script for a talk: what the agent says, step by step. The first step is where it begins.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GuideSpec {
+#[serde(rename = "GuideSpec")]
+pub struct AgentScriptSpec {
     /// Its steps.
-    pub steps: Vec<GuideStep>,
+    pub steps: Vec<AgentScriptStep>,
 }
 
-impl GuideSpec {
+impl AgentScriptSpec {
     /// True if these answers lead on from the first step, one after the other.
-    pub fn leads(&self, answers: &[String]) -> bool {
+    pub fn is_valid_path(&self, answers: &[String]) -> bool {
         let mut step = self.steps.first();
         answers.iter().all(|answer| {
             let mut choices = step.into_iter().flat_map(|step| &step.choices);
@@ -82,18 +84,20 @@ impl GuideSpec {
 
 /// A step of such a script.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GuideStep {
+#[serde(rename = "GuideStep")]
+pub struct AgentScriptStep {
     /// Its name within the script.
     pub id: String,
     /// The words of the agent.
     pub say: String,
     /// The answers of the other party that lead on; none at an end.
-    pub choices: Vec<GuideChoice>,
+    pub choices: Vec<AgentScriptChoice>,
 }
 
 /// An answer that leads to another step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GuideChoice {
+#[serde(rename = "GuideChoice")]
+pub struct AgentScriptChoice {
     /// The answer in short.
     pub label: String,
     /// The step that follows.

@@ -12,7 +12,8 @@ use crate::ids::Extension;
 /// the certificate of the exchange's own authority, and one that has a connection open must
 /// open another when a node dies, while a phone that sends datagrams notices nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Secure {
+#[serde(rename = "Secure")]
+pub enum EncryptionPolicy {
     /// Signalling as the far end likes, and sound in the clear.
     #[default]
     Off,
@@ -22,7 +23,7 @@ pub enum Secure {
     Required,
 }
 
-impl Secure {
+impl EncryptionPolicy {
     /// All, in the order documents list them.
     pub const ALL: [Self; 3] = [Self::Off, Self::Wanted, Self::Required];
 
@@ -39,7 +40,7 @@ impl Secure {
 impl Site {
     /// The encryption that the site wants for this party: that of the trunk over which it talks, or that of
     /// its extension.
-    pub fn secure_of(&self, party: &Caller) -> Secure {
+    pub fn encryption_for(&self, party: &Caller) -> EncryptionPolicy {
         let said = match (&party.trunk, &party.extension) {
             (Some(trunk), _) => self.trunks.get(trunk).map(|spec| spec.secure),
             (None, Some(extension)) => self.extensions.get(extension).map(|spec| spec.secure),
@@ -57,12 +58,12 @@ impl Site {
             .values()
             .map(|spec| spec.secure)
             .chain(extensions);
-        !self.origins.is_empty() || all.any(|secure| secure != Secure::Off)
+        !self.origins.is_empty() || all.any(|secure| secure != EncryptionPolicy::Off)
     }
 
     /// True if phones of this extension may register over this transport.
-    pub fn admits(&self, extension: &Extension, transport: Transport) -> bool {
+    pub fn allows_transport(&self, extension: &Extension, transport: Transport) -> bool {
         let spec = self.extensions.get(extension);
-        transport.is_secure() || spec.is_none_or(|spec| spec.secure != Secure::Required)
+        transport.is_secure() || spec.is_none_or(|spec| spec.secure != EncryptionPolicy::Required)
     }
 }

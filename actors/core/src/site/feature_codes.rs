@@ -8,7 +8,8 @@ use crate::pbx::forwarding::ForwardWhen;
 /// Codes of phones. A number follows those that begin a forward; without one the forward ends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Codes {
+#[serde(rename = "Codes")]
+pub struct FeatureCodes {
     /// Ends all forwards.
     pub forward_none: String,
     /// Forwards all calls.
@@ -80,7 +81,7 @@ fn is_usual_next_task(code: &str) -> bool {
     code == NEXT_TASK
 }
 
-impl Default for Codes {
+impl Default for FeatureCodes {
     fn default() -> Self {
         Self {
             forward_none: "*70".to_owned(),
@@ -101,7 +102,7 @@ impl Default for Codes {
     }
 }
 
-impl Codes {
+impl FeatureCodes {
     /// All, each with the name of its key in the site file.
     pub fn all(&self) -> [(&'static str, &str); 14] {
         [
@@ -123,7 +124,7 @@ impl Codes {
     }
 
     /// The forward that dialled digits begin with, its code, and the number behind it.
-    pub fn forward<'d>(&self, digits: &'d str) -> Option<(ForwardWhen, &'d str, &'d str)> {
+    pub fn parse_forward<'d>(&self, digits: &'d str) -> Option<(ForwardWhen, &'d str, &'d str)> {
         let codes = [
             (ForwardWhen::Always, &self.forward_always),
             (ForwardWhen::Busy, &self.forward_busy),

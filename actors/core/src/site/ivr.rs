@@ -1,19 +1,19 @@
 //! Menus and flows of a site: what callers hear, what they may press, and where that leads. A mailbox is a
 //! place of this kind too, from which no way leads on.
 //!
-//! A caller who presses nothing must not be led in circles: [`endless_way`] finds such sites.
+//! A caller who presses nothing must not be led in circles: [`find_routing_loop`] finds such sites.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{BotStep, SecretCheck, Site, Target};
+use super::{BotStep, SecureDtmfCheck, Site, Target};
 use crate::acd::skill::SkillRule;
 use crate::ids::{
     AccountId, BlobId, FlowName, HoursName, LookUpName, MailboxName, MenuName, QueueName,
 };
-use crate::ivr::speech::Key;
+use crate::ivr::speech::DtmfDigit;
 use crate::ivr::text::{SpokenText, TextSpec};
 use crate::limits;
 
@@ -89,10 +89,10 @@ impl fmt::Display for Prompt {
 
 impl Prompt {
     /// The text as a caller with these values hears it; `None` if the sound alone is played.
-    pub fn spoken(&self, values: &BTreeMap<String, String>) -> Option<SpokenText> {
+    pub fn tts_text(&self, values: &BTreeMap<String, String>) -> Option<SpokenText> {
         let text = self.text.as_ref()?;
-        let has_values = text.values().next().is_some();
-        has_values.then(|| text.with(values))
+        let has_values = text.variable_names().next().is_some();
+        has_values.then(|| text.render(values))
     }
 }
 
@@ -114,7 +114,8 @@ fn prompts_of(step: &FlowStep) -> impl Iterator<Item = &Prompt> {
 
 /// Where a caller goes on from a menu or flow.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Onward {
+#[serde(rename = "Onward")]
+pub enum IvrTarget {
     /// To this destination.
     To(Target),
     /// The same menu again.
@@ -126,7 +127,7 @@ pub enum Onward {
     HangUp,
 }
 
-impl fmt::Display for Onward {
+impl fmt::Display for IvrTarget {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::To(target) => write!(out, "{target}"),
@@ -143,13 +144,13 @@ pub struct MenuSpec {
     /// Names the choices.
     pub prompt: Prompt,
     /// Where each key leads.
-    pub keys: BTreeMap<Key, Onward>,
+    pub keys: BTreeMap<DtmfDigit, IvrTarget>,
     /// How long the exchange waits for a key behind the prompt, ms.
     pub wait_ms: u64,
     /// How often the prompt is played to a caller who presses no key of the menu.
     pub tries: u32,
     /// Where such a caller goes then.
-    pub otherwise: Onward,
+    pub otherwise: IvrTarget,
 }
 
 impl Default for MenuSpec {
@@ -159,7 +160,7 @@ impl Default for MenuSpec {
             keys: BTreeMap::new(),
             wait_ms: limits::ANSWER_WAIT_MS,
             tries: limits::ANSWER_TRIES,
-            otherwise: Onward::default(),
+            otherwise: IvrTarget::default(),
         }
     }
 }
@@ -177,7 +178,7 @@ pub enum FlowStep {
     /// Plays a sound.
     Play(Prompt),
     /// Asks for digits.
-    Ask(AskSpec),
+    Ask(CollectSpec),
     /// Leads on if a value is this one; otherwise the next step follows.
     When {
         /// Name of the value.
@@ -185,14 +186,14 @@ pub enum FlowStep {
         /// The value that it is compared with.
         is: String,
         /// Where it leads.
-        go: Onward,
+        go: IvrTarget,
     },
     /// Leads on while these hours are open; otherwise the next step follows.
     During {
         /// The hours.
         hours: HoursName,
         /// Where it leads.
-        go: Onward,
+        go: IvrTarget,
     },
     /// Sets a value.
     Set {
@@ -202,9 +203,9 @@ pub enum FlowStep {
         to: String,
     },
     /// Leads on.
-    Go(Onward),
+    Go(IvrTarget),
     /// Looks something up elsewhere. The next step follows with the values that were found.
-    LookUp(LookUpStep),
+    LookUp(LookupStep),
     /// Records something that the caller says. The next step follows once that is safe.
     Record(RecordStep),
     /// Sets a routing attribute of the call.
@@ -239,22 +240,24 @@ impl fmt::Display for Attribute {
 
 /// A question that callers answer with digits.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AskSpec {
+#[serde(rename = "AskSpec")]
+pub struct CollectSpec {
     /// The question.
     pub prompt: Prompt,
     /// The digits that answer it.
-    pub digits: AskedDigits,
+    pub digits: DigitRule,
     /// How long the exchange waits for the first digit behind the question, ms.
     pub wait_ms: u64,
     /// How often the question is put to a caller who does not answer it.
     pub tries: u32,
     /// Where such a caller goes then.
-    pub otherwise: Onward,
+    pub otherwise: IvrTarget,
 }
 
 /// The digits that answer a question.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum AskedDigits {
+#[serde(rename = "AskedDigits")]
+pub enum DigitRule {
     /// Any, within these bounds.
     Any {
         /// How many there must be.
@@ -267,12 +270,13 @@ pub enum AskedDigits {
     /// These alone. What a caller types is secret: only whether it was right is written anywhere.
     Code(String),
     /// Secret ones that the site does not know itself, such as the PIN of each customer.
-    Checked(SecretCheck),
+    Checked(SecureDtmfCheck),
 }
 
 /// Something that a flow looks up while the caller waits.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LookUpStep {
+#[serde(rename = "LookUpStep")]
+pub struct LookupStep {
     /// Where, by its name in the site.
     pub look_up: LookUpName,
     /// The key that is looked up, in which `{order}` stands for the value `order`.
@@ -280,14 +284,14 @@ pub struct LookUpStep {
     /// How long the caller waits for the answer at most, ms.
     pub timeout_ms: u64,
     /// Where callers go without an answer.
-    pub otherwise: Onward,
+    pub otherwise: IvrTarget,
     /// Where callers go whose key is unknown there; `None` = as without an answer.
-    pub unknown: Option<Onward>,
+    pub unknown: Option<IvrTarget>,
 }
 
-impl LookUpStep {
+impl LookupStep {
     /// Where callers go whose key is unknown.
-    pub fn if_unknown(&self) -> &Onward {
+    pub fn not_found_target(&self) -> &IvrTarget {
         self.unknown.as_ref().unwrap_or(&self.otherwise)
     }
 }
@@ -311,7 +315,7 @@ pub struct RecordStep {
     /// How often the question is put to a caller who says nothing.
     pub tries: u32,
     /// Where such a caller goes then, and everybody while there is no room for recordings.
-    pub otherwise: Onward,
+    pub otherwise: IvrTarget,
 }
 
 /// The mailbox or queue to which something belongs that a caller has said in a flow.
@@ -334,7 +338,7 @@ impl fmt::Display for RecordingOwner {
 
 impl FlowStep {
     /// Where it may lead instead of to the next step.
-    fn ways(&self) -> impl Iterator<Item = &Onward> {
+    fn ways(&self) -> impl Iterator<Item = &IvrTarget> {
         let (way, other) = match self {
             Self::Ask(ask) => (Some(&ask.otherwise), None),
             Self::When { go, .. } | Self::During { go, .. } | Self::Go(go) => (Some(go), None),
@@ -347,7 +351,7 @@ impl FlowStep {
     }
 
     /// Where a bot may send the caller. Like a menu choice, that needs the caller's input.
-    fn handovers(&self) -> &[Onward] {
+    fn handovers(&self) -> &[IvrTarget] {
         if let Self::Bot(step) = self {
             &step.handover
         } else {
@@ -375,7 +379,7 @@ impl Site {
     }
 
     /// Every place to which a menu or flow may lead.
-    pub fn ways_from(&self, script: &Script) -> Vec<&Onward> {
+    pub fn targets_from(&self, script: &Script) -> Vec<&IvrTarget> {
         match script {
             Script::Menu(name) => {
                 let menu = self.menus.get(name).into_iter();
@@ -394,7 +398,7 @@ impl Site {
     }
 
     /// Where a menu or flow may lead a caller who presses nothing.
-    fn ways_without_key(&self, script: &Script) -> Vec<&Onward> {
+    fn ways_without_key(&self, script: &Script) -> Vec<&IvrTarget> {
         match script {
             Script::Menu(name) => {
                 let menu = self.menus.get(name).into_iter();
@@ -454,19 +458,19 @@ impl Site {
         let (mut next, mut leads_back) = (Vec::new(), false);
         for way in self.ways_without_key(script) {
             match way {
-                Onward::To(target) => next.push(target.clone()),
-                Onward::Back => leads_back = true,
-                Onward::Repeat | Onward::HangUp => {}
+                IvrTarget::To(target) => next.push(target.clone()),
+                IvrTarget::Back => leads_back = true,
+                IvrTarget::Repeat | IvrTarget::HangUp => {}
             }
         }
         if leads_back {
             // The caller may have come from any that leads here.
-            let here = Onward::To(from.clone());
-            let is_here = |way: &&Onward| {
+            let here = IvrTarget::To(from.clone());
+            let is_here = |way: &&IvrTarget| {
                 **way == here
-                    || matches!(way, Onward::To(Target::Script(to)) if self.candidate_for(to) == Some(script))
+                    || matches!(way, IvrTarget::To(Target::Script(to)) if self.candidate_for(to) == Some(script))
             };
-            let leads_here = |other: &Script| self.ways_from(other).iter().any(is_here);
+            let leads_here = |other: &Script| self.targets_from(other).iter().any(is_here);
             next.extend(self.scripts().filter(leads_here).map(Target::Script));
         }
         next
@@ -476,9 +480,9 @@ impl Site {
 /// Finds a way on which a caller who presses nothing comes back to the same menu or flow, perhaps
 /// through queues and ring groups. Returns the destinations on it, with the first one again at its end.
 /// Ways through queues or ring groups alone are found by
-/// [`overflow_loop`](crate::acd::rules::treatment::overflow_loop) and
-/// [`endless_groups`](super::endless_groups).
-pub fn endless_way(site: &Site) -> Option<Vec<Target>> {
+/// [`find_overflow_loop`](crate::acd::rules::treatment::find_overflow_loop) and
+/// [`find_group_loop`](super::find_group_loop).
+pub fn find_routing_loop(site: &Site) -> Option<Vec<Target>> {
     let mut done = BTreeSet::new();
     for start in site.scripts().map(Target::Script) {
         // Depth first: the places on the present way, each with those still to be tried behind it.

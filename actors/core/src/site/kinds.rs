@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{CampaignSpec, Site};
 use crate::crm::case::CaseSpec;
 use crate::crm::field::FieldSpec;
-use crate::crm::record::{KindSpec, built_in};
+use crate::crm::record::{KindSpec, built_in_kinds};
 use crate::ids::{CampaignName, KindName};
 
 /// The part of a site about customers and records.
@@ -36,12 +36,12 @@ impl Site {
     /// A kind of record, as the site names it, or else as it is built in.
     pub fn kind(&self, name: &KindName) -> Option<&KindSpec> {
         let own = self.records.kinds.get(name);
-        own.or_else(|| built_in().get(name))
+        own.or_else(|| built_in_kinds().get(name))
     }
 
     /// All kinds of record by name.
     pub fn kinds(&self) -> BTreeMap<&KindName, &KindSpec> {
-        built_in().iter().chain(&self.records.kinds).collect()
+        built_in_kinds().iter().chain(&self.records.kinds).collect()
     }
 }
 

@@ -52,26 +52,26 @@ pub struct LimitSpec {
 
 impl LimitSpec {
     /// True if calls, minutes or money have to be counted for it.
-    pub fn counts(&self) -> bool {
-        self.calls.is_some() || self.calls_per_hour.is_some() || self.has_minutes()
+    pub fn needs_accounting(&self) -> bool {
+        self.calls.is_some() || self.calls_per_hour.is_some() || self.limits_duration()
     }
 
     /// True if a talk may have to end because of it.
-    pub fn has_minutes(&self) -> bool {
-        self.minutes_per_day.is_some() || self.minutes_per_month.is_some() || self.has_costs()
+    pub fn limits_duration(&self) -> bool {
+        self.minutes_per_day.is_some() || self.minutes_per_month.is_some() || self.limits_cost()
     }
 
     /// True if it limits money: then the price of each call has to be known.
-    pub fn has_costs(&self) -> bool {
+    pub fn limits_cost(&self) -> bool {
         self.cost_per_day.is_some() || self.cost_per_month.is_some()
     }
 
     /// True if calls to this number are open. `is_house` says that the rules of the house hold too; they
     /// also do wherever some numbers are opened.
-    pub fn may_reach(&self, house: &[NumberRule], number: &str, is_house: bool) -> bool {
+    pub fn allows_number(&self, house: &[NumberRule], number: &str, is_house: bool) -> bool {
         let holds = is_house && !self.is_free || self.numbers.iter().any(|rule| rule.is_open);
         let house = house.iter().filter(|_| holds);
-        is_open(house.chain(&self.numbers), number)
+        is_allowed(house.chain(&self.numbers), number)
     }
 }
 
@@ -90,7 +90,7 @@ pub struct NumberRule {
 
 impl NumberRule {
     /// A rule that opens numbers.
-    pub fn open(prefix: impl Into<String>) -> Self {
+    pub fn allow(prefix: impl Into<String>) -> Self {
         Self {
             prefix: prefix.into(),
             is_open: true,
@@ -99,7 +99,7 @@ impl NumberRule {
     }
 
     /// A rule that closes numbers.
-    pub fn closed(prefix: impl Into<String>) -> Self {
+    pub fn deny(prefix: impl Into<String>) -> Self {
         Self {
             prefix: prefix.into(),
             is_open: false,
@@ -108,7 +108,7 @@ impl NumberRule {
     }
 
     /// True if it speaks of this number.
-    pub fn fits(&self, number: &str) -> bool {
+    pub fn matches(&self, number: &str) -> bool {
         let digits = number.trim_start_matches('+').len();
         let is_short = self.longest == 0 || digits <= usize::from(self.longest);
         is_short && number.starts_with(&self.prefix)
@@ -116,8 +116,8 @@ impl NumberRule {
 }
 
 /// True if a number is open by these rules. The longest beginning counts, and the last of equal ones.
-pub fn is_open<'r>(rules: impl Iterator<Item = &'r NumberRule>, number: &str) -> bool {
-    let fits = rules.filter(|rule| rule.fits(number));
+pub fn is_allowed<'r>(rules: impl Iterator<Item = &'r NumberRule>, number: &str) -> bool {
+    let fits = rules.filter(|rule| rule.matches(number));
     let best = fits.max_by_key(|rule| rule.prefix.len());
     best.is_none_or(|rule| rule.is_open)
 }
@@ -208,7 +208,7 @@ impl Tariff {
 impl Site {
     /// A number beyond the exchange in the form in which rules and prices are written. Neither codes before it
     /// nor signs in it hide where a call goes.
-    pub fn whole_number(&self, dialled: &str) -> String {
+    pub fn normalize_number(&self, dialled: &str) -> String {
         // In `+49 (0)30 …` the prefix in brackets is dialled inside the country only.
         let whole = dialled_digits(&dialled.replace("(0)", ""));
         let number = if whole.starts_with('+') || whole.starts_with("00") {
@@ -265,7 +265,7 @@ fn dialled_digits(text: &str) -> String {
     digits.get(begin..).unwrap_or_default().to_owned()
 }
 
-/// False for a number that a carrier might read in another way than [`Site::whole_number`] does. It could reach a
+/// False for a number that a carrier might read in another way than [`Site::normalize_number`] does. It could reach a
 /// number that is closed, at the price of another: `0088213456789;x=+49800`, `0%30442071234567`, `09*00123456`.
 pub(crate) fn is_unambiguous(number: &str) -> bool {
     let is_of_uri = number
@@ -346,7 +346,7 @@ mod tests {
             ("+49 00 11880", "+4911880"),
             ("*", ""),
         ] {
-            assert_eq!(berlin.whole_number(dialled), whole, "{dialled}");
+            assert_eq!(berlin.normalize_number(dialled), whole, "{dialled}");
         }
         let boston = site("1", "1", "011", (7, 10));
         for (dialled, whole) in [
@@ -356,27 +356,27 @@ mod tests {
             ("011442071234567", "+442071234567"),
             ("00442071234567", "+442071234567"),
         ] {
-            assert_eq!(boston.whole_number(dialled), whole, "{dialled}");
+            assert_eq!(boston.normalize_number(dialled), whole, "{dialled}");
         }
         let madrid = site("34", "", "00", (6, 9));
-        assert_eq!(madrid.whole_number("803123456"), "+34803123456");
-        assert_eq!(madrid.whole_number("34803123456"), "+34803123456");
+        assert_eq!(madrid.normalize_number("803123456"), "+34803123456");
+        assert_eq!(madrid.normalize_number("34803123456"), "+34803123456");
         let nowhere = site("", "", "", (0, 0));
-        assert_eq!(nowhere.whole_number("0044207123"), "+44207123");
-        assert_eq!(nowhere.whole_number("5550"), "5550");
+        assert_eq!(nowhere.normalize_number("0044207123"), "+44207123");
+        assert_eq!(nowhere.normalize_number("5550"), "5550");
     }
 
     #[test]
     fn the_longest_beginning_decides() {
         let house = [
-            NumberRule::closed("+"),
-            NumberRule::open("+49"),
-            NumberRule::closed("+49900"),
-            NumberRule::closed("118"),
+            NumberRule::deny("+"),
+            NumberRule::allow("+49"),
+            NumberRule::deny("+49900"),
+            NumberRule::deny("118"),
         ];
         let plain = LimitSpec::default();
         let opened = LimitSpec {
-            numbers: vec![NumberRule::open("+43"), NumberRule::open("+49900123")],
+            numbers: vec![NumberRule::allow("+43"), NumberRule::allow("+49900123")],
             ..LimitSpec::default()
         };
         let device = LimitSpec {
@@ -392,12 +392,13 @@ mod tests {
             ("11833", [false, false, true]),
             ("5550", [true, true, true]),
         ] {
-            let found = [&plain, &opened, &device].map(|one| one.may_reach(&house, number, true));
+            let found =
+                [&plain, &opened, &device].map(|one| one.allows_number(&house, number, true));
             assert_eq!(found, own, "{number}");
         }
         // A trunk or client company has no rules of the house unless it opens something.
-        assert!(plain.may_reach(&house, "+44123456", false));
-        assert!(!opened.may_reach(&house, "+44123456", false));
+        assert!(plain.allows_number(&house, "+44123456", false));
+        assert!(!opened.allows_number(&house, "+44123456", false));
     }
 
     #[test]

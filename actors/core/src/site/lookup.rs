@@ -9,9 +9,10 @@ use crate::limits;
 
 /// A place where flows look something up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LookUpSpec {
+#[serde(rename = "LookUpSpec")]
+pub struct LookupSpec {
     /// Where the answers come from.
-    pub from: AnswersFrom,
+    pub from: LookupSource,
     /// The fields of an answer that become values of a flow. Others are not kept anywhere.
     pub fields: Vec<String>,
     /// Whether the exchange has a secret for it, which is kept apart, sealed.
@@ -26,7 +27,8 @@ pub struct LookUpSpec {
 
 /// Where the answers to look-ups come from.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum AnswersFrom {
+#[serde(rename = "AnswersFrom")]
+pub enum LookupSource {
     /// The customers that the exchange knows.
     #[default]
     Customers,
@@ -36,7 +38,7 @@ pub enum AnswersFrom {
     Line(String),
 }
 
-impl AnswersFrom {
+impl LookupSource {
     /// The address that is asked; empty for the customers of the exchange.
     pub fn address(&self) -> &str {
         match self {
@@ -46,10 +48,10 @@ impl AnswersFrom {
     }
 }
 
-impl Default for LookUpSpec {
+impl Default for LookupSpec {
     fn default() -> Self {
         Self {
-            from: AnswersFrom::default(),
+            from: LookupSource::default(),
             fields: Vec::new(),
             has_secret: false,
             authorities: None,
@@ -59,7 +61,7 @@ impl Default for LookUpSpec {
     }
 }
 
-impl LookUpSpec {
+impl LookupSpec {
     /// The values that an answer gives, without the fields that the site does not want.
     pub fn values(&self, found: &BTreeMap<String, String>) -> BTreeMap<String, String> {
         let wanted = self.fields.iter().take(limits::LOOK_UP_FIELDS);
@@ -78,9 +80,9 @@ mod tests {
 
     #[test]
     fn only_wanted_fields_are_kept_and_long_ones_are_cut() {
-        let spec = LookUpSpec {
+        let spec = LookupSpec {
             fields: vec!["state".to_owned(), "note".to_owned(), "total".to_owned()],
-            ..LookUpSpec::default()
+            ..LookupSpec::default()
         };
         let note = "ü".repeat(limits::LOOK_UP_VALUE_BYTES);
         let found = [

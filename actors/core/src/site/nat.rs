@@ -27,14 +27,15 @@ const USUAL_INSIDE: [&str; 8] = [
 
 /// The address that carriers and phones outside know.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Public {
+#[serde(rename = "Public")]
+pub struct NatSpec {
     /// The address.
     pub address: IpAddr,
     /// Networks whose hosts reach the service addresses themselves.
     pub inside: Vec<ipnet::IpNet>,
 }
 
-impl Default for Public {
+impl Default for NatSpec {
     fn default() -> Self {
         let inside = USUAL_INSIDE.iter();
         Self {

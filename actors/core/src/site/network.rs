@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{AnswersFrom, Site};
+use super::{LookupSource, Site};
 use crate::ids::{AccountId, CopyName, CrmName, LookUpName, WebhookName};
 
 const HTTPS_PORT: u16 = 443;
@@ -123,8 +123,8 @@ impl Site {
             _ => return None,
         };
         match host {
-            AnswersFrom::Url(url) => Some(url),
-            AnswersFrom::Customers | AnswersFrom::Line(_) => None,
+            LookupSource::Url(url) => Some(url),
+            LookupSource::Customers | LookupSource::Line(_) => None,
         }
     }
 
@@ -137,7 +137,7 @@ impl Site {
 
     /// The secrets of credentials, accounts and TURN servers, each bound to all its recipients, so that no edit
     /// can redirect a stored secret.
-    pub(super) fn network_secrets(&self) -> BTreeMap<LookUpName, AnswersFrom> {
+    pub(super) fn network_secrets(&self) -> BTreeMap<LookUpName, LookupSource> {
         let mut secrets = BTreeMap::new();
         for (name, spec) in self
             .transcription
@@ -146,7 +146,7 @@ impl Site {
         {
             secrets.insert(
                 super::TranscriptionSpec::secret(name),
-                AnswersFrom::Url(spec.url.clone()),
+                LookupSource::Url(spec.url.clone()),
             );
         }
         for (name, spec) in &self.credentials {
@@ -156,20 +156,20 @@ impl Site {
                 .filter_map(|one| self.integration_url(one));
             let urls = Vec::from_iter(urls.collect::<BTreeSet<_>>()).join(" ");
             let token_url = spec.token_url.as_deref().unwrap_or_default();
-            let recipients = AnswersFrom::Url(format!("{token_url} {urls}"));
+            let recipients = LookupSource::Url(format!("{token_url} {urls}"));
             if spec.has_refresh_token {
                 secrets.insert(CredentialSpec::refresh_token(name), recipients.clone());
             }
             secrets.insert(CredentialSpec::secret(name), recipients);
         }
         for (id, spec) in self.accounts.iter().filter(|(_, spec)| spec.has_secret) {
-            secrets.insert(id.secret(), AnswersFrom::Url(spec.endpoint.clone()));
+            secrets.insert(id.secret(), LookupSource::Url(spec.endpoint.clone()));
         }
         for (name, spec) in &self.turn {
             // With a user, browsers receive the secret itself.
             let user = spec.user.as_deref().unwrap_or_default();
             let recipients = format!("{user} {}", spec.urls.join(" "));
-            secrets.insert(TurnSpec::secret(name), AnswersFrom::Url(recipients));
+            secrets.insert(TurnSpec::secret(name), LookupSource::Url(recipients));
         }
         secrets
     }

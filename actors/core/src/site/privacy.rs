@@ -8,7 +8,8 @@ use crate::security::access::Role;
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
-pub enum Shows {
+#[serde(rename = "Shows")]
+pub enum PrivacyLevel {
     /// Whole numbers, and names.
     #[default]
     Full,
@@ -18,7 +19,7 @@ pub enum Shows {
     Nothing,
 }
 
-impl Shows {
+impl PrivacyLevel {
     /// All, the one that shows most first.
     pub const ALL: [Self; 3] = [Self::Full, Self::LastFour, Self::Nothing];
 
@@ -37,29 +38,29 @@ impl Shows {
 #[serde(default)]
 pub struct Privacy {
     /// Supervisors.
-    pub supervisor: Shows,
+    pub supervisor: PrivacyLevel,
     /// Agents, at their screens and at their phones.
-    pub agent: Shows,
+    pub agent: PrivacyLevel,
     /// Readers, such as wallboards and reports.
-    pub reader: Shows,
+    pub reader: PrivacyLevel,
 }
 
 impl Default for Privacy {
     fn default() -> Self {
         Self {
-            supervisor: Shows::Full,
-            agent: Shows::Full,
+            supervisor: PrivacyLevel::Full,
+            agent: PrivacyLevel::Full,
             // A wallboard hangs where everybody passes by.
-            reader: Shows::LastFour,
+            reader: PrivacyLevel::LastFour,
         }
     }
 }
 
 impl Privacy {
     /// How much a role is shown.
-    pub fn of(&self, role: Role) -> Shows {
+    pub fn for_role(&self, role: Role) -> PrivacyLevel {
         match role {
-            Role::Admin => Shows::Full,
+            Role::Admin => PrivacyLevel::Full,
             Role::Supervisor => self.supervisor,
             Role::Agent => self.agent,
             Role::Reader => self.reader,

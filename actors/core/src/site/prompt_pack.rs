@@ -1,6 +1,6 @@
 //! Where a site uses system prompts from a prompt pack.
 
-use super::{Closed, Site};
+use super::{AfterHoursAction, Site};
 use crate::ivr::speech::Language;
 
 impl Site {
@@ -12,8 +12,8 @@ impl Site {
             .numbers
             .values()
             .filter_map(|number| match number.hours.as_ref()?.1 {
-                Closed::Told(language) => Some(language),
-                Closed::To(_) => None,
+                AfterHoursAction::Told(language) => Some(language),
+                AfterHoursAction::To(_) => None,
             });
         let mut languages = queues.chain(mailboxes).chain(rooms).chain(closed);
         languages.any(|language| matches!(language, Language::Pack(_)))

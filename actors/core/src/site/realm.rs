@@ -12,7 +12,7 @@ impl Site {
     }
 
     /// Keeps the realm of the site in force, `before`, so that the passwords made for it hold.
-    pub fn keep_realm(&mut self, before: &Self) {
+    pub fn inherit_realm(&mut self, before: &Self) {
         let realm = before.realm();
         self.first_domain = (realm != self.domain).then(|| realm.to_owned());
     }

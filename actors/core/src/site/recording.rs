@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ids::BlobId;
-use crate::ivr::speech::Key;
+use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 
 /// Whether calls of a queue, agent or number are recorded. If several of them say something about a
@@ -43,7 +43,7 @@ pub struct Recordings {
     pub notice: Option<BlobId>,
     /// The key with which a caller from outside refuses.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub refuse_key: Option<Key>,
+    pub refuse_key: Option<DtmfDigit>,
 }
 
 impl Default for Recordings {

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ids::ClientName;
-use crate::site::{Shows, Site};
+use crate::site::{PrivacyLevel, Site};
 
 /// A report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,7 +24,7 @@ pub struct ReportSpec {
     pub email: Vec<String>,
     /// How much of people outside the records of calls tell.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub shows: Shows,
+    pub shows: PrivacyLevel,
 }
 
 impl Site {

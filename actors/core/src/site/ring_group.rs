@@ -57,7 +57,7 @@ impl Default for RingGroupSpec {
 
 /// The first ring groups that lead to one another more often than a call may pass on, in their
 /// order: too many, or a circle.
-pub fn endless_groups(groups: &BTreeMap<GroupName, RingGroupSpec>) -> Option<Vec<GroupName>> {
+pub fn find_group_loop(groups: &BTreeMap<GroupName, RingGroupSpec>) -> Option<Vec<GroupName>> {
     groups.keys().find_map(|first| {
         let next = |name: &GroupName| match &groups.get(name)?.otherwise {
             Some(Target::Group(next)) => Some(next.clone()),

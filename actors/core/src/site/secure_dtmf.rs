@@ -8,7 +8,8 @@ use crate::limits;
 
 /// Which secret digits are right.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SecretCheck {
+#[serde(rename = "SecretCheck")]
+pub struct SecureDtmfCheck {
     /// How many there must be.
     pub least: usize,
     /// How many there may be.
@@ -18,12 +19,13 @@ pub struct SecretCheck {
     pub has_check_digit: bool,
     /// Another system that knows whether they are right; `None` = nobody is asked.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub look_up: Option<SecretLookUp>,
+    pub look_up: Option<SecureDtmfLookup>,
 }
 
 /// A place that is asked about secret digits. They are right if something is found there.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SecretLookUp {
+#[serde(rename = "SecretLookUp")]
+pub struct SecureDtmfLookup {
     /// The place, by its name in the site.
     pub look_up: LookUpName,
     /// The key that is looked up. `{digits}` stands for the digits in it, and `{order}` for the value `order`.
@@ -34,13 +36,14 @@ pub struct SecretLookUp {
 
 /// Secret digits for which agents can ask in the middle of a talk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SecretSpec {
+#[serde(rename = "SecretSpec")]
+pub struct SecureDtmfSpec {
     /// Their name as agents read it; empty = as the site file names them.
     pub title: String,
     /// The question, which the other party hears.
     pub sound: BlobId,
     /// Which ones are right.
-    pub check: SecretCheck,
+    pub check: SecureDtmfCheck,
     /// How long the first digit is awaited behind the question, ms.
     pub wait_ms: u64,
     /// How often the question is put.
@@ -49,12 +52,12 @@ pub struct SecretSpec {
     pub code: String,
 }
 
-impl Default for SecretSpec {
+impl Default for SecureDtmfSpec {
     fn default() -> Self {
         Self {
             title: String::new(),
             sound: BlobId([0; 32]),
-            check: SecretCheck::default(),
+            check: SecureDtmfCheck::default(),
             wait_ms: limits::SECRET_WAIT_MS,
             tries: limits::ANSWER_TRIES,
             code: String::new(),

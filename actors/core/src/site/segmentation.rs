@@ -12,11 +12,12 @@ use crate::ids::BlobId;
 /// The part of a site about the worth of customers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct StandingSpec {
+#[serde(rename = "StandingSpec")]
+pub struct ProfileSpec {
     /// Segments of customers, in the order written.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub segments: Vec<SegmentSpec>,
-    /// Values that the site names, in the order written. [`Site::values`] also has those that are built in.
+    /// Values that the site names, in the order written. [`Site::computed_values`] also has those that are built in.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub values: Vec<ValueSpec>,
     /// How the customers of tiers are served, beside their weight; by the name of the tier.
@@ -85,7 +86,7 @@ pub enum ValueForm {
 impl ValueForm {
     /// The form for what a formula of this type gives. `None` for several texts, and for lengths of time: these
     /// change every day.
-    pub fn of(is: &Type) -> Option<Self> {
+    pub fn from_type(is: &Type) -> Option<Self> {
         match is {
             Type::Number => Some(Self::Number),
             Type::Text | Type::Choice(_) => Some(Self::Text),
@@ -96,7 +97,7 @@ impl ValueForm {
     }
 
     /// The type that such a value has in other formulas.
-    pub fn kind(self) -> Type {
+    pub fn formula_type(self) -> Type {
         match self {
             Self::Number => Type::Number,
             Self::Text => Type::Text,
@@ -157,7 +158,7 @@ fn built_in() -> &'static [ValueSpec] {
 
 impl Site {
     /// All values that are worked out for customers: those that are built in, and those of the site.
-    pub fn values(&self) -> Vec<&ValueSpec> {
+    pub fn computed_values(&self) -> Vec<&ValueSpec> {
         let own = &self.standing.values;
         let is_own = |name: &str| own.iter().any(|one| one.name == name);
         let others = built_in().iter().filter(|one| !is_own(&one.name));
@@ -165,7 +166,7 @@ impl Site {
     }
 
     /// True if a value of this name is worked out for customers.
-    pub fn has_value(&self, name: &str) -> bool {
+    pub fn has_computed_value(&self, name: &str) -> bool {
         let mut all = self.standing.values.iter().chain(built_in());
         all.any(|one| one.name == name)
     }
@@ -184,20 +185,24 @@ impl Site {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::crm::segmentation::Given;
+    use crate::crm::segmentation::BaseSchema;
 
     #[test]
     fn values_built_in_are_right_and_can_be_replaced() {
         let mut site = Site::default();
-        let names: Vec<&str> = site.values().iter().map(|one| one.name.as_str()).collect();
+        let names: Vec<&str> = site
+            .computed_values()
+            .iter()
+            .map(|one| one.name.as_str())
+            .collect();
         assert_eq!(names, ["recency", "frequency", "money"]);
-        for value in site.values() {
+        for value in site.computed_values() {
             let formula = &value.formula;
             assert!(!formula.text().is_empty(), "{} can be read", value.name);
-            assert_eq!(formula.check(&Given(&site)), [], "{}", value.name);
+            assert_eq!(formula.check(&BaseSchema(&site)), [], "{}", value.name);
             let form = formula
-                .kind(&Given(&site))
-                .and_then(|is| ValueForm::of(&is));
+                .result_type(&BaseSchema(&site))
+                .and_then(|is| ValueForm::from_type(&is));
             assert_eq!(form, Some(value.form), "{}", value.name);
         }
         site.standing.values.push(ValueSpec {
@@ -205,7 +210,11 @@ mod tests {
             title: "Turnover".to_owned(),
             ..ValueSpec::default()
         });
-        let titles: Vec<&str> = site.values().iter().map(|one| one.title.as_str()).collect();
+        let titles: Vec<&str> = site
+            .computed_values()
+            .iter()
+            .map(|one| one.title.as_str())
+            .collect();
         assert_eq!(titles, ["Last purchase", "Purchases", "Turnover"]);
     }
 }

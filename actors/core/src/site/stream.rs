@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Onward, Site};
+use super::{IvrTarget, Site};
 use crate::call::CallRow;
 use crate::ids::QueueName;
 
@@ -53,9 +53,9 @@ pub struct BotStep {
     /// The name of the `[[bot]]`.
     pub bot: String,
     /// The destinations that the bot may choose, besides `otherwise`.
-    pub handover: Vec<Onward>,
+    pub handover: Vec<IvrTarget>,
     /// The destination if the bot fails.
-    pub otherwise: Onward,
+    pub otherwise: IvrTarget,
 }
 
 impl Site {

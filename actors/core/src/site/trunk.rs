@@ -2,23 +2,24 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{LimitSpec, Secure};
+use super::{EncryptionPolicy, LimitSpec};
 use crate::codec::Codec;
 use crate::ids::TrunkName;
 
 /// One entry of a list that is tried in order. Neighbours that carry a weight share one
 /// turn: the first of them is drawn by weight, the rest follow.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Choice<T> {
+#[serde(rename = "Choice")]
+pub struct WeightedEntry<T> {
     /// The entry.
     pub what: T,
     /// Its share among its weighted neighbours; 0 = has a turn of its own.
     pub weight: u32,
 }
 
-impl<T> Choice<T> {
+impl<T> WeightedEntry<T> {
     /// An entry with a turn of its own.
-    pub fn plain(what: T) -> Self {
+    pub fn unweighted(what: T) -> Self {
         Self { what, weight: 0 }
     }
 }
@@ -75,7 +76,8 @@ impl TrunkAuth {
 
 /// How numbers are written that are dialled beyond a trunk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum DialAs {
+#[serde(rename = "DialAs")]
+pub enum DialFormat {
     /// As they were dialled, without what the route removes.
     #[default]
     AsDialled,
@@ -87,7 +89,7 @@ pub enum DialAs {
     E164NoPlus,
 }
 
-impl DialAs {
+impl DialFormat {
     /// All, in the order documents list them.
     pub const ALL: [Self; 4] = [
         Self::AsDialled,
@@ -109,7 +111,8 @@ impl DialAs {
 
 /// How key presses travel over a trunk, in both directions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum KeysAs {
+#[serde(rename = "KeysAs")]
+pub enum TrunkDtmfMode {
     /// As telephone events beside the audio (RFC 4733).
     #[default]
     Events,
@@ -119,7 +122,7 @@ pub enum KeysAs {
     Sound,
 }
 
-impl KeysAs {
+impl TrunkDtmfMode {
     /// All, in the order documents list them.
     pub const ALL: [Self; 3] = [Self::Events, Self::Info, Self::Sound];
 
@@ -135,14 +138,15 @@ impl KeysAs {
 
 /// The user in the From header of calls that go out over a trunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum FromAs {
+#[serde(rename = "FromAs")]
+pub enum FromUserMode {
     /// The caller's number.
     Caller,
     /// Our account there. The caller's number stands beside it (RFC 3325).
     Account,
 }
 
-impl FromAs {
+impl FromUserMode {
     /// All, in the order documents list them.
     pub const ALL: [Self; 2] = [Self::Caller, Self::Account];
 
@@ -195,7 +199,7 @@ impl Default for Account {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrunkSpec {
     /// SIP URIs (without user) calls are sent to, in order.
-    pub destinations: Vec<Choice<String>>,
+    pub destinations: Vec<WeightedEntry<String>>,
     /// Source networks calls are accepted from, in CIDR notation.
     pub sources: Vec<ipnet::IpNet>,
     /// Channels, counted over the whole cluster and both directions.
@@ -222,7 +226,7 @@ pub struct TrunkSpec {
     pub outbound_proxy: Option<String>,
     /// How numbers are written there.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub dial_as: DialAs,
+    pub dial_as: DialFormat,
     /// Callers who come over it may take the routes and reach emergency services, as extensions do.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub may_dial_out: bool,
@@ -232,13 +236,13 @@ pub struct TrunkSpec {
     pub codecs: Vec<Codec>,
     /// How key presses travel.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub keys: KeysAs,
+    pub keys: TrunkDtmfMode,
     /// Put before each number dialled there, but for emergency numbers.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub dial_prefix: String,
     /// Whether its signalling and its sound are encrypted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub secure: Secure,
+    pub secure: EncryptionPolicy,
     /// Certificates in PEM that its far end may prove itself with, its own or those of authorities;
     /// without any, every authority that browsers know is trusted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -250,18 +254,18 @@ pub struct TrunkSpec {
     /// Limits of the calls that go out over it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub limits: LimitSpec,
-    /// The user in From of calls that go out over it; `None` = see [`TrunkSpec::calls_as`].
+    /// The user in From of calls that go out over it; `None` = see [`TrunkSpec::effective_from_user`].
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub from: Option<FromAs>,
+    pub from: Option<FromUserMode>,
 }
 
 impl TrunkSpec {
     /// The user in From of calls that go out over it.
-    pub fn calls_as(&self) -> FromAs {
+    pub fn effective_from_user(&self) -> FromUserMode {
         let usual = match self.auth {
             // Asterisk and many carriers find the account by it.
-            TrunkAuth::Register => FromAs::Account,
-            TrunkAuth::Ip | TrunkAuth::Both => FromAs::Caller,
+            TrunkAuth::Register => FromUserMode::Account,
+            TrunkAuth::Ip | TrunkAuth::Both => FromUserMode::Caller,
         };
         self.from.unwrap_or(usual)
     }
@@ -269,7 +273,7 @@ impl TrunkSpec {
     /// The account that stands in From of calls out, in the place of the caller's number.
     pub fn account_in_from(&self) -> Option<&str> {
         let account = self.account.as_ref()?;
-        (self.calls_as() == FromAs::Account).then_some(account.user.as_str())
+        (self.effective_from_user() == FromUserMode::Account).then_some(account.user.as_str())
     }
 
     /// The registrar at which we register.
@@ -294,12 +298,12 @@ impl Default for TrunkSpec {
             auth: TrunkAuth::default(),
             account: None,
             outbound_proxy: None,
-            dial_as: DialAs::default(),
+            dial_as: DialFormat::default(),
             may_dial_out: false,
             codecs: Vec::new(),
-            keys: KeysAs::default(),
+            keys: TrunkDtmfMode::default(),
             dial_prefix: String::new(),
-            secure: Secure::default(),
+            secure: EncryptionPolicy::default(),
             authorities: None,
             shows_certificate: false,
             limits: LimitSpec::default(),
@@ -325,12 +329,12 @@ pub struct RouteSpec {
     /// Leading digits removed before dialling.
     pub strip: usize,
     /// Trunks used, in order.
-    pub trunks: Vec<Choice<TrunkName>>,
+    pub trunks: Vec<WeightedEntry<TrunkName>>,
 }
 
 impl RouteSpec {
     /// True if the route removes its whole prefix: that is the digit for an outside line, and no part of the number.
-    pub fn gets_line(&self) -> bool {
+    pub fn strips_access_code(&self) -> bool {
         self.strip >= self.prefix.chars().count()
     }
 }

@@ -75,7 +75,7 @@ pub struct MailboxSpec {
 
 impl MailboxSpec {
     /// A mailbox with everything as usual.
-    pub fn of(owner: MailboxOwner) -> Self {
+    pub fn for_owner(owner: MailboxOwner) -> Self {
         Self {
             owner,
             greeting: None,

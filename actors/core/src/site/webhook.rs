@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ids::ClientName;
-use crate::site::Shows;
+use crate::site::PrivacyLevel;
 
 /// Such an address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,12 +20,12 @@ pub struct WebhookSpec {
     pub authorities: Option<String>,
     /// How much of people outside the events tell.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub shows: Shows,
+    pub shows: PrivacyLevel,
 }
 
 impl WebhookSpec {
     /// True if events of this type are sent.
-    pub fn wants(&self, kind: &str) -> bool {
+    pub fn subscribes_to(&self, kind: &str) -> bool {
         self.events
             .iter()
             .any(|wanted| match wanted.strip_suffix('*') {
@@ -51,7 +51,7 @@ mod tests {
             ("agent.state", true),
             ("agents", false),
         ] {
-            assert_eq!(spec.wants(kind), is_wanted, "{kind}");
+            assert_eq!(spec.subscribes_to(kind), is_wanted, "{kind}");
         }
     }
 }

@@ -2,20 +2,20 @@
 //! daemon at intervals.
 
 use super::State;
-use crate::acd::agent::{Activity, AgentState};
+use crate::acd::agent::{AgentActivity, AgentState};
 use crate::acd::callback::{CallbackIndex, CallbackState};
 use crate::call::stage::Stage;
-use crate::call::{Desired, LegRole};
+use crate::call::{DesiredLegState, LegRole};
 
 impl State {
     /// Checks the invariants; returns what is broken, in words.
-    pub fn check(&self) -> Vec<String> {
+    pub fn check_invariants(&self) -> Vec<String> {
         let mut broken = Vec::new();
         for agent in self.agents.values() {
             let (call, offered) = match &agent.activity {
-                Activity::Offered(call) => (call, true),
-                Activity::Talking(call) => (call, false),
-                Activity::Idle | Activity::WrapUp(_) => continue,
+                AgentActivity::Offered(call) => (call, true),
+                AgentActivity::Talking(call) => (call, false),
+                AgentActivity::Idle | AgentActivity::WrapUp(_) => continue,
             };
             let Some(row) = self.calls.get(call) else {
                 broken.push(format!("agent {} is at {call}, which is over", agent.id));
@@ -28,11 +28,11 @@ impl State {
             if !at_him && !dials {
                 broken.push(format!("agent {} is at {call} without a leg", agent.id));
             }
-            if !offered && row.is_waiting() && !row.was_passed_on_by(&agent.id) {
+            if !offered && row.is_waiting() && !row.was_transferred_by(&agent.id) {
                 broken.push(format!("agent {} talks to {call}, which waits", agent.id));
             }
         }
-        broken.extend(self.check_figures());
+        broken.extend(self.check_stats());
         for call in self.calls.values() {
             if !self.nodes.get(&call.owner).is_some_and(|node| node.up) {
                 broken.push(format!(
@@ -56,7 +56,7 @@ impl State {
             if call.legs.iter().all(|leg| !leg.is_live()) && !may_be_empty {
                 broken.push(format!("{} has no live leg", call.id));
             }
-            if let Some(who) = call.stage.step().missing_party(call) {
+            if let Some(who) = call.stage.handler().missing_party(call) {
                 broken.push(format!("{} goes on without its {who}", call.id));
             }
             let is_leaving = |leg: &crate::call::LegRow| !leg.is_live() || leg.has_answered_late();
@@ -64,7 +64,7 @@ impl State {
             {
                 broken.push(format!("{} is recorded and goes on", call.id));
             }
-            if matches!(call.stage, Stage::Waiting) != self.position(call).is_some() {
+            if matches!(call.stage, Stage::Waiting) != self.queue_position(call).is_some() {
                 broken.push(format!("{} waits without a place", call.id));
             }
         }
@@ -83,13 +83,13 @@ impl State {
             }
         }
         self.check_channels(&mut broken);
-        self.check_calls_out(&mut broken);
+        self.check_outbound_calls(&mut broken);
         self.check_bills(&mut broken);
-        if self.watched != self.derived_watched() {
+        if self.watched != self.build_watcher_index() {
             broken.push(String::from("the watched extensions differ from the rows"));
         }
         self.check_indexes(&mut broken);
-        self.check_places(&mut broken);
+        self.check_saved_positions(&mut broken);
         self.check_callbacks(&mut broken);
         self.check_offers(&mut broken);
         self.check_conversations(&mut broken);
@@ -108,7 +108,7 @@ impl State {
             };
             let key = (row.tenant.clone(), agent.clone());
             let agent = self.agents.get(&key).map(|agent| &agent.activity);
-            let (offered, talks) = (Activity::Offered(id), Activity::Talking(id));
+            let (offered, talks) = (AgentActivity::Offered(id), AgentActivity::Talking(id));
             let stage = self.calls.get(&id).map(|call| &call.stage);
             let kept = match (&row.state, stage) {
                 (CallbackState::Offered { .. }, Some(Stage::Offering(offering))) => {
@@ -127,7 +127,7 @@ impl State {
                 broken.push(format!("callback {} has no call of its own", row.id));
             }
         }
-        if self.callback_index != CallbackIndex::of(self.callbacks.values()) {
+        if self.callback_index != CallbackIndex::from_rows(self.callbacks.values()) {
             broken.push(String::from("the callbacks of queues differ from the rows"));
         }
         for call in self.calls.values() {
@@ -137,7 +137,7 @@ impl State {
                 Stage::Dialling(dialling) => {
                     let live = dialling.near.is_none_or(|near| {
                         let leg = call.leg(near);
-                        leg.is_some_and(|leg| leg.is_live() && leg.want == Desired::Answer)
+                        leg.is_some_and(|leg| leg.is_live() && leg.want == DesiredLegState::Answer)
                     });
                     (live, false)
                 }
@@ -173,19 +173,19 @@ impl State {
             for offer in &visit.offers {
                 let key = (call.tenant.clone(), offer.agent.clone());
                 let agent = self.agents.get(&key);
-                if !agent.is_some_and(|agent| agent.activity == Activity::Offered(call.id)) {
+                if !agent.is_some_and(|agent| agent.activity == AgentActivity::Offered(call.id)) {
                     broken.push(format!("{} is not at {}", offer.agent, call.id));
                 }
             }
         }
         // No caller may seek an agent while a suitable one is ready.
-        for (call, seeker) in self.dispatch.seekers() {
+        for (call, seeker) in self.dispatch.routing_requests() {
             let pool = match &seeker.search {
-                crate::acd::dispatch::Search::Pool(pool) => self.dispatch.pool(*pool),
-                crate::acd::dispatch::Search::Agent(_) => None,
+                crate::acd::dispatch::AgentSearch::Pool(pool) => self.dispatch.pool(*pool),
+                crate::acd::dispatch::AgentSearch::Agent(_) => None,
             };
             if let Some(pool) = pool
-                && let Some(agent) = self.suitable(pool, call).next()
+                && let Some(agent) = self.eligible_agents(pool, call).next()
             {
                 broken.push(format!("{call} waits while {agent} is ready"));
             }
@@ -197,7 +197,7 @@ impl State {
         let now = self.meta.now;
         for agent in self.agents.values() {
             let sum: u64 = agent.times_at(now).iter().sum();
-            if sum != agent.at_work_at(now) {
+            if sum != agent.work_ms_at(now) {
                 broken.push(format!("the times of agent {} do not add up", agent.id));
             }
             let out = agent.shown == AgentState::SignedOut;

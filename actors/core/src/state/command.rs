@@ -12,33 +12,33 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::action::{Action, Dial, LegAction, MessageChange, RecordingChange};
-pub use self::import::{CopyNote, ImportBatch};
-pub use self::observation::{Late, Observation};
-pub use self::task::{NewOptOut, Pace, TaskBatch, TaskChange, TaskReply};
-pub use self::wrap_up::TalkEnd;
+pub use self::action::{Action, Dial, LegAction, RecordingChange, VoicemailChange};
+pub use self::import::{ImportBatch, SyncUpdate};
+pub use self::observation::{DelayedObservation, Observation};
+pub use self::task::{NewOptOut, PacingPlan, TaskBatch, TaskChange, TaskReply};
+pub use self::wrap_up::WrapUpSubmission;
 use crate::acd::outage::OutageRow;
 use crate::call::cdr::CdrRow;
 use crate::call::data::Variables;
 use crate::call::rules::join::OtherLeg;
 use crate::call::{AckProof, Caller, Cause};
-use crate::cluster::host::{Bar, Host};
+use crate::cluster::host::{AddressBarReason, HostReport};
 use crate::conversation::{ConversationChange, ConversationReply};
 use crate::crm::case::CaseChange;
-use crate::crm::lead::TalkLead;
-use crate::crm::segmentation::SortStep;
-use crate::crm::{CardAnswer, Content, ErasePortion, EraseWish, ImportRow, Profile};
+use crate::crm::lead::LeadInput;
+use crate::crm::segmentation::SegmentationStep;
+use crate::crm::{EraseBatch, EraseRequest, ImportRow, Profile, RecordContent, ScreenPopResponse};
 use crate::demo::SyntheticDay;
-use crate::desktop::session::TalkDraft;
+use crate::desktop::session::WrapUpDraft;
 use crate::ids::{
     AgentId, CallId, CaseId, CopyName, CrmName, CustomerId, ErasureId, Extension, KindName, LegId,
     Mac, NodeId, RecordId, RecordingId, TenantId, TokenId, TrunkName,
 };
 use crate::number::E164;
 use crate::operations::alarm::AcknowledgementRow;
-use crate::operations::condition::Condition;
+use crate::operations::condition::NodeAlarm;
 use crate::operations::dead_letter::DeadLetterChange;
-use crate::operations::progress::ProgressRow;
+use crate::operations::progress::JobCursor;
 use crate::pbx::blocklist::BlockRow;
 use crate::pbx::business_hours::OpenTimes;
 use crate::pbx::phone::PhoneName;
@@ -46,7 +46,7 @@ use crate::pbx::provisioning::PhoneSpec;
 use crate::pbx::registration::{Binding, Register};
 use crate::pbx::subscription::Subscribe;
 use crate::recording::archive::ArchiveObject;
-use crate::recording::{SealedKey, SoundCopy};
+use crate::recording::{AudioReplica, SealedKey};
 use crate::security::access::{Author, TokenSpec};
 use crate::security::ban::{NewBan, Suspect};
 use crate::security::user::{NewUser, UserChange};
@@ -136,7 +136,7 @@ pub enum Command {
         hash: [u8; 16],
     },
     /// A phone answers again, or no more. Observation, committed on a change only.
-    PhoneSeen(PhoneSeen),
+    PhoneSeen(PhoneProbeResult),
     /// Opening hours were worked out further. Proposed by the leader; refused when another
     /// site is in force than the one they were worked out from.
     HoursSet {
@@ -162,7 +162,7 @@ pub enum Command {
         /// The address.
         address: IpAddr,
         /// Why.
-        why: Bar,
+        why: AddressBarReason,
     },
     /// A feature level is put in force. Proposed by the leader; refused while a node reads
     /// less. A program that does not read it stops before this entry.
@@ -178,7 +178,7 @@ pub enum Command {
         /// As in [`Command::CallObserved`].
         epoch: u32,
         /// The observations, in order.
-        observations: Vec<Late>,
+        observations: Vec<DelayedObservation>,
     },
     /// All that a node finds wrong with itself. Observation, committed on a change only.
     Conditions {
@@ -187,11 +187,11 @@ pub enum Command {
         /// Its incarnation.
         incarnation: u64,
         /// The whole list.
-        conditions: Vec<Condition>,
+        conditions: Vec<NodeAlarm>,
     },
     /// A destination of a trunk answers again, or no more. Observation, committed on a change
     /// only.
-    DestinationSeen(DestinationSeen),
+    DestinationSeen(DestinationProbeResult),
     /// A node that could not have a service address can have it now. Observation.
     AddressFree {
         /// The node.
@@ -209,7 +209,7 @@ pub enum Command {
         /// Its incarnation.
         incarnation: u64,
         /// Networks and disk.
-        host: Host,
+        host: HostReport,
     },
     /// An earlier site is put in force again. Passwords of extensions that leave with it are
     /// kept, because the later site may come back.
@@ -222,9 +222,9 @@ pub enum Command {
         failed: Vec<FailedLogins>,
     },
     /// A carrier's registrar has answered us, or not. Observation, committed on a change only.
-    RegistrarSeen(RegistrarSeen),
+    RegistrarSeen(RegistrarReport),
     /// A command that a person or program gave through the interface, with its author.
-    Given(Given),
+    Given(AuthoredCommand),
     /// Makes an access token.
     TokenCreate {
         /// Its properties.
@@ -320,7 +320,7 @@ pub enum Command {
         /// The node.
         node: NodeId,
         /// The copies.
-        copies: Vec<SoundCopy>,
+        copies: Vec<AudioReplica>,
     },
     /// Changes a message in a mailbox.
     Message {
@@ -329,10 +329,10 @@ pub enum Command {
         /// The message.
         message: RecordingId,
         /// The change.
-        change: MessageChange,
+        change: VoicemailChange,
     },
     /// A duty that one node carries out for all has come so far.
-    Progress(ProgressRow),
+    Progress(JobCursor),
     /// A node has noticed sources that guess passwords or search for accounts. Observation, two a second at
     /// most.
     Suspects {
@@ -402,7 +402,7 @@ pub enum Command {
         /// The reporting node.
         node: NodeId,
         /// New alarms, and those whose severity has changed.
-        raised: Vec<Condition>,
+        raised: Vec<NodeAlarm>,
         /// Codes and causes.
         cleared: Vec<(String, String)>,
     },
@@ -458,7 +458,8 @@ pub enum Command {
 /// A command with its author. It is refused if the author's token is not valid any more by the time
 /// of the commit, whatever the node knew that took the command.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Given {
+#[serde(rename = "Given")]
+pub struct AuthoredCommand {
     /// The author.
     pub author: Author,
     /// The operation, as the audit trail shows it.
@@ -513,10 +514,10 @@ pub enum CrmChange {
         /// The copy.
         copy: CopyName,
         /// The note.
-        note: CopyNote,
+        note: SyncUpdate,
     },
     /// A company's own system was asked whose number it is.
-    Card(CardAnswer),
+    Card(ScreenPopResponse),
     /// A company's own system has taken calls, or will never take them.
     Written {
         /// The system.
@@ -527,7 +528,7 @@ pub enum CrmChange {
     /// Makes a record or replaces the content of one.
     PutRecord {
         /// The content; one without id is given one.
-        content: Content,
+        content: RecordContent,
         /// Version it was made from, 0 for a new record; `None` replaces any.
         expected: Option<u64>,
     },
@@ -546,23 +547,23 @@ pub enum CrmChange {
         case: CaseId,
     },
     /// Ends the work on a talk.
-    EndTalk(Box<TalkEnd>),
+    EndTalk(Box<WrapUpSubmission>),
     /// Goes on with sorting all customers anew.
     Sort {
         /// Version of the site by whose rules it was worked out.
         site_version: u64,
         /// The step.
-        step: SortStep,
+        step: SegmentationStep,
     },
     /// Changes something about campaigns.
     Task(TaskChange),
     /// Begins to erase a person, with everything that speaks of nobody else. The rest follows by
     /// [`CrmChange::EraseOn`].
-    Erase(EraseWish),
+    Erase(EraseRequest),
     /// Erases the next rows of a person. Proposed by the node that searches for them.
-    EraseOn(ErasePortion),
+    EraseOn(EraseBatch),
     /// Keeps what an agent has begun to write about a talk, in the place of what was kept before.
-    Draft(AgentId, Box<TalkDraft>),
+    Draft(AgentId, Box<WrapUpDraft>),
     /// An agent calls the customer who waits for a case.
     CallFor(AgentId, CaseId),
     /// Makes a customer of somebody unknown who is in a live call.
@@ -575,7 +576,7 @@ pub enum CrmChange {
     /// Makes one customer of two: everything of the first goes over to the second.
     Merge(CustomerId, CustomerId),
     /// An agent writes down in a talk what the customer may buy.
-    Lead(Box<TalkLead>),
+    Lead(Box<LeadInput>),
     /// An agent has opened the answer to this usual question.
     FaqOpened(String),
     /// An agent has confirmed the value of this key field with the customer.
@@ -584,7 +585,8 @@ pub enum CrmChange {
 
 /// A phone was seen to answer, or not to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PhoneSeen {
+#[serde(rename = "PhoneSeen")]
+pub struct PhoneProbeResult {
     /// The tenant of the phone.
     pub tenant: TenantId,
     /// The phone.
@@ -598,7 +600,8 @@ pub struct PhoneSeen {
 
 /// A destination of a trunk was seen to answer, or not to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DestinationSeen {
+#[serde(rename = "DestinationSeen")]
+pub struct DestinationProbeResult {
     /// The tenant of the trunk.
     pub tenant: TenantId,
     /// The trunk.
@@ -611,7 +614,8 @@ pub struct DestinationSeen {
 
 /// How our registration at a trunk's carrier stands, as the node sees it that keeps it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RegistrarSeen {
+#[serde(rename = "RegistrarSeen")]
+pub struct RegistrarReport {
     /// The tenant of the trunk.
     pub tenant: TenantId,
     /// The trunk.
@@ -645,12 +649,12 @@ pub struct SiteApply {
     /// Version it was compared with; refused when another is in force by now.
     pub base: u64,
     /// Sealed secrets of extensions that are new or changed, of accounts at carriers
-    /// ([`account_secret`]), and of look-ups ([`look_up_secret`]). Others stay. Those that they replace come along under
-    /// the names of [`earlier_secret`].
+    /// ([`account_secret`]), and of look-ups ([`lookup_secret`]). Others stay. Those that they replace come along under
+    /// the names of [`versioned_secret`].
     ///
     /// [`account_secret`]: crate::state::engine::store::account_secret
-    /// [`earlier_secret`]: crate::state::engine::store::earlier_secret
-    /// [`look_up_secret`]: crate::state::engine::store::look_up_secret
+    /// [`versioned_secret`]: crate::state::engine::store::versioned_secret
+    /// [`lookup_secret`]: crate::state::engine::store::lookup_secret
     pub secrets: Vec<(Extension, Vec<u8>)>,
     /// When its hours are open, worked out for the days to come.
     pub times: Vec<OpenTimes>,
@@ -733,7 +737,7 @@ pub enum Reply {
         version: u64,
     },
     /// Refused; nothing changed.
-    Refused(Refusal),
+    Refused(Rejection),
     /// The customer as written.
     Customer {
         /// The id, which may have been minted.
@@ -806,7 +810,8 @@ pub enum Reply {
 /// `apply` stores the `Display` text in rows, events and replies, so it must not change. To reword it for users, edit
 /// `node/api/src/wording.txt`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Refusal {
+#[serde(rename = "Refusal")]
+pub enum Rejection {
     /// The bytes are not a command this version knows.
     #[error("the command cannot be read")]
     Unreadable,

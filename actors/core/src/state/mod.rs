@@ -1,7 +1,7 @@
 //! The replicated state, held in memory and written through to rows; commands change it in
 //! `State::apply` and nowhere else.
 //!
-//! Invariants, also checked by [`State::check`]: an agent is offered or talking to exactly the call
+//! Invariants, also checked by [`State::check_invariants`]: an agent is offered or talking to exactly the call
 //! that offers or talks to this agent; figures add up; every waiting call is in a queue; every live
 //! call belongs to a node that is up.
 
@@ -18,15 +18,15 @@ use serde::{Deserialize, Serialize};
 pub use self::engine::deadline::Deadline;
 pub use self::engine::machine::{ExchangeMachine, Wake, WakeSink};
 pub use self::engine::shared::SharedState;
-use self::engine::table::{RowTable, Stored};
+use self::engine::table::{RowTable, StoredTable};
 use self::engine::{compare, store};
-use crate::acd::abandoned::UnreachedRow;
+use crate::acd::abandoned::AbandonedCallerRow;
 use crate::acd::agent::AgentRow;
 use crate::acd::callback::{CallbackIndex, CallbackRow};
 use crate::acd::dispatch::Dispatch;
 use crate::acd::outage::OutageRow;
-use crate::acd::saved_position::PlaceRow;
-use crate::acd::waiting_line::Line;
+use crate::acd::saved_position::SavedPositionRow;
+use crate::acd::waiting_line::WaitingLine;
 use crate::call::CallRow;
 use crate::cluster::address::{AddressRow, NodeRow};
 use crate::cluster::meta::MetaRow;
@@ -43,9 +43,9 @@ use crate::ids::{
     mint,
 };
 use crate::operations::alarm::AcknowledgementRow;
-use crate::operations::condition::Condition;
+use crate::operations::condition::NodeAlarm;
 use crate::operations::dead_letter::DeadLetterRow;
-use crate::operations::progress::ProgressRow;
+use crate::operations::progress::JobCursor;
 use crate::operations::quarantine::QuarantineRow;
 use crate::operations::removed::RemovedRow;
 use crate::operations::rules::retention;
@@ -53,7 +53,7 @@ use crate::outbound::campaign::CampaignRow;
 use crate::pbx::blocklist::BlockRow;
 use crate::pbx::business_hours::HoursRow;
 use crate::pbx::forwarding::ForwardingRow;
-use crate::pbx::phone::FailingRow;
+use crate::pbx::phone::UnreachablePhoneRow;
 use crate::pbx::provisioning::PhoneRow;
 use crate::pbx::registration::RegistrationRow;
 use crate::pbx::rules::blf;
@@ -68,15 +68,15 @@ use crate::security::usage::UsageRow;
 use crate::security::user::UserRow;
 use crate::site::Site;
 use crate::statistics::rules::count;
-use crate::statistics::tally::FigureRow;
+use crate::statistics::tally::StatsRow;
 use crate::targets::TargetRow;
 use crate::targets::canary::CanaryRow;
 use crate::time::TimeMs;
 use crate::trunk::TrunkRow;
-use crate::voicemail::mailbox::MessageRow;
+use crate::voicemail::mailbox::VoicemailRow;
 
 /// A key inside one tenant.
-pub type Of<K> = (TenantId, K);
+pub type TenantKey<K> = (TenantId, K);
 
 /// A tenant's site in force.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -126,7 +126,7 @@ pub struct State {
     /// The parts of concatenated inbound SMS.
     pub sms_parts: RowTable<SmsPartsRow>,
     /// Live figures of queues and agents.
-    pub figures: RowTable<FigureRow>,
+    pub figures: RowTable<StatsRow>,
     /// Counts of this entry by quarters of an hour.
     pub(crate) intervals: count::Intervals,
     /// Trunks.
@@ -140,17 +140,17 @@ pub struct State {
     /// Sources that are held back.
     pub bans: RowTable<BanRow>,
     /// Phones that do not answer.
-    pub failing: RowTable<FailingRow>,
+    pub failing: RowTable<UnreachablePhoneRow>,
     /// Opening hours.
     pub hours: RowTable<HoursRow>,
     /// Orphaned legs: legs of lost calls whose far ends are still to be told.
     pub orphaned_legs: RowTable<OrphanedLegRow>,
     /// Places kept for callers who left.
-    pub places: RowTable<PlaceRow>,
+    pub places: RowTable<SavedPositionRow>,
     /// Callbacks that stand, by the call that took each.
     pub callbacks: RowTable<CallbackRow>,
     /// Callers who gave up and were not reached since, by the first call in which they did.
-    pub unreached: RowTable<UnreachedRow>,
+    pub unreached: RowTable<AbandonedCallerRow>,
     /// Access tokens that were not revoked.
     pub tokens: RowTable<TokenRow>,
     /// Users, by name.
@@ -172,11 +172,11 @@ pub struct State {
     /// Phones that are told what an extension does.
     pub subscriptions: RowTable<SubscriptionRow>,
     /// Messages in mailboxes.
-    pub messages: RowTable<MessageRow>,
+    pub messages: RowTable<VoicemailRow>,
     /// Campaigns that have tasks, or have had some.
     pub campaigns: RowTable<CampaignRow>,
     /// How far the duties have come that one node carries out for all.
-    pub progress: RowTable<ProgressRow>,
+    pub progress: RowTable<JobCursor>,
     /// Open and overdue cases, for each kind that has some.
     pub case_sums: RowTable<CaseSumRow>,
     /// People who are being erased, or whom a node has not confirmed yet.
@@ -186,7 +186,7 @@ pub struct State {
     /// Messages that a webhook or CRM has rejected, oldest first.
     pub dead_letters: RowTable<DeadLetterRow>,
     /// Cluster-wide alarms for which `alarm.raised` was emitted, by code and cause.
-    pub alarms: RowTable<Condition>,
+    pub alarms: RowTable<NodeAlarm>,
     /// Acknowledgements of alarms, by code.
     pub acknowledgements: RowTable<AcknowledgementRow>,
     /// Commands and deadlines that panicked, by kind.
@@ -194,21 +194,21 @@ pub struct State {
     /// Deadlines in order.
     pub(crate) deadlines: BTreeSet<(TimeMs, Deadline)>,
     /// Calls each extension's phone is in. Derived from `calls`.
-    pub(crate) occupied: BTreeMap<Of<Extension>, BTreeSet<CallId>>,
+    pub(crate) occupied: BTreeMap<TenantKey<Extension>, BTreeSet<CallId>>,
     /// Subscriptions to each extension. Derived from `subscriptions`.
-    pub(crate) watched: blf::Watched,
+    pub(crate) watched: blf::WatcherIndex,
     /// Derived from `callbacks`.
     pub(crate) callback_index: CallbackIndex,
     /// When the first of the hours are to be looked at. Derived from `hours`.
     pub(crate) hours_due: Option<TimeMs>,
     /// Waiting calls by place. Derived from `calls`.
-    pub(crate) waiting: BTreeMap<Of<QueueName>, BTreeMap<u64, CallId>>,
+    pub(crate) waiting: BTreeMap<TenantKey<QueueName>, BTreeMap<u64, CallId>>,
     /// The same calls in the order of service. Derived from `calls`.
-    pub(crate) lines: BTreeMap<Of<QueueName>, Line>,
+    pub(crate) lines: BTreeMap<TenantKey<QueueName>, WaitingLine>,
     /// Legs that hold a channel of each trunk. Derived from `calls` and `orphaned_legs`.
-    pub(crate) channels: BTreeMap<Of<TrunkName>, BTreeSet<LegId>>,
+    pub(crate) channels: BTreeMap<TenantKey<TrunkName>, BTreeSet<LegId>>,
     /// Calls each extension has over trunks. Derived from `calls`.
-    pub(crate) outward: BTreeMap<Of<Extension>, BTreeSet<CallId>>,
+    pub(crate) outward: BTreeMap<TenantKey<Extension>, BTreeSet<CallId>>,
     /// Live emergency calls. Derived from `calls`.
     pub(crate) emergencies: BTreeSet<CallId>,
     /// Those of them that have to be dialled. Derived from `calls`.
@@ -218,14 +218,14 @@ pub struct State {
     /// Live legs that have joined another call than the one they began in. Derived from `calls`.
     pub(crate) joined: BTreeMap<LegId, CallId>,
     /// Agents by the extension they work at. Derived from `agents`.
-    pub(crate) stations: BTreeMap<Of<Extension>, BTreeSet<AgentId>>,
+    pub(crate) stations: BTreeMap<TenantKey<Extension>, BTreeSet<AgentId>>,
     /// Which agents could serve which callers. Derived from `sites`, `agents`, `calls`,
     /// `registrations`.
     pub(crate) dispatch: Dispatch,
     /// Derived from `conversations` and the same rows.
     pub(crate) conversation_index: ConversationIndex,
     /// How far old call records are deleted.
-    pub(crate) pruned: retention::Pruned,
+    pub(crate) pruned: retention::PruneCursors,
     /// Everything that the entry being applied has touched.
     pub(crate) batch: store::Batch,
     /// The steps that it skips after a panic.
@@ -235,7 +235,7 @@ pub struct State {
 impl State {
     /// Every table, in the order in which changes are written. The hash of the state depends on
     /// this order.
-    pub(crate) fn tables(&mut self) -> [&mut dyn Stored; 42] {
+    pub(crate) fn tables(&mut self) -> [&mut dyn StoredTable; 42] {
         // Every field is named here, so that none can be forgotten.
         let Self {
             nodes,
@@ -416,7 +416,7 @@ impl State {
 
     /// The service address to which the calls at this one belong: the one that it accompanies, or
     /// itself.
-    pub fn lead_address(&self, address: IpAddr) -> IpAddr {
+    pub fn primary_address(&self, address: IpAddr) -> IpAddr {
         let row = self.addresses.get(&address);
         row.and_then(|row| row.follows).unwrap_or(address)
     }
@@ -424,7 +424,7 @@ impl State {
     /// The address at which the holder of a service address speaks with a far end of this one's
     /// family: that address itself, or the one that accompanies it. `None` if there is none, or the
     /// holder cannot have it.
-    pub fn face(&self, address: IpAddr, far: IpAddr) -> Option<IpAddr> {
+    pub fn local_address_for(&self, address: IpAddr, far: IpAddr) -> Option<IpAddr> {
         if address.is_ipv4() == far.is_ipv4() {
             return Some(address);
         }
@@ -440,7 +440,7 @@ impl State {
     }
 
     /// Calls that wait in a queue, by arrival.
-    pub fn waiting(&self, queue: &Of<QueueName>) -> impl Iterator<Item = &CallRow> {
+    pub fn waiting_calls(&self, queue: &TenantKey<QueueName>) -> impl Iterator<Item = &CallRow> {
         let places = self
             .waiting
             .get(queue)
@@ -452,7 +452,7 @@ impl State {
 
     /// Number of calls that have a place in a queue: those that wait, and those whose agent has
     /// answered and still hears the announcement about the caller.
-    pub fn waiting_count(&self, queue: &Of<QueueName>) -> u64 {
+    pub fn waiting_count(&self, queue: &TenantKey<QueueName>) -> u64 {
         let count = self.waiting.get(queue).map_or(0, BTreeMap::len);
         u64::try_from(count).unwrap_or(u64::MAX)
     }
@@ -468,22 +468,22 @@ impl State {
     }
 
     /// True when a leg to this extension has somewhere to go.
-    pub fn is_reachable(&self, extension: &Of<Extension>) -> bool {
+    pub fn is_reachable(&self, extension: &TenantKey<Extension>) -> bool {
         let now = self.meta.now;
         let registered = self.registrations.get(extension);
         registered.is_some_and(|row| row.bindings.iter().any(|one| one.expires_at > now))
-            || self.is_fixed(extension)
+            || self.has_static_contact(extension)
     }
 
     /// True when this extension is a device that does not register.
-    pub(crate) fn is_fixed(&self, extension: &Of<Extension>) -> bool {
+    pub(crate) fn has_static_contact(&self, extension: &TenantKey<Extension>) -> bool {
         self.site(&extension.0)
             .and_then(|site| site.extensions.get(&extension.1))
             .is_some_and(|spec| spec.contact.is_some())
     }
 
     /// A fresh id of the entry being applied.
-    pub(crate) fn mint(&mut self) -> u64 {
+    pub(crate) fn mint_id(&mut self) -> u64 {
         let n = self.batch.minted;
         self.batch.minted = n.saturating_add(1);
         mint(self.meta.index, n)

@@ -12,7 +12,8 @@ use crate::time::TimeMs;
 
 /// A fact of a call, and the figures in which it was counted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Counted {
+#[serde(rename = "Counted")]
+pub struct CountedFact {
     /// When it happened.
     pub at: TimeMs,
     /// It counts in the figures of this queue.
@@ -25,9 +26,9 @@ pub struct Counted {
     pub fact: Fact,
 }
 
-impl Counted {
+impl CountedFact {
     /// True if it is in the figures of this subject.
-    pub fn is_of(&self, subject: &Subject) -> bool {
+    pub fn has_subject(&self, subject: &Subject) -> bool {
         match subject {
             Subject::Queue(queue) => self.queue.as_ref() == Some(queue),
             Subject::Agent(agent) => self.agent.as_ref() == Some(agent),
@@ -69,15 +70,16 @@ impl CountedOutcome {
 /// Calls of a queue or an agent that ended in the same quarter of an hour, by the outcome that holds. The other figures
 /// of the quarter have a row of their own: it is written with each fact, and would be long with these names in it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OutcomeTally {
+#[serde(rename = "OutcomeTally")]
+pub struct OutcomeCounters {
     /// The number of calls with each outcome; outcomes without any are left out.
     pub calls: BTreeMap<String, u64>,
 }
 
-impl OutcomeTally {
+impl OutcomeCounters {
     /// Counts so many more calls with this outcome, or fewer if `change` is below 0. A call that ended before outcomes
     /// were counted may get another one: then there is nothing to take back.
-    pub fn change(&mut self, name: &str, change: i64) {
+    pub fn adjust(&mut self, name: &str, change: i64) {
         let calls = self.calls.get(name).copied().unwrap_or(0);
         match calls.saturating_add_signed(change) {
             0 => self.calls.remove(name),
@@ -88,7 +90,7 @@ impl OutcomeTally {
 
 /// A figure that can be asked for its calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Countable {
+pub enum DrillDownStat {
     /// Came into the queue.
     Offered,
     /// Answered by an agent.
@@ -126,7 +128,7 @@ pub enum Countable {
     SelfService,
 }
 
-impl Countable {
+impl DrillDownStat {
     /// All of them, in the order in which figures are shown.
     pub const ALL: [Self; 17] = [
         Self::Offered,
@@ -172,7 +174,7 @@ impl Countable {
     }
 
     /// The figure with this name.
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|one| one.as_str() == name)
     }
 
@@ -206,27 +208,29 @@ mod tests {
 
     #[test]
     fn a_figure_is_found_by_its_name_and_knows_its_facts() {
-        for one in Countable::ALL {
-            assert_eq!(Countable::named(one.as_str()), Some(one));
+        for one in DrillDownStat::ALL {
+            assert_eq!(DrillDownStat::from_name(one.as_str()), Some(one));
         }
         let late = Fact::Answered {
             wait_ms: 30_000,
             in_target: false,
         };
-        let counting = Countable::ALL.into_iter().filter(|one| one.counts(late));
-        let names: Vec<&str> = counting.map(Countable::as_str).collect();
+        let counting = DrillDownStat::ALL
+            .into_iter()
+            .filter(|one| one.counts(late));
+        let names: Vec<&str> = counting.map(DrillDownStat::as_str).collect();
         assert_eq!(names, ["answered", "answered_late"]);
-        assert_eq!(Countable::named("talk_ms"), None);
+        assert_eq!(DrillDownStat::from_name("talk_ms"), None);
     }
 
     #[test]
     fn outcome_that_is_taken_back_leaves_nothing() {
-        let mut tally = OutcomeTally::default();
+        let mut tally = OutcomeCounters::default();
         for (name, change) in [("order", 1), ("order", -1), ("question", 1)] {
-            tally.change(name, change);
+            tally.adjust(name, change);
         }
         // The call ended before outcomes were counted.
-        tally.change("complaint", -1);
+        tally.adjust("complaint", -1);
         assert_eq!(tally.calls, [("question".to_owned(), 1)].into());
     }
 }

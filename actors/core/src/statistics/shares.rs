@@ -31,7 +31,7 @@ impl QueueOwners {
         }
     }
 
-    pub(crate) fn pass_to(&mut self, first_id: u64, owner: QueueOwner) {
+    pub(crate) fn transfer_to(&mut self, first_id: u64, owner: QueueOwner) {
         if self.periods.last().is_none_or(|last| last.1 != owner) {
             self.periods.push((first_id, owner));
         }

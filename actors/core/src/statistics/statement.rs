@@ -2,8 +2,8 @@
 //! and the money.
 //!
 //! Digital channels come from interval statistics, everything else from CDRs.
-//! [`Entry::of`] says how a statement sees a record, and
-//! [`Entry::is_in`] which figures count it. The sums ask there, and so do the lists of calls behind a figure:
+//! [`StatementEntry::from_cdr`] says how a statement sees a record, and
+//! [`StatementEntry::counts_toward`] which figures count it. The sums ask there, and so do the lists of calls behind a figure:
 //! they cannot differ.
 //!
 //! Each call is counted once, however many queues it was in, by what was agreed on when it ended. Money is
@@ -19,9 +19,9 @@ use crate::conversation::Medium;
 use crate::desktop::notes::ChosenOutcome;
 use crate::ids::{ClientName, NodeId, QueueName, TenantId, TrunkName};
 use crate::quality::score::ScoreSum;
-use crate::site::{Agreed, ClientSpec, Numbering, PricedUnit, Site, Tariff};
-use crate::statistics::counted::Counted;
-use crate::statistics::tally::{Fact, Tally};
+use crate::site::{ClientSpec, Numbering, PricedUnit, Site, SlaSpec, Tariff};
+use crate::statistics::counted::CountedFact;
+use crate::statistics::tally::{Fact, StatsCounters};
 use crate::time::TimeMs;
 
 const MINUTE_MS: u64 = 60_000;
@@ -89,14 +89,14 @@ figures! {
 
 impl StatementFigure {
     /// The figure with this name.
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|one| one.as_str() == name)
     }
 }
 
 /// The agreement with a client company, and the prices of calls outside, as they hold from a time on.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Terms {
+pub struct BillingTerms {
     /// From when on.
     pub from: TimeMs,
     /// The site version that introduced them.
@@ -111,7 +111,7 @@ pub struct Terms {
     foreign_outcomes: BTreeSet<String>,
 }
 
-impl Terms {
+impl BillingTerms {
     /// The terms of a site that is in force from a time on.
     pub fn new(from: TimeMs, client: ClientSpec, (numbering, tariff): (Numbering, Tariff)) -> Self {
         let house = Site {
@@ -159,13 +159,13 @@ impl Terms {
     }
 
     /// The terms that hold for a call that has ended then: the last that had come, or else the first.
-    pub fn at(all: &[Self], ended_at: TimeMs) -> Option<&Self> {
+    pub fn effective_at(all: &[Self], ended_at: TimeMs) -> Option<&Self> {
         let come = all.iter().rev().find(|one| one.from <= ended_at);
         come.or(all.first())
     }
 
     /// True if nothing that a statement shows differs.
-    pub fn is_like(&self, other: &Self) -> bool {
+    pub fn is_equivalent(&self, other: &Self) -> bool {
         self.client == other.client
             && self.house == other.house
             && self.foreign_queues == other.foreign_queues
@@ -208,7 +208,7 @@ impl Terms {
 
     /// The price of a minute to this number, as it was dialled beyond a trunk; 0 if no rate says it.
     fn outside(&self, number: &str) -> u64 {
-        let number = self.house.whole_number(number);
+        let number = self.house.normalize_number(number);
         self.house.tariff.price(&number).unwrap_or(0)
     }
 }
@@ -230,7 +230,7 @@ enum Left {
 
 /// A call as a statement sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Entry {
+pub struct StatementEntry {
     /// `None` for a call that was in no queue.
     left: Option<Left>,
     /// The wait in queues until the caller was answered or left, ms.
@@ -246,10 +246,10 @@ pub struct Entry {
     wrap_ms: u64,
 }
 
-impl Entry {
+impl StatementEntry {
     /// A record by the terms that hold for it.
-    pub fn of(row: &CdrRow, terms: &Terms) -> Self {
-        let mut talks = row.talks();
+    pub fn from_cdr(row: &CdrRow, terms: &BillingTerms) -> Self {
+        let mut talks = row.transferred_talks();
         let mut entry = Self {
             has_talked: row.answered_at.is_some() || talks.any(|talk| talk.answered_at.is_some()),
             has_outcome: !terms.outcomes(row).is_empty(),
@@ -269,7 +269,7 @@ impl Entry {
     }
 
     /// Takes in a fact of the call. `entered` says since when the caller waits.
-    fn note(&mut self, one: &Counted, entered: &mut Option<TimeMs>) {
+    fn note(&mut self, one: &CountedFact, entered: &mut Option<TimeMs>) {
         let since_ms = entered.map_or(0, |entered| one.at.since(entered));
         let (left, waited_ms) = match one.fact {
             Fact::Entered => {
@@ -319,7 +319,7 @@ impl Entry {
     }
 
     /// True if the figure counts the call.
-    pub fn is_in(&self, figure: StatementFigure) -> bool {
+    pub fn counts_toward(&self, figure: StatementFigure) -> bool {
         let is_answered = self.left == Some(Left::Answered);
         let is_abandoned = matches!(self.left, Some(Left::Abandoned { .. }));
         match figure {
@@ -389,7 +389,7 @@ pub struct Statement {
     /// The money, by unit and price.
     pub charges: Vec<Charge>,
     /// The service level that was agreed on last.
-    pub agreed: Agreed,
+    pub agreed: SlaSpec,
     /// The currency of the prices.
     pub currency: String,
     /// The work in the client's queues; `None` in a statement of feature level 1.
@@ -397,7 +397,7 @@ pub struct Statement {
     pub inbound: Option<InboundWork>,
     /// The conversations in its queues.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub channels: BTreeMap<Medium, Tally>,
+    pub channels: BTreeMap<Medium, StatsCounters>,
     /// The quality reviews scored in the month.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub quality: ScoreSum,
@@ -410,8 +410,8 @@ impl Statement {
     }
 
     /// The counts in the form in which the service level and the other shares are worked out for figures.
-    pub fn tally(&self) -> Tally {
-        Tally {
+    pub fn counters(&self) -> StatsCounters {
+        StatsCounters {
             entered: self.count(StatementFigure::Offered),
             answered: self.count(StatementFigure::Answered),
             answered_in_target: self.count(StatementFigure::AnsweredInTarget),
@@ -422,13 +422,13 @@ impl Statement {
             satisfied: self.count(StatementFigure::Satisfied),
             called_again: self.count(StatementFigure::CalledAgain),
             answered_wait_ms: self.waited_ms,
-            ..Tally::default()
+            ..StatsCounters::default()
         }
     }
 
     /// Service level by the formula that was agreed on, in thousandths; `None` without callers.
     pub fn service_level(&self) -> Option<u64> {
-        let tally = self.tally();
+        let tally = self.counters();
         tally.service_level(self.agreed.sl_formula, tally.entered)
     }
 
@@ -451,7 +451,7 @@ impl Statement {
 
 /// Adds up a statement, record by record.
 #[derive(Clone, Debug, Default)]
-pub struct Reckoning {
+pub struct StatementBuilder {
     counts: [u64; StatementFigure::ALL.len()],
     outcomes: BTreeMap<String, u64>,
     /// Waits of answered callers, talk and wrap-up, ms.
@@ -463,16 +463,16 @@ pub struct Reckoning {
     /// Time of agents, ms, by the price of a minute.
     agents_ms: BTreeMap<u64, u64>,
     /// The facts of the client's queues.
-    inbound: Tally,
-    channels: BTreeMap<Medium, Tally>,
+    inbound: StatsCounters,
+    channels: BTreeMap<Medium, StatsCounters>,
 }
 
-impl Reckoning {
+impl StatementBuilder {
     /// Takes in a record of the client company, by the terms that hold for it.
-    pub fn add(&mut self, row: &CdrRow, terms: &Terms) {
-        let entry = Entry::of(row, terms);
+    pub fn add(&mut self, row: &CdrRow, terms: &BillingTerms) {
+        let entry = StatementEntry::from_cdr(row, terms);
         for (figure, count) in StatementFigure::ALL.into_iter().zip(&mut self.counts) {
-            *count += u64::from(entry.is_in(figure));
+            *count += u64::from(entry.counts_toward(figure));
         }
         if entry.left == Some(Left::Answered) {
             self.waited_ms = self.waited_ms.saturating_add(entry.waited_ms);
@@ -483,13 +483,13 @@ impl Reckoning {
             let spent = self.agents_ms.entry(price).or_default();
             *spent = spent.saturating_add(entry.talk_ms.saturating_add(entry.wrap_ms));
         }
-        let is_clients = |one: &&Counted| {
+        let is_clients = |one: &&CountedFact| {
             one.queue
                 .as_ref()
                 .is_some_and(|queue| terms.owns_queue(row, queue))
         };
         for one in row.counted.iter().filter(is_clients) {
-            self.inbound.note(one.fact);
+            self.inbound.record(one.fact);
         }
         if entry.has_talked {
             self.add_contact(row, terms);
@@ -498,7 +498,7 @@ impl Reckoning {
     }
 
     /// Adds an interval of a digital channel.
-    pub fn add_channel(&mut self, medium: Medium, tally: &Tally, terms: &Terms) {
+    pub fn add_channel(&mut self, medium: Medium, tally: &StatsCounters, terms: &BillingTerms) {
         self.channels.entry(medium).or_default().add(tally);
         self.charge_if_priced(&PricedUnit::Conversation(medium), tally.handled, terms);
         if medium == Medium::Sms {
@@ -507,13 +507,13 @@ impl Reckoning {
     }
 
     /// Bills the outcomes of conversations.
-    pub fn add_channel_outcomes(&mut self, outcomes: &BTreeMap<String, u64>, terms: &Terms) {
+    pub fn add_channel_outcomes(&mut self, outcomes: &BTreeMap<String, u64>, terms: &BillingTerms) {
         for (name, count) in outcomes {
             self.charge_if_priced(&PricedUnit::Outcome(name.clone()), *count, terms);
         }
     }
 
-    fn charge_if_priced(&mut self, per: &PricedUnit, units: u64, terms: &Terms) {
+    fn charge_if_priced(&mut self, per: &PricedUnit, units: u64, terms: &BillingTerms) {
         if let Some(price) = terms
             .client
             .prices
@@ -524,7 +524,7 @@ impl Reckoning {
         }
     }
 
-    fn add_contact(&mut self, row: &CdrRow, terms: &Terms) {
+    fn add_contact(&mut self, row: &CdrRow, terms: &BillingTerms) {
         let outcomes = terms.outcomes(row);
         for outcome in &outcomes {
             *self.outcomes.entry(outcome.name.clone()).or_default() += 1;
@@ -554,7 +554,7 @@ impl Reckoning {
     }
 
     /// The carrier's per-minute charges.
-    fn add_outside(&mut self, row: &CdrRow, terms: &Terms) {
+    fn add_outside(&mut self, row: &CdrRow, terms: &BillingTerms) {
         // A party that has talked on in another call is paid for there.
         let legs = row.legs.iter().filter(|_| row.joined.is_none());
         for charge in legs.filter_map(|leg| terms.trunk_charge(row, leg)) {
@@ -568,7 +568,7 @@ impl Reckoning {
     }
 
     /// The statement, with the terms that hold at the end of the month, or now. They say what a month costs.
-    pub fn finish(mut self, last: &Terms) -> Statement {
+    pub fn finish(mut self, last: &BillingTerms) -> Statement {
         for price in &last.client.prices {
             let months = u64::from(price.per == PricedUnit::Month);
             self.charge(&price.per, price.amount, months);

@@ -1,7 +1,7 @@
 //! Figures: what became of callers and how long everything took, per queue and agent.
 //!
-//! One [`Tally`] holds everything that is counted, in integers. Facts are noted in it by
-//! [`Tally::note`] and nowhere else, at once in the live tally and in that of the quarter
+//! One [`StatsCounters`] holds everything that is counted, in integers. Facts are noted in it by
+//! [`StatsCounters::record`] and nowhere else, at once in the live tally and in that of the quarter
 //! of an hour in which the fact happened, so that history and live figures agree to the
 //! digit. Tallies add up: a team, a tenant, an hour, a month are sums.
 
@@ -19,7 +19,7 @@ use crate::time::TimeMs;
 /// UTC, so that hours, days and months of any of them are sums of quarters.
 pub const QUARTER_MS: u64 = 900_000;
 
-/// Shortest wait told apart from none by [`wait_bound_ms`], ms.
+/// Shortest wait told apart from none by [`wait_bucket_bound_ms`], ms.
 const FIRST_BOUND_MS: u64 = 100;
 /// Thousandths of a bound within its octave.
 const STEPS: [u64; 4] = [1_000, 1_189, 1_414, 1_682];
@@ -32,15 +32,15 @@ pub fn quarter_of(at: TimeMs) -> TimeMs {
 }
 
 /// Longest wait of a class, ms: four classes for each doubling. The last class has none.
-pub fn wait_bound_ms(class: u8) -> Option<u64> {
+pub fn wait_bucket_bound_ms(class: u8) -> Option<u64> {
     let step = STEPS.get(usize::from(class % 4)).copied().unwrap_or(1_000);
     (class < WAIT_CLASSES - 1).then(|| ((FIRST_BOUND_MS * step) << (class / 4)) / 1_000)
 }
 
 /// The class of a wait.
-pub fn wait_class(wait_ms: u64) -> u8 {
+pub fn wait_bucket(wait_ms: u64) -> u8 {
     (0..WAIT_CLASSES - 1)
-        .find(|class| wait_bound_ms(*class).is_some_and(|bound| wait_ms <= bound))
+        .find(|class| wait_bucket_bound_ms(*class).is_some_and(|bound| wait_ms <= bound))
         .unwrap_or(WAIT_CLASSES - 1)
 }
 
@@ -74,7 +74,7 @@ impl Formula {
     }
 
     /// The formula of this name.
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|one| one.as_str() == name)
     }
 }
@@ -96,7 +96,7 @@ pub enum Subject {
     ChannelQueue(Medium, QueueName),
     /// An agent's conversations of one channel.
     ChannelAgent(Medium, AgentId),
-    /// One owner's [share](super::shares) of a queue or of its channel.
+    /// One owner's [share](super::fd_budget) of a queue or of its channel.
     QueueShare(String),
 }
 
@@ -235,7 +235,8 @@ pub enum Fact {
 
 /// Everything counted of one subject over some time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tally {
+#[serde(rename = "Tally")]
+pub struct StatsCounters {
     /// Callers who entered the queue.
     pub entered: u64,
     /// Agent's answer committed.
@@ -338,9 +339,9 @@ pub struct Tally {
     pub pauses: BTreeMap<String, u64>,
 }
 
-impl Tally {
+impl StatsCounters {
     /// Counts a fact.
-    pub fn note(&mut self, fact: Fact) {
+    pub fn record(&mut self, fact: Fact) {
         match fact {
             Fact::Entered => self.entered += 1,
             Fact::Answered { wait_ms, in_target } => {
@@ -348,7 +349,7 @@ impl Tally {
                 self.answered_in_target += u64::from(in_target);
                 self.answered_wait_ms = self.answered_wait_ms.saturating_add(wait_ms);
                 self.wait_max_ms = self.wait_max_ms.max(wait_ms);
-                *self.waits.entry(wait_class(wait_ms)).or_default() += 1;
+                *self.waits.entry(wait_bucket(wait_ms)).or_default() += 1;
             }
             Fact::Abandoned { in_target, short } => {
                 self.abandoned += 1;
@@ -404,7 +405,7 @@ impl Tally {
     pub fn add(&mut self, other: &Self) {
         self.combine_counters(other, u64::saturating_add);
         for (reason, ms) in &other.pauses {
-            self.note_pause(reason, *ms);
+            self.record_pause(reason, *ms);
         }
         self.wait_max_ms = self.wait_max_ms.max(other.wait_max_ms);
         for (class, count) in &other.waits {
@@ -429,7 +430,7 @@ impl Tally {
                 .waits
                 .keys()
                 .next_back()
-                .map_or(Some(0), |class| wait_bound_ms(*class));
+                .map_or(Some(0), |class| wait_bucket_bound_ms(*class));
             self.wait_max_ms = self.wait_max_ms.min(bound.unwrap_or(u64::MAX));
         }
     }
@@ -453,7 +454,7 @@ impl Tally {
     }
 
     /// Adds pause time to a reason.
-    pub fn note_pause(&mut self, reason: &str, ms: u64) {
+    pub fn record_pause(&mut self, reason: &str, ms: u64) {
         let sum = self.pauses.entry(reason.to_owned()).or_default();
         *sum = sum.saturating_add(ms);
     }
@@ -475,7 +476,7 @@ impl Tally {
     }
 
     /// Callers who entered and left in one of the counted ways.
-    pub fn left(&self) -> u64 {
+    pub fn departures(&self) -> u64 {
         self.answered + self.abandoned + self.overflowed + self.callback_taken + self.node_lost
     }
 
@@ -517,7 +518,7 @@ impl Tally {
         for (class, count) in &self.waits {
             so_far += count;
             if so_far >= wanted {
-                let bound = wait_bound_ms(*class).unwrap_or(u64::MAX);
+                let bound = wait_bucket_bound_ms(*class).unwrap_or(u64::MAX);
                 return Some(bound.min(self.wait_max_ms));
             }
         }
@@ -571,31 +572,32 @@ pub fn permille(part: u64, whole: u64) -> Option<u64> {
 
 /// Live figures of a subject, as stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FigureRow {
+#[serde(rename = "FigureRow")]
+pub struct StatsRow {
     /// The subject's tenant.
     pub tenant: TenantId,
     /// Queue or agent.
     pub subject: Subject,
     /// Everything counted since the cluster was created.
-    pub tally: Tally,
+    pub tally: StatsCounters,
     /// How fast the queue moves; `None` for agents.
     pub pace: Option<WaitEstimator>,
 }
 
-impl FigureRow {
+impl StatsRow {
     /// Nothing was counted yet.
     pub fn new(tenant: TenantId, subject: Subject) -> Self {
         Self {
             tenant,
             subject,
-            tally: Tally::default(),
+            tally: StatsCounters::default(),
             pace: None,
         }
     }
 }
 
 /// Key of a subject's rows.
-pub fn figure_key(tenant: &TenantId, subject: &Subject) -> Vec<u8> {
+pub fn stats_key(tenant: &TenantId, subject: &Subject) -> Vec<u8> {
     let mut key = tenant.as_str().as_bytes().to_vec();
     key.push(0);
     key.extend_from_slice(subject.kind().as_bytes());
@@ -607,7 +609,7 @@ pub fn figure_key(tenant: &TenantId, subject: &Subject) -> Vec<u8> {
 
 /// Key of a subject's tally of the quarter that begins at `quarter`.
 pub fn interval_key(tenant: &TenantId, subject: &Subject, quarter: TimeMs) -> Vec<u8> {
-    let mut key = figure_key(tenant, subject);
+    let mut key = stats_key(tenant, subject);
     key.extend_from_slice(&quarter.0.to_be_bytes());
     key
 }
@@ -623,9 +625,9 @@ mod tests {
     use super::*;
 
     /// A tally of these facts.
-    fn tally(facts: &[Fact]) -> Tally {
-        let mut tally = Tally::default();
-        facts.iter().for_each(|fact| tally.note(*fact));
+    fn tally(facts: &[Fact]) -> StatsCounters {
+        let mut tally = StatsCounters::default();
+        facts.iter().for_each(|fact| tally.record(*fact));
         tally
     }
 
@@ -674,7 +676,7 @@ mod tests {
             let gone_facts = gone.iter().flat_map(|wait| abandoned(*wait));
             let facts: Vec<Fact> = facts.chain(gone_facts).collect();
             let tally = tally(&facts);
-            let offered = tally.left() + waiting;
+            let offered = tally.departures() + waiting;
             let levels = Formula::ALL.map(|formula| tally.service_level(formula, offered));
             assert_eq!(levels, expected, "{served:?} {gone:?} {waiting}");
         }
@@ -720,7 +722,7 @@ mod tests {
         assert_eq!(tally.occupancy(), Some(500));
         assert_eq!(tally.missed_share(), Some(250));
         assert_eq!(tally.wait_p90_ms(), Some(9_000));
-        let empty = Tally::default();
+        let empty = StatsCounters::default();
         assert_eq!(
             [
                 empty.mean_wait_ms(),
@@ -736,18 +738,18 @@ mod tests {
 
     #[test]
     fn classes_of_waits_rise_and_hold_waits_up_to_their_bound() {
-        let bounds: Vec<u64> = (0..WAIT_CLASSES).filter_map(wait_bound_ms).collect();
+        let bounds: Vec<u64> = (0..WAIT_CLASSES).filter_map(wait_bucket_bound_ms).collect();
         assert_eq!(bounds.len(), usize::from(WAIT_CLASSES) - 1);
         assert!(
             bounds.windows(2).all(|pair| pair[0] < pair[1]),
             "{bounds:?}"
         );
         for (class, bound) in (0u8..).zip(&bounds) {
-            assert_eq!(wait_class(*bound), class);
-            assert_eq!(wait_class(bound + 1), class + 1);
+            assert_eq!(wait_bucket(*bound), class);
+            assert_eq!(wait_bucket(bound + 1), class + 1);
         }
-        assert_eq!(wait_class(0), 0);
-        assert_eq!(wait_class(u64::MAX), WAIT_CLASSES - 1);
+        assert_eq!(wait_bucket(0), 0);
+        assert_eq!(wait_bucket(u64::MAX), WAIT_CLASSES - 1);
     }
 
     #[test]
@@ -770,9 +772,9 @@ mod tests {
         let quarter = quarter_of(TimeMs(1_790_000_123_456));
         assert_eq!(quarter.0 % QUARTER_MS, 0);
         let key = interval_key(&tenant, &queue, quarter);
-        assert!(key.starts_with(&figure_key(&tenant, &queue)));
+        assert!(key.starts_with(&stats_key(&tenant, &queue)));
         assert_eq!(interval_quarter(&key), Some(quarter));
         let longer = Subject::Queue(QueueName::from("mainly"));
-        assert!(!figure_key(&tenant, &longer).starts_with(&figure_key(&tenant, &queue)));
+        assert!(!stats_key(&tenant, &longer).starts_with(&stats_key(&tenant, &queue)));
     }
 }

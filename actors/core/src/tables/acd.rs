@@ -3,15 +3,15 @@
 #![allow(missing_docs, reason = "`contents` and `Table` describe each table")]
 
 use super::{Age, Client, Context, Declaration, Erasure, Key, Period, Retention, Subject};
-use crate::acd::abandoned::UnreachedRow;
+use crate::acd::abandoned::AbandonedCallerRow;
 use crate::acd::agent::AgentRow;
 use crate::acd::callback::CallbackRow;
-use crate::acd::last_contact::{ContactRow, contact_period};
+use crate::acd::last_contact::{LastContactRow, contact_period};
 use crate::acd::outage::OutageRow;
-use crate::acd::saved_position::{PlaceKey, PlaceRow};
+use crate::acd::saved_position::{SavedPositionKey, SavedPositionRow};
 use crate::acd::shift::ShiftRow;
 use crate::conversation::Medium;
-use crate::crm::ownership::Identity;
+use crate::crm::ownership::SubjectIdentity;
 use crate::desktop::faq::FaqRow;
 use crate::ids::{AgentId, CallId, CampaignName, ClientName};
 use crate::limits;
@@ -21,44 +21,44 @@ use crate::outbound::recipient::EMAIL;
 use crate::outbound::task::keys;
 use crate::outbound::task::{OptOut, Task};
 use crate::ports::Table;
-use crate::state::Of;
-use crate::statistics::counted::OutcomeTally;
+use crate::state::TenantKey;
+use crate::statistics::counted::OutcomeCounters;
 use crate::statistics::statement::StatementRow;
 use crate::statistics::tally;
-use crate::statistics::tally::{FigureRow, Tally};
+use crate::statistics::tally::{StatsCounters, StatsRow};
 use crate::targets::TargetRow;
 use crate::targets::canary::CanaryRow;
 
 register! {
-    AGENT<AgentRow, Of<AgentId>> in agents,
+    AGENT<AgentRow, TenantKey<AgentId>> in agents,
     SHIFT,
     QUEUE,
     CALLBACK<CallbackRow, CallId> in callbacks,
-    UNREACHED<UnreachedRow, CallId> in unreached,
-    PLACE<PlaceRow, PlaceKey> in places,
+    UNREACHED<AbandonedCallerRow, CallId> in unreached,
+    PLACE<SavedPositionRow, SavedPositionKey> in places,
     CONTACT,
     OUTAGE<OutageRow, String> in outages,
-    TARGET<TargetRow, Of<String>> in targets,
-    CANARY<CanaryRow, Of<String>> in canaries,
+    TARGET<TargetRow, TenantKey<String>> in targets,
+    CANARY<CanaryRow, TenantKey<String>> in canaries,
     FAQ,
-    CAMPAIGN<CampaignRow, Of<CampaignName>> in campaigns,
+    CAMPAIGN<CampaignRow, TenantKey<CampaignName>> in campaigns,
     TASK,
     TASK_INDEX,
     OPT_OUT,
     COMPLIANCE,
-    FIGURE<FigureRow, Of<tally::Subject>> in figures,
+    FIGURE<StatsRow, TenantKey<tally::Subject>> in figures,
     INTERVAL,
     INTERVAL_OUTCOME,
     STATEMENT,
 }
 
-pub const AGENT: Declaration<AgentRow, Of<AgentId>> = Declaration {
+pub const AGENT: Declaration<AgentRow, TenantKey<AgentId>> = Declaration {
     table: Table::Agent,
     level: 1,
     contents: "An agent's last call, draft case, help request and supervisor messages",
     key: Key::memory(|row: &AgentRow| (row.tenant.clone(), row.id.clone())),
     client: Client::None,
-    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.in_agent(row))),
+    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_agent(row))),
     parent: None,
     retention: Retention::Until("the next call, acknowledgement or sign-out"),
 };
@@ -85,21 +85,21 @@ pub const CALLBACK: Declaration<CallbackRow, CallId> = Declaration {
     key: Key::memory(|row: &CallbackRow| row.id),
     client: Client::Own(|at, row| at.queue_client(&row.queue)),
     subject: Subject::Own(
-        |_, row| Identity::new(&row.tenant, row.customer.as_ref()).caller(&row.from),
+        |_, row| SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_caller(&row.from),
         Erasure::Delete,
     ),
     parent: None,
     retention: Retention::Until("reached, given up or cancelled"),
 };
 
-pub const UNREACHED: Declaration<UnreachedRow, CallId> = Declaration {
+pub const UNREACHED: Declaration<AbandonedCallerRow, CallId> = Declaration {
     table: Table::Unreached,
     level: 1,
     contents: "Abandoned callers who have not been reached: number, name, queue and waits",
-    key: Key::memory(|row: &UnreachedRow| row.id),
+    key: Key::memory(|row: &AbandonedCallerRow| row.id),
     client: Client::Own(|_, row| row.client.clone()),
     subject: Subject::Own(
-        |_, row| Identity::new(&row.tenant, row.customer.as_ref()).caller(&row.from),
+        |_, row| SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_caller(&row.from),
         Erasure::Delete,
     ),
     parent: None,
@@ -108,21 +108,21 @@ pub const UNREACHED: Declaration<UnreachedRow, CallId> = Declaration {
     }),
 };
 
-pub const PLACE: Declaration<PlaceRow, PlaceKey> = Declaration {
+pub const PLACE: Declaration<SavedPositionRow, SavedPositionKey> = Declaration {
     table: Table::Place,
     level: 1,
     contents: "Saved queue positions",
-    key: Key::memory(PlaceRow::key),
+    key: Key::memory(SavedPositionRow::key),
     client: Client::Own(|at, row| at.queue_client(&row.queue)),
     subject: Subject::Own(
-        |_, row| Identity::new(&row.tenant, None).at([&row.number]),
+        |_, row| SubjectIdentity::new(&row.tenant, None).with_numbers([&row.number]),
         Erasure::Delete,
     ),
     parent: None,
     retention: Retention::Until("`redial_s` has passed"),
 };
 
-pub const CONTACT: Declaration<ContactRow> = Declaration {
+pub const CONTACT: Declaration<LastContactRow> = Declaration {
     table: Table::Contact,
     level: 1,
     contents: "Hashed numbers for repeat-call detection, from the end of their week",
@@ -141,13 +141,13 @@ pub const OUTAGE: Declaration<OutageRow, String> = Declaration::system(
     Key::memory(|row: &OutageRow| row.id.clone()),
 );
 
-pub const TARGET: Declaration<TargetRow, Of<String>> = Declaration::system(
+pub const TARGET: Declaration<TargetRow, TenantKey<String>> = Declaration::system(
     Table::Target,
     2,
     Key::memory(|row: &TargetRow| (row.tenant.clone(), row.name.clone())),
 );
 
-pub const CANARY: Declaration<CanaryRow, Of<String>> = Declaration::system(
+pub const CANARY: Declaration<CanaryRow, TenantKey<String>> = Declaration::system(
     Table::Canary,
     2,
     Key::memory(|row: &CanaryRow| (row.tenant.clone(), row.name.clone())),
@@ -164,13 +164,13 @@ pub const FAQ: Declaration<FaqRow> = Declaration {
     retention: Retention::Rule(Period::Fixed(limits::FAQ_KEPT_MS)),
 };
 
-pub const CAMPAIGN: Declaration<CampaignRow, Of<CampaignName>> = Declaration {
+pub const CAMPAIGN: Declaration<CampaignRow, TenantKey<CampaignName>> = Declaration {
     table: Table::Campaign,
     level: 1,
     contents: "Campaign counters, and the position of the list rule",
     key: Key::memory(|row: &CampaignRow| (row.tenant.clone(), row.name.clone())),
     client: Client::Own(|at, row| at.campaign_client(&row.name)),
-    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.in_campaign(row))),
+    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_campaign(row))),
     parent: None,
     retention: Retention::Until("replaced"),
 };
@@ -183,7 +183,7 @@ pub const TASK: Declaration<Task> = Declaration {
     client: Client::Own(|at, row| at.campaign_client(&row.campaign)),
     subject: Subject::Own(
         task_identity,
-        Erasure::Custom(|person, at, value| person.in_task(at, value)),
+        Erasure::Custom(|person, at, value| person.scan_task(at, value)),
     ),
     parent: Some(|at, row| Some(at.customer(row.customer.as_ref()?))),
     retention: Retention::Rule(Period::Tasks),
@@ -214,7 +214,7 @@ pub const OPT_OUT: Declaration<OptOut> = Declaration {
     key: Key::Disk(|row| keys::dnc_entry(&row.tenant, row.client.as_ref(), row.number)),
     client: Client::Own(|_, row| row.client.clone()),
     subject: Subject::Own(
-        |_, row| Identity::new(&row.tenant, None).at([&row.number]),
+        |_, row| SubjectIdentity::new(&row.tenant, None).with_numbers([&row.number]),
         Erasure::Keep,
     ),
     parent: None,
@@ -232,18 +232,18 @@ pub const COMPLIANCE: Declaration<ComplianceRow> = Declaration {
     retention: Retention::Forever,
 };
 
-pub const FIGURE: Declaration<FigureRow, Of<tally::Subject>> = Declaration {
+pub const FIGURE: Declaration<StatsRow, TenantKey<tally::Subject>> = Declaration {
     table: Table::Figure,
     level: 1,
     contents: "Queue and agent statistics, which reveal working times",
-    key: Key::memory(|row: &FigureRow| (row.tenant.clone(), row.subject.clone())),
+    key: Key::memory(|row: &StatsRow| (row.tenant.clone(), row.subject.clone())),
     client: Client::Own(|at, _| statistics_client(at)),
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
 };
 
-pub const INTERVAL: Declaration<Tally> = Declaration {
+pub const INTERVAL: Declaration<StatsCounters> = Declaration {
     table: Table::Interval,
     level: 1,
     contents: "Queue and agent statistics, which reveal working times",
@@ -254,7 +254,7 @@ pub const INTERVAL: Declaration<Tally> = Declaration {
     retention: Retention::Forever,
 };
 
-pub const INTERVAL_OUTCOME: Declaration<OutcomeTally> = Declaration {
+pub const INTERVAL_OUTCOME: Declaration<OutcomeCounters> = Declaration {
     table: Table::IntervalOutcome,
     level: 1,
     contents: "Queue and agent statistics, which reveal working times",
@@ -276,8 +276,9 @@ pub const STATEMENT: Declaration<StatementRow> = Declaration {
     retention: Retention::Forever,
 };
 
-fn task_identity(_: &Context<'_>, row: &Task) -> Identity {
-    let mut identity = Identity::new(&row.tenant, row.customer.as_ref()).at([row.number]);
+fn task_identity(_: &Context<'_>, row: &Task) -> SubjectIdentity {
+    let mut identity =
+        SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_numbers([row.number]);
     // Another customer may share the address.
     let address = row
         .data

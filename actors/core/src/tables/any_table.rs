@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 use super::{
     Age, Client, Context, Declaration, Erasure, Expiry, Key, Period, Retention, RowRef, Subject,
 };
-use crate::crm::personal_data::{Trace, Traces};
+use crate::crm::personal_data::{ErasureAction, SubjectScanner};
 use crate::encoding::{decode, decode_row, encode_row};
 use crate::ids::ClientName;
 use crate::ports::{RowsRead, Table};
@@ -43,15 +43,15 @@ pub trait AnyTable: Sync {
     /// A row's client.
     fn client(&self, at: &Context<'_>, value: &[u8]) -> Option<ClientName>;
     /// Whether a row belongs to a person.
-    fn belongs_to(&self, person: &Traces<'_>, at: &Context<'_>, value: &[u8]) -> bool;
+    fn belongs_to(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> bool;
     /// True if an erasure searches it on disk.
     fn is_searched(&self) -> bool;
     /// What an erasure does with a row.
-    fn trace(&self, person: &Traces<'_>, at: &Context<'_>, value: &[u8]) -> Trace;
+    fn trace(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> ErasureAction;
     /// The rows in memory that an erasure changes, each with its replacement.
     fn traces_in_memory(
         &self,
-        person: &Traces<'_>,
+        person: &SubjectScanner<'_>,
         state: &State,
         rows: &dyn RowsRead,
     ) -> Vec<(Vec<u8>, Option<Vec<u8>>)>;
@@ -98,7 +98,7 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> Declaration<R, K> {
     }
 
     /// Whether a row belongs to a person.
-    pub fn is_owned_by(&self, person: &Traces<'_>, at: &Context<'_>, row: &R) -> bool {
+    pub fn is_owned_by(&self, person: &SubjectScanner<'_>, at: &Context<'_>, row: &R) -> bool {
         match self.subject {
             Subject::None | Subject::Derived | Subject::Mentioned(_) => false,
             Subject::Own(identity, _) => {
@@ -182,7 +182,7 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
         self.client_of(at, &self.decode(at.key, value)?)
     }
 
-    fn belongs_to(&self, person: &Traces<'_>, at: &Context<'_>, value: &[u8]) -> bool {
+    fn belongs_to(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> bool {
         matches!(self.subject, Subject::Own(..) | Subject::Inherited(_))
             && person.may_own(self.table, value)
             && self
@@ -198,11 +198,11 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
             )
     }
 
-    fn trace(&self, person: &Traces<'_>, at: &Context<'_>, value: &[u8]) -> Trace {
+    fn trace(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> ErasureAction {
         match self.erasure() {
-            Some(Erasure::Delete) if self.belongs_to(person, at, value) => Trace::Goes,
+            Some(Erasure::Delete) if self.belongs_to(person, at, value) => ErasureAction::Goes,
             Some(Erasure::Delete | Erasure::Redact) if self.is_on_disk() => {
-                person.without_texts(value, None)
+                person.redact_texts(value, None)
             }
             Some(Erasure::Edit(edit)) => {
                 let edited = self
@@ -212,13 +212,13 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
             }
             Some(Erasure::Custom(trace)) => trace(person, at, value),
             Some(Erasure::Delete | Erasure::Redact | Erasure::WithParent | Erasure::Keep)
-            | None => Trace::Stays,
+            | None => ErasureAction::Stays,
         }
     }
 
     fn traces_in_memory(
         &self,
-        person: &Traces<'_>,
+        person: &SubjectScanner<'_>,
         state: &State,
         rows: &dyn RowsRead,
     ) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
@@ -290,7 +290,7 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
     }
 }
 
-impl Traces<'_> {
+impl SubjectScanner<'_> {
     /// Whether a row that contains its key belongs to the person.
     pub fn owns<R: Serialize + DeserializeOwned, K: RowKey>(
         &self,

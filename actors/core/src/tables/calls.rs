@@ -3,11 +3,11 @@
 #![allow(missing_docs, reason = "`contents` and `Table` describe each table")]
 
 use super::{Client, Context, Declaration, Erasure, Key, Period, Retention, Subject};
-use crate::acd::explanation::Explanation;
-use crate::call::cdr::{CdrRow, record_of};
+use crate::acd::explanation::RoutingExplanation;
+use crate::call::cdr::{CdrRow, read_cdr};
 use crate::call::{CallRow, LegRole};
 use crate::cluster::orphaned_leg::OrphanedLegRow;
-use crate::crm::ownership::Identity;
+use crate::crm::ownership::SubjectIdentity;
 use crate::ids::{CallId, Extension, InteractionId, LegId, RecordingId};
 use crate::ports::{RowsRead, Table};
 use crate::quality::score::ScoreRow;
@@ -86,7 +86,7 @@ pub const CDR: Declaration<CdrRow> = Declaration {
     client: Client::Own(|_, row| row.client.clone()),
     subject: Subject::Own(
         |_, row| cdr_identity(row),
-        Erasure::Custom(|person, at, value| person.in_record(at, value)),
+        Erasure::Custom(|person, at, value| person.scan_cdr(at, value)),
     ),
     parent: None,
     retention: Retention::AppendOnly(Period::Records, |age, row| {
@@ -105,11 +105,11 @@ pub const CDR_BY_CALL: Declaration<[u8; 8]> = Declaration {
     retention: Retention::Cascade(&[(Table::Cdr, |rows, key| Vec::from_iter(call_key(rows, key)))]),
 };
 
-pub const EXPLANATION: Declaration<Explanation> = Declaration {
+pub const EXPLANATION: Declaration<RoutingExplanation> = Declaration {
     table: Table::Explanation,
     level: 1,
     contents: "Routing explanations of CDRs and conversations",
-    key: Key::Disk(Explanation::key),
+    key: Key::Disk(RoutingExplanation::key),
     client: Client::Own(|at, row| at.queue_client(&row.queue)),
     subject: Subject::None,
     parent: Some(|at, row| {
@@ -136,7 +136,7 @@ pub const RECORDING: Declaration<RecordingRow> = Declaration {
     client: Client::Own(|_, row| row.client.clone()),
     subject: Subject::Own(
         recording_identity,
-        Erasure::Custom(|person, at, value| person.in_recording(at, value)),
+        Erasure::Custom(|person, at, value| person.scan_recording(at, value)),
     ),
     parent: None,
     retention: Retention::AppendOnly(Period::Recordings, |age, row| {
@@ -153,7 +153,7 @@ pub const TRANSCRIPT: Declaration<TranscriptRow> = Declaration {
     key: Key::Disk(|row| row.recording.0.to_be_bytes().to_vec()),
     client: Client::Inherited,
     subject: Subject::Inherited(Erasure::Custom(|person, at, value| {
-        person.in_transcript(at, value)
+        person.scan_transcript(at, value)
     })),
     parent: Some(|at, _| Some((Table::Recording, at.key.to_vec()))),
     retention: Retention::Cascade(&[(Table::Recording, |rows, key| {
@@ -241,29 +241,29 @@ pub const TRAINING: Declaration<TrainingRow> = Declaration {
     }),
 };
 
-fn cdr_identity(row: &CdrRow) -> Identity {
+fn cdr_identity(row: &CdrRow) -> SubjectIdentity {
     let dialled = row.legs.iter().filter_map(|leg| match &leg.role {
         LegRole::Trunk(_, number) => Some(number),
         LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => {
             None
         }
     });
-    Identity::new(&row.tenant, row.customer.as_ref())
-        .at([row.outside()])
-        .at(dialled)
+    SubjectIdentity::new(&row.tenant, row.customer.as_ref())
+        .with_numbers([row.external_number()])
+        .with_numbers(dialled)
 }
 
 /// A recording can outlive its CDR.
-fn recording_identity(at: &Context<'_>, row: &RecordingRow) -> Identity {
+fn recording_identity(at: &Context<'_>, row: &RecordingRow) -> SubjectIdentity {
     let is_external = |number: &&String| {
         !at.site
             .extensions
             .contains_key(&Extension::from(number.as_str()))
     };
-    match record_of(at.rows, row.call) {
+    match read_cdr(at.rows, row.call) {
         Some(cdr) => cdr_identity(&cdr),
-        None => Identity::new(&row.tenant, None)
-            .at([&row.from, &row.to].into_iter().filter(is_external)),
+        None => SubjectIdentity::new(&row.tenant, None)
+            .with_numbers([&row.from, &row.to].into_iter().filter(is_external)),
     }
 }
 

@@ -7,15 +7,15 @@ use crate::acd::web_callback::WebCallbackLog;
 use crate::conversation::keys;
 use crate::conversation::sms::SmsPartsRow;
 use crate::conversation::{
-    AccountRow, AttachmentRow, Content, ConversationRow, Message, MessageId,
+    AccountRow, AttachmentRow, ConversationRow, Message, MessageContent, MessageId,
 };
-use crate::crm::ownership::Identity;
+use crate::crm::ownership::SubjectIdentity;
 use crate::encoding::decode;
 use crate::fax::FaxMailRow;
 use crate::ids::{AccountId, InteractionId};
 use crate::limits::DAY_MS;
 use crate::ports::Table;
-use crate::state::Of;
+use crate::state::TenantKey;
 
 register! {
     CONVERSATION<ConversationRow, InteractionId> in conversations,
@@ -26,7 +26,7 @@ register! {
     ATTACHMENT,
     ATTACHMENT_CHUNK,
     SMS_PARTS<SmsPartsRow, u64> in sms_parts,
-    ACCOUNT<AccountRow, Of<AccountId>> in accounts,
+    ACCOUNT<AccountRow, TenantKey<AccountId>> in accounts,
     FAX_MAIL<FaxMailRow, u64> in fax_mail,
     WEB_CALLBACK,
 }
@@ -64,7 +64,7 @@ pub const CONVERSATION_MESSAGE: Declaration<Message> = Declaration {
     retention: Retention::WithParent,
 };
 
-pub const CONVERSATION_DRAFT: Declaration<Content> = Declaration {
+pub const CONVERSATION_DRAFT: Declaration<MessageContent> = Declaration {
     table: Table::ConversationDraft,
     level: 2,
     contents: "Messages and drafts of conversations",
@@ -115,14 +115,14 @@ pub const SMS_PARTS: Declaration<SmsPartsRow, u64> = Declaration {
     key: Key::memory(|row: &SmsPartsRow| row.id),
     client: Client::Own(|at, row| at.account_client(&row.envelope.account)),
     subject: Subject::Own(
-        |_, row| Identity::new(&row.tenant, None).at([&row.envelope.from]),
+        |_, row| SubjectIdentity::new(&row.tenant, None).with_numbers([&row.envelope.from]),
         Erasure::Delete,
     ),
     parent: None,
     retention: Retention::Until("the reassembly timeout"),
 };
 
-pub const ACCOUNT: Declaration<AccountRow, Of<AccountId>> = Declaration {
+pub const ACCOUNT: Declaration<AccountRow, TenantKey<AccountId>> = Declaration {
     table: Table::Account,
     level: 2,
     contents: "Cursors and counters of channel accounts",
@@ -159,8 +159,8 @@ pub const WEB_CALLBACK: Declaration<WebCallbackLog> = Declaration {
     }),
 };
 
-fn identity(_: &Context<'_>, row: &ConversationRow) -> Identity {
-    let mut identity = Identity::new(&row.tenant, row.customer.as_ref());
+fn identity(_: &Context<'_>, row: &ConversationRow) -> SubjectIdentity {
+    let mut identity = SubjectIdentity::new(&row.tenant, row.customer.as_ref());
     // Bare digits may be a messenger's user ID.
     let address = Some(&row.party.address).filter(|address| address.contains(['@', '+']));
     for address in address.into_iter().chain([&row.party.claimed]) {

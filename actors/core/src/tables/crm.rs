@@ -7,19 +7,19 @@ use crate::crm::case::case_key;
 use crate::crm::case_sum::CaseSumRow;
 use crate::crm::journal::{ImportRun, JournalEntry};
 use crate::crm::keys;
-use crate::crm::merge::present_id;
-use crate::crm::ownership::Identity;
+use crate::crm::merge::canonical_id;
+use crate::crm::ownership::SubjectIdentity;
 use crate::crm::segmentation::counts_key;
-use crate::crm::segmentation::{SortingRow, StandingCounts};
+use crate::crm::segmentation::{ProfileCounts, SegmentationRow};
 use crate::crm::{
-    Case, Customer, ErasureRow, ImportRow, Interaction, MergedRow, Owed, Record, Reject, Version,
-    Versioned,
+    Case, Customer, ErasureRow, ImportRow, Interaction, MergedRow, Record, RejectedRow, Version,
+    VersionContent, WriteBack,
 };
 use crate::encoding::decode;
 use crate::ids::{CaseId, ErasureId, KindName};
 use crate::limits;
 use crate::ports::Table;
-use crate::state::Of;
+use crate::state::TenantKey;
 
 register! {
     CUSTOMER,
@@ -32,7 +32,7 @@ register! {
     RECORD_BY_CUSTOMER,
     CASE,
     CASE_INDEX,
-    CASE_SUM<CaseSumRow, Of<KindName>> in case_sums,
+    CASE_SUM<CaseSumRow, TenantKey<KindName>> in case_sums,
     HISTORY,
     HISTORY_BY_AGE,
     CUSTOMER_IMPORT,
@@ -49,7 +49,7 @@ pub const CUSTOMER: Declaration<Customer> = Declaration {
     key: Key::Disk(|row| keys::customer(&row.tenant, &row.profile.id)),
     client: Client::Own(|_, row| row.profile.client.clone()),
     subject: Subject::Own(
-        |_, row| Identity::new(&row.tenant, Some(&row.profile.id)),
+        |_, row| SubjectIdentity::new(&row.tenant, Some(&row.profile.id)),
         Erasure::Redact,
     ),
     parent: None,
@@ -101,7 +101,7 @@ pub const INTERACTION: Declaration<Interaction> = Declaration {
     key: Key::Disk(|row| keys::interaction(&row.tenant, &row.customer, row.at, row.id)),
     client: Client::Inherited,
     subject: Subject::Own(
-        |_, row| Identity::new(&row.tenant, Some(&row.customer)),
+        |_, row| SubjectIdentity::new(&row.tenant, Some(&row.customer)),
         Erasure::Redact,
     ),
     parent: Some(|at, row| Some(at.customer(&row.customer))),
@@ -115,7 +115,7 @@ pub const RECORD: Declaration<Record> = Declaration {
     key: Key::Disk(|row| keys::record(&row.tenant, &row.content.kind, &row.content.id)),
     client: Client::Own(|_, row| row.content.client.clone()),
     subject: Subject::Own(
-        |_, row| Identity::new(&row.tenant, row.content.customer.as_ref()),
+        |_, row| SubjectIdentity::new(&row.tenant, row.content.customer.as_ref()),
         Erasure::Redact,
     ),
     parent: Some(|at, row| Some(at.customer(row.content.customer.as_ref()?))),
@@ -127,7 +127,7 @@ pub const RECORD_BY_CUSTOMER: Declaration<()> = Declaration::index(
     1,
     Retention::WithParent,
     |at, _| {
-        let (kind, id) = keys::record_of_customer(at.key)?;
+        let (kind, id) = keys::parse_customer_record(at.key)?;
         Some((Table::Record, keys::record(&at.site.tenant, &kind, &id)))
     },
 );
@@ -139,8 +139,11 @@ pub const CASE: Declaration<Case> = Declaration {
     key: Key::Disk(|row| case_key(&row.tenant, row.id)),
     client: Client::Own(|_, row| row.content.client.clone()),
     subject: Subject::Own(
-        |_, row| Identity::new(&row.tenant, row.content.customer.as_ref()).at(row.content.number),
-        Erasure::Custom(|person, at, value| person.in_case(at, value)),
+        |_, row| {
+            SubjectIdentity::new(&row.tenant, row.content.customer.as_ref())
+                .with_numbers(row.content.number)
+        },
+        Erasure::Custom(|person, at, value| person.scan_case(at, value)),
     ),
     parent: Some(|at, row| Some(at.customer(row.content.customer.as_ref()?))),
     retention: Retention::Until("deleted, or the customer is removed"),
@@ -154,7 +157,7 @@ pub const CASE_INDEX: Declaration<()> =
         ))
     });
 
-pub const CASE_SUM: Declaration<CaseSumRow, Of<KindName>> = Declaration::system(
+pub const CASE_SUM: Declaration<CaseSumRow, TenantKey<KindName>> = Declaration::system(
     Table::CaseSum,
     1,
     Key::memory(|row: &CaseSumRow| (row.tenant.clone(), row.kind.clone())),
@@ -166,7 +169,9 @@ pub const HISTORY: Declaration<Version> = Declaration {
     contents: "The last 50 versions of each customer, record and case, with their authors",
     key: Key::External,
     client: Client::Inherited,
-    subject: Subject::Inherited(Erasure::Custom(|person, _, value| person.in_version(value))),
+    subject: Subject::Inherited(Erasure::Custom(|person, _, value| {
+        person.scan_version(value)
+    })),
     parent: Some(versioned),
     retention: Retention::Rule(VERSIONS),
 };
@@ -175,11 +180,11 @@ pub const HISTORY_BY_AGE: Declaration<()> = Declaration::index(
     Table::HistoryByAge,
     1,
     Retention::AppendOnly(VERSIONS, |age, _| {
-        keys::aged(age.key).map_or(Age::Young, |(tenant, until, _)| {
+        keys::parse_by_age(age.key).map_or(Age::Young, |(tenant, until, _)| {
             age.since(Some(&tenant), None, until)
         })
     }),
-    |at, _| Some((Table::History, keys::aged(at.key)?.2.to_vec())),
+    |at, _| Some((Table::History, keys::parse_by_age(at.key)?.2.to_vec())),
 );
 
 pub const CUSTOMER_IMPORT: Declaration<()> = Declaration {
@@ -189,14 +194,14 @@ pub const CUSTOMER_IMPORT: Declaration<()> = Declaration {
     key: Key::Raw(|_, value| {
         decode::<ImportRow>(value)
             .map(drop)
-            .or_else(|_| decode::<Reject>(value).map(drop))
+            .or_else(|_| decode::<RejectedRow>(value).map(drop))
             .or_else(|_| decode::<JournalEntry>(value).map(drop))
             .or_else(|_| decode::<ImportRun>(value).map(drop))
             .ok()
     }),
     client: Client::None,
     subject: Subject::Mentioned(Erasure::Custom(|person, at, value| {
-        person.in_import(at, value)
+        person.scan_import(at, value)
     })),
     parent: None,
     retention: Retention::Rule(Period::Fixed(limits::IMPORT_UNDO_MS)),
@@ -207,7 +212,7 @@ pub const STANDING: Declaration<()> = Declaration {
     level: 1,
     contents: "Segment counts, and the position of the segmentation run",
     key: Key::Raw(|_, value| {
-        (decode::<SortingRow>(value).is_ok() || decode::<StandingCounts>(value).is_ok())
+        (decode::<SegmentationRow>(value).is_ok() || decode::<ProfileCounts>(value).is_ok())
             .then_some(())
     }),
     client: Client::Own(|at, _| {
@@ -218,20 +223,20 @@ pub const STANDING: Declaration<()> = Declaration {
             .cloned()
     }),
     subject: Subject::Mentioned(Erasure::Custom(|person, _, value| {
-        person.in_standing(value)
+        person.scan_segmentation(value)
     })),
     parent: None,
     retention: Retention::Until("replaced"),
 };
 
-pub const OWED: Declaration<Owed> = Declaration {
+pub const OWED: Declaration<WriteBack> = Declaration {
     table: Table::Owed,
     level: 1,
     contents: "Pending CRM write-backs",
     key: Key::External,
     client: Client::Inherited,
     subject: Subject::Inherited(Erasure::Custom(|person, at, value| {
-        person.in_write_back(at, value)
+        person.scan_write_back(at, value)
     })),
     parent: Some(|at, row| Some(at.call(row.call))),
     retention: Retention::Until("delivered, or the CDR is deleted"),
@@ -252,7 +257,7 @@ pub const ERASED: Declaration<ErasureRow> = Declaration {
     table: Table::Erased,
     level: 1,
     contents: "Erasure receipts, with keyed hashes of the person's identifiers",
-    key: Key::Disk(|row| keys::erased(&row.tenant, row.id)),
+    key: Key::Disk(|row| keys::completed_erasure(&row.tenant, row.id)),
     client: Client::None,
     subject: Subject::None,
     parent: None,
@@ -269,13 +274,13 @@ fn named_customer(at: &Context<'_>, _: &()) -> Option<RowRef> {
 fn versioned(at: &Context<'_>, row: &Version) -> Option<RowRef> {
     let tenant = &at.site.tenant;
     Some(match &row.content {
-        Versioned::Customer(profile) => {
-            at.customer(&present_id(at.rows, tenant, profile.id.clone()))
+        VersionContent::Customer(profile) => {
+            at.customer(&canonical_id(at.rows, tenant, profile.id.clone()))
         }
-        Versioned::Record(record) => (
+        VersionContent::Record(record) => (
             Table::Record,
             keys::record(tenant, &record.kind, &record.id),
         ),
-        Versioned::Case(_) => (Table::Case, case_key(tenant, at.name(2)?.parse().ok()?)),
+        VersionContent::Case(_) => (Table::Case, case_key(tenant, at.name(2)?.parse().ok()?)),
     })
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::Retention;
 use crate::crm::keys;
-use crate::crm::ownership::Identity;
-use crate::crm::personal_data::{Trace, Traces};
+use crate::crm::ownership::SubjectIdentity;
+use crate::crm::personal_data::{ErasureAction, SubjectScanner};
 use crate::ids::{
     CallId, CampaignName, ClientName, CustomerId, Extension, InteractionId, MailboxName, QueueName,
 };
@@ -78,7 +78,7 @@ pub enum Subject<R> {
     /// Indexes, hashes and the state of live calls, which an erasure awaits or deletes with their source.
     Derived,
     /// The row identifies a person.
-    Own(fn(&Context<'_>, &R) -> Identity, Erasure<R>),
+    Own(fn(&Context<'_>, &R) -> SubjectIdentity, Erasure<R>),
     /// The row is about its parent's subject.
     Inherited(Erasure<R>),
     /// The row is nobody's, but may mention anybody.
@@ -94,9 +94,9 @@ pub enum Erasure<R> {
     /// The person's rows are deleted with their parent. Others are not searched.
     WithParent,
     /// Replaces the rows for which this returns a value.
-    Edit(fn(&Traces<'_>, &R) -> Option<R>),
+    Edit(fn(&SubjectScanner<'_>, &R) -> Option<R>),
     /// Decides on the stored bytes. Only for tables on disk.
-    Custom(fn(&Traces<'_>, &Context<'_>, &[u8]) -> Trace),
+    Custom(fn(&SubjectScanner<'_>, &Context<'_>, &[u8]) -> ErasureAction),
     /// The rows outlive the erasure, or the person could be called again.
     Keep,
 }

@@ -5,7 +5,7 @@
 use std::net::IpAddr;
 
 use super::{Client, Context, Declaration, Erasure, Key, Period, Retention, Subject};
-use crate::call::cdr::record_of;
+use crate::call::cdr::read_cdr;
 use crate::clients::storage::ClientStorageRow;
 use crate::cluster::address::{AddressRow, NodeRow};
 use crate::cluster::meta::{META_KEY, MetaRow};
@@ -13,10 +13,10 @@ use crate::encoding::decode;
 use crate::ids::{ClientName, NodeId, TokenId, mint};
 use crate::limits;
 use crate::operations::alarm::AcknowledgementRow;
-use crate::operations::condition::Condition;
+use crate::operations::condition::NodeAlarm;
 use crate::operations::dead_letter::{DeadLetterRow, Delivery};
 use crate::operations::event::{EventRow, Value, event_position};
-use crate::operations::progress::{Duty, ProgressRow};
+use crate::operations::progress::{ClusterJob, JobCursor};
 use crate::operations::quarantine::QuarantineRow;
 use crate::operations::removed::RemovedRow;
 use crate::ports::Table;
@@ -25,15 +25,15 @@ use crate::security::ban::{BanKey, BanRow};
 use crate::security::user::UserRow;
 use crate::state::engine::compare::CompareRow;
 use crate::state::engine::store::{site_key, timer_of};
-use crate::state::{Deadline, Of, SiteRow};
+use crate::state::{Deadline, SiteRow, TenantKey};
 
 register! {
     META,
     NODE<NodeRow, NodeId> in nodes,
     ADDRESS<AddressRow, IpAddr> in addresses,
     BLOB,
-    PROGRESS<ProgressRow, Of<Duty>> in progress,
-    ALARM<Condition, (String, String)> in alarms,
+    PROGRESS<JobCursor, TenantKey<ClusterJob>> in progress,
+    ALARM<NodeAlarm, (String, String)> in alarms,
     ACKNOWLEDGEMENT<AcknowledgementRow, String> in acknowledgements,
     QUARANTINE<QuarantineRow, String> in quarantine,
     SITE,
@@ -70,18 +70,18 @@ pub const ADDRESS: Declaration<AddressRow, IpAddr> = Declaration::system(
 
 pub const BLOB: Declaration<()> = Declaration::system(Table::Blob, 1, Key::Raw(|_, _| Some(())));
 
-pub const PROGRESS: Declaration<ProgressRow, Of<Duty>> =
-    Declaration::system(Table::Progress, 1, Key::memory(ProgressRow::key));
+pub const PROGRESS: Declaration<JobCursor, TenantKey<ClusterJob>> =
+    Declaration::system(Table::Progress, 1, Key::memory(JobCursor::key));
 
-pub const ALARM: Declaration<Condition, (String, String)> = Declaration {
+pub const ALARM: Declaration<NodeAlarm, (String, String)> = Declaration {
     table: Table::Alarm,
     level: 2,
     contents: "Active alarms, with the text of help requests",
-    key: Key::memory(|row: &Condition| (row.code.clone(), row.key.clone())),
+    key: Key::memory(|row: &NodeAlarm| (row.code.clone(), row.key.clone())),
     client: Client::None,
     subject: Subject::Mentioned(Erasure::Edit(|person, row| {
-        Some(Condition {
-            what: person.without_mention(&row.what)?,
+        Some(NodeAlarm {
+            what: person.redact_mentions(&row.what)?,
             ..row.clone()
         })
     })),
@@ -153,7 +153,7 @@ pub const EVENT: Declaration<EventRow> = Declaration {
     contents: "Events, with numbers, help requests and supervisor messages",
     key: Key::Raw(|key, value| event_position(key).and(decode(value).ok())),
     client: Client::Own(event_client),
-    subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.in_event(value))),
+    subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.scan_event(value))),
     parent: None,
     retention: Retention::Swept(Period::Fixed(limits::EVENTS_KEPT_MS), |age, row| {
         let id = event_position(age.key).map(|(index, _)| mint(index, u16::MAX));
@@ -167,7 +167,7 @@ pub const AUDIT: Declaration<AuditRow> = Declaration {
     contents: "Audit log",
     key: Key::External,
     client: Client::None,
-    subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.in_audit(value))),
+    subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.scan_audit(value))),
     parent: None,
     retention: Retention::AppendOnly(Period::Records, |age, row| {
         age.since(
@@ -185,9 +185,9 @@ pub const DEAD_LETTER: Declaration<DeadLetterRow, u64> = Declaration {
     key: Key::memory(|row: &DeadLetterRow| row.id),
     client: Client::Own(|at, row| match &row.delivery {
         Delivery::Event { client, event, .. } => client.clone().or_else(|| event_client(at, event)),
-        Delivery::Call { call, .. } => record_of(at.rows, *call)?.client,
+        Delivery::Call { call, .. } => read_cdr(at.rows, *call)?.client,
     }),
-    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.in_dead_letter(row))),
+    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_dead_letter(row))),
     parent: None,
     retention: Retention::Swept(Period::Records, |age, row| {
         age.since(Some(&row.tenant), None, row.at)

@@ -3,37 +3,37 @@
 #![allow(missing_docs, reason = "`contents` and `Table` describe each table")]
 
 use super::{Age, Client, Declaration, Erasure, Key, Period, Retention, Subject};
-use crate::crm::ownership::Identity;
+use crate::crm::ownership::SubjectIdentity;
 use crate::ids::{Extension, HoursName, Mac, TrunkName};
 use crate::pbx::blocklist::BlockRow;
 use crate::pbx::business_hours::HoursRow;
 use crate::pbx::forwarding::ForwardingRow;
-use crate::pbx::phone::{FailingRow, PhoneName};
+use crate::pbx::phone::{PhoneName, UnreachablePhoneRow};
 use crate::pbx::provisioning::PhoneRow;
 use crate::pbx::registration::RegistrationRow;
 use crate::pbx::subscription::{SubscriptionKey, SubscriptionRow};
 use crate::ports::Table;
 use crate::security::spending::{Payer, SpendingRow};
 use crate::security::usage::UsageRow;
-use crate::state::Of;
+use crate::state::TenantKey;
 use crate::trunk::TrunkRow;
-use crate::voicemail::mailbox::{MessageKey, MessageRow};
+use crate::voicemail::mailbox::{VoicemailKey, VoicemailRow};
 
 register! {
-    REGISTRATION<RegistrationRow, Of<Extension>> in registrations,
+    REGISTRATION<RegistrationRow, TenantKey<Extension>> in registrations,
     SUBSCRIPTION<SubscriptionRow, SubscriptionKey> in subscriptions,
-    FORWARDING<ForwardingRow, Of<Extension>> in forwarding,
-    USAGE<UsageRow, Of<Extension>> in usage,
+    FORWARDING<ForwardingRow, TenantKey<Extension>> in forwarding,
+    USAGE<UsageRow, TenantKey<Extension>> in usage,
     PHONE<PhoneRow, Mac> in phones,
-    MESSAGE<MessageRow, MessageKey> in messages,
+    MESSAGE<VoicemailRow, VoicemailKey> in messages,
     BLOCKLIST<BlockRow, (String, String)> in blocklist,
-    SPENDING<SpendingRow, Of<Payer>> in spending,
-    TRUNK<TrunkRow, Of<TrunkName>> in trunks,
-    FAILING<FailingRow, Of<PhoneName>> in failing,
-    HOURS<HoursRow, Of<HoursName>> in hours,
+    SPENDING<SpendingRow, TenantKey<Payer>> in spending,
+    TRUNK<TrunkRow, TenantKey<TrunkName>> in trunks,
+    FAILING<UnreachablePhoneRow, TenantKey<PhoneName>> in failing,
+    HOURS<HoursRow, TenantKey<HoursName>> in hours,
 }
 
-pub const REGISTRATION: Declaration<RegistrationRow, Of<Extension>> = Declaration {
+pub const REGISTRATION: Declaration<RegistrationRow, TenantKey<Extension>> = Declaration {
     table: Table::Registration,
     level: 1,
     contents: "Registrations and BLF subscriptions, with IP addresses",
@@ -55,7 +55,7 @@ pub const SUBSCRIPTION: Declaration<SubscriptionRow, SubscriptionKey> = Declarat
     retention: Retention::Until("they expire"),
 };
 
-pub const FORWARDING: Declaration<ForwardingRow, Of<Extension>> = Declaration {
+pub const FORWARDING: Declaration<ForwardingRow, TenantKey<Extension>> = Declaration {
     table: Table::Forwarding,
     level: 1,
     contents: "Call forwarding, and the countries that an extension has called",
@@ -66,7 +66,7 @@ pub const FORWARDING: Declaration<ForwardingRow, Of<Extension>> = Declaration {
     retention: Retention::Until("the extension is removed"),
 };
 
-pub const USAGE: Declaration<UsageRow, Of<Extension>> = Declaration {
+pub const USAGE: Declaration<UsageRow, TenantKey<Extension>> = Declaration {
     table: Table::Usage,
     level: 1,
     contents: "Call forwarding, and the countries that an extension has called",
@@ -88,16 +88,16 @@ pub const PHONE: Declaration<PhoneRow, Mac> = Declaration {
     retention: Retention::Until("removed"),
 };
 
-pub const MESSAGE: Declaration<MessageRow, MessageKey> = Declaration {
+pub const MESSAGE: Declaration<VoicemailRow, VoicemailKey> = Declaration {
     table: Table::Message,
     level: 1,
     contents: "Voicemail, with the caller's number and name",
-    key: Key::memory(MessageRow::key),
+    key: Key::memory(VoicemailRow::key),
     client: Client::Own(|at, row| at.mailbox_client(&row.mailbox)),
     subject: Subject::Own(
         |_, row| match row.is_message() {
-            true => Identity::new(&row.tenant, row.customer.as_ref()).caller(&row.from),
-            false => Identity::new(&row.tenant, None),
+            true => SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_caller(&row.from),
+            false => SubjectIdentity::new(&row.tenant, None),
         },
         Erasure::Delete,
     ),
@@ -119,37 +119,37 @@ pub const BLOCKLIST: Declaration<BlockRow, (String, String)> = Declaration {
     key: Key::memory(|row: &BlockRow| BlockRow::key_of(&row.tenant, &row.pattern)),
     client: Client::None,
     subject: Subject::Own(
-        |_, row| Identity::new(&row.tenant, None).at([&row.pattern]),
+        |_, row| SubjectIdentity::new(&row.tenant, None).with_numbers([&row.pattern]),
         Erasure::Keep,
     ),
     parent: None,
     retention: Retention::Until("`strowger blocklist remove`"),
 };
 
-pub const SPENDING: Declaration<SpendingRow, Of<Payer>> = Declaration {
+pub const SPENDING: Declaration<SpendingRow, TenantKey<Payer>> = Declaration {
     table: Table::Spending,
     level: 1,
     contents: "Spending, with the latest calls that a limit has blocked",
     key: Key::memory(|row: &SpendingRow| (row.tenant.clone(), row.payer.clone())),
     client: Client::Own(|at, row| at.payer_client(&row.payer)),
-    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.in_spending(row))),
+    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_spending(row))),
     parent: None,
     retention: Retention::Until("replaced"),
 };
 
-pub const TRUNK: Declaration<TrunkRow, Of<TrunkName>> = Declaration::system(
+pub const TRUNK: Declaration<TrunkRow, TenantKey<TrunkName>> = Declaration::system(
     Table::Trunk,
     1,
     Key::memory(|row: &TrunkRow| (row.tenant.clone(), row.name.clone())),
 );
 
-pub const FAILING: Declaration<FailingRow, Of<PhoneName>> = Declaration::system(
+pub const FAILING: Declaration<UnreachablePhoneRow, TenantKey<PhoneName>> = Declaration::system(
     Table::Failing,
     1,
-    Key::memory(|row: &FailingRow| (row.tenant.clone(), row.phone.clone())),
+    Key::memory(|row: &UnreachablePhoneRow| (row.tenant.clone(), row.phone.clone())),
 );
 
-pub const HOURS: Declaration<HoursRow, Of<HoursName>> = Declaration::system(
+pub const HOURS: Declaration<HoursRow, TenantKey<HoursName>> = Declaration::system(
     Table::Hours,
     1,
     Key::memory(|row: &HoursRow| (row.tenant.clone(), row.times.name.clone())),

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::statistics::tally::{Fact, Formula, Tally, permille};
+use crate::statistics::tally::{Fact, Formula, StatsCounters, permille};
 
 /// What a target measures.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,7 +47,7 @@ impl Metric {
     }
 
     /// The sample in a queue's tally, with `offered` calls. Reviews are in no tally.
-    pub fn sample(self, tally: &Tally, formula: Formula, offered: u64) -> Sample {
+    pub fn sample(self, tally: &StatsCounters, formula: Formula, offered: u64) -> Sample {
         let (misses, size) = match self {
             Self::ServiceLevel => {
                 let (part, whole) = tally.service_level_fraction(formula, offered);
@@ -63,9 +63,9 @@ impl Metric {
 
     /// What one fact adds to a sample. A caller counts on leaving the queue.
     pub fn sample_of_fact(self, fact: Fact, formula: Formula) -> Sample {
-        let mut tally = Tally::default();
-        tally.note(fact);
-        self.sample(&tally, formula, tally.left())
+        let mut tally = StatsCounters::default();
+        tally.record(fact);
+        self.sample(&tally, formula, tally.departures())
     }
 
     /// The value of a sample.
@@ -157,7 +157,7 @@ impl Driver {
     }
 
     /// Its value; `None` for a mean without calls.
-    pub fn value(self, tally: &Tally) -> Option<u64> {
+    pub fn value(self, tally: &StatsCounters) -> Option<u64> {
         match self {
             Self::Offered => Some(tally.entered),
             Self::Asa => tally.mean_wait_ms(),

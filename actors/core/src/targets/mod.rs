@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use self::metric::{Driver, Measurement, Metric, Sample};
 use crate::ids::{QueueName, TenantId};
 use crate::site::Site;
-use crate::statistics::counted::Counted;
+use crate::statistics::counted::CountedFact;
 use crate::statistics::tally::Formula;
 use crate::time::TimeMs;
 
@@ -79,7 +79,7 @@ impl Goal {
     }
 
     /// What a fact of a call adds to the sample.
-    pub fn sample_of(&self, site: &Site, counted: &Counted) -> Sample {
+    pub fn sample_of(&self, site: &Site, counted: &CountedFact) -> Sample {
         match counted
             .queue
             .as_ref()

@@ -45,16 +45,16 @@ impl Phrase {
 
 /// A transcript, prepared for matching. A phrase may span a pause, but not two speakers.
 #[derive(Debug)]
-pub struct Words<'u> {
+pub struct TranscriptTokens<'u> {
     /// Each token stands between two spaces.
     text: String,
     /// Each utterance, with its end in the text.
     ends: Vec<(usize, &'u Utterance)>,
 }
 
-impl<'u> Words<'u> {
+impl<'u> TranscriptTokens<'u> {
     /// What one speaker said, or both.
-    pub fn spoken(utterances: &'u [Utterance], only: Option<Speaker>) -> Self {
+    pub fn from_utterances(utterances: &'u [Utterance], only: Option<Speaker>) -> Self {
         let (mut text, mut ends) = (String::new(), Vec::new());
         for speaker in Speaker::ALL
             .into_iter()
@@ -90,7 +90,7 @@ pub fn matching_rules(
         .iter()
         .filter(|(_, rule)| rule.queues.is_empty() || !rule.queues.is_disjoint(queues));
     let matching = rules.filter_map(|(name, rule)| {
-        let words = Words::spoken(utterances, rule.speaker);
+        let words = TranscriptTokens::from_utterances(utterances, rule.speaker);
         let hits = rule
             .phrases
             .iter()

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::call::Cause;
 use crate::ids::{TenantId, TrunkName};
 use crate::limits;
-use crate::site::{CallerId, Choice};
+use crate::site::{CallerId, WeightedEntry};
 use crate::time::TimeMs;
 
 /// The carrier's host has no address, or no connection to it could be made (Q.850: network out of order).
@@ -107,12 +107,12 @@ impl TrunkState {
     }
 }
 
-impl From<Reach> for TrunkState {
-    fn from(reach: Reach) -> Self {
+impl From<TrunkReachability> for TrunkState {
+    fn from(reach: TrunkReachability) -> Self {
         match reach {
-            Reach::Down => Self::Down,
-            Reach::Unknown => Self::Unknown,
-            Reach::Up => Self::Up,
+            TrunkReachability::Down => Self::Down,
+            TrunkReachability::Unknown => Self::Unknown,
+            TrunkReachability::Up => Self::Up,
         }
     }
 }
@@ -120,7 +120,8 @@ impl From<Reach> for TrunkState {
 /// Whether a destination answers. Ordered worst first: the reach of a trunk is the greatest one
 /// among its destinations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Reach {
+#[serde(rename = "Reach")]
+pub enum TrunkReachability {
     /// It failed to answer a few times in a row.
     Down,
     /// Nobody has asked yet.
@@ -129,7 +130,7 @@ pub enum Reach {
     Up,
 }
 
-impl Reach {
+impl TrunkReachability {
     /// The word in the interface.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -144,7 +145,7 @@ impl Reach {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Destination {
     /// Whether it answers.
-    pub reach: Reach,
+    pub reach: TrunkReachability,
     /// Since when.
     pub since: TimeMs,
     /// The last failure, a SIP status; 408 for no answer.
@@ -159,7 +160,7 @@ pub struct Destination {
 
 impl Destination {
     /// Why it counts as down, in words.
-    pub fn why(&self) -> String {
+    pub fn down_reason(&self) -> String {
         match self.status {
             408 => String::from("does not answer"),
             status => format!("answers {status}"),
@@ -188,14 +189,14 @@ impl TrunkRow {
     }
 
     /// How often emergency calls of callers over it have ended other calls within the hour.
-    pub fn cleared_lately(&self, now: TimeMs) -> u32 {
+    pub fn recent_preemptions(&self, now: TimeMs) -> u32 {
         let is_recent = |at: &&TimeMs| now.since(**at) < limits::USAGE_WINDOW_MS;
         let recent = self.cleared.iter().filter(is_recent);
         u32::try_from(recent.count()).unwrap_or(u32::MAX)
     }
 
     /// Notes that an emergency call of a caller over it has ended another call.
-    pub fn note_cleared(&mut self, now: TimeMs) {
+    pub fn record_preemption(&mut self, now: TimeMs) {
         self.cleared
             .retain(|at| now.since(*at) < limits::USAGE_WINDOW_MS);
         self.cleared.push(now);
@@ -204,13 +205,13 @@ impl TrunkRow {
     /// True when a call may begin now: fewer than `cps` began within the last second.
     /// A sliding window and not a bucket, so that no second, wherever it begins, holds `cps` + 1
     /// calls.
-    pub fn may_begin(&self, cps: u32, now: TimeMs) -> bool {
+    pub fn is_within_cps(&self, cps: u32, now: TimeMs) -> bool {
         let recent = self.begun.iter().filter(|(at, _)| now.since(*at) < 1_000);
         cps == 0 || recent.map(|(_, count)| *count).sum::<u32>() < cps
     }
 
     /// Notes that a call begins now.
-    pub fn begin(&mut self, cps: u32, now: TimeMs) {
+    pub fn record_call_start(&mut self, cps: u32, now: TimeMs) {
         self.seized += 1;
         self.begun.retain(|(at, _)| now.since(*at) < 1_000);
         if cps == 0 {
@@ -230,7 +231,7 @@ impl TrunkRow {
 /// 408 is no refusal, in either of its meanings: a carrier sends it when the called party has not
 /// answered in time, and the exchange itself notes it when the destination has not answered at all
 /// (as in [`Destination::status`]).
-pub fn is_refusal(status: u16) -> bool {
+pub fn is_carrier_rejection(status: u16) -> bool {
     let tells_of_party = matches!(
         status,
         404 | 408 | 410 | 480 | 484 | 486 | 487 | 600 | 603 | 604 | 607
@@ -241,20 +242,20 @@ pub fn is_refusal(status: u16) -> bool {
 /// True for an answer after which another destination, or another carrier, may take the call: this one has not
 /// answered in time, has a fault, or refuses us and not the called party. That is what carriers mean by 401, 403
 /// and 407: the account, or the caller's number. A call that goes in circles (482, 483) ends.
-pub fn may_go_elsewhere(status: u16) -> bool {
-    status == 408 || is_refusal(status) && !matches!(status, 482 | 483)
+pub fn is_failover_status(status: u16) -> bool {
+    status == 408 || is_carrier_rejection(status) && !matches!(status, 482 | 483)
 }
 
 /// The entries of a list in the order they are tried for the call with this `seed`. Entries without
 /// weight keep their written place; neighbours with weights are drawn by weight.
-pub fn in_order<T>(choices: &[Choice<T>], seed: u64) -> Vec<&T> {
+pub fn weighted_order<T>(choices: &[WeightedEntry<T>], seed: u64) -> Vec<&T> {
     let mut ordered = Vec::with_capacity(choices.len());
     let mut draw = seed;
     for group in choices.chunk_by(|a, b| a.weight > 0 && b.weight > 0) {
-        let mut left: Vec<&Choice<T>> = group.iter().collect();
+        let mut left: Vec<&WeightedEntry<T>> = group.iter().collect();
         while !left.is_empty() {
             let total: u64 = left.iter().map(|choice| u64::from(choice.weight)).sum();
-            draw = mix(draw);
+            draw = splitmix64(draw);
             let mut ticket = if total == 0 { 0 } else { draw % total };
             let drawn = left.iter().position(|choice| {
                 let weight = u64::from(choice.weight);
@@ -269,7 +270,7 @@ pub fn in_order<T>(choices: &[Choice<T>], seed: u64) -> Vec<&T> {
 }
 
 /// A step of SplitMix64: spreads neighbouring call ids evenly.
-pub(crate) fn mix(seed: u64) -> u64 {
+pub(crate) fn splitmix64(seed: u64) -> u64 {
     let mut z = seed.wrapping_add(0x9E37_79B9_7F4A_7C15);
     z = (z ^ (z >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
     z = (z ^ (z >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
@@ -278,12 +279,12 @@ pub(crate) fn mix(seed: u64) -> u64 {
 
 impl CallerId {
     /// True for a rule that makes another number of each caller's.
-    pub fn changes_numbers(&self) -> bool {
+    pub fn rewrites_numbers(&self) -> bool {
         matches!(self, Self::Own { .. }) && *self != Self::default()
     }
 
     /// The number shown beyond the trunk for a caller with this one.
-    pub fn shown(&self, number: &str) -> String {
+    pub fn presented_number(&self, number: &str) -> String {
         match self {
             Self::Fixed(fixed) => fixed.clone(),
             // A complete number needs nothing before it.
@@ -300,8 +301,8 @@ impl CallerId {
 mod tests {
     use super::*;
 
-    fn choices(list: &[(&'static str, u32)]) -> Vec<Choice<&'static str>> {
-        let choice = |(what, weight): &(&'static str, u32)| Choice {
+    fn choices(list: &[(&'static str, u32)]) -> Vec<WeightedEntry<&'static str>> {
+        let choice = |(what, weight): &(&'static str, u32)| WeightedEntry {
             what: *what,
             weight: *weight,
         };
@@ -312,7 +313,7 @@ mod tests {
     fn entries_without_weight_are_tried_as_written() {
         let list = choices(&[("a", 0), ("b", 0), ("c", 0)]);
         for seed in 0..100 {
-            assert_eq!(in_order(&list, seed), [&"a", &"b", &"c"]);
+            assert_eq!(weighted_order(&list, seed), [&"a", &"b", &"c"]);
         }
     }
 
@@ -321,7 +322,7 @@ mod tests {
         let list = choices(&[("first", 0), ("a", 3), ("b", 1), ("last", 0)]);
         let mut led = 0;
         for seed in 0..4_000u64 {
-            let order = in_order(&list, seed << 16);
+            let order = weighted_order(&list, seed << 16);
             assert_eq!((order[0], order[3]), (&"first", &"last"));
             led += u32::from(*order[1] == "a");
         }
@@ -331,10 +332,10 @@ mod tests {
     #[test]
     fn refusals_of_carriers_lead_elsewhere() {
         for status in [401, 402, 403, 407, 408, 488, 500, 503, 504] {
-            assert!(may_go_elsewhere(status), "{status}");
+            assert!(is_failover_status(status), "{status}");
         }
         for status in [404, 410, 480, 482, 483, 484, 486, 487, 600, 603, 604, 607] {
-            assert!(!may_go_elsewhere(status), "{status}");
+            assert!(!is_failover_status(status), "{status}");
         }
     }
 
@@ -344,8 +345,8 @@ mod tests {
         let mut begun = Vec::new();
         for ms in (0..10_000u64).step_by(7) {
             let now = TimeMs(1_000_000 + ms);
-            if row.may_begin(5, now) {
-                row.begin(5, now);
+            if row.is_within_cps(5, now) {
+                row.record_call_start(5, now);
                 begun.push(now);
             }
         }
@@ -370,7 +371,7 @@ mod tests {
             (own(9, "7"), "1001", "7"),
         ];
         for (rule, number, shown) in table {
-            assert_eq!(rule.shown(number), shown, "{rule:?}");
+            assert_eq!(rule.presented_number(number), shown, "{rule:?}");
         }
     }
 }

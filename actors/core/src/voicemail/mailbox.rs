@@ -15,14 +15,15 @@ use crate::limits;
 use crate::operations::removed::Removal;
 use crate::recording::RecordingRow;
 use crate::time::TimeMs;
-use crate::voicemail::prompts::MailWords;
+use crate::voicemail::prompts::VoicemailPrompt;
 
 /// The tenant, the mailbox, and the message.
-pub type MessageKey = (TenantId, MailboxName, RecordingId);
+pub type VoicemailKey = (TenantId, MailboxName, RecordingId);
 
 /// A message in a mailbox, or the greeting that its owner has spoken.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MessageRow {
+#[serde(rename = "MessageRow")]
+pub struct VoicemailRow {
     /// Its id, which is that of its sound.
     pub id: RecordingId,
     /// The tenant of the mailbox.
@@ -57,9 +58,9 @@ pub struct MessageRow {
     pub removal: Option<Removal>,
 }
 
-impl MessageRow {
+impl VoicemailRow {
     /// Its key.
-    pub fn key(&self) -> MessageKey {
+    pub fn key(&self) -> VoicemailKey {
         (self.tenant.clone(), self.mailbox.clone(), self.id)
     }
 
@@ -74,7 +75,7 @@ impl MessageRow {
     }
 
     /// How much of the time for all messages it takes, ms: while the caller speaks, as much as it may become.
-    pub(crate) fn room_ms(&self) -> u64 {
+    pub(crate) fn quota_ms(&self) -> u64 {
         self.ended_at
             .map_or(limits::MESSAGE_MS_MAX, |_| self.length_ms())
     }
@@ -109,7 +110,7 @@ impl MessageRow {
 
 /// Messages of a mailbox, counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct MessageCounts {
+pub struct VoicemailCounts {
     /// Those that nobody has heard.
     pub new: usize,
     /// The others.
@@ -118,7 +119,8 @@ pub struct MessageCounts {
 
 /// The sound of a caller who speaks into a mailbox, or for a flow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Spoken {
+#[serde(rename = "Spoken")]
+pub struct CallerRecording {
     /// The message or greeting that it becomes.
     pub recording: RecordingId,
     /// When the caller began.
@@ -127,9 +129,10 @@ pub struct Spoken {
 
 /// A sound that is heard in a mailbox.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum MailSound {
+#[serde(rename = "MailSound")]
+pub enum MailboxAudio {
     /// Words of the exchange, one after the other.
-    Words(Language, Vec<MailWords>),
+    Words(Language, Vec<VoicemailPrompt>),
     /// A greeting of the site.
     Site(BlobId),
     /// A message, or a greeting that the owner has spoken.

@@ -9,7 +9,8 @@ const DIGITS_MAX: usize = 15;
 
 /// Something that is said in a mailbox.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum MailWords {
+#[serde(rename = "MailWords")]
+pub enum VoicemailPrompt {
     /// To a caller: leave a message behind the tone.
     Greeting,
     /// To a caller: the message is saved.
@@ -50,25 +51,28 @@ pub enum MailWords {
 }
 
 /// The names of the recordings that say this.
-pub fn mail_words<'t>(language: impl Numerals<'t>, what: &MailWords) -> Vec<&'t str> {
+pub fn voicemail_prompt_names<'t>(
+    language: impl Numerals<'t>,
+    what: &VoicemailPrompt,
+) -> Vec<&'t str> {
     let one = match what {
-        MailWords::Greeting => "mail-greeting",
-        MailWords::Saved => "mail-saved",
-        MailWords::Unsaved => "mail-unsaved",
-        MailWords::Full => "mail-full",
-        MailWords::Pin => "mail-pin",
-        MailWords::Count { new: 0, heard: 0 } => "mail-nothing",
-        MailWords::Count { new, heard } => return count_words(language, *new, *heard),
-        MailWords::From(number) => return from_words(language, number),
-        MailWords::Choices => "mail-choices",
-        MailWords::Deleted => "mail-deleted",
-        MailWords::Dial => "mail-dial",
-        MailWords::PassedOn => "mail-passed-on",
-        MailWords::Refused => "mail-refused",
-        MailWords::NoMore => "mail-no-more",
-        MailWords::Speak => "mail-speak",
-        MailWords::GreetingSaved => "mail-greeting-saved",
-        MailWords::Missing => "sound-missing",
+        VoicemailPrompt::Greeting => "mail-greeting",
+        VoicemailPrompt::Saved => "mail-saved",
+        VoicemailPrompt::Unsaved => "mail-unsaved",
+        VoicemailPrompt::Full => "mail-full",
+        VoicemailPrompt::Pin => "mail-pin",
+        VoicemailPrompt::Count { new: 0, heard: 0 } => "mail-nothing",
+        VoicemailPrompt::Count { new, heard } => return count_words(language, *new, *heard),
+        VoicemailPrompt::From(number) => return from_words(language, number),
+        VoicemailPrompt::Choices => "mail-choices",
+        VoicemailPrompt::Deleted => "mail-deleted",
+        VoicemailPrompt::Dial => "mail-dial",
+        VoicemailPrompt::PassedOn => "mail-passed-on",
+        VoicemailPrompt::Refused => "mail-refused",
+        VoicemailPrompt::NoMore => "mail-no-more",
+        VoicemailPrompt::Speak => "mail-speak",
+        VoicemailPrompt::GreetingSaved => "mail-greeting-saved",
+        VoicemailPrompt::Missing => "sound-missing",
     };
     vec![one]
 }
@@ -107,8 +111,8 @@ mod tests {
     use super::*;
     use crate::ivr::speech::Language;
 
-    fn said(language: Language, what: &MailWords) -> String {
-        mail_words(language, what).join(" ")
+    fn said(language: Language, what: &VoicemailPrompt) -> String {
+        voicemail_prompt_names(language, what).join(" ")
     }
 
     #[test]
@@ -127,10 +131,10 @@ mod tests {
                 "mail-you-have 12 mail-new-messages 1 mail-old-message",
             ),
         ] {
-            let count = MailWords::Count { new, heard };
+            let count = VoicemailPrompt::Count { new, heard };
             assert_eq!(said(Language::En, &count), wanted);
         }
-        let two = MailWords::Count { new: 2, heard: 0 };
+        let two = VoicemailPrompt::Count { new: 2, heard: 0 };
         let wanted = "mail-you-have two mail-new-messages";
         assert_eq!(said(Language::Zh, &two), wanted);
     }
@@ -143,7 +147,7 @@ mod tests {
             ("anonymous", "mail-from-unknown"),
             ("", "mail-from-unknown"),
         ] {
-            let from = MailWords::From(number.to_owned());
+            let from = VoicemailPrompt::From(number.to_owned());
             assert_eq!(said(Language::Zh, &from), wanted, "{number}");
         }
     }

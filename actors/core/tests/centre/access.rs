@@ -5,7 +5,7 @@ use strowger_core::limits::{AUDIT_TEXT_BYTES, DAY_MS, TOKENS};
 use strowger_core::operations::event::Value;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::security::access::{AuditRow, Author, Role, TokenSpec};
-use strowger_core::state::command::{Action, Command, Given, Refusal, Reply};
+use strowger_core::state::command::{Action, AuthoredCommand, Command, Rejection, Reply};
 use strowger_core::state::decode_row;
 
 use crate::harness::{World, refusal, site, tenant};
@@ -39,7 +39,7 @@ pub fn made(world: &mut World, spec: TokenSpec, lasts_ms: Option<u64>) -> TokenI
 const ADMIN: Author = Author::Admin { renewals: 0 };
 
 fn give(world: &mut World, author: Author, command: Command) -> Reply {
-    world.propose(Command::Given(Given {
+    world.propose(Command::Given(AuthoredCommand {
         author,
         what: "agent pause".to_string(),
         on: String::new(),
@@ -67,7 +67,7 @@ fn trail(world: &World) -> Vec<AuditRow> {
 
 fn conflict(reply: &Reply) -> &str {
     match refusal(reply) {
-        Refusal::Conflict(why) => why,
+        Rejection::Conflict(why) => why,
         other => panic!("no conflict: {other:?}"),
     }
 }
@@ -87,7 +87,7 @@ fn a_command_names_its_author_in_events_and_audit_trail() {
     let author = told.expect("she is paused").fields.last().cloned();
     assert_eq!(author, Some(("author".to_string(), Value::from("sue"))));
     let reply = give(&mut world, Author::Token(sue), pause("nobody"));
-    assert!(matches!(refusal(&reply), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
     world.sign_in("bob");
     let last = world.events().pop().expect("bob is at work");
     assert!(last.fields.iter().all(|(name, _)| name != "author"));
@@ -118,7 +118,7 @@ fn removal_of_a_node_is_noted_once() {
     }
     assert_eq!(trail(&world).len(), 1);
     let again = give(&mut world, ADMIN, remove);
-    assert!(matches!(refusal(&again), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&again), Rejection::NotFound(_)));
     assert_eq!(trail(&world).len(), 2, "a refusal is noted");
 }
 
@@ -129,7 +129,7 @@ fn revoked_token_gives_no_command_from_its_revocation_on() {
     let author = Author::Token(token);
     let revoke = Command::TokenRevoke { token };
     // Both are in one entry, as from two nodes at the same time.
-    let late = Command::Given(Given {
+    let late = Command::Given(AuthoredCommand {
         author,
         what: String::new(),
         on: String::new(),
@@ -138,12 +138,12 @@ fn revoked_token_gives_no_command_from_its_revocation_on() {
     let replies = world.propose_all(&[revoke.clone(), late]);
     assert_eq!(
         replies,
-        [Reply::Done, Reply::Refused(Refusal::Unauthorized)]
+        [Reply::Done, Reply::Refused(Rejection::Unauthorized)]
     );
     assert_eq!(world.agent("amy").as_str(), "ready");
     assert!(matches!(
         refusal(&world.propose(revoke)),
-        Refusal::NotFound(_)
+        Rejection::NotFound(_)
     ));
     assert_eq!(trail(&world).len(), 1, "only how it was made");
 }
@@ -171,7 +171,7 @@ fn renewed_admin_token_is_the_only_one() {
     let renewed = give(&mut world, ADMIN, Command::AdminRenew);
     assert_eq!(renewed, Reply::AdminRenewed { renewals: 1 });
     let old = give(&mut world, ADMIN, Command::Tick);
-    assert_eq!(old, Reply::Refused(Refusal::Unauthorized));
+    assert_eq!(old, Reply::Refused(Rejection::Unauthorized));
     let new = Author::Admin { renewals: 1 };
     assert_eq!(give(&mut world, new, Command::Tick), Reply::Done);
     let restarted = Copy::restored(&world.copy.rows);
@@ -183,7 +183,7 @@ fn renewed_admin_token_is_the_only_one() {
 #[test]
 fn a_level_cannot_be_raised_by_a_person() {
     let mut world = World::new();
-    let inner = Command::Given(Given {
+    let inner = Command::Given(AuthoredCommand {
         author: ADMIN,
         what: String::new(),
         on: String::new(),
@@ -191,7 +191,7 @@ fn a_level_cannot_be_raised_by_a_person() {
     });
     for command in [Command::Raise { level: 1 }, inner] {
         let reply = give(&mut world, ADMIN, command);
-        assert_eq!(reply, Reply::Refused(Refusal::Unreadable));
+        assert_eq!(reply, Reply::Refused(Rejection::Unreadable));
     }
 }
 
@@ -232,7 +232,7 @@ fn tokens_that_make_no_sense_are_refused() {
     ];
     for (n, change) in unknown.into_iter().enumerate() {
         let reply = world.propose(with(change));
-        assert!(matches!(refusal(&reply), Refusal::NotFound(_)), "{n}");
+        assert!(matches!(refusal(&reply), Rejection::NotFound(_)), "{n}");
     }
     assert_eq!(world.state(|state| state.tokens.len()), 1);
 }
@@ -265,7 +265,7 @@ fn audit_trail_is_kept_as_long_as_records() {
     let mut site = site();
     site.records_days = 2;
     let mut world = World::with_site(site);
-    let long = Command::Given(Given {
+    let long = Command::Given(AuthoredCommand {
         author: ADMIN,
         what: "ü".repeat(AUDIT_TEXT_BYTES),
         on: "x".repeat(10 * AUDIT_TEXT_BYTES),

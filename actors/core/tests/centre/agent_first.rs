@@ -4,12 +4,12 @@
 use proptest::prelude::*;
 use strowger_core::acd::agent::AgentState;
 use strowger_core::acd::callback::{CallbackRow, CallbackState};
-use strowger_core::call::reconcile::{Audio, CallObserved, Effect, Phase, reconcile_plan};
+use strowger_core::call::reconcile::{Audio, CallObserved, Effect, LegPhase, reconcile_plan};
 use strowger_core::call::{Caller, Cause, Disposition, LegRole};
 use strowger_core::ids::{AgentId, BlobId, CallId, LegId, QueueName};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{RungFirst, Site};
+use strowger_core::site::{CallbackOrder, Site};
 use strowger_core::state::State;
 use strowger_core::state::command::{Action, CallArrived, Command, Observation, Reply};
 
@@ -25,7 +25,7 @@ fn agent_first() -> Site {
     let mut site = site();
     let spec = site.queues.get_mut(&QueueName::from("support"));
     let rule = spec.and_then(|spec| spec.treatment.callback.as_mut());
-    rule.expect("it calls back").first = RungFirst::Agent;
+    rule.expect("it calls back").first = CallbackOrder::Agent;
     site
 }
 
@@ -42,7 +42,7 @@ fn world() -> (World, CallId) {
 
 fn press(world: &mut World, call: CallId) {
     let leg = world.caller_leg(call);
-    let key = Key::parse('1').expect("a key");
+    let key = DtmfDigit::parse('1').expect("a key");
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     assert_eq!(world.word(call), "over");
@@ -102,7 +102,7 @@ fn the_agent_answers_then_the_customer_and_both_talk_at_once() {
     );
     let shown = world.state(|state| {
         let row = &state.calls[&call];
-        state.shown_caller(row, &row.legs[0].role).number
+        state.presented_caller_id(row, &row.legs[0].role).number
     });
     assert_eq!(shown, "1005", "the agent sees the customer's number");
     world.advance(3_000);
@@ -179,7 +179,7 @@ fn a_missed_offer_goes_to_the_next_agent_and_is_no_attempt() {
     let prefix = own(&world, origin).0.to_be_bytes();
     let why = world.copy.rows.scan(Table::Explanation, &prefix, None, 9);
     assert_eq!(why.len(), 1, "each offer is explained");
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
 
 #[test]
@@ -275,8 +275,12 @@ fn an_agent_who_hangs_up_first_takes_the_call_from_the_customer() {
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
     assert!(!world.is_live(call), "{customer} has ended too");
     let cdr = world.cdr(call);
-    assert_eq!(cdr.ends(), ("4008", "1005"), "the exchange has called");
-    assert!(!cdr.has_given_up());
+    assert_eq!(
+        cdr.calling_and_called(),
+        ("4008", "1005"),
+        "the exchange has called"
+    );
+    assert!(!cdr.is_abandoned());
     assert_eq!(world.agent("bob"), AgentState::Ready);
     assert_eq!(stands(&world, origin).map(|row| row.attempts), Some(1));
 }
@@ -304,7 +308,10 @@ fn a_node_that_dies_in_any_state_dials_nobody_twice() {
     assert_eq!((row.attempts, row.state.as_str()), (1, "resting"));
     let restored = Copy::restored(&world.copy.rows);
     assert_eq!(restored.words(), world.copy.words());
-    assert_eq!(restored.state.read().check(), Vec::<String>::new());
+    assert_eq!(
+        restored.state.read().check_invariants(),
+        Vec::<String>::new()
+    );
 }
 
 #[test]
@@ -501,7 +508,7 @@ proptest! {
             let queue = crate::site::queue_key("support");
             state.waiting_count(&queue)
         });
-        prop_assert_eq!(figure.entered, figure.left() + waiting);
+        prop_assert_eq!(figure.entered, figure.departures() + waiting);
     }
 }
 
@@ -515,10 +522,10 @@ fn an_agent_hears_the_announcement_while_the_customer_rings() {
     assert_eq!(world.apply_site(site, 1), Reply::Site { version: 2 });
     works(&mut world, "bob");
     let (call, leg) = asked(&world, origin);
-    world.set_phase(call, leg, Phase::Proposed);
+    world.set_phase(call, leg, LegPhase::Proposed);
     world.observe(call, vec![answered(leg)]);
     let row = world.row(call);
-    assert_eq!(row.announced(), Some((leg, told)));
+    assert_eq!(row.pending_whisper(), Some((leg, told)));
     let mut seen = CallObserved::default();
     let hears = |seen: &CallObserved| {
         let effects = reconcile_plan(Some(&row), seen).into_iter();
@@ -528,7 +535,7 @@ fn an_agent_hears_the_announcement_while_the_customer_rings() {
         });
         heard.collect::<Vec<_>>()
     };
-    seen.legs.entry(leg).or_default().phase = Phase::Up;
+    seen.legs.entry(leg).or_default().phase = LegPhase::Up;
     assert_eq!(hears(&seen), [(leg, Audio::Whisper(told))]);
     seen.legs.entry(leg).or_default().announced = true;
     assert_eq!(hears(&seen), [(leg, Audio::Ringing)]);
@@ -536,7 +543,7 @@ fn an_agent_hears_the_announcement_while_the_customer_rings() {
     let customer = world.leg_at(call, DESK);
     world.answers(call, customer);
     assert_eq!(
-        world.row(call).announced(),
+        world.row(call).pending_whisper(),
         None,
         "the customer is not kept waiting"
     );

@@ -3,16 +3,17 @@
 use strowger_core::amd::AmdResult;
 use strowger_core::call::Cause;
 use strowger_core::conversation::{
-    Content, ConversationChange, Inbound, Medium, MessageId, Party, SendResult, read,
+    ConversationChange, ConversationParty, InboundMessage, Medium, MessageContent, MessageId,
+    SendResult, read,
 };
 use strowger_core::ids::{AccountId, BlobId, CallId, NodeId, TaskId};
 use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::operations::condition::{Condition, MEDIA_CPU, MEDIA_CPU_KEY, Severity};
+use strowger_core::operations::condition::{MEDIA_CPU, MEDIA_CPU_KEY, NodeAlarm, Severity};
 use strowger_core::outbound::recipient::TaskData;
 use strowger_core::outbound::response::{ResponseCounts, SurveyStatus};
 use strowger_core::outbound::task::{NewTask, TaskState};
 use strowger_core::site::{
-    AccountSpec, CampaignSpec, ClientSpec, DiallingMode, FlowSpec, FlowStep, Onward, Site,
+    AccountSpec, CampaignSpec, ClientSpec, DiallingMode, FlowSpec, FlowStep, IvrTarget, Site,
     VariantSpec,
 };
 use strowger_core::state::command::{
@@ -37,7 +38,7 @@ pub fn ivr(adjust: impl FnOnce(&mut CampaignSpec)) -> World {
         site.flows.insert(
             "poll".into(),
             FlowSpec {
-                steps: vec![ask("age"), ask("score"), FlowStep::Go(Onward::HangUp)],
+                steps: vec![ask("age"), ask("score"), FlowStep::Go(IvrTarget::HangUp)],
             },
         );
         (spec.pace, spec.content.per_minute) = (DiallingMode::Agentless, 1_200);
@@ -223,7 +224,7 @@ fn a_machine_is_retried_and_no_result_means_a_person() {
     world.advance(5_000);
     detect(&mut world, calls[1], AmdResult::Machine);
     assert_eq!(
-        world.row(calls[1]).guided().map(|ivr| ivr.sound),
+        world.row(calls[1]).ivr().map(|ivr| ivr.sound),
         Some(BlobId([30; 32]))
     );
     let machine = task(&world, tasks[0]);
@@ -267,17 +268,17 @@ fn queued_messages_wait_for_the_hours_and_honour_an_opt_out() {
     (0..3).for_each(|_| drop(round(&mut world)));
     assert_eq!(counts(&world).messages["queued"], 20);
     for n in [0, 29] {
-        let from = Party {
+        let from = ConversationParty {
             address: format!("User{n}@example.com"),
-            ..Party::default()
+            ..ConversationParty::default()
         };
         converse(
             &mut world,
-            ConversationChange::Receive(Inbound {
+            ConversationChange::Receive(InboundMessage {
                 account: account(),
                 from,
-                content: Content::text("Stop!\n> Hello"),
-                ..Inbound::default()
+                content: MessageContent::text("Stop!\n> Hello"),
+                ..InboundMessage::default()
             }),
         );
     }
@@ -362,7 +363,7 @@ fn overload_all_but(world: &mut World, spared: Option<NodeId>) {
             .collect()
     });
     for (node, incarnation) in nodes {
-        let alarm = Condition {
+        let alarm = NodeAlarm {
             code: MEDIA_CPU.to_owned(),
             key: MEDIA_CPU_KEY.to_owned(),
             severity: Severity::Warning,

@@ -3,15 +3,15 @@
 use strowger_core::ids::NodeId;
 use strowger_core::limits;
 use strowger_core::operations::alarm::AcknowledgementRow;
-use strowger_core::operations::condition::{Condition, Severity};
-use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::operations::condition::{NodeAlarm, Severity};
+use strowger_core::state::command::{Command, Rejection, Reply};
 use strowger_core::time::TimeMs;
 
 use crate::harness::World;
 use crate::rows::Copy;
 
-fn condition(key: &str, what: &str) -> Condition {
-    Condition {
+fn condition(key: &str, what: &str) -> NodeAlarm {
+    NodeAlarm {
         code: "SW0107".to_owned(),
         key: key.to_owned(),
         severity: Severity::Critical,
@@ -21,7 +21,7 @@ fn condition(key: &str, what: &str) -> Condition {
     }
 }
 
-fn tell(world: &mut World, incarnation: u64, conditions: Vec<Condition>) -> Reply {
+fn tell(world: &mut World, incarnation: u64, conditions: Vec<NodeAlarm>) -> Reply {
     world.propose(Command::Conditions {
         node: NodeId(1),
         incarnation,
@@ -29,7 +29,7 @@ fn tell(world: &mut World, incarnation: u64, conditions: Vec<Condition>) -> Repl
     })
 }
 
-fn told(world: &World) -> Vec<Condition> {
+fn told(world: &World) -> Vec<NodeAlarm> {
     world.state(|state| state.nodes[&NodeId(1)].conditions.clone())
 }
 
@@ -52,13 +52,13 @@ fn conditions_keep_their_time_and_end_when_the_node_restarts() {
     assert_eq!(told(&world).len(), 2, "they say why it died");
     assert_eq!(
         tell(&mut world, 1, Vec::new()),
-        Reply::Refused(Refusal::Stale)
+        Reply::Refused(Rejection::Stale)
     );
     world.node_up(1, 2);
     assert_eq!(told(&world), Vec::new());
     assert_eq!(
         tell(&mut world, 1, vec![condition("a", "x")]),
-        Reply::Refused(Refusal::Stale),
+        Reply::Refused(Rejection::Stale),
         "of an older incarnation"
     );
 }
@@ -67,7 +67,7 @@ fn conditions_keep_their_time_and_end_when_the_node_restarts() {
 fn conditions_are_bounded_and_only_changes_are_events() {
     let mut world = World::empty();
     world.node_up(1, 1);
-    let many: Vec<Condition> = (0..1_000)
+    let many: Vec<NodeAlarm> = (0..1_000)
         .map(|n| condition(&n.to_string(), &"ü".repeat(1_000)))
         .collect();
     tell(&mut world, 1, many.clone());

@@ -1,12 +1,14 @@
 //! The moment an agent answers: the announcement that the agent hears before the caller, and
 //! answers that come too late.
 
-use strowger_core::acd::agent::{Activity, AgentState};
+use strowger_core::acd::agent::{AgentActivity, AgentState};
 use strowger_core::call::reconcile::{
-    Audio, CallObserved, Effect, LegObserved, Phase, reconcile_plan, whispered,
+    Audio, CallObserved, Effect, LegObserved, LegPhase, reconcile_plan, whisper_to_play,
 };
 use strowger_core::call::stage::{Bridged, Stage};
-use strowger_core::call::{CallRow, Cause, Desired, Disposition, LegRole, Observed};
+use strowger_core::call::{
+    CallRow, Cause, DesiredLegState, Disposition, LegRole, ObservedLegState,
+};
 use strowger_core::ids::{AgentId, BlobId, CallId, LegId, QueueName};
 use strowger_core::site::{Site, Strategy, Target};
 use strowger_core::state::command::{Action, Command, Reply};
@@ -40,13 +42,13 @@ fn at_work(site: Site, agents: &[&str]) -> World {
 fn bridged(world: &mut World) -> (CallRow, LegId, LegId, CallObserved) {
     let call = world.call("anonymous", "4008");
     let far = world.far_leg(call);
-    world.set_phase(call, far, Phase::Proposed);
+    world.set_phase(call, far, LegPhase::Proposed);
     world.observe(call, vec![answered(far)]);
     let row = world.row(call);
     let caller = row.legs[0].id;
     let up = |audio| LegObserved {
         known: false,
-        phase: Phase::Up,
+        phase: LegPhase::Up,
         audio,
         told: None,
         announced: false,
@@ -80,7 +82,7 @@ fn an_agent_hears_the_announcement_before_both_are_bridged() {
     let (row, caller, far, mut seen) = bridged(&mut world);
     assert_eq!(row.stage, Stage::Bridged(Bridged { far }));
     assert!(row.answered_at.is_some(), "answered counts from the commit");
-    assert_eq!(whispered(&row, &seen), Some(SALES));
+    assert_eq!(whisper_to_play(&row, &seen), Some(SALES));
     let whisper = (far, Audio::Whisper(SALES));
     let wanted = std::slice::from_ref(&whisper);
     assert_eq!(heard(&row, &seen), wanted, "the caller hears music");
@@ -127,7 +129,7 @@ fn without_an_announcement_an_answer_bridges_at_once() {
     let mut world = at_work(site(), &["amy"]);
     let (row, caller, far, mut seen) = bridged(&mut world);
     seen.greeted = false;
-    assert_eq!(whispered(&row, &seen), None);
+    assert_eq!(whisper_to_play(&row, &seen), None);
     let both = [(caller, Audio::Bridge(far)), (far, Audio::Bridge(caller))];
     assert_eq!(heard(&row, &seen), both, "even in the greeting");
 }
@@ -200,7 +202,7 @@ fn a_caller_left_during_the_announcement_gets_the_next_agent() {
         world.whispers_last = false;
         world.agent_answers(id);
         world.run();
-        assert_eq!(world.row(id).introducing(), None);
+        assert_eq!(world.row(id).whisper_leg(), None);
         world.advance(3_000);
         world.leaves(id);
         let cdr = world.cdr(id);
@@ -270,12 +272,12 @@ fn the_announcement_comes_from_the_site_in_force_at_the_answer() {
     assert_eq!(world.apply_site(told(), 1), Reply::Site { version: 2 });
     let far = world.far_leg(call);
     world.observe(call, vec![answered(far)]);
-    assert_eq!(world.row(call).announced(), Some((far, SALES)));
+    assert_eq!(world.row(call).pending_whisper(), Some((far, SALES)));
     // A call between extensions has none.
     let other = world.call("1005", "1002");
     let far = world.far_leg(other);
     world.answers(other, far);
-    assert_eq!(world.row(other).announced(), None);
+    assert_eq!(world.row(other).pending_whisper(), None);
 }
 
 /// These phones answer at the moment they are told to stop.
@@ -291,8 +293,8 @@ fn crossing(site: Site, agents: &[&str], crossing: &[&str]) -> World {
 fn late_leg(world: &World, call: CallId, agent: &str) -> LegId {
     let role = LegRole::Agent(AgentId::from(agent));
     let leg = world.leg(call, |own| *own == role);
-    assert_eq!(leg.seen, Observed::Answered);
-    assert!(matches!(leg.want, Desired::End(_)), "{leg:?}");
+    assert_eq!(leg.seen, ObservedLegState::Answered);
+    assert!(matches!(leg.want, DesiredLegState::End(_)), "{leg:?}");
     leg.id
 }
 
@@ -411,7 +413,7 @@ fn an_answer_at_the_end_of_the_offer_has_one_outcome() {
             epoch: world.row(call).epoch,
             observations: vec![answered(leg)],
         };
-        world.set_phase(call, leg, Phase::Proposed);
+        world.set_phase(call, leg, LegPhase::Proposed);
         // One entry: the same stamp for both, in either order.
         let both = if answer_first {
             [answer, tick]
@@ -425,14 +427,17 @@ fn an_answer_at_the_end_of_the_offer_has_one_outcome() {
         let amy = world.state(|state| state.agents[&agent_key("amy")].activity.clone());
         if answer_first {
             assert_eq!(row.stage, Stage::Bridged(Bridged { far: leg }));
-            assert_eq!(amy, Activity::Talking(call));
+            assert_eq!(amy, AgentActivity::Talking(call));
             assert_eq!((figure.answered, figure.missed), (1, 0));
         } else {
             assert!(row.is_waiting(), "{:?}", row.stage);
-            assert_eq!(amy, Activity::Idle);
+            assert_eq!(amy, AgentActivity::Idle);
             assert_eq!((figure.answered, figure.missed), (0, 1));
         }
-        assert_ne!(row.leg(leg).map(|leg| leg.seen), Some(Observed::Fresh));
+        assert_ne!(
+            row.leg(leg).map(|leg| leg.seen),
+            Some(ObservedLegState::Fresh)
+        );
         world.leaves(call);
         let _ = world.cdr(call);
     }
@@ -444,7 +449,7 @@ fn nobody_is_rung_for_a_caller_whose_end_is_being_committed() {
     let call = world.call("anonymous", "4008");
     let caller = world.caller_leg(call);
     // The caller's node has seen the end of the leg; the commit takes some time.
-    world.set_phase(call, caller, Phase::Gone);
+    world.set_phase(call, caller, LegPhase::Gone);
     world.advance(15_000);
     assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
     let leg = world.far_leg(call);

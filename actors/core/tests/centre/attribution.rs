@@ -18,7 +18,7 @@ use strowger_core::site::{
 };
 use strowger_core::state::command::{Action, Reply};
 use strowger_core::state::decode_row;
-use strowger_core::statistics::tally::{Subject, Tally};
+use strowger_core::statistics::tally::{StatsCounters, Subject};
 use strowger_core::transcript::TranscriptRow;
 
 use crate::harness::{World, tenant};
@@ -78,7 +78,7 @@ fn connect(world: &mut World, is_campaign: bool) -> (CallId, LegId, LegId) {
     };
     answer_all(world, call);
     world.advance(60_000);
-    let legs: Vec<LegId> = world.row(call).talking().map(|leg| leg.id).collect();
+    let legs: Vec<LegId> = world.row(call).connected_legs().map(|leg| leg.id).collect();
     (
         call,
         legs[usize::from(is_campaign)],
@@ -149,7 +149,7 @@ fn campaign_calls_reach_their_queue_and_client() {
             usize::from(queue == Some("support"))
         );
         assert_eq!(orders(&world), (1, 1), "{queue:?}");
-        assert_eq!(world.figure("support"), Tally::default());
+        assert_eq!(world.figure("support"), StatsCounters::default());
         set_outcome(&mut world, call, None, "later");
         assert_eq!(orders(&world), (0, 0), "{queue:?}");
     }
@@ -271,7 +271,7 @@ fn any_receiver_gets_wrap_up_statistics_and_a_review() {
             assert!(!world.cdr(call).attribution().has_queue("sales"));
             let support = world.figure("support");
             assert_eq!(support.answered, u64::from(!is_campaign));
-            assert_eq!(support == Tally::default(), is_campaign);
+            assert_eq!(support == StatsCounters::default(), is_campaign);
         }
     }
 }
@@ -449,7 +449,7 @@ fn a_case_taken_by_another_clients_agent_goes_to_the_calls_queue() {
             let new = NewCase {
                 call: Some(call),
                 agent: Some(agent.into()),
-                ..NewCase::of("complaint".into())
+                ..NewCase::new("complaint".into())
             };
             let id = cases::open(&mut world, new);
             assert_eq!(cases::case(&world, id).content.owner, Some(owner));

@@ -4,9 +4,9 @@ use std::net::IpAddr;
 
 use strowger_core::ids::{Extension, NodeId};
 use strowger_core::limits;
-use strowger_core::security::ban::{Hold, NewBan, Offence, Suspect};
+use strowger_core::security::ban::{BanLevel, BanReason, NewBan, Suspect};
 use strowger_core::state::State;
-use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::state::command::{Command, Rejection, Reply};
 
 use crate::harness::{World, refusal, tenant};
 use crate::site::site;
@@ -16,7 +16,7 @@ const STRANGER: &str = "198.51.100.7";
 /// Here the phones of the harness are registered.
 const OFFICE: &str = "127.0.0.9";
 
-fn notices(world: &mut World, source: &str, account: Option<&str>, why: Offence) {
+fn notices(world: &mut World, source: &str, account: Option<&str>, why: BanReason) {
     let suspect = Suspect {
         source: source.parse().expect("an address"),
         account: account.map(str::to_string),
@@ -31,7 +31,7 @@ fn notices(world: &mut World, source: &str, account: Option<&str>, why: Offence)
 }
 
 /// How far a source is held back as a whole.
-fn hold(world: &World, source: &str) -> Option<Hold> {
+fn hold(world: &World, source: &str) -> Option<BanLevel> {
     let key = (source.parse().expect("an address"), String::new());
     world.state(|state| state.bans.get(&key).map(|row| row.hold))
 }
@@ -39,9 +39,9 @@ fn hold(world: &World, source: &str) -> Option<Hold> {
 fn is_held_back(world: &World, source: &str, account: &str) -> bool {
     let source = source.parse().expect("an address");
     world.state(|state| {
-        let here = state.is_held_back(NodeId(1), source, account);
+        let here = state.is_account_banned(NodeId(1), source, account);
         assert!(!here, "the node that has noticed it counts by itself");
-        state.is_held_back(NodeId(2), source, account)
+        state.is_account_banned(NodeId(2), source, account)
     })
 }
 
@@ -50,27 +50,27 @@ fn office_with_phones_is_never_banned_as_a_whole() {
     let mut world = World::new();
     world.register("1001", "desk", 3_600);
     // After a power cut all phones there ask at once.
-    notices(&mut world, OFFICE, None, Offence::Scan);
+    notices(&mut world, OFFICE, None, BanReason::Scan);
     assert_eq!(hold(&world, OFFICE), None);
     for source in [STRANGER, OFFICE] {
-        notices(&mut world, source, None, Offence::Guesses);
+        notices(&mut world, source, None, BanReason::Guesses);
     }
-    assert_eq!(hold(&world, STRANGER), Some(Hold::Banned));
-    assert_eq!(hold(&world, OFFICE), Some(Hold::Slowed));
+    assert_eq!(hold(&world, STRANGER), Some(BanLevel::Banned));
+    assert_eq!(hold(&world, OFFICE), Some(BanLevel::Slowed));
     // Anybody can write another sender into a datagram, so a scan bans nobody.
-    notices(&mut world, "198.51.100.8", None, Offence::Scan);
-    assert_eq!(hold(&world, "198.51.100.8"), Some(Hold::Slowed));
+    notices(&mut world, "198.51.100.8", None, BanReason::Scan);
+    assert_eq!(hold(&world, "198.51.100.8"), Some(BanLevel::Slowed));
     // It goes on with passwords, and a further scan does not help it.
-    notices(&mut world, "198.51.100.8", None, Offence::Guesses);
-    notices(&mut world, "198.51.100.8", None, Offence::Scan);
-    assert_eq!(hold(&world, "198.51.100.8"), Some(Hold::Banned));
+    notices(&mut world, "198.51.100.8", None, BanReason::Guesses);
+    notices(&mut world, "198.51.100.8", None, BanReason::Scan);
+    assert_eq!(hold(&world, "198.51.100.8"), Some(BanLevel::Banned));
     restarts_equal(&world);
 }
 
 #[test]
 fn guesses_at_one_account_leave_the_others_alone() {
     let mut world = World::new();
-    notices(&mut world, OFFICE, Some("1001"), Offence::Guesses);
+    notices(&mut world, OFFICE, Some("1001"), BanReason::Guesses);
     assert!(is_held_back(&world, OFFICE, "1001"));
     assert!(!is_held_back(&world, OFFICE, "1002"));
     assert!(!is_held_back(&world, STRANGER, "1001"));
@@ -87,12 +87,12 @@ fn phones_of_an_office_log_in_while_somebody_tries_all_accounts() {
     let is_held_back = |world: &World, source: &str, extension: &str| {
         let source = source.parse().expect("an address");
         let (tenant, lines) = (tenant(), [Extension::from(extension)]);
-        world.state(|state| state.holds_logins_back(source, (&tenant, &lines)))
+        world.state(|state| state.is_login_blocked(source, (&tenant, &lines)))
     };
     for source in [OFFICE, STRANGER] {
         assert!(!is_held_back(&world, source, "1002"));
-        notices(&mut world, source, None, Offence::ManyAccounts);
-        assert_eq!(hold(&world, source), Some(Hold::Logins));
+        notices(&mut world, source, None, BanReason::ManyAccounts);
+        assert_eq!(hold(&world, source), Some(BanLevel::Logins));
         assert!(is_held_back(&world, source, "1002"));
     }
     assert!(
@@ -102,13 +102,13 @@ fn phones_of_an_office_log_in_while_somebody_tries_all_accounts() {
     assert!(is_held_back(&world, STRANGER, "1001"));
     restarts_equal(&world);
     // Somebody who goes on is banned.
-    notices(&mut world, STRANGER, None, Offence::Guesses);
-    assert_eq!(hold(&world, STRANGER), Some(Hold::Banned));
+    notices(&mut world, STRANGER, None, BanReason::Guesses);
+    assert_eq!(hold(&world, STRANGER), Some(BanLevel::Banned));
     world.advance(limits::BAN_ACCOUNT_MS);
     assert!(!is_held_back(&world, OFFICE, "1002"));
-    assert_eq!(hold(&world, OFFICE), Some(Hold::Slowed));
+    assert_eq!(hold(&world, OFFICE), Some(BanLevel::Slowed));
     // It is noticed again if it goes on.
-    notices(&mut world, OFFICE, None, Offence::ManyAccounts);
+    notices(&mut world, OFFICE, None, BanReason::ManyAccounts);
     assert!(is_held_back(&world, OFFICE, "1002"));
     world.advance(limits::BAN_MS);
     assert_eq!(hold(&world, OFFICE), None);
@@ -122,28 +122,28 @@ fn carriers_are_not_held_back() {
     trunk.sources = sources.map(|one| one.parse().expect("a network")).to_vec();
     let mut world = World::with_site(site);
     for source in [STRANGER, "2001:db8::5"] {
-        notices(&mut world, source, None, Offence::Guesses);
+        notices(&mut world, source, None, BanReason::Guesses);
     }
     assert_eq!(world.state(State::banned_sources), 0);
-    notices(&mut world, "2001:db8:0:1::5", None, Offence::Guesses);
+    notices(&mut world, "2001:db8:0:1::5", None, BanReason::Guesses);
     assert_eq!(world.state(State::banned_sources), 1);
 }
 
 #[test]
 fn ban_ends_by_itself_or_is_lifted() {
     let mut world = World::new();
-    notices(&mut world, STRANGER, None, Offence::Guesses);
-    notices(&mut world, STRANGER, Some("1001"), Offence::Guesses);
+    notices(&mut world, STRANGER, None, BanReason::Guesses);
+    notices(&mut world, STRANGER, Some("1001"), BanReason::Guesses);
     let source: IpAddr = STRANGER.parse().expect("an address");
     assert_eq!(world.propose(Command::BanLift { source }), Reply::Done);
     assert_eq!(world.state(State::banned_sources), 0);
     let again = world.propose(Command::BanLift { source });
-    assert!(matches!(refusal(&again), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&again), Rejection::NotFound(_)));
     world.advance(limits::BAN_MS / 2);
-    notices(&mut world, STRANGER, None, Offence::Guesses);
+    notices(&mut world, STRANGER, None, BanReason::Guesses);
     // The deadline of the first ban does not end the second one.
     world.advance(limits::BAN_MS - 1);
-    assert_eq!(hold(&world, STRANGER), Some(Hold::Banned));
+    assert_eq!(hold(&world, STRANGER), Some(BanLevel::Banned));
     world.advance(1);
     assert_eq!(hold(&world, STRANGER), None);
 }
@@ -178,7 +178,7 @@ fn ban_by_hand_spares_exchange_carriers_and_devices() {
         ("128.0.0.0/2", "8 bits"),
     ] {
         let reply = by_hand(&mut world, network);
-        let Refusal::Conflict(why) = refusal(&reply) else {
+        let Rejection::Conflict(why) = refusal(&reply) else {
             panic!("{network}: {reply:?}");
         };
         assert!(why.contains(named), "{network}: {why}");
@@ -191,7 +191,7 @@ fn network_is_banned_by_hand_for_a_while() {
     let mut world = World::new();
     assert_eq!(by_hand(&mut world, "198.51.100.99/24"), Reply::Done);
     let network = "198.51.100.0";
-    assert_eq!(hold(&world, network), Some(Hold::Banned));
+    assert_eq!(hold(&world, network), Some(BanLevel::Banned));
     // One address of it cannot be let in alone.
     let source: IpAddr = STRANGER.parse().expect("an address");
     let reply = world.propose(Command::BanLift { source });
@@ -201,7 +201,7 @@ fn network_is_banned_by_hand_for_a_while() {
     assert!(refusal(&reply).to_string().contains("198.51.100.0/24"));
     restarts_equal(&world);
     world.advance(7_199_999);
-    assert_eq!(hold(&world, network), Some(Hold::Banned));
+    assert_eq!(hold(&world, network), Some(BanLevel::Banned));
     world.advance(1);
     assert_eq!(hold(&world, network), None);
     assert_eq!(by_hand(&mut world, STRANGER), Reply::Done);
@@ -218,7 +218,7 @@ fn sources_held_back_have_a_bound() {
         let suspects = sources.map(|source| Suspect {
             source: IpAddr::V4(source.into()),
             account: None,
-            why: Offence::Scan,
+            why: BanReason::Scan,
             count: 500,
         });
         let suspects = suspects.collect();

@@ -44,7 +44,7 @@ fn both_addresses_of_a_pair_have_one_holder_always() {
         (1..=6).filter(is_held).count()
     };
     assert_eq!([1, 2, 3].map(|node| held(&world, node)), [2, 2, 2]);
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn a_node_without_an_ipv6_address_still_serves_its_pair() {
     world.state(|state| {
         assert_eq!(state.holder(v4), Some(NodeId(2)));
         assert_eq!(state.holder(v6), None, "nobody else has it either");
-        assert_eq!(state.face(v4, v6), None);
+        assert_eq!(state.local_address_for(v4, v6), None);
     });
     world.node_down(2, 1);
     assert!(apart(&world).is_empty(), "its next holder has both");
@@ -70,10 +70,16 @@ fn a_call_belongs_to_the_ipv4_address_of_a_pair() {
     }
     let at = address_of(&world, 2);
     world.state(|state| {
-        assert_eq!(state.lead_address(companion(at)), address(at));
-        assert_eq!(state.lead_address(address(at)), address(at));
-        assert_eq!(state.face(address(at), companion(9)), Some(companion(at)));
-        assert_eq!(state.face(address(at), address(9)), Some(address(at)));
+        assert_eq!(state.primary_address(companion(at)), address(at));
+        assert_eq!(state.primary_address(address(at)), address(at));
+        assert_eq!(
+            state.local_address_for(address(at), companion(9)),
+            Some(companion(at))
+        );
+        assert_eq!(
+            state.local_address_for(address(at), address(9)),
+            Some(address(at))
+        );
     });
     let Reply::Call { call, .. } = world.invite_at(at, "1001", "1002") else {
         panic!("not admitted");

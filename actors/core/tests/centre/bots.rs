@@ -4,7 +4,7 @@ use strowger_core::call::Disposition;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::CallId;
 use strowger_core::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
-use strowger_core::site::{BotStep, FlowSpec, FlowStep, Onward, Site, StreamSpec};
+use strowger_core::site::{BotStep, FlowSpec, FlowStep, IvrTarget, Site, StreamSpec};
 use strowger_core::state::command::Observation;
 
 use crate::harness::World;
@@ -21,12 +21,12 @@ fn site() -> Site {
     );
     let bot = BotStep {
         bot: "ada".into(),
-        handover: vec![Onward::To(queue("support"))],
-        otherwise: Onward::To(queue("sales")),
+        handover: vec![IvrTarget::To(queue("support"))],
+        otherwise: IvrTarget::To(queue("sales")),
     };
     let steps = vec![
         FlowStep::Bot(bot),
-        FlowStep::Go(Onward::To(extension("1001"))),
+        FlowStep::Go(IvrTarget::To(extension("1001"))),
     ];
     site.flows.insert("front".into(), FlowSpec { steps });
     site.numbers.insert("5001".into(), number(flow("front")));
@@ -84,9 +84,9 @@ fn session_survives_failover_and_an_edit_of_its_flow() {
     world.reconcile();
     let row = world.row(call);
     assert_ne!(row.owner, owner);
-    assert_eq!(row.hears(&row.legs[0]), Audio::Bot(1));
+    assert_eq!(row.steady_audio(&row.legs[0]), Audio::Bot(1));
     assert_eq!(
-        row.guided().expect("in the flow").run.values["intent"],
+        row.ivr().expect("in the flow").run.values["intent"],
         "billing"
     );
     let mut edited = site();

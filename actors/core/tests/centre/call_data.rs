@@ -2,7 +2,7 @@
 
 use strowger_core::acd::skill::SkillRule;
 use strowger_core::ids::{AgentId, CallId};
-use strowger_core::site::{AskSpec, AskedDigits, Attribute, FlowSpec, FlowStep, Onward};
+use strowger_core::site::{Attribute, CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget};
 
 use crate::crm::{LEE, profile, put};
 use crate::harness::World;
@@ -11,16 +11,16 @@ use crate::menu::{house, queue, sound, types, world};
 /// 5001 asks for a customer id. Customer 42 is gold, and only bob speaks German.
 fn centre(attributes: Vec<Attribute>) -> World {
     let mut site = house();
-    let ask = FlowStep::Ask(AskSpec {
+    let ask = FlowStep::Ask(CollectSpec {
         prompt: sound(1),
-        digits: AskedDigits::Any {
+        digits: DigitRule::Any {
             least: 2,
             most: 2,
             into: "account".into(),
         },
         wait_ms: 5_000,
         tries: 1,
-        otherwise: Onward::HangUp,
+        otherwise: IvrTarget::HangUp,
     });
     let mut steps = vec![
         ask,
@@ -30,7 +30,7 @@ fn centre(attributes: Vec<Attribute>) -> World {
         },
     ];
     steps.extend(attributes.into_iter().map(FlowStep::Assign));
-    steps.push(FlowStep::Go(Onward::To(queue("support"))));
+    steps.push(FlowStep::Go(IvrTarget::To(queue("support"))));
     site.flows.insert("order".into(), FlowSpec { steps });
     let bob = site
         .agents
@@ -89,7 +89,7 @@ fn skill_of_a_call_applies_while_somebody_at_work_has_it() {
     assert_eq!(world.offered_to(first).as_deref(), Some("bob"));
     let delay = world.state(|state| {
         state
-            .delay_of(&state.calls[&second])
+            .live_wait_reason(&state.calls[&second])
             .map(|delay| delay.as_str())
     });
     assert_eq!(delay, Some("skills"));

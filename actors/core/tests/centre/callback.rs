@@ -4,11 +4,11 @@ use strowger_core::acd::agent::AgentState;
 use strowger_core::acd::callback::CallbackState;
 use strowger_core::call::{Caller, Cause, Disposition, LegRole};
 use strowger_core::ids::{CallId, QueueName};
-use strowger_core::ivr::speech::Key;
-use strowger_core::site::{Callback, RungFirst, SegmentSpec, Site, Target};
+use strowger_core::ivr::speech::DtmfDigit;
+use strowger_core::site::{Callback, CallbackOrder, SegmentSpec, Site, Target};
 use strowger_core::state::State;
 use strowger_core::state::command::{
-    Action, CallArrived, Command, CrmChange, Observation, Refusal, Reply,
+    Action, CallArrived, Command, CrmChange, Observation, Rejection, Reply,
 };
 
 use crate::crm::{crm, profile, put};
@@ -18,13 +18,13 @@ use crate::site::{address, site, tenant};
 
 fn site_with(change: impl FnOnce(&mut Callback)) -> Site {
     let mut rule = Callback {
-        key: Key::parse('1').expect("a key"),
+        key: DtmfDigit::parse('1').expect("a key"),
         after_ms: 5_000,
         attempts: 2,
         pause_ms: 60_000,
         prefix: "0".to_string(),
         hours: None,
-        first: RungFirst::Customer,
+        first: CallbackOrder::Customer,
         messages_only: false,
     };
     change(&mut rule);
@@ -40,7 +40,7 @@ pub fn world() -> World {
 
 fn press(world: &mut World, call: CallId) {
     let leg = world.caller_leg(call);
-    let key = Key::parse('1').expect("a key");
+    let key = DtmfDigit::parse('1').expect("a key");
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
 }
@@ -85,7 +85,7 @@ fn a_callback_is_dialled_in_its_turn_and_served_like_a_caller() {
     let shown = world.state(|state| {
         let row = &state.calls[&call];
         let role = &row.leg(leg).expect("it was just found").role;
-        state.shown_caller(row, role).number
+        state.presented_caller_id(row, role).number
     });
     assert_eq!(shown, "4008", "the customer sees the dialled number");
     world.answers(call, leg);
@@ -108,7 +108,7 @@ fn a_callback_is_dialled_in_its_turn_and_served_like_a_caller() {
 
 #[test]
 fn a_customer_called_back_has_tier_and_offer() {
-    for first in [RungFirst::Customer, RungFirst::Agent] {
+    for first in [CallbackOrder::Customer, CallbackOrder::Agent] {
         let mut site = site_with(|rule| rule.first = first);
         site.standing.segments.push(SegmentSpec {
             name: "all".to_owned(),
@@ -224,7 +224,10 @@ fn node_death_while_dialling_costs_one_attempt() {
     assert_eq!(attempt(&world, origin), None);
     assert_eq!(world.cdr(call).disposition, Disposition::NodeLost);
     let restored = Copy::restored(&world.copy.rows);
-    assert_eq!(restored.state.read().check(), Vec::<String>::new());
+    assert_eq!(
+        restored.state.read().check_invariants(),
+        Vec::<String>::new()
+    );
     assert_eq!(
         *restored.state.read().callbacks,
         world.state(|state| state.callbacks.clone())
@@ -252,11 +255,11 @@ fn an_agent_who_signs_out_is_not_offered_the_dialled_customer() {
     );
     world.leaves(call);
     assert_eq!(world.cdr(call).disposition, Disposition::Abandoned);
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
 
 fn place(world: &World, call: CallId) -> Option<u64> {
-    world.state(|state| state.position(&state.calls[&call]))
+    world.state(|state| state.queue_position(&state.calls[&call]))
 }
 
 #[test]
@@ -291,7 +294,7 @@ fn callers_are_told_a_place_behind_the_callbacks_before_them() {
 #[test]
 fn a_place_among_thousands_of_callbacks_is_found_at_once() {
     use std::collections::BTreeMap;
-    use strowger_core::acd::assignment::Claim;
+    use strowger_core::acd::assignment::PriorityFactors;
     use strowger_core::acd::callback::{CallbackIndex, CallbackRow};
     let from = |n: u64| Caller {
         number: n.to_string(),
@@ -319,20 +322,20 @@ fn a_place_among_thousands_of_callbacks_is_found_at_once() {
         from_outage: false,
     };
     let rows: BTreeMap<u64, CallbackRow> = (1..=10_000).map(|n| (n, row(n))).collect();
-    let index = CallbackIndex::of(rows.values());
+    let index = CallbackIndex::from_rows(rows.values());
     let queue = (tenant(), QueueName::from("support"));
     let begun = std::time::Instant::now();
-    let line = index.line(&queue).expect("many wait");
+    let line = index.waiting_line(&queue).expect("many wait");
     let now = strowger_core::time::TimeMs(60_000);
     for later in 0..100_000 {
-        let claim = Claim {
+        let claim = PriorityFactors {
             order: 20_000 + later,
             entered_at: now,
             weight: 0,
             slope: 1,
             age_max_ms: 600_000,
         };
-        assert_eq!(line.ahead(0, &claim, now), 10_000);
+        assert_eq!(line.count_ahead(0, &claim, now), 10_000);
     }
     let each = begun.elapsed() / 100_000;
     assert!(each.as_micros() < 50, "{each:?} for one place");
@@ -375,7 +378,7 @@ fn a_callback_without_a_prefix_finds_its_way_out_by_the_routes() {
         ("+19175550123", ("+", 1), "19175550123"),
         ("9175550123", ("", 0), "9175550123"),
     ] {
-        for first in RungFirst::ALL {
+        for first in CallbackOrder::ALL {
             let mut site = site_with(|rule| (rule.prefix, rule.first) = (String::new(), first));
             site.numbering.country = "1".to_owned();
             site.numbering.trunk_prefix = "1".to_owned();
@@ -391,7 +394,7 @@ fn a_callback_without_a_prefix_finds_its_way_out_by_the_routes() {
             bob_works(&mut world);
             let call = world.state(|state| state.callbacks.get(&origin)?.state.call());
             let call = call.unwrap_or_else(|| panic!("{number} over {prefix}: no attempt"));
-            if first == RungFirst::Agent {
+            if first == CallbackOrder::Agent {
                 world.answers(call, world.leg_at(call, "sip:1002@bob"));
             }
             let leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
@@ -409,7 +412,7 @@ fn a_customer_whom_we_had_called_is_called_back() {
     crate::transfer::refer(&mut world, origin, own, "4008");
     world.advance(6_000);
     let leg = world.row(origin).caller().expect("the customer waits").id;
-    let key = Key::parse('1').expect("a key");
+    let key = DtmfDigit::parse('1').expect("a key");
     world.observe(origin, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     bob_works(&mut world);
@@ -417,7 +420,7 @@ fn a_customer_whom_we_had_called_is_called_back() {
     let leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
     let dialled = LegRole::Trunk("out".into(), "0043199900".to_owned());
     assert_eq!(leg.role, dialled);
-    assert_eq!(world.row(call).ends(), ("1001", "0043199900"));
+    assert_eq!(world.row(call).calling_and_called(), ("1001", "0043199900"));
 }
 
 fn arrives_over_trunk(world: &mut World, from: Caller) -> CallId {
@@ -492,7 +495,7 @@ fn an_operator_can_cancel_a_callback_in_any_state() {
     let withdraw = |callback| Action::Withdraw { callback };
     assert_eq!(world.act(withdraw(origin)), Reply::Done);
     let gone = world.act(withdraw(origin));
-    assert!(matches!(refusal(&gone), Refusal::NotFound(_)), "{gone:?}");
+    assert!(matches!(refusal(&gone), Rejection::NotFound(_)), "{gone:?}");
     // One of another tenant.
     let origin = taken(&mut world, "1005");
     let foreign = world.propose(Command::Act {
@@ -500,7 +503,7 @@ fn an_operator_can_cancel_a_callback_in_any_state() {
         tenant: "other".into(),
         action: withdraw(origin),
     });
-    assert!(matches!(refusal(&foreign), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&foreign), Rejection::NotFound(_)));
     // Dialling: the phone stops ringing, the agent is free.
     bob_works(&mut world);
     let call = attempt(&world, origin).expect("bob is free for it");
@@ -541,7 +544,7 @@ fn an_answer_after_the_cancellation_leads_nowhere() {
     let leg = world.leg_at(call, "sip:1005@desk");
     world.answers(call, leg);
     let late = world.act(Action::Withdraw { callback: origin });
-    assert!(matches!(refusal(&late), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&late), Rejection::NotFound(_)));
     assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
 }
 

@@ -3,7 +3,7 @@
 use strowger_core::acd::agent::AgentState;
 use strowger_core::acd::callback::CallbackState;
 use strowger_core::ids::{CallId, HoursName, QueueName};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::pbx::business_hours::{HoursSpec, OpenTimes, Span};
 use strowger_core::site::Site;
 use strowger_core::state::State;
@@ -66,7 +66,7 @@ fn world() -> World {
 fn taken(world: &mut World, from: &str) -> CallId {
     let call = world.call(from, "4008");
     let leg = world.caller_leg(call);
-    let key = Key::parse('1').expect("a key");
+    let key = DtmfDigit::parse('1').expect("a key");
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     assert_eq!(world.word(call), "over");
@@ -95,11 +95,11 @@ fn a_callback_that_waits_for_its_hours_holds_up_nobody() {
     world.sign_in("eve");
     world.run();
     assert_eq!(world.agent("eve"), AgentState::Ready);
-    let opens = world.state(|state| state.calls_back_at(&queue_key("support")));
+    let opens = world.state(|state| state.callbacks_resume_at(&queue_key("support")));
     assert_eq!(opens, Some(TimeMs(BEGIN + HOUR)));
     let later = world.call("1006", "4008");
     assert_eq!(world.offered_to(later).as_deref(), Some("eve"));
-    let place = world.state(|state| state.position(&state.calls[&later]));
+    let place = world.state(|state| state.queue_position(&state.calls[&later]));
     assert_eq!(place, Some(1), "nobody is served before this caller");
     world.agent_answers(later);
     world.leaves(later);
@@ -204,5 +204,5 @@ fn callback_hours_outlive_a_restart_and_change_with_the_site() {
     apply(&mut world, always, 2, Vec::new());
     world.run();
     assert_eq!(doing(&world, origin), "dialling");
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }

@@ -1,16 +1,18 @@
 //! Calls between phones: how each path ends, for the caller and in the record.
 
 use strowger_core::call::quality::LegQuality;
-use strowger_core::call::reconcile::Phase;
+use strowger_core::call::reconcile::LegPhase;
 use strowger_core::call::stage::{Bridged, Stage};
-use strowger_core::call::{Cause, Codec, Confirmation, Desired, Disposition, LegRole, Observed};
+use strowger_core::call::{
+    Cause, Codec, ConfirmationTone, DesiredLegState, Disposition, LegRole, ObservedLegState,
+};
 use strowger_core::ids::{AgentId, NodeId};
-use strowger_core::ivr::feature_code_result::Said;
+use strowger_core::ivr::feature_code_result::ReportPhrase;
 use strowger_core::limits;
 use strowger_core::srtp::MediaKind;
 use strowger_core::state::State;
-use strowger_core::state::command::{Action, Command, Observation, Refusal, Reply};
-use strowger_core::state::engine::machine::{decode_command, is_own_affair};
+use strowger_core::state::command::{Action, Command, Observation, Rejection, Reply};
+use strowger_core::state::engine::machine::{decode_command, is_proposer_local};
 
 use crate::harness::{Phone, World, answered, ended, held, refusal};
 
@@ -30,14 +32,18 @@ fn an_answered_call_is_bridged_and_recorded_with_its_talk_time() {
     let far = world.far_leg(call);
     world.answers(call, far);
     assert_eq!(world.row(call).stage, Stage::Bridged(Bridged { far }));
-    assert_eq!(world.row(call).legs[0].seen, Observed::Answered);
+    assert_eq!(world.row(call).legs[0].seen, ObservedLegState::Answered);
     world.advance(30_000);
     world.leaves(call);
     let cdr = world.cdr(call);
     assert_eq!(cdr.disposition, Disposition::Answered);
     assert_eq!((cdr.talk_ms, cdr.cause), (30_000, Cause::NORMAL));
     assert_eq!(cdr.legs.len(), 2);
-    assert!(cdr.legs.iter().all(|leg| leg.seen == Observed::Ended));
+    assert!(
+        cdr.legs
+            .iter()
+            .all(|leg| leg.seen == ObservedLegState::Ended)
+    );
     assert!(cdr.legs.iter().all(|leg| leg.checkpoint.is_none()));
     assert!(world.seen.is_empty(), "the owner has forgotten the call");
 }
@@ -57,7 +63,7 @@ fn a_record_says_how_each_leg_sounded() {
     if let Observation::LegEnded { quality, .. } = &mut end {
         *quality = Some(silence);
     }
-    world.set_phase(call, far, Phase::Gone);
+    world.set_phase(call, far, LegPhase::Gone);
     world.observe(call, vec![end]);
     world.run();
     let cdr = world.cdr(call);
@@ -180,7 +186,7 @@ fn reports_of_phones_and_calls_concern_one_node() {
                     | Command::RecordingCopies { .. }
             )
         );
-        assert_eq!(is_own_affair(command), reports);
+        assert_eq!(is_proposer_local(command), reports);
         own += usize::from(reports);
     }
     assert!(own >= 6, "two phones, a call and its end, and its sound");
@@ -259,7 +265,7 @@ fn only_the_holder_of_the_address_at_its_epoch_admits_calls() {
         arrived(holder, row.epoch + 1),
         arrived(holder % 3 + 1, row.epoch),
     ] {
-        assert_eq!(world.propose(stale), Reply::Refused(Refusal::Stale));
+        assert_eq!(world.propose(stale), Reply::Refused(Rejection::Stale));
     }
     assert_eq!(
         world.cdrs().len(),
@@ -284,8 +290,12 @@ fn two_contacts_ring_and_the_first_answer_wins() {
     let row = world.row(call);
     assert_eq!(row.stage, Stage::Bridged(Bridged { far: mobile }));
     let other = row.leg(desk).expect("it stays in the row");
-    assert_eq!(other.want, Desired::End(Cause::ELSEWHERE));
-    assert_eq!(other.seen, Observed::Ended, "the owner has cancelled it");
+    assert_eq!(other.want, DesiredLegState::End(Cause::ELSEWHERE));
+    assert_eq!(
+        other.seen,
+        ObservedLegState::Ended,
+        "the owner has cancelled it"
+    );
     world.leaves(call);
     assert_eq!(world.cdr(call).legs.len(), 3);
 }
@@ -300,7 +310,11 @@ fn crossed_answers_leave_one_bridge() {
         world.leg_at(call, "sip:1005@mobile"),
     );
     for leg in [desk, mobile] {
-        world.set_phase(call, leg, strowger_core::call::reconcile::Phase::Proposed);
+        world.set_phase(
+            call,
+            leg,
+            strowger_core::call::reconcile::LegPhase::Proposed,
+        );
     }
     world.observe(call, vec![answered(desk), answered(mobile)]);
     world.run();
@@ -332,7 +346,11 @@ fn a_cancel_that_crosses_the_answer_is_no_answered_call() {
     let (near, far) = (world.caller_leg(call), world.far_leg(call));
     world.observe(call, vec![answered(far)]);
     assert_eq!(world.word(call), "bridged");
-    world.set_phase(call, far, strowger_core::call::reconcile::Phase::Proposed);
+    world.set_phase(
+        call,
+        far,
+        strowger_core::call::reconcile::LegPhase::Proposed,
+    );
     world.ends(call, near, Cause::CANCELLED);
     let cdr = world.cdr(call);
     assert_eq!(cdr.disposition, Disposition::Abandoned);
@@ -368,7 +386,7 @@ fn observations_repeated_or_late_change_nothing() {
     assert_eq!(world.row(call), before);
     world.leaves(call);
     let late = world.observe(call, vec![ended(far, Cause::NORMAL)]);
-    assert!(matches!(late, Reply::Refused(Refusal::NotFound(_))));
+    assert!(matches!(late, Reply::Refused(Rejection::NotFound(_))));
     assert_eq!(world.cdrs().len(), 1);
 }
 
@@ -418,7 +436,7 @@ fn an_operator_ends_a_call_in_any_stage() {
         };
         assert_eq!(world.cdr(call).disposition, expected, "while {stage}");
         let again = world.act(Action::Hangup { call });
-        assert!(matches!(again, Reply::Refused(Refusal::NotFound(_))));
+        assert!(matches!(again, Reply::Refused(Rejection::NotFound(_))));
         assert!(world.state(|state| state.calls.is_empty()));
     }
 }
@@ -458,8 +476,8 @@ fn feature_codes_change_the_agent_and_are_confirmed() {
     let Stage::Reporting(report) = world.row(call).stage else {
         panic!("a code is answered by a report");
     };
-    assert_eq!(report.result, Confirmation::Refused);
-    assert_eq!(report.said, [Said::NoAgent], "nobody works at 1005");
+    assert_eq!(report.result, ConfirmationTone::Refused);
+    assert_eq!(report.said, [ReportPhrase::NoAgent], "nobody works at 1005");
 }
 
 #[test]
@@ -541,7 +559,7 @@ fn a_call_is_hung_up_by_its_own_tenant_only() {
         action: Action::Hangup { call },
     };
     let other = world.propose(hang_up("beta"));
-    assert!(matches!(refusal(&other), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&other), Rejection::NotFound(_)));
     assert_eq!(world.word(call), "ringing");
     assert_eq!(world.propose(hang_up("acme")), Reply::Done);
     world.run();

@@ -5,17 +5,17 @@ use std::net::IpAddr;
 
 use strowger_core::ids::TrunkName;
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{Account, Public, Site, TrunkAuth};
-use strowger_core::state::command::{Command, Refusal, RegistrarSeen, Reply, SiteApply};
+use strowger_core::site::{Account, NatSpec, Site, TrunkAuth};
+use strowger_core::state::command::{Command, RegistrarReport, Rejection, Reply, SiteApply};
 use strowger_core::state::engine::store::{account_secret, secret_key};
-use strowger_core::state::{Of, State};
+use strowger_core::state::{State, TenantKey};
 use strowger_core::trunk::TrunkState;
 
 use crate::harness::{World, refusal, tenant};
 use crate::rows::Copy;
 use crate::trunk::{A1, B1, rung, two_trunks};
 
-fn telco() -> Of<TrunkName> {
+fn telco() -> TenantKey<TrunkName> {
     (tenant(), TrunkName::from("a"))
 }
 
@@ -33,10 +33,10 @@ fn registering(auth: TrunkAuth) -> Site {
 }
 
 /// A report of the node that keeps the registration.
-fn seen(world: &World, is_up: bool, is_failing: bool) -> RegistrarSeen {
-    let address = world.state(|state| state.carrier_address(&telco()));
+fn seen(world: &World, is_up: bool, is_failing: bool) -> RegistrarReport {
+    let address = world.state(|state| state.registration_address(&telco()));
     let address = address.expect("a node holds one");
-    RegistrarSeen {
+    RegistrarReport {
         tenant: tenant(),
         trunk: telco().1,
         address,
@@ -114,7 +114,7 @@ fn failures_count_from_the_first_one() {
 #[test]
 fn the_registered_address_outlives_its_holder() {
     let mut world = World::with_site(registering(TrunkAuth::Register));
-    let address = |world: &World| world.state(|state| state.carrier_address(&telco()));
+    let address = |world: &World| world.state(|state| state.registration_address(&telco()));
     let before = address(&world).expect("a node holds one");
     let old = seen(&world, true, false);
     let holder = world.state(|state| state.holder(before)).expect("held");
@@ -122,7 +122,7 @@ fn the_registered_address_outlives_its_holder() {
     assert_eq!(address(&world), Some(before));
     assert_ne!(world.state(|state| state.holder(before)), Some(holder));
     let late = world.propose(Command::RegistrarSeen(old));
-    assert_eq!(refusal(&late), &Refusal::Stale);
+    assert_eq!(refusal(&late), &Rejection::Stale);
     assert_eq!(report(&mut world, true, false), Reply::Done);
 }
 
@@ -164,9 +164,9 @@ fn an_account_leaves_with_its_password_and_registration() {
 fn public_address_belongs_to_the_site_that_names_it() {
     let mut world = World::new();
     let mut behind = two_trunks(5);
-    behind.public = Some(Public {
+    behind.public = Some(NatSpec {
         address: IpAddr::from([203, 0, 113, 5]),
-        ..Public::default()
+        ..NatSpec::default()
     });
     let second = behind.public_ports().nth(1);
     assert_eq!(second, Some((behind.service_addresses[1], 5_061)));

@@ -2,12 +2,12 @@
 //! where it was promised.
 
 use strowger_core::crm::case::{CaseChange, CaseEdit, CaseSpec, CaseState, NewCase};
-use strowger_core::crm::facts::{Facts, Needs};
+use strowger_core::crm::facts::{CustomerFacts, RequiredFacts};
 use strowger_core::crm::formula::Formula;
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::ids::{AgentId, CaseId, CustomerId};
-use strowger_core::outbound::task::{NewTask, Task, TaskState, keys, tasks_at};
-use strowger_core::state::command::{CrmChange, Reply, TalkEnd, TaskChange};
+use strowger_core::outbound::task::{NewTask, Task, TaskState, keys, tasks_by_index};
+use strowger_core::state::command::{CrmChange, Reply, TaskChange, WrapUpSubmission};
 use strowger_core::time::TimeMs;
 
 use crate::cases::{case, edit, for_lee, open, turn};
@@ -39,8 +39,8 @@ fn promised(world: &mut World, at: TimeMs) -> CaseId {
 
 /// The tasks of a case, the newest first.
 fn tasks_of(world: &World, case: CaseId) -> Vec<Task> {
-    let list = keys::of_case(&tenant(), case);
-    tasks_at(&world.copy.rows, &tenant(), (&list, None), 9)
+    let list = keys::by_case(&tenant(), case);
+    tasks_by_index(&world.copy.rows, &tenant(), (&list, None), 9)
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn a_promised_call_is_a_task_until_the_case_is_closed() {
 
     turn(&mut world, id, CaseState::Closed);
     assert_eq!(tasks_of(&world, id)[0].state, TaskState::Done);
-    assert_eq!(check_counts(&world).left(), 0);
+    assert_eq!(check_counts(&world).remaining(), 0);
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn the_next_call_is_written_with_the_end_of_the_talk() {
             due: Some(due),
             ..wish(LEE)
         };
-        CrmChange::EndTalk(Box::new(TalkEnd {
+        CrmChange::EndTalk(Box::new(WrapUpSubmission {
             call,
             agent: Some(AgentId::from("amy")),
             outcome: Some("order".to_owned()),
@@ -121,7 +121,7 @@ fn the_next_call_is_written_with_the_end_of_the_talk() {
     assert_eq!(world.cdr(call).summary.outcome(), Some("order"));
     let again = task(&world, id);
     assert_eq!((again.state, again.due), (TaskState::Again, at));
-    assert_eq!(check_counts(&world).all(), 1, "it is the same task");
+    assert_eq!(check_counts(&world).total(), 1, "it is the same task");
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn time_promised_at_the_end_of_a_talk_counts() {
             call_back: Some(next),
             ..CaseEdit::default()
         };
-        let end = TalkEnd {
+        let end = WrapUpSubmission {
             call,
             agent: Some(AgentId::from("amy")),
             outcome: Some(outcome.to_owned()),
@@ -189,9 +189,9 @@ fn formulas_know_the_tasks_of_a_customer() {
         assert!(formula.check(&*site).is_empty(), "{text}");
         let rows = &world.copy.rows;
         let lee = read_customer(rows, &tenant(), &"lee".into()).expect("there");
-        let needs = Needs::of(&site, [&formula]);
-        let facts = Facts::gather(rows, &site, lee, &needs);
-        let value = formula.value(&facts, &clock);
-        assert_eq!(value.shown(&clock), wanted, "{text}");
+        let needs = RequiredFacts::for_formulas(&site, [&formula]);
+        let facts = CustomerFacts::load(rows, &site, lee, &needs);
+        let value = formula.eval(&facts, &clock);
+        assert_eq!(value.display(&clock), wanted, "{text}");
     }
 }

@@ -4,18 +4,18 @@
 use strowger_core::acd::agent::AgentState;
 use strowger_core::call::Cause;
 use strowger_core::crm::case::{
-    Case, CaseChange, CaseEdit, CaseList, CaseOwner, CaseSpec, CaseState, CaseStep, NewCase,
-    Search, StepTo, Term, find_cases, read_case,
+    Case, CaseChange, CaseEdit, CaseList, CaseOwner, CaseSearch, CaseSpec, CaseState, CaseStep,
+    CaseStepTarget, NewCase, SlaDuration, find_cases, read_case,
 };
-use strowger_core::crm::facts::{Facts, Needs};
+use strowger_core::crm::facts::{CustomerFacts, RequiredFacts};
 use strowger_core::crm::formula::Formula;
 use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{Content, OfferResult, WrittenBy};
+use strowger_core::crm::{OfferResult, RecordContent, WrittenBy};
 use strowger_core::ids::{AgentId, CallId, CaseId, CustomerId};
 use strowger_core::limits::{CASES_AT_ONCE, DAY_MS, NOTE_BYTES};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{OutcomeRule, SegmentSpec, Site};
-use strowger_core::state::command::{CrmChange, Refusal, Reply, TalkEnd};
+use strowger_core::state::command::{CrmChange, Rejection, Reply, WrapUpSubmission};
 use strowger_core::statistics::tally::Subject;
 use strowger_core::time::TimeMs;
 
@@ -68,7 +68,7 @@ pub fn for_lee(kind: &str) -> NewCase {
     NewCase {
         customer: Some(CustomerId::from("lee")),
         agent: Some(AgentId::from("amy")),
-        ..NewCase::of(kind.into())
+        ..NewCase::new(kind.into())
     }
 }
 
@@ -102,11 +102,11 @@ pub fn case(world: &World, id: CaseId) -> Case {
 }
 
 pub fn cases_in(world: &World, list: CaseList) -> Vec<Case> {
-    let search = Search {
+    let search = CaseSearch {
         lists: vec![list],
         most: 1_000,
         look_at: 1_000,
-        ..Search::default()
+        ..CaseSearch::default()
     };
     find_cases(&world.copy.rows, &tenant(), &search, |_| true).cases
 }
@@ -132,13 +132,13 @@ fn end_of_a_talk_is_written_whole_or_not_at_all() {
         tables.extend([Table::Cdr, Table::Interaction, Table::Agent]);
         rows_of(&world.copy.rows, &tables)
     };
-    let end = || TalkEnd {
+    let end = || WrapUpSubmission {
         call,
         agent: Some(AgentId::from("amy")),
         outcome: Some("complaint".to_owned()),
         note: Some("it leaks".to_owned()),
         offer: None,
-        case: Some(CaseChange::Open(NewCase::of("complaint".into()))),
+        case: Some(CaseChange::Open(NewCase::new("complaint".into()))),
         next: None,
         is_done: true,
     };
@@ -146,7 +146,7 @@ fn end_of_a_talk_is_written_whole_or_not_at_all() {
     let mut wrong = [end(), end(), end(), end(), end(), end()];
     wrong[0].outcome = Some("unheard".to_owned());
     wrong[1].note = Some("x".repeat(NOTE_BYTES + 1));
-    wrong[2].case = Some(CaseChange::Open(NewCase::of("boat".into())));
+    wrong[2].case = Some(CaseChange::Open(NewCase::new("boat".into())));
     wrong[3].outcome = None;
     wrong[4].agent = Some(AgentId::from("bob"));
     // Nothing was offered.
@@ -198,7 +198,7 @@ fn cases_and_answers_sort_the_customer_at_once() {
     };
     assert_eq!(segments(&world), ["all"]);
     let call = talked(&mut world);
-    let end = TalkEnd {
+    let end = WrapUpSubmission {
         call,
         agent: Some(AgentId::from("amy")),
         outcome: Some("complaint".to_owned()),
@@ -253,7 +253,7 @@ fn outcome_adds_the_call_to_a_case_that_is_open() {
             world.agent_answers(call);
             world.advance(60_000);
             world.leaves(call);
-            let end = TalkEnd {
+            let end = WrapUpSubmission {
                 call,
                 agent: Some(AgentId::from("amy")),
                 outcome: Some("complaint".to_owned()),
@@ -283,7 +283,7 @@ fn outcome_adds_the_call_to_a_case_that_is_open() {
 fn case_of_a_call_that_is_over_knows_the_number() {
     let mut world = world(house());
     let call = Some(talked(&mut world));
-    let new = NewCase::of("repair".into());
+    let new = NewCase::new("repair".into());
     let id = open(&mut world, NewCase { call, ..new });
     let content = case(&world, id).content;
     assert_eq!(content.number, LEE.parse().ok());
@@ -409,7 +409,7 @@ fn edits_of_a_case_are_checked_and_kept_apart() {
     let mut site = site();
     let steps = ["Check", "Answer"].map(|title| CaseStep {
         title: title.to_owned(),
-        due: Some(Term::hours(3)),
+        due: Some(SlaDuration::hours(3)),
     });
     let spec = CaseSpec {
         steps: steps.into(),
@@ -422,7 +422,7 @@ fn edits_of_a_case_are_checked_and_kept_apart() {
         case: id,
         ..CaseEdit::default()
     };
-    let step = Some(StepTo::Next);
+    let step = Some(CaseStepTarget::Next);
     let stepped = edit(&mut world, CaseEdit { step, ..wish() });
     assert_eq!(stepped, Reply::Case { id, version: 2 });
     let note = "asked the workshop".to_owned();
@@ -433,7 +433,7 @@ fn edits_of_a_case_are_checked_and_kept_apart() {
     assert_eq!(written.step_due, Some(TimeMs(world.now + 3 * HOUR)));
     assert_eq!(written.notes.len(), 1);
     let mut wrong = [wish(), wish(), wish(), wish()];
-    wrong[0].step = Some(StepTo::Next);
+    wrong[0].step = Some(CaseStepTarget::Next);
     wrong[1].due = Some(TimeMs(world.now));
     wrong[2].owner = Some(CaseOwner::Agent("zoe".into()));
     wrong[3].expected = Some(1);
@@ -450,7 +450,7 @@ fn edits_of_a_case_are_checked_and_kept_apart() {
     assert_eq!(edit(&mut world, closed), Reply::Case { id, version: 3 });
     let due = Some(TimeMs(world.now + HOUR));
     let late = edit(&mut world, CaseEdit { due, ..wish() });
-    assert!(matches!(refusal(&late), Refusal::Conflict(_)), "{late:?}");
+    assert!(matches!(refusal(&late), Rejection::Conflict(_)), "{late:?}");
     world.advance(4 * HOUR);
     turn(&mut world, id, CaseState::Open);
     let again = case(&world, id).step_due;
@@ -476,11 +476,11 @@ fn lists_have_the_earliest_date_first_and_go_on() {
         CaseList::Customer("lee".into()),
         CaseList::Owner(Some(CaseOwner::Agent("amy".into()))),
     ];
-    let mut search = Search {
+    let mut search = CaseSearch {
         lists: lists.into(),
         most: 3,
         look_at: 100,
-        ..Search::default()
+        ..CaseSearch::default()
     };
     let mut seen: Vec<CaseId> = Vec::new();
     loop {
@@ -507,7 +507,7 @@ fn customer_who_becomes_known_gets_the_case_of_the_call() {
     world.agent_answers(call);
     let new = NewCase {
         call: Some(call),
-        ..NewCase::of("repair".into())
+        ..NewCase::new("repair".into())
     };
     let id = open(&mut world, new);
     assert_eq!(case(&world, id).content.customer, None);
@@ -521,7 +521,7 @@ fn unknown_calls_again(world: &mut World) -> (CaseId, CallId) {
     let call = world.call(UNKNOWN, "4008");
     let new = NewCase {
         call: Some(call),
-        ..NewCase::of("complaint".into())
+        ..NewCase::new("complaint".into())
     };
     let id = open(world, new);
     assert_eq!(case(world, id).content.number, UNKNOWN.parse().ok());
@@ -547,10 +547,13 @@ fn unknown_caller_gets_a_card_with_the_earlier_complaint() {
     let list = CaseList::Number(UNKNOWN.parse().expect("a number"));
     assert!(cases_in(&world, list).is_empty(), "it is the customer's");
     let again = crm(&mut world, meet.clone());
-    assert!(matches!(refusal(&again), Refusal::Conflict(_)), "{again:?}");
+    assert!(
+        matches!(refusal(&again), Rejection::Conflict(_)),
+        "{again:?}"
+    );
     world.leaves(call);
     let late = crm(&mut world, meet);
-    assert!(matches!(refusal(&late), Refusal::NotFound(_)), "{late:?}");
+    assert!(matches!(refusal(&late), Rejection::NotFound(_)), "{late:?}");
 }
 
 #[test]
@@ -569,7 +572,7 @@ fn complaint_from_a_claimed_number_is_not_the_customers() {
     let call = world.call(&format!("claims {UNKNOWN}"), "4008");
     let new = NewCase {
         call: Some(call),
-        ..NewCase::of("complaint".into())
+        ..NewCase::new("complaint".into())
     };
     let id = open(&mut world, new);
     put(&mut world, profile("wang", &[UNKNOWN]));
@@ -622,7 +625,7 @@ fn cases_go_with_their_customer() {
 fn formulas_know_the_cases_of_a_customer() {
     let site = site();
     let mut world = world(site.clone());
-    let product = Content {
+    let product = RecordContent {
         kind: "product".into(),
         id: "WM-7".into(),
         customer: None,
@@ -652,10 +655,10 @@ fn formulas_know_the_cases_of_a_customer() {
         assert!(formula.check(&site).is_empty(), "{text}");
         let rows = &world.copy.rows;
         let customer = read_customer(rows, &tenant(), &"lee".into()).expect("there");
-        let needs = Needs::of(&site, [&formula]);
-        let facts = Facts::gather(rows, &site, customer, &needs);
-        let value = formula.value(&facts, &clock);
-        assert_eq!(value.shown(&clock), wanted, "{text}");
+        let needs = RequiredFacts::for_formulas(&site, [&formula]);
+        let facts = CustomerFacts::load(rows, &site, customer, &needs);
+        let value = formula.eval(&facts, &clock);
+        assert_eq!(value.display(&clock), wanted, "{text}");
     }
     let index = world.copy.rows.scan(Table::CaseIndex, &[], None, 1_000);
     assert!(index.iter().all(|(_, value)| value.is_empty()));

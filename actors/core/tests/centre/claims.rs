@@ -5,7 +5,7 @@ use strowger_core::acd::agent::AgentState;
 use strowger_core::call::{AckProof, Cause, Disposition};
 use strowger_core::ids::{CallId, Extension};
 use strowger_core::limits::{ACK_LATE_MS, ACK_MS, CROWDED_RECORDED, QUEUED_PER_EXTENSION};
-use strowger_core::security::usage::Unusual;
+use strowger_core::security::usage::UsageAnomaly;
 use strowger_core::state::command::{CallArrived, Command, Observation, Reply};
 
 use crate::harness::{World, caller, tenant};
@@ -145,7 +145,7 @@ fn one_extension_has_a_few_places_in_all_queues() {
     assert_eq!(world.cdrs().len(), CROWDED_RECORDED as usize);
     let key = (tenant(), Extension::from("1005"));
     let usage = world.state(|state| state.usage[&key].unusual);
-    assert_eq!(usage.map(|(what, _)| what), Some(Unusual::Queued));
+    assert_eq!(usage.map(|(what, _)| what), Some(UsageAnomaly::Queued));
     id_of(&more(&mut world, "1006"));
     for _ in 0..=QUEUED_PER_EXTENSION {
         // Another exchange may be there.

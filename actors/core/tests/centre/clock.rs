@@ -4,7 +4,7 @@ use strowger_core::acd::agent::AgentState;
 use strowger_core::cluster::clock::ClockRow;
 use strowger_core::limits::DAY_MS;
 use strowger_core::ports::time::{ClockStep, StepCause};
-use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::state::command::{Command, Rejection, Reply};
 use strowger_core::time::TimeMs;
 
 use crate::harness::{World, site};
@@ -114,7 +114,7 @@ fn retention_ignores_a_jump_until_it_is_confirmed() {
         assert_eq!(clock(&world).unconfirmed_ms, by.unsigned_abs());
         assert_eq!(
             world.propose(Command::ConfirmDate(before)),
-            Reply::Refused(Refusal::Stale)
+            Reply::Refused(Rejection::Stale)
         );
         world.propose(Command::ConfirmDate(TimeMs(world.now)));
         assert_eq!(cdrs_after(&mut world, 0), 0);

@@ -8,8 +8,8 @@ use strowger_core::acd::agent::AgentState;
 use strowger_core::call::{CallRow, Disposition};
 use strowger_core::ids::{AgentId, CallId, Extension, LegId, NodeId};
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::TakeoverMode;
-use strowger_core::state::command::{Action, Command, Refusal, Reply, SiteApply};
+use strowger_core::site::FailoverMode;
+use strowger_core::state::command::{Action, Command, Rejection, Reply, SiteApply};
 use strowger_core::state::engine::store::secret_key;
 use strowger_core::state::{FEATURE_LEVEL, State, Wake};
 
@@ -89,7 +89,7 @@ fn addresses_with_calls_stay_until_these_have_ended() {
 
 #[test]
 fn a_node_foresees_exactly_the_talks_that_a_death_gives_it() {
-    for takeover in [TakeoverMode::Address, TakeoverMode::Reinvite] {
+    for takeover in [FailoverMode::Address, FailoverMode::Reinvite] {
         for dead in 1..=3 {
             let mut site = site();
             site.takeover = takeover;
@@ -105,7 +105,7 @@ fn a_node_foresees_exactly_the_talks_that_a_death_gives_it() {
             }
             let heirs = (1..=3).filter(|heir| *heir != dead).map(NodeId);
             let foreseen = heirs.flat_map(|heir| {
-                let calls = world.state(|state| state.inheritance(NodeId(dead), heir));
+                let calls = world.state(|state| state.failover_plan(NodeId(dead), heir));
                 assert!(!calls.is_empty(), "{takeover:?}: {heir} gets its share");
                 calls
             });
@@ -181,7 +181,7 @@ fn calls_of_a_dead_node_go_on_at_the_new_address_holders() {
     assert_eq!(missed(&world), 0, "nobody missed anything");
     assert!(world.is_live(other));
     world.run();
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
     let restarted = Copy::restored(&world.copy.rows);
     assert_eq!(restarted.words(), world.copy.words());
 
@@ -238,7 +238,7 @@ fn another_node_can_answer_only_a_stored_invite() {
     assert_eq!(world.cdr(lost).disposition, Disposition::NodeLost);
     assert!(world.is_live(call), "this one can be answered");
     world.run();
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
 
 #[test]
@@ -255,7 +255,7 @@ fn a_drained_node_gives_its_calls_away() {
     }
     assert_eq!(world.agent("amy"), AgentState::Talking);
     assert!(world.cdrs().is_empty());
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
 
 #[test]
@@ -286,7 +286,7 @@ fn a_restarted_node_goes_on_with_its_calls() {
     assert_eq!(world.node_up(2, 2), Reply::Done);
     let row = world.row(call);
     assert_eq!((row.owner, row.epoch), (NodeId(2), epoch + 1));
-    let stale = Reply::Refused(Refusal::Stale);
+    let stale = Reply::Refused(Rejection::Stale);
     assert_eq!(world.node_down(2, 1), stale, "it ended before");
     assert_eq!(world.node_up(2, 1), stale);
     assert_eq!(held(&world)[&2], 2);
@@ -408,11 +408,11 @@ fn only_a_node_that_is_down_is_forgotten() {
     let mut world = World::new();
     let forget = |node: u64| Action::Forget { node: NodeId(node) };
     let up = world.act(forget(2));
-    assert!(matches!(refusal(&up), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&up), Rejection::Conflict(_)));
     world.node_down(2, 1);
     assert_eq!(world.act(forget(2)), Reply::Done);
     let again = world.act(forget(2));
-    assert!(matches!(refusal(&again), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&again), Rejection::NotFound(_)));
     assert!(world.state(|state| !state.nodes.contains_key(&NodeId(2))));
 }
 
@@ -463,7 +463,7 @@ fn site_without_bob() -> strowger_core::site::Site {
 #[test]
 fn a_site_based_on_an_older_version_is_refused() {
     let mut world = World::new();
-    let stale = Reply::Refused(Refusal::Stale);
+    let stale = Reply::Refused(Rejection::Stale);
     assert_eq!(world.apply_site(site(), 0), stale);
     assert_eq!(world.apply_site(site(), 2), stale);
     assert_eq!(world.apply_site(site(), 1), Reply::Site { version: 2 });
@@ -479,7 +479,7 @@ fn extensions_that_leave_the_site_take_their_phones_along() {
     let shown = world.state(|state| state.agents[&agent_key("bob")].shown);
     assert_eq!(shown, AgentState::NoPhone, "and the event says so");
     let reply = world.register("1002", "desk", 60);
-    assert!(matches!(refusal(&reply), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
 }
 
 #[test]
@@ -539,14 +539,14 @@ fn passwords_hold_when_the_domain_is_corrected() {
     let mut corrected = site();
     corrected.domain = "acme.test".to_string();
     assert_eq!(corrected.realm(), "acme.test", "a site by itself");
-    corrected.keep_realm(&first);
+    corrected.inherit_realm(&first);
     assert_eq!(corrected.realm(), "acme.example");
     let mut again = site();
     again.domain = "third.test".to_string();
-    again.keep_realm(&corrected);
+    again.inherit_realm(&corrected);
     assert_eq!(again.realm(), "acme.example");
     let mut back = site();
-    back.keep_realm(&again);
+    back.inherit_realm(&again);
     assert_eq!(back, first);
 }
 

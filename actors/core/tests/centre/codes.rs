@@ -1,8 +1,8 @@
 //! Phones hear what holds after a feature code: an agent needs no screen.
 
-use strowger_core::call::Confirmation;
+use strowger_core::call::ConfirmationTone;
 use strowger_core::call::stage::Stage;
-use strowger_core::ivr::feature_code_result::{Report, Said};
+use strowger_core::ivr::feature_code_result::{FeatureCodeReport, ReportPhrase};
 use strowger_core::ivr::speech::Language;
 use strowger_core::site::{OutcomeRule, PauseSpec};
 use strowger_core::state::command::Reply;
@@ -28,7 +28,7 @@ fn world() -> World {
 }
 
 /// The report that Amy's phone gets after a code.
-fn dials(world: &mut World, code: &str) -> Report {
+fn dials(world: &mut World, code: &str) -> FeatureCodeReport {
     let reply = world.invite_at(1, "1001", code);
     let Reply::Call { call, .. } = reply else {
         panic!("{code}: {reply:?}");
@@ -42,8 +42,8 @@ fn dials(world: &mut World, code: &str) -> Report {
     }
 }
 
-fn name(text: &str, place: u16) -> Said {
-    Said::Name {
+fn name(text: &str, place: u16) -> ReportPhrase {
+    ReportPhrase::Name {
         text: text.to_string(),
         place,
     }
@@ -53,33 +53,44 @@ fn name(text: &str, place: u16) -> Said {
 fn codes_say_what_holds_now() {
     let mut world = world();
     let table = [
-        ("*14", false, vec![Said::Refused, Said::SignedOut]),
-        ("*11", true, vec![Said::Ready]),
-        ("*13", true, vec![Said::Paused, name("lunch", 1)]),
-        ("*19", true, vec![Said::Paused, name("lunch", 1)]),
+        (
+            "*14",
+            false,
+            vec![ReportPhrase::Refused, ReportPhrase::SignedOut],
+        ),
+        ("*11", true, vec![ReportPhrase::Ready]),
+        ("*13", true, vec![ReportPhrase::Paused, name("lunch", 1)]),
+        ("*19", true, vec![ReportPhrase::Paused, name("lunch", 1)]),
         (
             "*132",
             false,
-            vec![Said::Refused, Said::Paused, name("lunch", 1)],
+            vec![
+                ReportPhrase::Refused,
+                ReportPhrase::Paused,
+                name("lunch", 1),
+            ],
         ),
-        ("*14", true, vec![Said::Ready]),
-        ("*17", false, vec![Said::NoLastCaller]),
-        ("*18", true, vec![Said::HelpCalled]),
-        ("*78", true, vec![Said::Silent]),
+        ("*14", true, vec![ReportPhrase::Ready]),
+        ("*17", false, vec![ReportPhrase::NoLastCaller]),
+        ("*18", true, vec![ReportPhrase::HelpCalled]),
+        ("*78", true, vec![ReportPhrase::Silent]),
         (
             "*711002",
             true,
-            vec![Said::ForwardsTo, Said::Digits("1002".to_string())],
+            vec![
+                ReportPhrase::ForwardsTo,
+                ReportPhrase::Digits("1002".to_string()),
+            ],
         ),
-        ("*71777", false, vec![Said::Refused]),
-        ("*70", true, vec![Said::ForwardsEnded]),
-        ("*12", true, vec![Said::SignedOut]),
+        ("*71777", false, vec![ReportPhrase::Refused]),
+        ("*70", true, vec![ReportPhrase::ForwardsEnded]),
+        ("*12", true, vec![ReportPhrase::SignedOut]),
     ];
     for (code, is_done, said) in table {
         let report = dials(&mut world, code);
         let result = match is_done {
-            true => Confirmation::Done,
-            false => Confirmation::Refused,
+            true => ConfirmationTone::Done,
+            false => ConfirmationTone::Refused,
         };
         assert_eq!((report.result, report.said), (result, said), "{code}");
         assert_eq!(report.language, Language::Zh);
@@ -103,17 +114,24 @@ fn phone_alone_leads_through_wrap_up() {
     let again = world.state(|state| state.last_caller(&station).map(str::to_string));
     assert_eq!(again.as_deref(), Some("+861062345678"), "*17 calls there");
 
-    let wrap_up = [Said::WrapUp, Said::ChooseOutcome];
+    let wrap_up = [ReportPhrase::WrapUp, ReportPhrase::ChooseOutcome];
     assert_eq!(dials(&mut world, "*19").said, wrap_up);
     let refused = dials(&mut world, "*14").said;
-    assert_eq!(refused, [Said::Refused, Said::WrapUp, Said::ChooseOutcome]);
+    assert_eq!(
+        refused,
+        [
+            ReportPhrase::Refused,
+            ReportPhrase::WrapUp,
+            ReportPhrase::ChooseOutcome
+        ]
+    );
     let chosen = dials(&mut world, "*162").said;
     let late = name("complaint, late", 2);
-    assert_eq!(chosen, [Said::Outcome, late, Said::WrapUp]);
+    assert_eq!(chosen, [ReportPhrase::Outcome, late, ReportPhrase::WrapUp]);
     let waiting = world.call("+861062345679", "4008");
     assert!(world.row(waiting).is_waiting());
     let said = dials(&mut world, "*19").said;
-    assert_eq!(said, [Said::Waiting(1), Said::WrapUp]);
-    assert_eq!(dials(&mut world, "*14").said, [Said::Ready]);
+    assert_eq!(said, [ReportPhrase::Waiting(1), ReportPhrase::WrapUp]);
+    assert_eq!(dials(&mut world, "*14").said, [ReportPhrase::Ready]);
     assert_eq!(world.offered_to(waiting).as_deref(), Some("amy"));
 }

@@ -2,9 +2,9 @@
 
 use strowger_core::ids::NodeId;
 use strowger_core::ports::{Machine, RowsRead, Table};
-use strowger_core::state::command::{Action, Command, Refusal, Reply};
+use strowger_core::state::command::{Action, Command, Rejection, Reply};
 use strowger_core::state::{decode_row, encode_row};
-use strowger_core::statistics::tally::{FigureRow, Subject, figure_key};
+use strowger_core::statistics::tally::{StatsRow, Subject, stats_key};
 
 use crate::harness::{World, queue_key, refusal, tenant};
 use crate::rows::{Copy, MemRows};
@@ -72,7 +72,10 @@ fn a_marked_node_comes_up_no_more_until_it_was_removed() {
     assert_eq!(marked(&world), [2]);
     world.node_down(2, 1);
     let again = world.node_up(2, 2);
-    assert!(matches!(refusal(&again), Refusal::Conflict(_)), "{again:?}");
+    assert!(
+        matches!(refusal(&again), Rejection::Conflict(_)),
+        "{again:?}"
+    );
     let held = world.state(|state| {
         let rows = state.addresses.values();
         rows.filter(|row| row.holder == Some(NodeId(2))).count()
@@ -82,7 +85,7 @@ fn a_marked_node_comes_up_no_more_until_it_was_removed() {
     world.propose(Command::Compare);
     tell(&mut world, 1, RIGHT);
     tell(&mut world, 3, RIGHT);
-    assert_eq!(tell(&mut world, 2, RIGHT), Reply::Refused(Refusal::Stale));
+    assert_eq!(tell(&mut world, 2, RIGHT), Reply::Refused(Rejection::Stale));
     let forgotten = world.act(Action::Forget { node: NodeId(2) });
     assert_eq!(forgotten, Reply::Done);
     assert_eq!(world.node_up(2, 1), Reply::Done);
@@ -98,7 +101,7 @@ fn late_hashes_and_those_of_older_incarnations_are_refused() {
         index,
         hash: RIGHT,
     };
-    let stale = Reply::Refused(Refusal::Stale);
+    let stale = Reply::Refused(Rejection::Stale);
     assert_eq!(world.propose(ask(0, 1)), stale, "nobody has asked");
     world.propose(Command::Compare);
     let index = world.state(|state| state.compare.index);
@@ -109,11 +112,11 @@ fn late_hashes_and_those_of_older_incarnations_are_refused() {
 
 /// These rows, with one caller too many counted in a queue.
 fn tampered(rows: &MemRows) -> MemRows {
-    let key = figure_key(&tenant(), &Subject::Queue(queue_key("support").1));
+    let key = stats_key(&tenant(), &Subject::Queue(queue_key("support").1));
     let value = rows
         .get(Table::Figure, &key)
         .expect("the queue has figures");
-    let mut row: FigureRow = decode_row(&value).expect("of this version");
+    let mut row: StatsRow = decode_row(&value).expect("of this version");
     row.tally.entered += 1;
     let mut rows = rows.clone();
     rows.replace(Table::Figure, &key, encode_row(&row));
@@ -150,7 +153,7 @@ fn a_copy_that_differs_changes_nothing_for_the_others() {
     );
     for copy in [&wrong, &healthy, &world.copy] {
         assert!(
-            copy.state.read().diverged(NodeId(1)).is_some(),
+            copy.state.read().diverged_at(NodeId(1)).is_some(),
             "all judge alike, the wrong one too"
         );
     }

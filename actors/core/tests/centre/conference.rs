@@ -7,7 +7,7 @@ use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{Cause, Disposition};
 use strowger_core::ids::{CallId, LegId};
 use strowger_core::limits;
-use strowger_core::state::command::{Action, Refusal, Reply};
+use strowger_core::state::command::{Action, Rejection, Reply};
 
 use crate::consult::dials;
 use crate::harness::{World, held, refusal};
@@ -152,9 +152,9 @@ fn others_are_called_into_a_talk() {
     }
     let refused = world.act(joins(call, Some("1003")));
     let why = format!("1003 does not join {call}: it leads to a party of this call");
-    assert_eq!(refusal(&refused), &Refusal::Conflict(why));
+    assert_eq!(refusal(&refused), &Rejection::Conflict(why));
     let nowhere = world.act(joins(call, Some("4008")));
-    assert!(matches!(refusal(&nowhere), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&nowhere), Rejection::Conflict(_)));
     all_talk(&world, call, &parties);
     for _ in 0..3 {
         hangs_up(&mut world, call, parties.remove(0));

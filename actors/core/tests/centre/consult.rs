@@ -2,11 +2,11 @@
 
 use strowger_core::acd::agent::AgentState;
 use strowger_core::call::reconcile::Audio;
-use strowger_core::call::stage::Dials;
-use strowger_core::call::{Cause, Confirmation, Disposition, LegRole};
+use strowger_core::call::stage::InCallDtmfMode;
+use strowger_core::call::{Cause, ConfirmationTone, Disposition, LegRole};
 use strowger_core::ids::{CallId, Extension, LegId};
 use strowger_core::limits;
-use strowger_core::state::command::{Action, Observation, Refusal, Reply};
+use strowger_core::state::command::{Action, Observation, Rejection, Reply};
 
 use crate::harness::{Phone, World, refusal};
 use crate::transfer::{hangs_up, hears, phones, refer, talk, transfers};
@@ -56,14 +56,17 @@ fn colleague_is_asked_with_the_same_phone() {
         dials(&mut world, call, asks, "*2");
         assert_eq!(world.word(call), "held");
         hears_music(&world, call, waits);
-        assert_eq!(hears(&world, call, asks), Audio::Tone(Confirmation::Done));
+        assert_eq!(
+            hears(&world, call, asks),
+            Audio::Tone(ConfirmationTone::Done)
+        );
         world.advance(5_000);
         dials(&mut world, call, asks, "1003");
         let third = world.leg_at(call, "sip:1003@desk");
         assert_eq!(hears(&world, call, asks), Audio::Ringing);
         hears_music(&world, call, waits);
         let role = LegRole::Extension(Extension::from("1003"));
-        let shown = world.state(|state| state.shown_to(&state.calls[&call], &role));
+        let shown = world.state(|state| state.ringing_party_id(&state.calls[&call], &role));
         assert_eq!(shown.shown.number, number, "the colleague sees who asks");
         world.advance(5_000);
         world.answers(call, third);
@@ -148,7 +151,7 @@ fn caller_is_passed_on_when_the_phone_hangs_up_too_soon() {
     // It rings again at the phone that asked, and says why.
     let again = world.leg_at(call, "sip:1002@desk");
     let role = LegRole::Extension(Extension::from("1002"));
-    let party = world.state(|state| state.shown_to(&state.calls[&call], &role));
+    let party = world.state(|state| state.ringing_party_id(&state.calls[&call], &role));
     assert_eq!((&*party.before, &*party.shown.number), ("Back: ", "1001"));
     world.answers(call, again);
     hear_each_other(&world, call, caller, again);
@@ -164,7 +167,8 @@ fn keys_say_nothing_where_nobody_may_be_passed_on() {
     // Nobody is asked whom this one would join.
     dials(&mut world, call, caller, "*3");
     hear_each_other(&world, call, caller, called);
-    let may = |leg| world.state(|state| state.dials(&state.calls[&call], leg).is_some());
+    let may =
+        |leg| world.state(|state| state.in_call_dial_mode(&state.calls[&call], leg).is_some());
     assert_eq!([caller, called].map(may), [true, false]);
     // Anybody can press the keys of a door station.
     let (call, door, called) = talk(&mut world, "1090", "1002");
@@ -240,8 +244,8 @@ fn party_passed_on_is_taken_back_while_it_rings() {
     let (call, caller, called) = talk(&mut world, "1001", "1002");
     refer(&mut world, call, called, "1003");
     let wrong = world.leg_at(call, "sip:1003@desk");
-    let meaning = world.state(|state| state.dials(&state.calls[&call], called));
-    let Some(Dials::Codes(codes)) = meaning else {
+    let meaning = world.state(|state| state.in_call_dial_mode(&state.calls[&call], called));
+    let Some(InCallDtmfMode::Codes(codes)) = meaning else {
         panic!("its keys mean nothing");
     };
     assert!(codes.iter().any(|code| code == "*2"));
@@ -282,7 +286,7 @@ fn program_asks_connects_and_takes_back() {
         by: None,
     };
     for early in [Action::Complete { call }, Action::Reconnect { call }] {
-        let words = Refusal::Conflict(format!("nobody is being asked in {call}"));
+        let words = Rejection::Conflict(format!("nobody is being asked in {call}"));
         assert_eq!(refusal(&world.act(early)), &words);
     }
     assert_eq!(world.act(consult("1003")), Reply::Done);

@@ -7,13 +7,13 @@ mod routing;
 
 use proptest::prelude::*;
 use strowger_core::conversation::{
-    Content, ConversationAction as Act, ConversationChange as Change, ConversationReply,
-    ConversationRow, Inbound, Medium, Party, Sender, read,
+    ConversationAction as Act, ConversationChange as Change, ConversationParty, ConversationReply,
+    ConversationRow, InboundMessage, Medium, MessageContent, MessageSender, read,
 };
 use strowger_core::ids::{AccountId, InteractionId};
 use strowger_core::site::{AccountSpec, Site};
 use strowger_core::state::command::{Action, Command, Reply};
-use strowger_core::statistics::tally::{Subject, Tally};
+use strowger_core::statistics::tally::{StatsCounters, Subject};
 
 use crate::harness::{World, queue_key, site, tenant};
 use crate::rows::Copy;
@@ -61,20 +61,20 @@ fn commit(world: &mut World, change: Change) -> ConversationReply {
     attempt(world, change).expect("accepted")
 }
 
-fn inbound(account: &str, from: &str, text: &str) -> Inbound {
-    let from = Party {
+fn inbound(account: &str, from: &str, text: &str) -> InboundMessage {
+    let from = ConversationParty {
         address: from.to_owned(),
-        ..Party::default()
+        ..ConversationParty::default()
     };
-    Inbound {
+    InboundMessage {
         account: account.into(),
         from,
-        content: Content::text(text),
-        ..Inbound::default()
+        content: MessageContent::text(text),
+        ..InboundMessage::default()
     }
 }
 
-fn receive(world: &mut World, message: Inbound) -> InteractionId {
+fn receive(world: &mut World, message: InboundMessage) -> InteractionId {
     commit(world, Change::Receive(message)).message.conversation
 }
 
@@ -105,8 +105,8 @@ fn act(world: &mut World, id: InteractionId, agent: &str, action: Act) -> Conver
 
 fn reply(text: &str) -> Act {
     Act::Send {
-        sender: Sender::Agent("amy".to_owned()),
-        content: Content::text(text),
+        sender: MessageSender::Agent("amy".to_owned()),
+        content: MessageContent::text(text),
         dedup: Some(text.to_owned()),
     }
 }
@@ -125,16 +125,16 @@ fn row(world: &World, id: InteractionId) -> ConversationRow {
 /// The state, with the agent or the reason for it.
 fn status(world: &World, id: InteractionId) -> String {
     let row = row(world, id);
-    let delay = world.state(|state| state.conversation_delay(&row));
+    let delay = world.state(|state| state.conversation_wait_reason(&row));
     let detail = row
-        .holder()
+        .assignee()
         .map(|agent| agent.as_str())
         .or(delay)
         .or(row.closed().map(|(_, reason)| reason.as_str()));
     format!("{} {}", row.state(), detail.unwrap_or_default())
 }
 
-fn tally(world: &World, medium: Medium, queue: &str) -> Tally {
+fn tally(world: &World, medium: Medium, queue: &str) -> StatsCounters {
     let key = (tenant(), Subject::ChannelQueue(medium, queue.into()));
     world
         .state(|state| state.figures.get(&key).map(|row| row.tally.clone()))
@@ -214,7 +214,7 @@ proptest! {
         for medium in Medium::ALL {
             let waiting = world.state(|state| state.conversations_waiting(&queue_key("support"), medium));
             let tally = tally(&world, medium, "support");
-            prop_assert_eq!(tally.entered, tally.left() + waiting as u64);
+            prop_assert_eq!(tally.entered, tally.departures() + waiting as u64);
         }
     }
 }

@@ -6,13 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use strowger_core::call::Disposition;
 use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{Customer, Direction, ImportRow, Interaction, Profile, Reject, keys};
+use strowger_core::crm::{Customer, Direction, ImportRow, Interaction, Profile, RejectedRow, keys};
 use strowger_core::ids::{AgentId, CallId, CustomerId};
 use strowger_core::limits;
 use strowger_core::operations::event::Value;
 use strowger_core::ports::{Machine, RowsRead, Table};
-use strowger_core::site::CopySpec;
-use strowger_core::state::command::{CallArrived, Command, CrmChange, ImportBatch, Refusal, Reply};
+use strowger_core::site::SyncSpec;
+use strowger_core::state::command::{
+    CallArrived, Command, CrmChange, ImportBatch, Rejection, Reply,
+};
 use strowger_core::state::decode_row;
 
 use crate::effort::cases;
@@ -240,12 +242,12 @@ fn of_several_customers_the_one_last_in_contact_is_picked() {
     };
     assert_eq!(crm(&mut world, attach(call, "ben")), Reply::Done);
     let nobody = crm(&mut world, attach(call, "zoe"));
-    assert!(matches!(refusal(&nobody), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&nobody), Rejection::NotFound(_)));
     world.leaves(call);
     assert_eq!(timeline(&world, "ann").len(), 0);
     assert_eq!(timeline(&world, "ben").len(), 1);
     let gone = crm(&mut world, attach(call, "ben"));
-    assert!(matches!(refusal(&gone), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&gone), Rejection::NotFound(_)));
     let call = world.call(LEE, "4008");
     assert_eq!(field(&world, call, "customer").as_deref(), Some("ben"));
     assert_eq!(field(&world, call, "others").as_deref(), Some("ann,cem"));
@@ -265,12 +267,12 @@ fn an_edit_of_an_older_version_is_refused() {
     };
     assert!(matches!(
         refusal(&edit(&mut world, "a", Some(1))),
-        Refusal::Conflict(_)
+        Rejection::Conflict(_)
     ));
     assert_eq!(edit(&mut world, "a", Some(0)), at(1));
     assert!(matches!(
         refusal(&edit(&mut world, "b", Some(0))),
-        Refusal::Conflict(_)
+        Rejection::Conflict(_)
     ));
     assert_eq!(edit(&mut world, "b", Some(1)), at(2));
     assert_eq!(edit(&mut world, "b", Some(2)), at(2), "nothing changes");
@@ -304,7 +306,7 @@ fn invalid_and_too_long_profiles_are_refused() {
     let mut world = World::new();
     for one in wrong {
         let reply = put(&mut world, one.clone());
-        assert!(matches!(refusal(&reply), Refusal::Conflict(_)), "{one:?}");
+        assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{one:?}");
     }
     assert_eq!(customer(&world, "lee"), None);
 }
@@ -345,7 +347,7 @@ fn a_removed_customer_takes_the_timeline_along() {
     assert_eq!(crm(&mut world, delete()), Reply::More);
     assert_eq!(crm(&mut world, delete()), Reply::Done);
     let gone = crm(&mut world, delete());
-    assert!(matches!(refusal(&gone), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&gone), Rejection::NotFound(_)));
     assert_eq!(rows_of(&world.copy.rows, &CUSTOMERS), []);
     world.leaves(live);
     assert_eq!(timeline(&world, "lee"), [], "nobody to hang it on");
@@ -403,7 +405,7 @@ fn an_import_repeats_nothing_and_leaves_no_gap() {
     world.copy = Copy::restored(&world.copy.rows);
     let mut rest = batch(2, &[2, 3], true);
     rest.count += 1;
-    let reject = Reject {
+    let reject = RejectedRow {
         line: 6,
         reason: "no id".to_string(),
     };
@@ -417,7 +419,7 @@ fn an_import_repeats_nothing_and_leaves_no_gap() {
         .copy
         .rows
         .scan(Table::CustomerImport, &prefix, None, 9);
-    let kept: Vec<Reject> = kept.iter().filter_map(|(_, row)| decode_row(row)).collect();
+    let kept: Vec<RejectedRow> = kept.iter().filter_map(|(_, row)| decode_row(row)).collect();
     assert_eq!(kept, [reject]);
 }
 
@@ -446,7 +448,7 @@ fn a_batch_that_is_too_large_or_miscounted_is_refused() {
     without_id.import = String::new();
     for wrong in [batch(0, &many, false), miscounted, nameless, without_id] {
         let reply = crm(&mut world, CrmChange::Import(wrong));
-        assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
+        assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
     }
 }
 
@@ -524,7 +526,7 @@ fn next_file_changes_only_what_it_says_anew() {
 fn tables_with_the_same_customers_undo_nothing_of_each_other() {
     let mut site = site();
     for name in ["people", "billing"] {
-        site.copies.insert(name.into(), CopySpec::default());
+        site.copies.insert(name.into(), SyncSpec::default());
     }
     let mut world = World::with_site(site);
     let copied = |world: &mut World, name: &str, column: &str, text: &str| {
@@ -552,7 +554,7 @@ fn old_imports_make_room() {
         let mut one = batch(0, &[], true);
         one.import = format!("file{n}");
         one.count = 1;
-        one.rejects.push(Reject {
+        one.rejects.push(RejectedRow {
             line: 1,
             reason: "no".to_string(),
         });
@@ -759,7 +761,7 @@ proptest! {
 fn rejected_rows_expire() {
     let (mut world, mut file) = (World::new(), batch(0, &[], true));
     file.count = 1;
-    file.rejects.push(Reject {
+    file.rejects.push(RejectedRow {
         line: 1,
         reason: format!("duplicate number {LEE}"),
     });

@@ -1,6 +1,6 @@
 //! The actions behind AMI and CSTA: per-leg control, call data and joining two calls.
 
-use strowger_core::call::Desired;
+use strowger_core::call::DesiredLegState;
 use strowger_core::ids::{CallId, LegId};
 use strowger_core::state::command::{Action, LegAction, Reply};
 
@@ -51,7 +51,7 @@ fn a_leg_is_held_resumed_and_hung_up() {
     control(&mut world, call, leg, LegAction::Hangup);
     assert!(matches!(
         world.row(call).leg(leg).expect("live").want,
-        Desired::End(_)
+        DesiredLegState::End(_)
     ));
 }
 

@@ -11,7 +11,7 @@ use std::time::Instant;
 use proptest::prelude::*;
 use proptest::test_runner::{RngAlgorithm, TestRng, TestRunner};
 use strowger_core::acd::skill::SkillRule;
-use strowger_core::call::{Cause, Observed};
+use strowger_core::call::{Cause, ObservedLegState};
 use strowger_core::ids::{AgentId, CallId, QueueName, SkillName, TeamName};
 use strowger_core::site::{NumberSpec, QueueSpec, RelaxStep, Site, Strategy as Picking, Target};
 use strowger_core::state::command::Action;
@@ -185,7 +185,7 @@ fn site_of(plan: &Plan, turn: u8) -> Site {
             skills: rule(line.rule),
             relax: relax(line.step),
             sticky_ms: line.sticky_s * 1_000,
-            ..QueueSpec::plain(Picking::ALL[place], 15_000, 3_000, line.missed_max)
+            ..QueueSpec::basic(Picking::ALL[place], 15_000, 3_000, line.missed_max)
         };
         site.queues.insert(QueueName::from(*name), spec);
         let number = NumberSpec {
@@ -251,7 +251,7 @@ fn ringing(world: &World, n: u8) -> Option<(CallId, strowger_core::ids::LegId)> 
     let call = pick(world, n, is_offered)?;
     let row = world.row(call);
     let mut legs = row.legs.iter().skip(1);
-    let leg = legs.find(|leg| leg.seen == Observed::Fresh && row.visit.as_ref().is_some_and(|visit| {
+    let leg = legs.find(|leg| leg.seen == ObservedLegState::Fresh && row.visit.as_ref().is_some_and(|visit| {
         matches!(&leg.role, strowger_core::call::LegRole::Agent(agent) if visit.offer_to(agent).is_some())
     }))?;
     Some((call, leg.id))

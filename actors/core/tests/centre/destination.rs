@@ -3,13 +3,13 @@
 use std::net::SocketAddr;
 
 use strowger_core::call::Cause;
-use strowger_core::call::reconcile::Phase;
+use strowger_core::call::reconcile::LegPhase;
 use strowger_core::ids::TrunkName;
 use strowger_core::limits::{DESTINATION_REST_MS, TRUNK_DOWN_MS, TRUNK_SILENT_MS};
 use strowger_core::site::Site;
 use strowger_core::state::State;
-use strowger_core::state::command::{Action, Command, DestinationSeen, Observation, Reply};
-use strowger_core::trunk::Reach;
+use strowger_core::state::command::{Action, Command, DestinationProbeResult, Observation, Reply};
+use strowger_core::trunk::TrunkReachability;
 
 use crate::harness::{World, refused_by_one_address, says_nothing, tenant};
 use crate::rows::Copy;
@@ -27,7 +27,7 @@ fn checked_every(seconds: u32) -> Site {
 }
 
 fn see(world: &mut World, destination: &str, failed: Option<u16>) -> Reply {
-    world.propose(Command::DestinationSeen(DestinationSeen {
+    world.propose(Command::DestinationSeen(DestinationProbeResult {
         tenant: tenant(),
         trunk: TrunkName::from("a"),
         destination: destination.to_owned(),
@@ -35,8 +35,8 @@ fn see(world: &mut World, destination: &str, failed: Option<u16>) -> Reply {
     }))
 }
 
-fn reach(world: &World) -> Reach {
-    world.state(|state| state.trunk_reach(&(tenant(), "a".into())))
+fn reach(world: &World) -> TrunkReachability {
+    world.state(|state| state.trunk_reachability(&(tenant(), "a".into())))
 }
 
 /// Where a call goes first.
@@ -55,19 +55,23 @@ fn told(world: &World, kind: &str) -> usize {
 #[test]
 fn a_destination_that_is_down_is_tried_last() {
     let mut world = World::with_site(checked_every(30));
-    assert_eq!(reach(&world), Reach::Unknown);
+    assert_eq!(reach(&world), TrunkReachability::Unknown);
     see(&mut world, FIRST, Some(408));
-    assert_eq!(reach(&world), Reach::Unknown, "the second may answer");
+    assert_eq!(
+        reach(&world),
+        TrunkReachability::Unknown,
+        "the second may answer"
+    );
     assert_eq!(way(&mut world, "95550"), A2);
     see(&mut world, SECOND, Some(503));
-    assert_eq!(reach(&world), Reach::Down);
+    assert_eq!(reach(&world), TrunkReachability::Down);
     assert_eq!(way(&mut world, "95550"), B1, "the other trunk");
     assert_eq!(way(&mut world, "85550"), A1, "better than no way");
     let again = Copy::restored(&world.copy.rows);
     assert_eq!(again.words(), world.copy.words());
     see(&mut world, FIRST, None);
     see(&mut world, FIRST, None);
-    assert_eq!(reach(&world), Reach::Up);
+    assert_eq!(reach(&world), TrunkReachability::Up);
     assert_eq!(way(&mut world, "95550"), A1);
     assert_eq!(
         (told(&world, "trunk.down"), told(&world, "trunk.up")),
@@ -96,7 +100,7 @@ fn without_checks_calls_show_whether_a_destination_answers() {
     let refused = see(&mut world, FIRST, Some(408));
     assert!(matches!(refused, Reply::Refused(_)), "{refused:?}");
     for _ in 0..2 {
-        assert_eq!(reach(&world), Reach::Unknown);
+        assert_eq!(reach(&world), TrunkReachability::Unknown);
         let call = world.call("1001", "95550");
         let leg = world.leg(call, is_out).id;
         world.observe(call, vec![says_nothing(leg)]);
@@ -110,7 +114,11 @@ fn without_checks_calls_show_whether_a_destination_answers() {
     assert_eq!(rung(&world, call), A1, "somebody has to find out");
     let leg = world.leg(call, is_out).id;
     world.ends(call, leg, Cause::BUSY);
-    assert_eq!(reach(&world), Reach::Up, "a busy far end has answered");
+    assert_eq!(
+        reach(&world),
+        TrunkReachability::Up,
+        "a busy far end has answered"
+    );
     assert_eq!(told(&world, "trunk.up"), 1);
 }
 
@@ -146,7 +154,7 @@ fn next_address_gets_the_last_channel_of_a_trunk() {
     let mut world = World::with_site(two_trunks(1));
     let call = world.call("1001", "95550");
     let leg = world.leg(call, is_out).id;
-    world.set_phase(call, leg, Phase::Gone);
+    world.set_phase(call, leg, LegPhase::Gone);
     world.observe(call, vec![refused_by_one_address(leg)]);
     world.run();
     assert_eq!(rung(&world, call), A1);
@@ -157,7 +165,7 @@ fn next_address_gets_the_last_channel_of_a_trunk() {
 fn patience(world: &mut World, number: &str) -> (u64, Option<u64>) {
     let call = world.call("1001", number);
     let leg = world.leg(call, is_out);
-    let patience = world.state(|state| state.trunk_patience(&state.calls[&call], &leg));
+    let patience = world.state(|state| state.trunk_timeout(&state.calls[&call], &leg));
     world.leaves(call);
     let patience = patience.expect("a leg over a trunk");
     (patience.next_ms, patience.end_ms)
@@ -196,10 +204,10 @@ fn destinations_that_leave_the_site_are_forgotten() {
     let trunk = site.trunks.get_mut(&TrunkName::from("a")).expect("there");
     trunk.destinations.remove(0);
     world.apply_site(site, 1);
-    assert_eq!(reach(&world), Reach::Down);
+    assert_eq!(reach(&world), TrunkReachability::Down);
     world.apply_site(checked_every(30), 2);
-    assert_eq!(reach(&world), Reach::Unknown);
+    assert_eq!(reach(&world), TrunkReachability::Unknown);
     world.apply_site(checked_every(0), 3);
     see(&mut world, SECOND, Some(408));
-    assert_eq!(reach(&world), Reach::Unknown);
+    assert_eq!(reach(&world), TrunkReachability::Unknown);
 }

@@ -1,8 +1,8 @@
 //! Agents with several phones, some of them registered and dead.
 
 use strowger_core::acd::agent::AgentState;
-use strowger_core::call::reconcile::Phase;
-use strowger_core::call::{Cause, Disposition, Observed};
+use strowger_core::call::reconcile::LegPhase;
+use strowger_core::call::{Cause, Disposition, ObservedLegState};
 use strowger_core::ids::CallId;
 use strowger_core::state::command::Action;
 
@@ -26,11 +26,11 @@ fn a_talk_survives_its_node_while_another_phone_is_told_to_stop() {
     let (mut world, call) = offered();
     let [desk, mobile] = ["sip:1001@desk", "sip:1001@mobile"].map(|at| world.leg_at(call, at));
     // The mobile is dead: its leg has not ended when the node dies.
-    world.set_phase(call, desk, Phase::Proposed);
+    world.set_phase(call, desk, LegPhase::Proposed);
     world.observe(call, vec![answered(desk)]);
     assert_eq!(
         world.row(call).leg(mobile).map(|leg| leg.seen),
-        Some(Observed::Fresh)
+        Some(ObservedLegState::Fresh)
     );
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);

@@ -4,7 +4,7 @@ use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{Cause, Disposition};
 use strowger_core::ids::{CallId, Extension};
 use strowger_core::limits;
-use strowger_core::state::command::{Command, Dial, Refusal, Reply};
+use strowger_core::state::command::{Command, Dial, Rejection, Reply};
 
 use crate::harness::{Phone, World, refusal, tenant};
 
@@ -65,18 +65,18 @@ fn the_extension_rings_first_and_then_the_other_side() {
     assert_eq!(rings(&world, call), ["sip:1001@desk", "sip:1001@soft"]);
     world.state(|state| {
         let row = &state.calls[&call];
-        let shown = state.shown_caller(row, &row.legs[0].role);
+        let shown = state.presented_caller_id(row, &row.legs[0].role);
         assert_eq!(shown.number, "1002", "the phone shows who will be called");
-        assert!(row.asks_to_answer());
+        assert!(row.requests_auto_answer());
     });
     answers(&mut world, call, "sip:1001@soft");
     assert_eq!(rings(&world, call), ["sip:1002@desk"]);
     let row = world.row(call);
-    assert_eq!(row.hears(&row.legs[0]), Audio::Ringing);
+    assert_eq!(row.steady_audio(&row.legs[0]), Audio::Ringing);
     world.state(|state| {
         let row = &state.calls[&call];
         let called = row.legs.last().expect("it rings");
-        assert_eq!(state.shown_caller(row, &called.role).number, "1001");
+        assert_eq!(state.presented_caller_id(row, &called.role).number, "1001");
     });
     answers(&mut world, call, "sip:1002@desk");
     assert_eq!(world.word(call), "bridged");
@@ -132,10 +132,10 @@ fn numbers_that_nobody_may_dial_for_others_are_refused() {
         ("1005", "1001"),
     ] {
         let reply = dial(&mut world, extension, to);
-        assert!(matches!(refusal(&reply), Refusal::Conflict(_)), "{to}");
+        assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{to}");
     }
     let reply = dial(&mut world, "1999", "1001");
-    assert!(matches!(refusal(&reply), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
     assert!(world.state(|state| state.calls.is_empty()));
 }
 
@@ -149,7 +149,7 @@ fn a_program_picks_up_a_call_that_rings_elsewhere() {
     assert!(!world.is_live(own));
     assert_eq!(world.word(call), "bridged");
     let talks = world.leg_at(call, "sip:1004@desk");
-    assert!(world.row(call).talking().any(|leg| leg.id == talks));
+    assert!(world.row(call).connected_legs().any(|leg| leg.id == talks));
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn calls_outside_are_those_of_the_extension() {
     answers(&mut world, call, "sip:1001@desk");
     assert_eq!(rings(&world, call), ["sip:5550@127.0.0.80:5080"]);
     let payer = (tenant(), Extension::from("1001"));
-    assert_eq!(world.state(|state| state.calls_out(&payer)), 1);
+    assert_eq!(world.state(|state| state.outbound_call_count(&payer)), 1);
     // The caller hangs up before the answer.
     world.leaves(call);
     assert_eq!(world.cdr(call).disposition, Disposition::Abandoned);

@@ -5,15 +5,15 @@ use strowger_core::amd::AmdResult;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{Cause, Disposition};
 use strowger_core::ids::{BlobId, CallId, CampaignName};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::limits::DAY_MS;
 use strowger_core::outbound::compliance::{ComplianceRow, read_compliance};
 use strowger_core::outbound::task::{TaskState, read_opt_out};
 use strowger_core::pbx::business_hours::Span;
 use strowger_core::site::DiallingMode;
-use strowger_core::state::Of;
+use strowger_core::state::TenantKey;
 use strowger_core::state::command::{
-    Action, Command, Observation, Pace, Refusal, Reply, TaskChange, TaskReply,
+    Action, Command, Observation, PacingPlan, Rejection, Reply, TaskChange, TaskReply,
 };
 use strowger_kit::dialer::Simulation;
 
@@ -23,7 +23,7 @@ use crate::tasks::{add, begun, change, customer, picks_up, task, world_with};
 const LEE: &str = "+861062345678";
 const MESSAGE: BlobId = BlobId([9; 32]);
 
-fn key() -> Of<CampaignName> {
+fn key() -> TenantKey<CampaignName> {
     (tenant(), "check".into())
 }
 
@@ -33,7 +33,7 @@ fn pace(world: &mut World, surplus: usize, reserved: &[&str]) -> Vec<CallId> {
     let reserved = reserved.iter().map(|agent| (*agent).into()).collect();
     change(
         world,
-        TaskChange::Pace(Pace {
+        TaskChange::Pace(PacingPlan {
             campaign: key().1,
             after,
             surplus,
@@ -82,8 +82,8 @@ fn callee_hangs_up(world: &mut World, call: CallId) {
 }
 
 fn press(world: &mut World, call: CallId, digit: char) {
-    let (row, key) = (world.row(call), Key::parse(digit).expect("a digit"));
-    assert!(world.state(|state| state.key_means(&row, key)));
+    let (row, key) = (world.row(call), DtmfDigit::parse(digit).expect("a digit"));
+    assert!(world.state(|state| state.accepts_dtmf(&row, key)));
     world.observe(
         call,
         vec![Observation::KeyPressed {
@@ -100,7 +100,10 @@ fn abandon(world: &mut World, call: CallId) {
     world.now += 1_999;
     world.propose(Command::Tick);
     let row = world.row(call);
-    assert_eq!(row.hears(&row.legs[0]), Audio::MenuPrompt(MESSAGE, 0));
+    assert_eq!(
+        row.steady_audio(&row.legs[0]),
+        Audio::MenuPrompt(MESSAGE, 0)
+    );
 }
 
 fn report(world: &World) -> ComplianceRow {
@@ -150,7 +153,7 @@ fn apply_admits_only_the_allowance() {
     assert_eq!((calls.len(), pace(&mut world, 5, &[]).len()), (2, 0));
     world.ends(calls[0], customer(&world, calls[0]), Cause::BUSY);
     assert_eq!(pace(&mut world, 5, &[]).len(), 1);
-    let stale = Pace {
+    let stale = PacingPlan {
         campaign: key().1,
         after: Some(calls[1]),
         surplus: 0,
@@ -158,7 +161,7 @@ fn apply_admits_only_the_allowance() {
     };
     assert_eq!(
         change(&mut world, TaskChange::Pace(stale)),
-        Reply::Refused(Refusal::Stale)
+        Reply::Refused(Rejection::Stale)
     );
 }
 
@@ -212,7 +215,7 @@ fn an_abandoned_callee_is_redialled_with_a_reserved_agent() {
     assert_eq!(world.cdr(call).agent, None);
     world.advance(60_000);
     let redial = pace(&mut world, 1, &[])[0];
-    assert!(world.row(redial).is_prompting());
+    assert!(world.row(redial).is_originating());
 }
 
 #[test]

@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 
 use strowger_core::acd::agent::AgentState;
-use strowger_core::acd::explanation::{Exclusion, Explanation};
+use strowger_core::acd::explanation::{Exclusion, RoutingExplanation};
 use strowger_core::acd::skill::SkillRule;
-use strowger_core::call::{Cause, Desired};
+use strowger_core::call::{Cause, DesiredLegState};
 use strowger_core::ids::{AgentId, CallId, QueueName, SkillName, TeamName};
 use strowger_core::limits;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{AgentSpec, PauseSpec, QueueSpec, RelaxStep, Site, Strategy};
-use strowger_core::state::command::{Action, Command, Refusal, Reply};
+use strowger_core::state::command::{Action, Command, Rejection, Reply};
 use strowger_core::state::{decode_row, encode_row};
 
 use crate::harness::{Phone, World, agent_key, agent_spec, refusal, site};
@@ -78,7 +78,7 @@ fn all_answer(world: &mut World, names: &[&str]) {
     }
 }
 
-fn explanations(world: &World, call: CallId) -> Vec<Explanation> {
+fn explanations(world: &World, call: CallId) -> Vec<RoutingExplanation> {
     let key = call.0.to_be_bytes();
     let rows = world
         .copy
@@ -198,7 +198,12 @@ fn ring_all_offers_to_everybody_and_the_first_answer_wins() {
     let row = world.row(call);
     assert_eq!(row.agent, Some(agent("b")));
     for leg in row.legs.iter().skip(1).filter(|leg| leg.id != b) {
-        assert_eq!(leg.want, Desired::End(Cause::ELSEWHERE), "{:?}", leg.role);
+        assert_eq!(
+            leg.want,
+            DesiredLegState::End(Cause::ELSEWHERE),
+            "{:?}",
+            leg.role
+        );
     }
     world.run();
     assert_eq!(world.agent("a"), AgentState::Ready);
@@ -450,18 +455,18 @@ fn nobody_waits_for_an_agent_who_cannot_come() {
     let call = world.call("anonymous", "4008");
     let reply = prefer(&mut world, call, "a");
     assert!(
-        matches!(refusal(&reply), Refusal::Conflict(_)),
+        matches!(refusal(&reply), Rejection::Conflict(_)),
         "signed out"
     );
     world.sign_in("a");
     let reply = prefer(&mut world, call, "a");
     assert!(
-        matches!(refusal(&reply), Refusal::Conflict(_)),
+        matches!(refusal(&reply), Rejection::Conflict(_)),
         "nothing is granted"
     );
     let gone = CallId::from_parts(1, 9);
     let reply = prefer(&mut world, gone, "a");
-    assert!(matches!(refusal(&reply), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
 }
 
 #[test]
@@ -504,7 +509,7 @@ fn a_pause_needs_a_listed_reason_and_may_last_too_long() {
         reason: reason.into(),
     };
     let reply = world.act(pause("coffee"));
-    let Refusal::Conflict(why) = refusal(&reply) else {
+    let Rejection::Conflict(why) = refusal(&reply) else {
         panic!("{reply:?}");
     };
     assert!(why.contains("lunch, training"), "{why}");
@@ -574,7 +579,7 @@ fn wrap_up_is_the_agents_own_and_grows_by_action_and_by_phone() {
     };
     let reply = world.act(extend(1_000));
     assert!(
-        matches!(refusal(&reply), Refusal::Conflict(_)),
+        matches!(refusal(&reply), Rejection::Conflict(_)),
         "not in wrap-up"
     );
     let call = world.call("anonymous", "4008");
@@ -697,7 +702,7 @@ fn a_score_is_given_to_waiting_callers_only_and_within_bounds() {
     let call = world.call("anonymous", "4008");
     let weigh = |call, weight| Action::Prioritize { call, weight };
     let reply = world.act(weigh(talking, 1));
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
     assert_eq!(world.act(weigh(call, i64::MAX)), Reply::Done);
     let given = world.row(call).visit.map(|visit| visit.priority);
     assert_eq!(given, Some(limits::PRIORITY_MAX));
@@ -707,7 +712,7 @@ fn a_score_is_given_to_waiting_callers_only_and_within_bounds() {
         action: weigh(call, 1),
     });
     assert!(
-        matches!(refusal(&reply), Refusal::NotFound(_)),
+        matches!(refusal(&reply), Rejection::NotFound(_)),
         "another's call"
     );
 }

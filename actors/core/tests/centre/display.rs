@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::call::LegRole;
-use strowger_core::call::reconcile::Phase;
-use strowger_core::call::rules::connected_party::ShownParty;
+use strowger_core::call::reconcile::LegPhase;
+use strowger_core::call::rules::connected_party::PresentedParty;
 use strowger_core::crm::Profile;
 use strowger_core::ids::{CallId, CustomerId, Extension, LegId};
 use strowger_core::limits;
@@ -35,7 +35,7 @@ fn named() -> World {
 fn shown(world: &World, call: CallId, leg: LegId) -> Option<(String, String)> {
     let row = world.row(call);
     let leg = row.leg(leg).expect("it is in the call");
-    let party = world.state(|state| state.connected(&row, leg));
+    let party = world.state(|state| state.connected_party(&row, leg));
     party.map(|party| (party.shown.number, party.shown.display))
 }
 
@@ -50,13 +50,13 @@ fn phones_show_the_party_that_rings_talks_or_took_over() {
     let (caller, called) = (world.caller_leg(call), world.far_leg(call));
     assert_eq!(shown(&world, call, caller), party("1002", "Bo"));
     let role = world.row(call).leg(called).expect("it rings").role.clone();
-    let rung = world.state(|state| state.shown_to(&state.calls[&call], &role));
+    let rung = world.state(|state| state.ringing_party_id(&state.calls[&call], &role));
     assert_eq!(rung.shown.display, "陈晓明");
     world.answers(call, called);
     assert_eq!(shown(&world, call, caller), party("1002", "Bo"));
     let talks = world.state(|state| {
         let row = &state.calls[&call];
-        state.connected(row, row.leg(called)?)
+        state.connected_party(row, row.leg(called)?)
     });
     assert_eq!(talks, Some(rung), "the phone is not told again");
     world.advance(1_000);
@@ -90,8 +90,8 @@ fn customers_have_names_and_trunks_are_told_none() {
     world.register("1008", "desk", 3_600);
     let call = world.call(LEE, "4010");
     let role = LegRole::Extension(Extension::from("1008"));
-    let to_phone = |world: &World, call: CallId, role: &LegRole| -> ShownParty {
-        world.state(|state| state.shown_to(&state.calls[&call], role))
+    let to_phone = |world: &World, call: CallId, role: &LegRole| -> PresentedParty {
+        world.state(|state| state.ringing_party_id(&state.calls[&call], role))
     };
     assert_eq!(to_phone(&world, call, &role).customer, lee);
     // The one who calls a customer sees the number as it was dialled.
@@ -117,7 +117,7 @@ fn next_node_names_the_party_that_a_phone_may_not_know() {
         world.propose(Command::Tick);
         let row = world.row(call);
         let leg = row.leg(caller).expect("it is in the call");
-        let party = world.state(|state| state.told_before(&row, leg));
+        let party = world.state(|state| state.connected_party_before_resume(&row, leg));
         party.map(|party| party.shown.number)
     };
     assert_eq!(known(&mut world), None, "it rings");
@@ -138,7 +138,7 @@ fn next_node_names_the_party_that_a_phone_may_not_know() {
 fn forwarded_outside(world: &mut World) -> (CallId, LegId, LegId) {
     let call = world.call("1001", "1002");
     let (caller, called) = (world.caller_leg(call), world.leg_at(call, "sip:1002@desk"));
-    world.set_phase(call, called, Phase::Gone);
+    world.set_phase(call, called, LegPhase::Gone);
     world.observe(call, vec![forwards(called, &["05550"])]);
     world.run();
     let outside = world.leg_at(call, "sip:5550@127.0.0.80:5080");
@@ -155,7 +155,7 @@ fn number_to_which_a_colleague_forwards_is_not_shown() {
     refer(&mut world, call, caller, "1003");
     let third = world.leg_at(call, "sip:1003@desk");
     let role = LegRole::Extension(Extension::from("1003"));
-    let rung = world.state(|state| state.shown_to(&state.calls[&call], &role));
+    let rung = world.state(|state| state.ringing_party_id(&state.calls[&call], &role));
     let rung = Some((rung.shown.number, rung.shown.display));
     assert_eq!(rung, party("1002", "Bo"));
     world.answers(call, third);

@@ -5,9 +5,9 @@ use strowger_core::acd::agent::AgentState;
 use strowger_core::call::{Cause, LegRole};
 use strowger_core::crm::WrittenBy;
 use strowger_core::crm::case::{Case, CaseChange, CaseEdit, CaseList, NewCase};
-use strowger_core::desktop::session::TalkDraft;
+use strowger_core::desktop::session::WrapUpDraft;
 use strowger_core::ids::{AgentId, CallId};
-use strowger_core::state::command::{Command, CrmChange, Reply, TalkEnd};
+use strowger_core::state::command::{Command, CrmChange, Reply, WrapUpSubmission};
 use strowger_core::time::TimeMs;
 
 use crate::cases::{self, case, cases_in, for_lee, open};
@@ -21,14 +21,14 @@ const MINUTE: u64 = 60_000;
 fn complaint(subject: &str) -> Option<CaseChange> {
     Some(CaseChange::Open(NewCase {
         subject: subject.to_owned(),
-        ..NewCase::of("complaint".into())
+        ..NewCase::new("complaint".into())
     }))
 }
 
 /// Amy's screen sends what she has written so far.
 fn keeps(world: &mut World, call: CallId, case: Option<CaseChange>) {
     let next = None;
-    let draft = Box::new(TalkDraft { call, case, next });
+    let draft = Box::new(WrapUpDraft { call, case, next });
     let change = CrmChange::Draft(AgentId::from("amy"), draft);
     assert_eq!(crm(world, change), Reply::Done);
 }
@@ -97,7 +97,7 @@ fn promise_whose_time_is_over_by_then_is_told_at_once() {
     let call = cases::talked(&mut world);
     let new = NewCase {
         call_back: Some(TimeMs(world.now + MINUTE)),
-        ..NewCase::of("complaint".into())
+        ..NewCase::new("complaint".into())
     };
     keeps(&mut world, call, Some(CaseChange::Open(new)));
     world.advance(20 * MINUTE);
@@ -137,7 +137,7 @@ fn end_of_a_talk_takes_the_place_of_its_draft() {
     types(&mut world, call, "It le");
     // A screen that gets no answer sends the end once more.
     for _ in 0..2 {
-        let end = TalkEnd {
+        let end = WrapUpSubmission {
             call,
             agent: Some(AgentId::from("amy")),
             outcome: Some("complaint".to_owned()),

@@ -1,7 +1,7 @@
 //! Maximum call duration.
 
 use strowger_core::call::reconcile::Audio;
-use strowger_core::call::{Cause, Confirmation, Disposition};
+use strowger_core::call::{Cause, ConfirmationTone, Disposition};
 
 use crate::harness::{World, site};
 use crate::transfer::{hears, refer, talk};
@@ -28,7 +28,7 @@ fn a_transferred_call_is_warned_and_ends_on_time() {
     world.advance(30_500);
     assert_eq!(
         hears(&world, call, near),
-        Audio::Tone(Confirmation::Refused)
+        Audio::Tone(ConfirmationTone::Refused)
     );
     world.advance(29_000);
     assert_eq!(hears(&world, call, near), Audio::Bridge(third));

@@ -1,15 +1,16 @@
 //! Emergency calls, and how many calls an extension may have outside.
 
-use strowger_core::call::reconcile::Phase;
+use strowger_core::call::reconcile::LegPhase;
 use strowger_core::call::stage::Stage;
-use strowger_core::call::{Cause, Disposition, LegRole, Observed};
+use strowger_core::call::{Cause, Disposition, LegRole, ObservedLegState};
 use strowger_core::ids::{CallId, Extension, TrunkName};
 use strowger_core::ivr::speech::Language;
 use strowger_core::limits;
 use strowger_core::pbx::dial_plan::{Destination, emergency_service, route};
-use strowger_core::security::usage::Unusual;
+use strowger_core::security::usage::UsageAnomaly;
 use strowger_core::site::{
-    CallerId, Choice, Closed, ExtensionSpec, MailboxOwner, MailboxSpec, Site, TrunkSpec,
+    AfterHoursAction, CallerId, ExtensionSpec, MailboxOwner, MailboxSpec, Site, TrunkSpec,
+    WeightedEntry,
 };
 use strowger_core::state::command::{Action, Observation, Reply};
 
@@ -23,7 +24,7 @@ const B: &str = "sip:112@127.0.0.82:5060";
 fn no_route(channels: u32) -> Site {
     let mut site = site();
     let trunk = |host: &str| TrunkSpec {
-        destinations: vec![Choice::plain(format!("sip:{host}:5060"))],
+        destinations: vec![WeightedEntry::unweighted(format!("sip:{host}:5060"))],
         sources: Vec::new(),
         channels,
         cps: 1,
@@ -43,7 +44,7 @@ fn no_route(channels: u32) -> Site {
 }
 
 /// The alarm about the use that this extension makes of the exchange.
-fn unusual(world: &World, extension: &str) -> Option<Unusual> {
+fn unusual(world: &World, extension: &str) -> Option<UsageAnomaly> {
     let key = (tenant(), Extension::from(extension));
     let row = world.state(|state| state.usage.get(&key).cloned());
     row?.unusual.map(|(what, _)| what)
@@ -119,7 +120,7 @@ fn number_of_the_site_takes_emergencies_only_if_it_may() {
 fn house_answers_emergencies_only_while_it_is_open() {
     let mut site = no_route(1);
     let mut desk = site.numbers["4010"].clone();
-    desk.hours = Some(("office".into(), Closed::Told(Language::default())));
+    desk.hours = Some(("office".into(), AfterHoursAction::Told(Language::default())));
     site.numbers.insert("112".to_string(), desk);
     site.emergency_here.insert("112".to_string());
     let leads_to = |is_open: bool| route(&site, |_| is_open, &caller("1001"), "112");
@@ -221,7 +222,7 @@ fn without_ports_the_youngest_call_at_the_address_makes_room() {
     let call = world.call("1001", "112");
     // Its node could not even send the INVITE.
     let leg = world.far_leg(call);
-    world.set_phase(call, leg, Phase::Gone);
+    world.set_phase(call, leg, LegPhase::Gone);
     let ended = Observation::LegEnded {
         leg,
         sip_call_id: String::new(),
@@ -293,7 +294,7 @@ fn no_emergency_call_is_refused_but_only_the_first_end_others() {
         assert_eq!(rung(&world, *help), [A]);
     }
     assert_eq!(live(&world), talks.len() - limits::EMERGENCY_CALLS);
-    assert_eq!(unusual(&world, "1001"), Some(Unusual::Emergencies));
+    assert_eq!(unusual(&world, "1001"), Some(UsageAnomaly::Emergencies));
 
     // Somebody else finds room all the same, also where only emergency calls are left.
     let others = ["1002", "1003"].map(|from| {
@@ -404,7 +405,7 @@ fn refusals_are_foreseen_so_that_they_need_no_record() {
     let mut world = World::with_site(site);
     world.register("1001", "desk", 3_600);
     let foreseen = |world: &World, from: &str, to: &str| {
-        world.state(|state| state.foresee_refusal(&tenant(), &caller(from), to))
+        world.state(|state| state.predict_rejection(&tenant(), &caller(from), to))
     };
     for to in ["05550", "4008", "1090", "112"] {
         assert_eq!(foreseen(&world, "1001", to), None, "{to}");
@@ -437,7 +438,7 @@ fn a_silent_address_is_left_ringing_while_the_next_is_tried() {
     world.run();
     assert_eq!(rung(&world, call), [A, A]);
     let first = world.row(call).leg(leg).map(|leg| leg.seen);
-    assert_eq!(first, Some(Observed::Fresh));
+    assert_eq!(first, Some(ObservedLegState::Fresh));
 }
 
 #[test]
@@ -449,7 +450,7 @@ fn emergency_call_goes_on_over_its_own_channel() {
     let other = world.call("via-a", "4008");
     let call = world.call("1001", "112");
     let leg = world.far_leg(call);
-    world.set_phase(call, leg, Phase::Gone);
+    world.set_phase(call, leg, LegPhase::Gone);
     world.observe(call, vec![refused_by_one_address(leg)]);
     world.run();
     assert_eq!(rung(&world, call), [A, A], "another address of the host");
@@ -467,9 +468,9 @@ fn a_silent_way_is_left_ringing_while_the_next_is_tried() {
     assert_eq!(rung(&world, call), [A, B]);
     assert_eq!(
         world.row(call).leg(silent).map(|leg| leg.seen),
-        Some(Observed::Fresh)
+        Some(ObservedLegState::Fresh)
     );
-    world.set_phase(call, silent, Phase::Proposed);
+    world.set_phase(call, silent, LegPhase::Proposed);
     world.answers(call, silent);
     assert_eq!(world.word(call), "bridged");
 }
@@ -477,7 +478,7 @@ fn a_silent_way_is_left_ringing_while_the_next_is_tried() {
 #[test]
 fn emergency_service_that_calls_back_rings_through_for_an_hour() {
     let mut site = site();
-    let mailbox = MailboxSpec::of(MailboxOwner::Extension("1001".into()));
+    let mailbox = MailboxSpec::for_owner(MailboxOwner::Extension("1001".into()));
     site.mailboxes.all.insert("1001".into(), mailbox);
     let mut world = World::with_site(site);
     world.register("1001", "desk", 36_000);
@@ -547,7 +548,7 @@ fn the_limit_of_calls_outside_holds_for_the_whole_cluster() {
         .iter()
         .filter(|call| world.is_live(**call))
         .count();
-    assert_eq!(world.state(|state| state.calls_out(&key)), live);
+    assert_eq!(world.state(|state| state.outbound_call_count(&key)), live);
 }
 
 #[test]
@@ -584,7 +585,7 @@ fn live_calls_have_a_limit_and_refusals_fill_no_disk() {
     let told = world.events().into_iter();
     let told = told.filter(|event| event.kind == "extension.unusual" && event.entity == "1001");
     assert_eq!(told.count(), 1);
-    assert_eq!(unusual(&world, "1001"), Some(Unusual::Crowded));
+    assert_eq!(unusual(&world, "1001"), Some(UsageAnomaly::Crowded));
 
     let help = invite(&mut world, "1001", "112");
     assert!(matches!(help, Reply::Call { .. }), "an emergency passes");

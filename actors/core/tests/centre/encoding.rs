@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
 use strowger_core::acd::skill::SkillRule;
 use strowger_core::call::CallRow;
-use strowger_core::encoding::{decode, encode, encode_in_order, encode_into, is_default};
+use strowger_core::encoding::{decode, encode, encode_into, encode_positional, is_default};
 use strowger_core::state::command::Command;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -60,10 +60,10 @@ fn records_are_message_pack_with_names() {
 #[test]
 fn records_in_order_have_no_names_of_fields() {
     let mut record = record();
-    assert_eq!(encode_in_order(&record), b"\x93\xa3amy\xc0\xa7Waiting");
+    assert_eq!(encode_positional(&record), b"\x93\xa3amy\xc0\xa7Waiting");
     record.late = true;
     record.doing = Doing::Talking { since: 3, by: None };
-    let bytes = encode_in_order(&record);
+    let bytes = encode_positional(&record);
     assert_eq!(bytes, b"\x94\xa3amy\xc0\x81\xa7Talking\x92\x03\xc0\xc3");
     assert_eq!(decode::<Record>(&bytes).ok(), Some(record));
 }
@@ -74,7 +74,7 @@ fn returns<T: Serialize + serde::de::DeserializeOwned + PartialEq + std::fmt::De
     encode_into(&value, &mut bytes);
     assert_eq!(encode(&value), bytes[1..]);
     assert_eq!(decode::<T>(&bytes[1..]).expect("just written"), value);
-    let in_order = encode_in_order(&value);
+    let in_order = encode_positional(&value);
     assert_eq!(decode::<T>(&in_order).expect("just written"), value);
 }
 

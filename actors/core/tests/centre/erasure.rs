@@ -3,21 +3,25 @@
 use std::sync::Arc;
 
 use strowger_core::call::cdr::CdrRow;
-use strowger_core::cluster::host::Host;
+use strowger_core::cluster::host::HostReport;
 use strowger_core::crm::case::{CaseChange, NewCase};
 use strowger_core::crm::erasure::OriginalErasure;
-use strowger_core::crm::personal_data::{Trace, Traces, searched};
+use strowger_core::crm::personal_data::{ErasureAction, SubjectScanner, searched_tables};
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::sharing::{SharedAddresses, shared_addresses};
-use strowger_core::crm::{Content, ErasePortion, EraseWish, ErasureRow, FoundRow, Person};
+use strowger_core::crm::{
+    DataSubject, EraseBatch, EraseRequest, ErasureMatch, ErasureRow, RecordContent,
+};
 use strowger_core::ids::{CallId, CustomerId, ErasureId, NodeId, QueueName, RecordingId};
 use strowger_core::outbound::task::NewTask;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::recording::RecordingRow;
 use strowger_core::security::access::{AuditRow, Author};
-use strowger_core::site::{CampaignSpec, GuideChoice, GuideSpec, GuideStep, RecordRule};
+use strowger_core::site::{
+    AgentScriptChoice, AgentScriptSpec, AgentScriptStep, CampaignSpec, RecordRule,
+};
 use strowger_core::state::command::{
-    Action, Command, CrmChange, Given, RecordingChange, Refusal, Reply, TaskChange,
+    Action, AuthoredCommand, Command, CrmChange, RecordingChange, Rejection, Reply, TaskChange,
 };
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
@@ -39,18 +43,18 @@ fn world() -> World {
     support.expect("the site has it").record = Some(RecordRule::Always);
     let campaigns = &mut site.records.campaigns;
     campaigns.insert("check".into(), CampaignSpec::default());
-    let leads_on = GuideChoice {
+    let leads_on = AgentScriptChoice {
         label: "moves house".to_owned(),
         go: "why".to_owned(),
     };
-    let why = GuideStep {
+    let why = AgentScriptStep {
         id: "why".to_owned(),
         say: "Why do you leave us?".to_owned(),
         choices: vec![leads_on],
     };
     let steps = vec![why];
     let guides = &mut site.workplace.guides;
-    guides.insert("leaving".to_owned(), GuideSpec { steps });
+    guides.insert("leaving".to_owned(), AgentScriptSpec { steps });
     let mut world = World::with_site(site);
     world.register("1001", "desk", 36_000);
     world.sign_in("amy");
@@ -81,12 +85,12 @@ pub fn begins(world: &mut World, customer: Option<&str>, number: Option<&str>) -
     let has_key = has_key
         .iter()
         .any(|(key, _)| key.ends_with(b"erased people"));
-    let wish = EraseWish {
+    let wish = EraseRequest {
         customer: customer.map(CustomerId::from),
         number: number.map(|number| number.parse().expect("a number")),
         marks: vec![[7; 16]],
         key: if has_key { Vec::new() } else { vec![1] },
-        ..EraseWish::default()
+        ..EraseRequest::default()
     };
     crm(world, CrmChange::Erase(wish))
 }
@@ -99,21 +103,24 @@ pub fn begun(reply: Reply) -> ErasureId {
 }
 
 /// The rows of a table that speak of the person, as a node finds them.
-fn found(world: &World, id: ErasureId, table: Table) -> Vec<FoundRow> {
+fn found(world: &World, id: ErasureId, table: Table) -> Vec<ErasureMatch> {
     let (person, site) = world.state(|state| {
         let person = state.erasures[&id].person.clone();
         let site = state.site(&tenant()).map(Arc::clone);
         (person.expect("it goes on"), site.expect("it is in force"))
     });
     let (tenant, rows) = (tenant(), &world.copy.rows);
-    let traces = Traces::new(&tenant, &site, &person);
+    let traces = SubjectScanner::new(&tenant, &site, &person);
     let page = rows.scan(table, &[], None, usize::MAX).into_iter();
-    let speaks = page.filter(|(key, value)| traces.of(rows, table, key, value) != Trace::Stays);
-    speaks.map(|(key, _)| FoundRow::new(table, key)).collect()
+    let speaks = page
+        .filter(|(key, value)| traces.action_for(rows, table, key, value) != ErasureAction::Stays);
+    speaks
+        .map(|(key, _)| ErasureMatch::new(table, key))
+        .collect()
 }
 
-fn portion(erasure: ErasureId, found: &[FoundRow], is_last: bool) -> CrmChange {
-    CrmChange::EraseOn(ErasePortion {
+fn portion(erasure: ErasureId, found: &[ErasureMatch], is_last: bool) -> CrmChange {
+    CrmChange::EraseOn(EraseBatch {
         erasure,
         found: found.to_vec(),
         next: found.last().filter(|_| !is_last).cloned(),
@@ -130,7 +137,7 @@ pub fn card_goes(world: &mut World, id: ErasureId) {
 /// Goes on with an erasure, as a node does, until nothing is left.
 pub fn goes_on(world: &mut World, id: ErasureId) {
     card_goes(world, id);
-    for table in searched() {
+    for table in searched_tables() {
         for some in found(world, id, table).chunks(2) {
             assert_eq!(crm(world, portion(id, some, false)), Reply::More);
         }
@@ -144,9 +151,10 @@ pub fn erase_as_previewed(world: &mut World, customer: &str) -> ErasureId {
     let site = world.state(|state| Arc::clone(&state.sites[&tenant].site));
     let known = read_customer(rows, &tenant, &customer.into()).expect("a customer");
     let shared = shared_addresses(rows, &site, &known, SharedAddresses::new());
-    let mut preview = Traces::new(&tenant, &site, &Person::scoped(rows, &known, shared))
-        .preview(rows)
-        .erased;
+    let mut preview =
+        SubjectScanner::new(&tenant, &site, &DataSubject::scoped(rows, &known, shared))
+            .preview(rows)
+            .erased;
     crate::tables::assert_as_declared(&world.copy, "before the erasure");
     let id = begun(begins(world, Some(customer), None));
     goes_on(world, id);
@@ -201,7 +209,7 @@ fn no_row_names_somebody_who_was_erased() {
         profile: anna,
         expected: None,
     };
-    world.propose(Command::Given(Given {
+    world.propose(Command::Given(AuthoredCommand {
         author: Author::Admin { renewals: 0 },
         what: "customer edit".to_owned(),
         on: ID.to_owned(),
@@ -211,7 +219,7 @@ fn no_row_names_somebody_who_was_erased() {
             change: edit,
         }),
     }));
-    let sold = Content {
+    let sold = RecordContent {
         kind: "purchase".into(),
         id: "P1".into(),
         customer: Some(ID.into()),
@@ -335,7 +343,7 @@ fn nobody_is_dialled_while_the_erasure_searches() {
         is_paced: false,
     };
     let reply = tasks::change(&mut world, next);
-    assert!(matches!(refusal(&reply), Refusal::NobodyDue(_)));
+    assert!(matches!(refusal(&reply), Rejection::NobodyDue(_)));
 }
 
 #[test]
@@ -437,9 +445,9 @@ fn somebody_who_is_no_customer_is_erased_by_number() {
     let call = world.call(LEE, "4008");
     world.leaves(call);
     let nobody = begins(&mut world, None, None);
-    assert!(matches!(refusal(&nobody), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&nobody), Rejection::Conflict(_)));
     let unknown = begins(&mut world, Some("zoe"), None);
-    assert!(matches!(refusal(&unknown), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&unknown), Rejection::NotFound(_)));
     let id = begun(begins(&mut world, None, Some(LEE)));
     assert_eq!(
         begun(begins(&mut world, None, Some(LEE))),
@@ -460,7 +468,7 @@ fn cases_and_tasks_for_a_number_go_with_it() {
             customer: customer.map(CustomerId::from),
             number,
             subject: format!("call {LEE}"),
-            ..NewCase::of("complaint".into())
+            ..NewCase::new("complaint".into())
         };
         CrmChange::Case(Box::new(CaseChange::Open(new)))
     };
@@ -513,9 +521,9 @@ fn erasure_is_over_when_every_node_has_confirmed_it() {
     let index = erasure(&world, id).index;
     assert!(index > 0 && erasure(&world, id).person.is_none());
     let mut wiped = |node: u64, wiped: u64| {
-        let host = Host {
+        let host = HostReport {
             wiped,
-            ..Host::default()
+            ..HostReport::default()
         };
         let told = world.propose(Command::HostTold {
             node: NodeId(node),
@@ -565,12 +573,12 @@ fn reapplied_erasure_keeps_its_id_requester_and_client() {
         by: "sue".to_owned(),
         client: Some("acme".into()),
     };
-    let wish = EraseWish {
+    let wish = EraseRequest {
         number: LEE.parse().ok(),
         marks: vec![[7; 16]],
         key: vec![1],
         original: Some(Box::new(original.clone())),
-        ..EraseWish::default()
+        ..EraseRequest::default()
     };
     let id = begun(crm(&mut world, CrmChange::Erase(wish)));
     let row = erasure(&world, id);

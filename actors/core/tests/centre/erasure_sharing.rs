@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use strowger_core::crm::erasure::OriginalErasure;
-use strowger_core::crm::personal_data::Traces;
+use strowger_core::crm::personal_data::SubjectScanner;
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::sharing::{SharedAddresses, shared_addresses};
-use strowger_core::crm::{EraseWish, Person};
+use strowger_core::crm::{DataSubject, EraseRequest};
 use strowger_core::ids::{CallId, ErasureId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::ClientSpec;
@@ -57,8 +57,8 @@ fn has_task(world: &World) -> bool {
     !world.copy.rows.scan(Table::Task, &[], None, 1).is_empty()
 }
 
-fn erase(world: &mut World, request: EraseWish) {
-    let request = EraseWish {
+fn erase(world: &mut World, request: EraseRequest) {
+    let request = EraseRequest {
         marks: vec![[7; 16]],
         key: vec![1],
         ..request
@@ -72,12 +72,12 @@ fn events(world: &World, customer: &str) -> String {
     let (tenant, rows) = (tenant(), &world.copy.rows);
     let site = world.state(|state| Arc::clone(&state.sites[&tenant].site));
     let known = read_customer(rows, &tenant, &customer.into()).expect("a customer");
-    let person = Person::scoped(
+    let person = DataSubject::scoped(
         rows,
         &known,
         shared_addresses(rows, &site, &known, SharedAddresses::new()),
     );
-    let traces = Traces::new(&tenant, &site, &person);
+    let traces = SubjectScanner::new(&tenant, &site, &person);
     let all = rows.scan(Table::Event, &[], None, usize::MAX);
     let disclosed = all
         .iter()
@@ -132,11 +132,11 @@ fn an_unlinked_erasure_leaves_the_customers_rows_intact() {
         };
         let before = stored(&world);
         assert!(events(&world, "C-2").contains(&calls[1].to_string()));
-        let request = EraseWish {
+        let request = EraseRequest {
             number: LEE.parse().ok(),
             is_unlinked: true,
             client: client.map(Into::into),
-            ..EraseWish::default()
+            ..EraseRequest::default()
         };
         erase(&mut world, request);
         assert_eq!(erased(&world, calls), expected);
@@ -164,11 +164,11 @@ fn a_reapplied_erasure_keeps_its_scope_whoever_has_the_number_now() {
             by: "sue".to_owned(),
             client: Some("acme".into()),
         };
-        let request = EraseWish {
+        let request = EraseRequest {
             customer: Some("C-1".into()),
             shared,
             original: Some(Box::new(original)),
-            ..EraseWish::default()
+            ..EraseRequest::default()
         };
         erase(&mut world, request);
         assert_eq!(erased(&world, calls), expected);

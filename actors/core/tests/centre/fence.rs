@@ -2,10 +2,10 @@
 
 use strowger_core::acd::agent::AgentState;
 use strowger_core::call::stage::{Bridged, Stage};
-use strowger_core::call::{Cause, Disposition, LegRole, Observed};
+use strowger_core::call::{Cause, Disposition, LegRole, ObservedLegState};
 use strowger_core::ids::{CallId, LegId, NodeId};
 use strowger_core::state::State;
-use strowger_core::state::command::{Action, Command, Late, Refusal, Reply};
+use strowger_core::state::command::{Action, Command, DelayedObservation, Rejection, Reply};
 
 use crate::harness::{World, answered, ended, held, refusal};
 
@@ -33,7 +33,7 @@ fn moved(bridged: bool) -> (World, CallId, u32) {
 }
 
 fn stale(reply: &Reply) -> bool {
-    *refusal(reply) == Refusal::Stale
+    *refusal(reply) == Rejection::Stale
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn a_former_owner_cannot_change_the_session() {
     world.run();
     let caller = world.caller_leg(call);
     let fresh = world.row(call).leg(caller).map(|leg| leg.seen);
-    if fresh == Some(Observed::Fresh) {
+    if fresh == Some(ObservedLegState::Fresh) {
         assert!(stale(&world.observe_under(
             call,
             before,
@@ -85,7 +85,7 @@ fn a_former_owner_cannot_change_the_session() {
         let seen = world.row(call).leg(caller).map(|leg| leg.seen);
         assert_eq!(
             seen,
-            Some(Observed::Fresh),
+            Some(ObservedLegState::Fresh),
             "the ports were the former owner's"
         );
     }
@@ -101,7 +101,7 @@ fn the_end_of_a_leg_counts_whichever_owner_saw_it() {
     world.run();
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
     assert_eq!(world.cdrs().len(), 1);
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn the_answer_of_a_phone_given_up_leads_nowhere() {
     let (mut world, call, before) = moved(false);
     // The phone that rang when the node died is no leg of the call any more.
     let rang = world.row(call).legs[1].clone();
-    assert_eq!(rang.seen, Observed::Ended);
+    assert_eq!(rang.seen, ObservedLegState::Ended);
     let now = world.far_leg(call);
     assert_ne!(now, rang.id);
     assert!(stale(&world.observe_under(
@@ -128,7 +128,7 @@ fn seen_late(world: &mut World, call: CallId, epoch: u32, age_ms: u64) -> Reply 
     world.propose(Command::CallObservedLate {
         call,
         epoch,
-        observations: vec![Late {
+        observations: vec![DelayedObservation {
             age_ms,
             observation,
         }],
@@ -151,7 +151,7 @@ fn an_end_reported_late_is_recorded_with_its_real_time() {
         assert_eq!(left.since(cdr.answered_at.expect("it talked")), talk_ms);
         let counted = world.agent_figure("amy").talk_ms;
         assert_eq!(counted, talk_ms, "the figures say the same");
-        assert_eq!(world.state(State::check), Vec::<String>::new());
+        assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
     }
 }
 
@@ -204,5 +204,5 @@ fn a_call_being_cleared_does_not_hold_up_a_drain() {
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
     let left = world.state(|state| state.orphaned_legs.contains_key(&far));
     assert!(left, "the far end is told by the new holder");
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }

@@ -4,7 +4,7 @@ use strowger_core::call::Cause;
 use strowger_core::ids::{AgentId, CallId, LegId};
 use strowger_core::pbx::parking::ParkSpec;
 use strowger_core::state::command::Action;
-use strowger_core::statistics::tally::{QUARTER_MS, Subject, Tally};
+use strowger_core::statistics::tally::{QUARTER_MS, StatsCounters, Subject};
 
 use crate::harness::{BEGIN, World, agent_key, held, queue_key, site};
 use crate::join::connect;
@@ -266,7 +266,7 @@ fn figures_survive_a_restart_at_every_step() {
         served += 1;
         let live = world.figure("support");
         assert_eq!((live.entered, live.answered), (served, served));
-        let mut sum = Tally::default();
+        let mut sum = StatsCounters::default();
         let quarters = world.quarters(&queue("support"));
         quarters.iter().for_each(|(_, tally)| sum.add(tally));
         assert_eq!(sum, live);

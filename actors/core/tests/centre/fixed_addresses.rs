@@ -5,10 +5,10 @@ use std::net::IpAddr;
 
 use strowger_core::acd::agent::AgentState;
 use strowger_core::call::Disposition;
-use strowger_core::cluster::host::Bar;
+use strowger_core::cluster::host::AddressBarReason;
 use strowger_core::ids::{LegId, NodeId};
-use strowger_core::site::TakeoverMode;
-use strowger_core::state::command::{Action, Command, Refusal, Reply};
+use strowger_core::site::FailoverMode;
+use strowger_core::state::command::{Action, Command, Rejection, Reply};
 use strowger_core::state::{FEATURE_LEVEL, State};
 
 use crate::cluster::{address_of, busy, epochs, held};
@@ -18,7 +18,7 @@ use crate::rows::Copy;
 /// Applies the site with `takeover = "reinvite"`: calls leave their addresses.
 fn calls_leave_addresses(world: &mut World) {
     let mut site = site();
-    site.takeover = TakeoverMode::Reinvite;
+    site.takeover = FailoverMode::Reinvite;
     site.agents = world.state(|state| state.site(&tenant()).expect("in force").agents.clone());
     let base = world.state(|state| state.sites[&tenant()].version);
     world.apply_site(site, base);
@@ -46,7 +46,7 @@ fn address_that_its_new_holder_may_not_have_is_not_served() {
             .expect("each node has one")
     });
     calls_leave_addresses(&mut world);
-    let served = |world: &World| world.state(|state| state.is_served(lost));
+    let served = |world: &World| world.state(|state| state.is_address_reachable(lost));
     world.advance(20_000);
     assert!(served(&world));
     world.node_down(2, 1);
@@ -78,7 +78,7 @@ fn with_fixed_addresses_calls_may_move_to_a_drained_node() {
         assert_ne!(world.row(*call).owner, NodeId(2));
     }
     assert!(world.is_live(other));
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn with_fixed_addresses_calls_move_to_those_of_the_survivors() {
         let row = world.row(*call);
         let (left, teller) = world.state(|state| {
             let left = state.orphaned_legs.get(&leg).cloned().expect("it rang");
-            let teller = state.teller(&left);
+            let teller = state.orphaned_leg_owner(&left);
             (left, teller)
         });
         assert_eq!(left.address, home, "its INVITE named this address");
@@ -126,7 +126,7 @@ fn with_fixed_addresses_calls_move_to_those_of_the_survivors() {
     }
     assert!(world.is_live(other));
     world.run();
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
     let restarted = Copy::restored(&world.copy.rows);
     assert_eq!(restarted.words(), world.copy.words());
     let stale = Command::CallObserved {
@@ -157,7 +157,7 @@ fn with_fixed_addresses_calls_move_to_those_of_the_survivors() {
     world.leaves(calls[0]);
     assert_eq!(world.cdr(calls[0]).disposition, Disposition::Answered);
     assert_eq!(world.figure("support").node_lost, 0);
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
 
 #[test]
@@ -200,7 +200,7 @@ fn a_node_that_restarts_unnoticed_keeps_its_addresses() {
     assert_eq!(world.node_up(2, 2), Reply::Done);
     let row = world.row(calls[0]);
     assert_eq!((row.owner, row.address), (NodeId(2), home));
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn a_drained_node_keeps_addresses_that_no_other_can_have() {
     assert_ne!(world.row(call).owner, node);
     assert!(world.cdrs().is_empty());
     world.run();
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
 
 #[test]
@@ -242,7 +242,7 @@ fn an_address_goes_round_until_a_machine_has_it() {
     assert!(third != first && third != second);
     world.bar(at, &[third.0]);
     assert_eq!(next(&world), None);
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
     let restarted = Copy::restored(&world.copy.rows);
     assert_eq!(restarted.words(), world.copy.words());
     // A node that starts again may have got the address meanwhile.
@@ -253,9 +253,9 @@ fn an_address_goes_round_until_a_machine_has_it() {
         node: second,
         incarnation: 1,
         address: at,
-        why: Bar::NotHere,
+        why: AddressBarReason::NotHere,
     });
-    assert_eq!(stale, Reply::Refused(Refusal::Stale));
+    assert_eq!(stale, Reply::Refused(Rejection::Stale));
     // Where addresses move, every node can have them.
     world.bar(at, &[second.0]);
     assert_eq!(next(&world), None);
@@ -279,5 +279,5 @@ fn calls_that_cannot_go_on_end_with_their_node() {
     assert_eq!(world.cdr(lost).node, NodeId(2));
     assert!(calls.iter().all(|call| world.is_live(*call)));
     let reply = world.observe(lost, Vec::new());
-    assert!(matches!(refusal(&reply), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
 }

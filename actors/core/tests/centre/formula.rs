@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use strowger_core::crm::formula::{Clock, Date, Formula, Number, Source, Value};
+use strowger_core::crm::formula::{Date, Formula, FormulaSource, Number, Value, ZonedClock};
 use strowger_core::time::TimeMs;
 
 /// The afternoon of 2026-09-21.
@@ -26,23 +26,23 @@ struct Texts {
     records: BTreeMap<&'static str, Vec<Texts>>,
 }
 
-impl Source for Texts {
+impl FormulaSource for Texts {
     fn field(&self, name: &str) -> Value<'_> {
         let Some(text) = self.fields.get(name) else {
             return Value::Missing;
         };
         match name {
-            "last_purchase" => Date::read(text).map_or(Value::Missing, Value::Date),
-            "price" => Number::read(text).map_or(Value::Missing, Value::Number),
+            "last_purchase" => Date::parse(text).map_or(Value::Missing, Value::Date),
+            "price" => Number::parse(text).map_or(Value::Missing, Value::Number),
             _ => Value::Text(Cow::Borrowed(text)),
         }
     }
 
-    fn happened(&self) -> Option<Date> {
+    fn occurred_at(&self) -> Option<Date> {
         self.happened
     }
 
-    fn each(&self, kind: &str, most: usize, take: &mut dyn FnMut(&dyn Source)) {
+    fn for_each_record(&self, kind: &str, most: usize, take: &mut dyn FnMut(&dyn FormulaSource)) {
         let records = self.records.get(kind).into_iter().flatten();
         records.take(most).for_each(|record| take(record));
     }
@@ -99,7 +99,7 @@ fn customer(number: u64) -> Texts {
 /// Works out the five formulas for so many customers; returns how often each gave something.
 fn sort(count: u64) -> [u64; 5] {
     let formulas = FORMULAS.map(|text| Formula::parse(text).expect(text));
-    let clock = Clock::utc(NOW);
+    let clock = ZonedClock::utc(NOW);
     // The rows of real customers are read anew, which is not what is measured here.
     let customers: Vec<Texts> = (0..1_000).map(customer).collect();
     let mut found = [0; 5];
@@ -110,7 +110,7 @@ fn sort(count: u64) -> [u64; 5] {
         .map(|(customer, _)| customer)
     {
         for (formula, found) in formulas.iter().zip(&mut found) {
-            let value = formula.value(customer, &clock);
+            let value = formula.eval(customer, &clock);
             let is_something = !matches!(value, Value::Missing | Value::YesNo(false));
             *found += u64::from(is_something);
         }

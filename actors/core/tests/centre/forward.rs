@@ -28,7 +28,7 @@ fn rings(world: &World, call: CallId) -> Vec<String> {
 /// The phone at this contact forwards the call.
 fn sends_on(world: &mut World, call: CallId, contact: &str, to: &[&str]) {
     let leg = world.leg_at(call, contact);
-    world.set_phase(call, leg, strowger_core::call::reconcile::Phase::Gone);
+    world.set_phase(call, leg, strowger_core::call::reconcile::LegPhase::Gone);
     world.observe(call, vec![forwards(leg, to)]);
     world.run();
 }
@@ -127,19 +127,19 @@ fn a_forward_over_a_trunk_counts_for_the_forwarding_extension() {
     let call = world.call("1001", "1002");
     sends_on(&mut world, call, "sip:1002@desk", &["05550"]);
     assert_eq!(rings(&world, call), ["sip:5550@127.0.0.80:5080"]);
-    assert_eq!(world.state(|state| state.calls_out(&owner)), 1);
+    assert_eq!(world.state(|state| state.outbound_call_count(&owner)), 1);
     let leg = world.far_leg(call);
     world.state(|state| {
         let row = &state.calls[&call];
         let role = &row.leg(leg).expect("it rings").role;
-        assert_eq!(state.shown_caller(row, role).number, "1002");
+        assert_eq!(state.presented_caller_id(row, role).number, "1002");
     });
     // One call at a time: the next one is not sent out.
     let second = world.call("1003", "1002");
     sends_on(&mut world, second, "sip:1002@desk", &["05551"]);
     assert_eq!(world.cdr(second).cause.status, 480);
     world.leaves(call);
-    assert_eq!(world.state(|state| state.calls_out(&owner)), 0);
+    assert_eq!(world.state(|state| state.outbound_call_count(&owner)), 0);
 }
 
 #[test]

@@ -1,12 +1,12 @@
 //! Settings of extensions for their calls: forwards and do not disturb.
 
 use ForwardWhen::{Always, Busy, NoAnswer, Unreachable};
-use strowger_core::call::reconcile::{Audio, Phase};
-use strowger_core::call::{Cause, Confirmation, Disposition, LegRole};
+use strowger_core::call::reconcile::{Audio, LegPhase};
+use strowger_core::call::{Cause, ConfirmationTone, Disposition, LegRole};
 use strowger_core::ids::{CallId, Extension, MailboxName};
 use strowger_core::limits;
-use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
-use strowger_core::state::command::{Action, Refusal, Reply};
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
+use strowger_core::state::command::{Action, Rejection, Reply};
 
 use crate::harness::{Phone, World, forwards, refusal, site, tenant};
 use crate::mailbox::house;
@@ -26,7 +26,7 @@ fn set(world: &mut World, extension: &str, changes: &[(ForwardWhen, &str)]) -> R
         when: *when,
         to: Some((*to).to_owned()),
     });
-    let wish = ForwardWish {
+    let wish = ForwardRequest {
         anew: true,
         changes: changes.collect(),
         no_answer_ms: None,
@@ -131,7 +131,7 @@ fn caller_waits_for_a_lost_phone_unless_the_call_leads_on() {
     ] {
         let call = world.call("1006", extension);
         let row = world.row(call);
-        let found = world.state(|state| state.leads_on_unreached(&row, &extension.into()));
+        let found = world.state(|state| state.has_unreachable_fallback(&row, &extension.into()));
         assert_eq!(found, leads_on, "{extension}");
         // The node gives it up.
         let phone = world.far_leg(call);
@@ -237,12 +237,12 @@ fn a_forward_outside_shows_who_forwarded() {
     assert_eq!(rings(&world, call), ["5550"]);
     let told = world.state(|state| {
         let row = &state.calls[&call];
-        state.diverted(row, &row.legs[1])
+        state.diversions(row, &row.legs[1])
     });
     let told: Vec<&str> = told.iter().map(|one| &*one.number).collect();
     assert_eq!(told, ["1002", "1003"]);
     let payer = (tenant(), Extension::from("1003"));
-    assert_eq!(world.state(|state| state.calls_out(&payer)), 1);
+    assert_eq!(world.state(|state| state.outbound_call_count(&payer)), 1);
 }
 
 #[test]
@@ -262,17 +262,17 @@ fn numbers_that_an_extension_cannot_dial_are_refused() {
     let mut world = phones();
     for to in ["1002", "777", "110", "0110", "*11", "*711003"] {
         let refused = set(&mut world, "1002", &[(Busy, to)]);
-        assert!(matches!(refusal(&refused), Refusal::Conflict(_)), "{to}");
+        assert!(matches!(refusal(&refused), Rejection::Conflict(_)), "{to}");
     }
     let unknown = set(&mut world, "1999", &[(Busy, "1003")]);
-    assert!(matches!(refusal(&unknown), Refusal::NotFound(_)));
-    let wish = ForwardWish {
+    assert!(matches!(refusal(&unknown), Rejection::NotFound(_)));
+    let wish = ForwardRequest {
         no_answer_ms: Some(limits::NO_ANSWER_MS_MAX + 1),
-        ..ForwardWish::default()
+        ..ForwardRequest::default()
     };
     let extension = Extension::from("1002");
     let refused = world.act(Action::Forward { extension, wish });
-    assert!(matches!(refusal(&refused), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&refused), Rejection::Conflict(_)));
     assert!(world.state(|state| state.forwarding.is_empty()));
 }
 
@@ -285,22 +285,23 @@ fn phones_set_forwards_by_code_and_hear_of_it() {
             panic!("{code}: {reply:?}");
         };
         let row = world.row(call);
-        let tone = row.hears(row.leg(leg).expect("the caller's leg"));
+        let tone = row.steady_audio(row.leg(leg).expect("the caller's leg"));
         world.run();
         let key = (tenant(), Extension::from("1002"));
         let set = world.state(|state| state.forwarding.get(&key).cloned());
-        let done = matches!(&tone, Audio::Report(report) if report.result == Confirmation::Done);
+        let done =
+            matches!(&tone, Audio::Report(report) if report.result == ConfirmationTone::Done);
         (done, set)
     };
     let (done, set) = dials("*721003");
-    assert!(done && set.expect("a row").to(Busy) == Some("1003"));
+    assert!(done && set.expect("a row").target_for(Busy) == Some("1003"));
     let (done, set) = dials("*71777");
-    assert!(!done && set.expect("a row").to(Always).is_none());
+    assert!(!done && set.expect("a row").target_for(Always).is_none());
     let (done, set) = dials("*78");
     let set = set.expect("a row");
-    assert!(done && set.do_not_disturb && set.to(Busy) == Some("1003"));
+    assert!(done && set.do_not_disturb && set.target_for(Busy) == Some("1003"));
     let (done, set) = dials("*70");
-    assert!(done && set.expect("a row").to(Busy).is_none());
+    assert!(done && set.expect("a row").target_for(Busy).is_none());
     let (done, set) = dials("*79");
     assert!(done && set.is_none(), "nothing is set any more");
     let (_, set) = dials("*731004");
@@ -364,7 +365,7 @@ fn the_word_of_a_phone_comes_before_what_is_set() {
     set(&mut world, "1002", &[(Busy, "1003")]);
     let call = world.call("1001", "1002");
     let leg = world.leg_at(call, "sip:1002@desk");
-    world.set_phase(call, leg, Phase::Gone);
+    world.set_phase(call, leg, LegPhase::Gone);
     world.observe(call, vec![forwards(leg, &["1004"])]);
     world.run();
     assert_eq!(rings(&world, call), ["1004"]);
@@ -385,7 +386,7 @@ fn call_that_a_phone_sends_to_a_wrong_number_goes_on() {
     ] {
         let call = world.call("1006", extension);
         let leg = world.far_leg(call);
-        world.set_phase(call, leg, Phase::Gone);
+        world.set_phase(call, leg, LegPhase::Gone);
         world.observe(call, vec![forwards(leg, &["1999"])]);
         world.run();
         assert_eq!(world.word(call), word, "{extension}");

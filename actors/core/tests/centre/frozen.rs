@@ -6,14 +6,14 @@ use std::path::Path;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use strowger_core::cluster::meta::MetaRow;
-use strowger_core::conversation::{Content as Body, MessageId};
+use strowger_core::conversation::{MessageContent, MessageId};
 use strowger_core::crm::journal::{ImportRun, JournalEntry};
-use strowger_core::crm::segmentation::{SortingRow, StandingCounts};
-use strowger_core::crm::{ImportRow, MergedRow, Reject};
-use strowger_core::encoding::encode_in_order;
+use strowger_core::crm::segmentation::{ProfileCounts, SegmentationRow};
+use strowger_core::crm::{ImportRow, MergedRow, RejectedRow};
+use strowger_core::encoding::encode_positional;
 use strowger_core::levels;
 use strowger_core::operations::event::EventRow;
-use strowger_core::operations::progress::{Duty, ProgressRow};
+use strowger_core::operations::progress::{ClusterJob, JobCursor};
 use strowger_core::pbx::registration::{Binding, Register};
 use strowger_core::ports::Table;
 use strowger_core::state::command::{Command, Reply};
@@ -32,11 +32,8 @@ impl Visitor for RowType {
         table: &'static Declaration<R, K>,
     ) {
         if table.table == self.0 && !matches!(table.key, Key::Raw(_)) {
-            let name = std::any::type_name::<R>()
-                .rsplit("::")
-                .next()
-                .expect("a name");
-            self.1 = std::mem::take(&mut self.1).of::<R>(name, encode_row, decode_row);
+            let name = strowger_frozen::stored_name::<R>();
+            self.1 = std::mem::take(&mut self.1).of::<R>(&name, encode_row, decode_row);
         }
     }
 }
@@ -45,20 +42,20 @@ impl Visitor for RowType {
 fn table(listing: Listing, table: Table) -> Listing {
     macro_rules! rows {
         ($($row:ty),*) => {{
-            listing$(.of::<$row>(stringify!($row), encode_row, decode_row))*
+            listing$(.of::<$row>(&strowger_frozen::stored_name::<$row>(), encode_row, decode_row))*
         }};
     }
     match table {
         Table::Meta => rows!(MetaRow, CompareRow),
-        Table::ConversationDraft => rows!(Body),
+        Table::ConversationDraft => listing.of::<MessageContent>("Body", encode_row, decode_row),
         Table::ConversationIndex => rows!(MessageId),
         Table::Timer => rows!(Deadline),
         Table::Reply => rows!(Reply),
         Table::Event => rows!(EventRow),
-        Table::Progress => rows!(Duty, ProgressRow),
-        Table::CustomerImport => rows!(ImportRow, Reject, ImportRun, JournalEntry),
+        Table::Progress => rows!(ClusterJob, JobCursor),
+        Table::CustomerImport => rows!(ImportRow, RejectedRow, ImportRun, JournalEntry),
         Table::Merged => rows!(MergedRow),
-        Table::Standing => rows!(SortingRow, StandingCounts),
+        Table::Standing => rows!(SegmentationRow, ProfileCounts),
         // Another table has their type.
         Table::ClosedConversation | Table::Erased => listing,
         _ => {
@@ -73,8 +70,8 @@ fn table(listing: Listing, table: Table) -> Listing {
 fn commands_and_rows_keep_their_encodings() {
     let commands = Listing::default().of::<Command>("Command", encode_row, decode_row);
     let all = Table::ALL.into_iter().fold(commands, table);
-    let all = all.in_order::<Register>("RegisterInOrder", 28, encode_in_order, decode_row);
-    let all = all.in_order::<Binding>("BindingInOrder", 24, encode_in_order, decode_row);
+    let all = all.in_order::<Register>("RegisterInOrder", 28, encode_positional, decode_row);
+    let all = all.in_order::<Binding>("BindingInOrder", 24, encode_positional, decode_row);
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/centre/frozen");
     all.check(&folder, FEATURE_LEVEL);
 

@@ -33,7 +33,7 @@ fn on_hold() -> (World, CallId, LegId) {
 /// True if supervisors are told that the caller is held for too long.
 fn is_told(world: &World, call: CallId) -> bool {
     let now = TimeMs(world.now);
-    world.state(|state| state.held_too_long(&state.calls[&call], now).is_some())
+    world.state(|state| state.overdue_hold(&state.calls[&call], now).is_some())
 }
 
 #[test]

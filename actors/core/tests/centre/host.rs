@@ -2,13 +2,13 @@
 
 use std::net::IpAddr;
 
-use strowger_core::cluster::host::{Bar, Disk, Host};
+use strowger_core::cluster::host::{AddressBarReason, DiskStatus, HostReport};
 use strowger_core::ids::NodeId;
-use strowger_core::site::{Site, TakeoverMode};
+use strowger_core::site::{FailoverMode, Site};
 use strowger_core::state::State;
-use strowger_core::state::command::{Command, Refusal, Reply};
-use strowger_core::voicemail::mailbox::MailSound;
-use strowger_core::voicemail::prompts::MailWords;
+use strowger_core::state::command::{Command, Rejection, Reply};
+use strowger_core::voicemail::mailbox::MailboxAudio;
+use strowger_core::voicemail::prompts::VoicemailPrompt;
 
 use crate::harness::{World, address, refusal, site};
 use crate::mailbox;
@@ -18,7 +18,7 @@ fn ip(text: &str) -> IpAddr {
 }
 
 /// A node reports why it cannot have an address, or that it can.
-fn says(world: &mut World, node: u64, address: IpAddr, why: Option<Bar>) -> Reply {
+fn says(world: &mut World, node: u64, address: IpAddr, why: Option<AddressBarReason>) -> Reply {
     let node = NodeId(node);
     let incarnation = world.state(|state| state.nodes[&node].incarnation);
     world.propose(match why {
@@ -36,11 +36,11 @@ fn says(world: &mut World, node: u64, address: IpAddr, why: Option<Bar>) -> Repl
     })
 }
 
-fn told(world: &mut World, node: u64, network: &str, disk: Disk) {
-    let host = Host {
+fn told(world: &mut World, node: u64, network: &str, disk: DiskStatus) {
+    let host = HostReport {
         networks: vec![network.parse().expect("a network")],
         disk,
-        ..Host::default()
+        ..HostReport::default()
     };
     let told = Command::HostTold {
         node: NodeId(node),
@@ -59,14 +59,14 @@ fn an_address_moves_on_from_a_node_that_cannot_have_it() {
     let mut world = World::new();
     let at = address(1);
     let first = holder(&world, at).expect("held");
-    says(&mut world, first.0, at, Some(Bar::NoRights));
+    says(&mut world, first.0, at, Some(AddressBarReason::NoRights));
     let second = holder(&world, at).expect("another has it");
     assert_ne!(second, first);
     for node in 1..=3 {
-        says(&mut world, node, at, Some(Bar::NoNetwork));
+        says(&mut world, node, at, Some(AddressBarReason::NoNetwork));
     }
     assert_eq!(holder(&world, at), None, "nobody can have it");
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
     assert_eq!(says(&mut world, 2, at, None), Reply::Done);
     assert_eq!(holder(&world, at), Some(NodeId(2)));
 }
@@ -81,16 +81,20 @@ fn a_pulled_cable_ends_no_call_if_no_other_node_can_help() {
     };
     let first = holder(&world, at).expect("held");
     for node in (1..=3).filter(|node| *node != first.0) {
-        says(&mut world, node, at, Some(Bar::LinkDown));
+        says(&mut world, node, at, Some(AddressBarReason::LinkDown));
     }
     let trouble = |world: &World| world.state(|state| state.addresses[&at].trouble.clone());
-    says(&mut world, first.0, at, Some(Bar::LinkDown));
+    says(&mut world, first.0, at, Some(AddressBarReason::LinkDown));
     assert_eq!(holder(&world, at), Some(first));
-    assert_eq!(trouble(&world), Some(Bar::LinkDown), "and it is known");
+    assert_eq!(
+        trouble(&world),
+        Some(AddressBarReason::LinkDown),
+        "and it is known"
+    );
     assert!(world.is_live(call));
     says(&mut world, first.0, at, None);
     assert_eq!(trouble(&world), None);
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
 
 #[test]
@@ -98,7 +102,12 @@ fn an_address_of_another_machine_stays_barred_after_a_restart() {
     let mut world = World::new();
     let at = address(1);
     for node in 1..=3 {
-        says(&mut world, node, at, Some(Bar::Answers([2; 6])));
+        says(
+            &mut world,
+            node,
+            at,
+            Some(AddressBarReason::Answers([2; 6])),
+        );
     }
     world.node_down(1, 1);
     world.node_up(1, 2);
@@ -106,7 +115,7 @@ fn an_address_of_another_machine_stays_barred_after_a_restart() {
 }
 
 /// A site with these service addresses.
-fn site_at(takeover: TakeoverMode, addresses: &[&str]) -> Site {
+fn site_at(takeover: FailoverMode, addresses: &[&str]) -> Site {
     let mut changed = site();
     changed.takeover = takeover;
     changed.service_addresses = addresses.iter().map(|address| ip(address)).collect();
@@ -129,17 +138,17 @@ fn a_site_may_not_name_harmful_or_impossible_addresses() {
     let refused = |world: &mut World, takeover, address: &str| {
         let reply = world.apply_site(site_at(takeover, &["127.0.1.1", address]), 1);
         match reply {
-            Reply::Refused(Refusal::Conflict(why)) => Some(why),
+            Reply::Refused(Rejection::Conflict(why)) => Some(why),
             _ => None,
         }
     };
-    let own = refused(&mut world, TakeoverMode::Address, "192.0.2.4").expect("refused");
+    let own = refused(&mut world, FailoverMode::Address, "192.0.2.4").expect("refused");
     assert!(own.contains("own address of node_4"), "{own}");
     for node in 1..=4 {
-        told(&mut world, node, "192.0.2.4/24", Disk::Fine);
+        told(&mut world, node, "192.0.2.4/24", DiskStatus::Fine);
     }
     for address in ["198.51.100.7", "2001:db8::7"] {
-        let far = refused(&mut world, TakeoverMode::Address, address).expect("refused");
+        let far = refused(&mut world, FailoverMode::Address, address).expect("refused");
         assert!(
             far.contains("no network of the nodes (192.0.2.0/24)"),
             "{far}"
@@ -152,17 +161,17 @@ fn a_site_may_not_name_harmful_or_impossible_addresses() {
             "the broadcast address of the network 192.0.2.0/24",
         ),
     ] {
-        for takeover in [TakeoverMode::Address, TakeoverMode::Reinvite] {
+        for takeover in [FailoverMode::Address, FailoverMode::Reinvite] {
             let why = refused(&mut world, takeover, address).expect("refused");
             assert!(why.contains(what), "{why}");
         }
     }
     // Where addresses do not move they are the nodes' own.
     assert_eq!(
-        refused(&mut world, TakeoverMode::Reinvite, "192.0.2.4"),
+        refused(&mut world, FailoverMode::Reinvite, "192.0.2.4"),
         None
     );
-    let fine = site_at(TakeoverMode::Address, &["192.0.2.50"]);
+    let fine = site_at(FailoverMode::Address, &["192.0.2.50"]);
     assert_eq!(world.apply_site(fine, 2), Reply::Site { version: 3 });
 
     // Nor may a node come up at a service address, new or moved.
@@ -176,7 +185,7 @@ fn a_site_may_not_name_harmful_or_impossible_addresses() {
             witness: false,
         };
         let reply = world.propose(up);
-        assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
+        assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
     }
 }
 
@@ -190,21 +199,21 @@ fn a_node_with_a_full_disk_gives_its_addresses_away() {
         };
         world.state(held)
     };
-    told(&mut world, 1, "192.0.2.1/24", Disk::Low);
+    told(&mut world, 1, "192.0.2.1/24", DiskStatus::Low);
     assert_eq!(held(&world, 1), 2, "little room is only told");
-    told(&mut world, 1, "192.0.2.1/24", Disk::Full);
+    told(&mut world, 1, "192.0.2.1/24", DiskStatus::Full);
     assert_eq!((held(&world, 1), held(&world, 2)), (0, 3));
-    assert!(world.state(State::has_room), "two of three have");
-    told(&mut world, 2, "192.0.2.1/24", Disk::Full);
-    assert!(!world.state(State::has_room));
+    assert!(world.state(State::has_disk_quorum), "two of three have");
+    told(&mut world, 2, "192.0.2.1/24", DiskStatus::Full);
+    assert!(!world.state(State::has_disk_quorum));
     assert_eq!(held(&world, 3), 6);
-    told(&mut world, 3, "192.0.2.1/24", Disk::Full);
+    told(&mut world, 3, "192.0.2.1/24", DiskStatus::Full);
     let all: usize = (1..=3).map(|node| held(&world, node)).sum();
     assert_eq!(all, 6, "with all disks full, all nodes serve on");
     for node in 1..=3 {
-        told(&mut world, node, "192.0.2.1/24", Disk::Fine);
+        told(&mut world, node, "192.0.2.1/24", DiskStatus::Fine);
     }
-    assert!(world.state(State::has_room));
+    assert!(world.state(State::has_disk_quorum));
     assert_eq!([1, 2, 3].map(|node| held(&world, node)), [2; 3]);
 }
 
@@ -212,13 +221,13 @@ fn a_node_with_a_full_disk_gives_its_addresses_away() {
 fn caller_is_told_before_the_beep_if_all_disks_are_full() {
     let mut world = World::with_site(mailbox::house());
     for (node, words) in [
-        (1, MailWords::Greeting),
-        (2, MailWords::Greeting),
-        (3, MailWords::Full),
+        (1, VoicemailPrompt::Greeting),
+        (2, VoicemailPrompt::Greeting),
+        (3, VoicemailPrompt::Full),
     ] {
-        let host = Host {
-            disk: Disk::Full,
-            ..Host::default()
+        let host = HostReport {
+            disk: DiskStatus::Full,
+            ..HostReport::default()
         };
         world.propose(Command::HostTold {
             node: NodeId(node),
@@ -227,7 +236,7 @@ fn caller_is_told_before_the_beep_if_all_disks_are_full() {
         });
         let call = world.call("+4930555", "1001");
         assert!(
-            matches!(mailbox::heard(&world, call), MailSound::Words(_, heard) if heard == [words])
+            matches!(mailbox::heard(&world, call), MailboxAudio::Words(_, heard) if heard == [words])
         );
         world.leaves(call);
     }
@@ -237,9 +246,9 @@ fn caller_is_told_before_the_beep_if_all_disks_are_full() {
 fn pinned_address_returns_and_stays_through_a_drain() {
     let mut world = World::new();
     let holder_with = |world: &mut World, pinned| {
-        let host = Host {
+        let host = HostReport {
             pinned,
-            ..Host::default()
+            ..HostReport::default()
         };
         world.propose(Command::HostTold {
             node: NodeId(1),
@@ -270,7 +279,7 @@ fn journalled_cdr_is_stored_once() {
     world.propose(command);
     assert_eq!(world.cdrs().len(), 1);
     assert_eq!(
-        world.state(|state| state.awaiting_callback(state.meta.now).count()),
+        world.state(|state| state.recent_emergency_callers(state.meta.now).count()),
         1
     );
 }

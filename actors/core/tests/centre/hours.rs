@@ -1,13 +1,13 @@
 //! Opening hours: where callers are led over the day, hours opened or closed by hand, and callers
 //! who are told that nobody is there.
 
-use strowger_core::call::reconcile::{Audio, CallObserved, Effect, Phase, reconcile_plan};
+use strowger_core::call::reconcile::{Audio, CallObserved, Effect, LegPhase, reconcile_plan};
 use strowger_core::call::{Cause, Disposition};
 use strowger_core::ids::{Extension, HoursName, QueueName};
 use strowger_core::ivr::speech::{Announcement, Language};
 use strowger_core::pbx::business_hours::{HoursSpec, OpenTimes, Span};
-use strowger_core::site::{Closed, Site, Target};
-use strowger_core::state::command::{Action, Command, Refusal, Reply, SiteApply};
+use strowger_core::site::{AfterHoursAction, Site, Target};
+use strowger_core::state::command::{Action, Command, Rejection, Reply, SiteApply};
 use strowger_core::statistics::tally::Fact;
 use strowger_core::time::TimeMs;
 
@@ -39,7 +39,7 @@ fn queue(name: &str) -> Target {
 }
 
 /// The usual site, where 4008 follows the hours.
-pub fn site_with(closed: Closed) -> Site {
+pub fn site_with(closed: AfterHoursAction) -> Site {
     let mut site = site();
     let spec = HoursSpec {
         timezone: "UTC".to_string(),
@@ -62,7 +62,7 @@ pub fn apply(world: &mut World, site: Site, base: u64, times: Vec<OpenTimes>) ->
     }))
 }
 
-fn world(closed: Closed) -> World {
+fn world(closed: AfterHoursAction) -> World {
     let mut world = World::new();
     let reply = apply(&mut world, site_with(closed), 1, vec![times(15)]);
     assert_eq!(reply, Reply::Site { version: 2 });
@@ -70,7 +70,7 @@ fn world(closed: Closed) -> World {
 }
 
 fn to_sales() -> World {
-    world(Closed::To(queue("sales")))
+    world(AfterHoursAction::To(queue("sales")))
 }
 
 /// The queue a caller of 4008 is led to now.
@@ -128,7 +128,7 @@ fn a_closed_number_greets_nobody_and_may_lead_to_an_extension() {
     assert!(world.row(call).greeting.is_some());
 
     let to = Target::Extension(Extension::from("1001"));
-    let mut world = self::world(Closed::To(to));
+    let mut world = self::world(AfterHoursAction::To(to));
     world.register("1001", "amy", 3_600);
     let call = world.call("anonymous", "4008");
     assert_eq!(world.word(call), "ringing");
@@ -136,7 +136,7 @@ fn a_closed_number_greets_nobody_and_may_lead_to_an_extension() {
 
 #[test]
 fn a_caller_out_of_hours_is_told_so_and_recorded_as_rejected() {
-    let mut world = world(Closed::Told(Language::Zh));
+    let mut world = world(AfterHoursAction::Told(Language::Zh));
     let reply = world.invite_at(1, "anonymous", "4008");
     let Reply::Call { call, leg } = reply else {
         panic!("not admitted: {reply:?}");
@@ -146,7 +146,7 @@ fn a_caller_out_of_hours_is_told_so_and_recorded_as_rejected() {
     let mut seen = CallObserved::default();
     let todo = reconcile_plan(Some(&world.row(call)), &seen);
     assert_eq!(todo, [Effect::BuildAnswer(leg)]);
-    seen.legs.entry(leg).or_default().phase = Phase::Up;
+    seen.legs.entry(leg).or_default().phase = LegPhase::Up;
     let todo = reconcile_plan(Some(&world.row(call)), &seen);
     let told = Audio::Say(Language::Zh, Announcement::Closed);
     assert_eq!(todo, [Effect::Hear(leg, told)]);
@@ -162,7 +162,7 @@ fn a_caller_out_of_hours_is_told_so_and_recorded_as_rejected() {
 
 #[test]
 fn a_cut_or_missing_announcement_leaves_the_same_record() {
-    let mut world = world(Closed::Told(Language::En));
+    let mut world = world(AfterHoursAction::Told(Language::En));
     let reply = world.invite_at(1, "anonymous", "4008");
     let Reply::Call { call, .. } = reply else {
         panic!("not admitted: {reply:?}");
@@ -207,15 +207,15 @@ fn an_operator_opens_and_closes_for_a_while_and_no_longer() {
     assert_eq!(states.count(), 4);
 
     let past = say(&mut world, Some(true), 0);
-    assert!(matches!(refusal(&past), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&past), Rejection::Conflict(_)));
     let ever = say(&mut world, Some(true), 400 * DAY);
-    assert!(matches!(refusal(&ever), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&ever), Rejection::Conflict(_)));
     let nobody = world.act(Action::Override {
         hours: HoursName::from("other"),
         open: Some(true),
         until: TimeMs(world.now + 1),
     });
-    assert!(matches!(refusal(&nobody), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&nobody), Rejection::NotFound(_)));
 }
 
 #[test]
@@ -230,7 +230,7 @@ fn times_come_only_from_the_site_in_force_and_never_shorten() {
         |world: &World| world.state(|state| state.hours.values().next().map(|row| row.times.until));
     assert_eq!(until(&world), Some(TimeMs(BEGIN + 15 * DAY)));
     let stale = world.propose(set(30, 1));
-    assert_eq!(refusal(&stale), &Refusal::Stale);
+    assert_eq!(refusal(&stale), &Rejection::Stale);
     assert_eq!(world.propose(set(22, 2)), Reply::Done);
     assert_eq!(until(&world), Some(TimeMs(BEGIN + 22 * DAY)));
     assert_eq!(world.propose(set(20, 2)), Reply::Done);
@@ -245,7 +245,7 @@ fn times_come_only_from_the_site_in_force_and_never_shorten() {
 fn an_override_outlives_a_new_site_and_a_restart() {
     let mut world = to_sales();
     say(&mut world, Some(true), 30 * HOUR);
-    let site = site_with(Closed::To(queue("sales")));
+    let site = site_with(AfterHoursAction::To(queue("sales")));
     apply(&mut world, site, 2, vec![times(15)]);
     assert_eq!(led_to(&mut world), "support");
     let again = Copy::restored(&world.copy.rows);

@@ -1,6 +1,6 @@
 //! Undoing an import: what returns, what is spared, batches, erasure and expiry.
 
-use strowger_core::crm::journal::{ImportRun, JournalEntry, SpareReason};
+use strowger_core::crm::journal::{ImportRun, JournalEntry, UndoSkipReason};
 use strowger_core::crm::record::read_record;
 use strowger_core::crm::{Interaction, PastContact, Profile, keys};
 use strowger_core::ids::ImportRunId;
@@ -9,7 +9,7 @@ use strowger_core::number::E164;
 use strowger_core::outbound::task::read_opt_out;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::command::{
-    Command, CrmChange, ImportBatch, NewOptOut, Refusal, Reply, TaskChange,
+    Command, CrmChange, ImportBatch, NewOptOut, Rejection, Reply, TaskChange,
 };
 use strowger_core::state::decode_row;
 
@@ -54,7 +54,7 @@ fn journal(world: &World, id: ImportRunId) -> Vec<JournalEntry> {
 }
 
 /// Undoes a run, and returns why rows were spared.
-fn undo(world: &mut World, id: ImportRunId) -> Vec<SpareReason> {
+fn undo(world: &mut World, id: ImportRunId) -> Vec<UndoSkipReason> {
     crm(world, CrmChange::UndoImport(id));
     world.advance(2_000);
     let (progress, left) = (run(world, id).undo.expect("it began"), journal(world, id));
@@ -102,7 +102,7 @@ fn created_rows_go_and_overwritten_ones_return() {
 
 #[test]
 fn rows_that_were_touched_since_are_spared() {
-    use SpareReason::{Deleted, Edited, InUse, Merged};
+    use UndoSkipReason::{Deleted, Edited, InUse, Merged};
     let mut world = World::new();
     imported(&mut world, file(vec![profile("deleted", &[BOB])]));
     let mut rows = ["edited", "deleted", "recreated", "from", "into"]
@@ -153,8 +153,8 @@ fn undoing_a_later_import_frees_the_spared_rows() {
         &mut world,
         purchases(vec![purchase("P1", "2"), purchase("P2", "3")]),
     );
-    assert_eq!(undo(&mut world, customers), [SpareReason::InUse]);
-    assert_eq!(undo(&mut world, first), [SpareReason::Edited]);
+    assert_eq!(undo(&mut world, customers), [UndoSkipReason::InUse]);
+    assert_eq!(undo(&mut world, first), [UndoSkipReason::Edited]);
     assert_eq!(undo(&mut world, second), []);
     assert_eq!(
         (stored(&world, "P1"), stored(&world, "P2")),
@@ -241,7 +241,7 @@ fn only_the_imports_own_dnc_entries_go() {
     crm(&mut world, flagging("other", vec![shared]));
     assert_eq!(
         undo(&mut world, wrong.run.expect("a run")),
-        [SpareReason::Confirmed; 2]
+        [UndoSkipReason::Confirmed; 2]
     );
     let listed = numbers.map(|number| read_opt_out(&world.copy.rows, &tenant(), number).is_some());
     assert_eq!(listed, [true, true, true, false]);
@@ -294,7 +294,7 @@ fn an_undo_resurrects_no_erased_person() {
         erasure::goes_on(&mut world, id);
     }
     for _ in 0..2 {
-        assert_eq!(undo(&mut world, wrong), [SpareReason::Erased]);
+        assert_eq!(undo(&mut world, wrong), [UndoSkipReason::Erased]);
     }
     assert_eq!(number(&world, "overwritten").as_deref(), Some(BOB));
     assert_eq!(customer(&world, "erased"), None);
@@ -312,11 +312,11 @@ fn a_journal_expires() {
     put(&mut world, profile("lee", &[LEE]));
     let id = imported(&mut world, file(vec![profile("lee", &[BOB])]));
     pass(&mut world, IMPORT_UNDO_MS - DAY_MS);
-    assert_eq!(undo(&mut world, id), [SpareReason::HistoryExpired]);
+    assert_eq!(undo(&mut world, id), [UndoSkipReason::HistoryExpired]);
     pass(&mut world, DAY_MS);
     assert_eq!(rows_of(&world.copy.rows, &[Table::CustomerImport]), []);
     let reply = crm(&mut world, CrmChange::UndoImport(id));
-    assert!(matches!(refusal(&reply), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
 }
 
 #[test]

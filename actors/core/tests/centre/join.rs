@@ -1,12 +1,12 @@
 //! Attended transfer: a party with two calls connects the two it talks with.
 
 use strowger_core::acd::agent::AgentState;
-use strowger_core::call::reconcile::{Audio, Phase};
+use strowger_core::call::reconcile::{Audio, LegPhase};
 use strowger_core::call::rules::join::OtherLeg;
 use strowger_core::call::{Cause, Disposition, FlowRef};
 use strowger_core::ids::{CallId, Extension, LegId};
 use strowger_core::limits;
-use strowger_core::pbx::registration::{ContactWish, Register};
+use strowger_core::pbx::registration::{ContactRequest, Register};
 use strowger_core::state::command::{Command, Observation, Reply};
 
 use crate::harness::{World, ended, flow, held, site, tenant};
@@ -267,7 +267,7 @@ fn colleague_who_rang_on_is_rung_anew_after_node_death() {
 
 /// The numbers that lists show instead of the caller and of the dialled one; empty if these are still there.
 fn ends_now(world: &World, call: CallId) -> [String; 2] {
-    let ends = world.state(|state| state.changed_ends(&state.calls[&call]));
+    let ends = world.state(|state| state.changed_endpoints(&state.calls[&call]));
     [ends.from, ends.to].map(|end| end.map(|end| end.number).unwrap_or_default())
 }
 
@@ -341,11 +341,11 @@ fn calls_go_on_as_they_were_when_they_cannot_be_joined() {
 
 /// A phone of this extension registers from this host, whatever its Contact says.
 fn registers_from(world: &mut World, extension: &str, host: u8) {
-    let contact = ContactWish {
+    let contact = ContactRequest {
         contact: format!("sip:{extension}@desk"),
         expires_s: 3_600,
         q: 1_000,
-        ..ContactWish::default()
+        ..ContactRequest::default()
     };
     world.propose(Command::Register(Register {
         tenant: tenant(),
@@ -392,7 +392,7 @@ fn party_is_not_lost_when_the_second_call_cannot_take_it() {
         hangs_up(&mut world, call, asks);
         assert!(matches!(hears(&world, call, stays), Audio::Music(_)));
         let again = world.leg_at(call, "sip:1002@desk");
-        assert_eq!(world.seen[&call].legs[&again].phase, Phase::Alerting);
+        assert_eq!(world.seen[&call].legs[&again].phase, LegPhase::Alerting);
         world.answers(call, again);
         hear_each_other(&world, call, stays, again);
     }
@@ -517,7 +517,7 @@ fn extension_that_asked_outside_pays_for_that() {
     hear_each_other(&world, call, caller, asked);
     let calls_out = |world: &World, extension: &str| {
         let extension = (tenant(), Extension::from(extension));
-        world.state(|state| state.calls_out(&extension))
+        world.state(|state| state.outbound_call_count(&extension))
     };
     assert_eq!(
         (calls_out(&world, "1001"), calls_out(&world, "1002")),

@@ -9,14 +9,14 @@ use strowger_core::pbx::rules::presence::ExtensionActivity;
 use strowger_core::pbx::rules::presence::ExtensionState::{self, Free, Rings, Talks};
 use strowger_core::pbx::subscription::{Subscribe, SubscriptionRow};
 use strowger_core::ports::{Proposal, RequestId};
-use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::state::command::{Command, Rejection, Reply};
 use strowger_core::state::engine::machine::{decode_command, encode_command};
-use strowger_core::state::{Of, State, Wake};
+use strowger_core::state::{State, TenantKey, Wake};
 
 use crate::harness::{World, address, refusal, tenant};
 use crate::rows::Copy;
 
-fn extension(number: &str) -> Of<Extension> {
+fn extension(number: &str) -> TenantKey<Extension> {
     (tenant(), Extension::from(number))
 }
 
@@ -124,7 +124,7 @@ fn a_subscription_is_renewed_and_runs_out() {
     assert_eq!((second.begun, &*second.dialog), (first.begun, &[8][..]));
     assert!(second.renewed > first.renewed);
     let late = world.propose(renewal(1, 0));
-    assert_eq!(refusal(&late), &Refusal::OutOfOrder);
+    assert_eq!(refusal(&late), &Rejection::OutOfOrder);
     world.advance(599_000);
     assert_eq!(rows(&world).len(), 1, "it was renewed");
     // A shorter one is not overlooked.
@@ -135,7 +135,7 @@ fn a_subscription_is_renewed_and_runs_out() {
     assert_eq!(rows(&world), []);
     assert!(woken(&world, "1002"), "the phone is told that it has ended");
     let gone = world.propose(renewal(4, 600));
-    assert!(matches!(refusal(&gone), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&gone), Rejection::NotFound(_)));
     subscribe(&mut world, "b", "1002");
     let end = Subscribe {
         expires_s: 0,
@@ -160,7 +160,7 @@ fn a_lost_phone_ends_only_the_subscription_it_had() {
     // The phone is back, and has subscribed again meanwhile.
     subscribe(&mut world, "a", "1002");
     let refused = world.propose(before);
-    assert!(matches!(refusal(&refused), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&refused), Rejection::NotFound(_)));
     let now = lost(&world);
     assert_eq!(world.propose(now), Reply::Done);
     assert_eq!(rows(&world), []);
@@ -182,7 +182,7 @@ fn subscriptions_of_an_extension_are_bounded() {
         );
     }
     let full = subscribe(&mut world, "x", "1003");
-    assert!(matches!(refusal(&full), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&full), Rejection::Conflict(_)));
     assert_eq!(subscribe(&mut world, "x", "1002"), Reply::Done);
     let left: Vec<String> = rows(&world).into_iter().map(|row| row.tag).collect();
     assert_eq!(left.len(), most);
@@ -193,14 +193,14 @@ fn subscriptions_of_an_extension_are_bounded() {
     let mut long = wish("z", "1002");
     long.dialog = vec![0; limits::SUBSCRIPTION_DIALOG_BYTES + 1];
     let long = world.propose(Command::Subscribe(long));
-    assert!(matches!(refusal(&long), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&long), Rejection::Conflict(_)));
 }
 
 #[test]
 fn only_extensions_of_the_site_watch_and_are_watched() {
     let mut world = World::new();
     let unknown = subscribe(&mut world, "a", "4008");
-    assert!(matches!(refusal(&unknown), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&unknown), Rejection::NotFound(_)));
     subscribe(&mut world, "a", "1002");
     subscribe(&mut world, "b", "1003");
     let mut site = crate::harness::site();
@@ -218,7 +218,7 @@ fn the_new_holder_of_the_address_tells_the_phone() {
     subscribe(&mut world, "a", "1002");
     let teller = |world: &World| {
         let row = rows(world).remove(0);
-        let number = row.number_at(world.index);
+        let number = row.cseq_at(world.index);
         let notifier = world.state(|state| state.notifier(&row));
         (notifier, number.expect("there are enough"))
     };
@@ -238,11 +238,11 @@ fn numbers_of_reports_rise_until_none_is_left() {
     let mut world = World::new();
     subscribe(&mut world, "a", "1002");
     let row = rows(&world).remove(0);
-    let at = |entries: u64| row.number_at(row.begun + entries);
+    let at = |entries: u64| row.cseq_at(row.begun + entries);
     assert_eq!((at(0), at(1)), (Some(1), Some(2)));
     assert_eq!(at((1 << 31) - 2), Some((1 << 31) - 1));
     assert_eq!(at((1 << 31) - 1), None);
-    assert_eq!(row.number_at(row.begun - 1), None);
+    assert_eq!(row.cseq_at(row.begun - 1), None);
 }
 
 #[test]

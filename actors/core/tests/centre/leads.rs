@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::crm::lead::{TalkLead, id_of, kind, lead_in, leads_due};
+use strowger_core::crm::lead::{LeadInput, id_for_call, kind, lead_for_call, leads_due};
 use strowger_core::crm::record::read_record;
-use strowger_core::crm::rules::customers::customers_with;
-use strowger_core::desktop::faq::faq_use;
+use strowger_core::crm::rules::customers::customers_by_number;
+use strowger_core::desktop::faq::read_faq_usage;
 use strowger_core::ids::{AgentId, CallId, ClientName, CustomerId, QueueName, RecordId};
 use strowger_core::limits::{DAY_MS, FAQ_KEPT_MS};
 use strowger_core::site::ClientSpec;
-use strowger_core::state::command::{CrmChange, Refusal, Reply};
+use strowger_core::state::command::{CrmChange, Rejection, Reply};
 use strowger_core::time::TimeMs;
 
 use crate::cases::{house, world};
@@ -18,7 +18,7 @@ use crate::harness::{World, refusal, tenant};
 
 /// An agent writes something about the lead from a call.
 fn write(world: &mut World, call: CallId, agent: &str, text: (&str, &str)) -> Reply {
-    let lead = TalkLead {
+    let lead = LeadInput {
         call,
         agent: Some(AgentId::from(agent)),
         fields: [(text.0.to_owned(), text.1.to_owned())].into(),
@@ -27,7 +27,7 @@ fn write(world: &mut World, call: CallId, agent: &str, text: (&str, &str)) -> Re
 }
 
 fn texts(world: &World, call: CallId) -> Option<BTreeMap<String, String>> {
-    let record = read_record(&world.copy.rows, &tenant(), &kind(), &id_of(call))?;
+    let record = read_record(&world.copy.rows, &tenant(), &kind(), &id_for_call(call))?;
     assert_eq!(record.content.customer, Some("lee".into()));
     Some(record.content.fields)
 }
@@ -38,15 +38,24 @@ fn a_lead_grows_in_the_talk_and_goes_with_its_last_word() {
     let call = world.call(LEE, "4008");
     world.agent_answers(call);
     let reply = write(&mut world, call, "amy", ("owner", "amy"));
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)), "{reply:?}");
+    assert!(
+        matches!(refusal(&reply), Rejection::Conflict(_)),
+        "{reply:?}"
+    );
     assert_eq!(
         write(&mut world, call, "amy", ("interest", "warm")),
         Reply::Done
     );
     let reply = write(&mut world, call, "bob", ("interest", "hot"));
-    assert!(matches!(refusal(&reply), Refusal::NotFound(_)), "{reply:?}");
+    assert!(
+        matches!(refusal(&reply), Rejection::NotFound(_)),
+        "{reply:?}"
+    );
     let reply = write(&mut world, call, "amy", ("interest", "boiling"));
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)), "{reply:?}");
+    assert!(
+        matches!(refusal(&reply), Rejection::Conflict(_)),
+        "{reply:?}"
+    );
     world.leaves(call);
     assert_eq!(
         write(&mut world, call, "amy", ("note", "in May")),
@@ -75,12 +84,12 @@ fn a_lead_makes_a_customer_of_an_unknown_caller() {
         assert_eq!(write(&mut world, call, "amy", text), Reply::Done);
     }
     let number = "+8613800138000".parse().expect("a number");
-    let known = customers_with(&world.copy.rows, &tenant(), number);
+    let known = customers_by_number(&world.copy.rows, &tenant(), number);
     let [customer] = known.as_slice() else {
         panic!("one customer with this number: {known:?}");
     };
     let id = Some(customer.profile.id.clone());
-    let lead = read_record(&world.copy.rows, &tenant(), &kind(), &id_of(call));
+    let lead = read_record(&world.copy.rows, &tenant(), &kind(), &id_for_call(call));
     let lead = lead.expect("there is a lead").content;
     assert_eq!((&lead.customer, &world.row(call).customer), (&id, &id));
     assert_eq!(lead.fields["note"], "in May");
@@ -104,7 +113,7 @@ fn a_lead_of_one_client_is_not_told_in_talks_for_another() {
     let is_told = |client: &str| {
         let client = ClientName::from(client);
         let talk = (CallId(0), Some(&lee), Some(&client));
-        lead_in(&world.copy.rows, &site, talk, times).is_some()
+        lead_for_call(&world.copy.rows, &site, talk, times).is_some()
     };
     assert!(is_told("acme"));
     assert!(!is_told("zeta"));
@@ -128,7 +137,7 @@ fn a_lead_comes_onto_the_list_of_its_agent_on_its_day() {
     assert!(due(&world, "amy").is_empty(), "not yet");
     world.leaves(call);
     world.advance(5 * DAY_MS);
-    assert_eq!(due(&world, "amy"), [id_of(call)]);
+    assert_eq!(due(&world, "amy"), [id_for_call(call)]);
     assert!(due(&world, "bob").is_empty());
 
     // The next talk goes on with this lead, and begins no other.
@@ -151,7 +160,7 @@ fn answers_that_agents_open_are_counted() {
     for count in 1..=2 {
         let opened = CrmChange::FaqOpened("How long?".to_owned());
         assert_eq!(crm(&mut world, opened), Reply::Done);
-        let used = faq_use(&world.copy.rows, &tenant(), "How long?");
+        let used = read_faq_usage(&world.copy.rows, &tenant(), "How long?");
         assert_eq!(used.opened, count);
     }
     // Nobody opens it any more.
@@ -159,6 +168,6 @@ fn answers_that_agents_open_are_counted() {
     for n in 0..200 {
         crm(&mut world, CrmChange::FaqOpened(format!("Why {n}?")));
     }
-    let old = faq_use(&world.copy.rows, &tenant(), "How long?");
+    let old = read_faq_usage(&world.copy.rows, &tenant(), "How long?");
     assert_eq!(old.opened, 0, "its turn has come");
 }

@@ -3,7 +3,7 @@
 use strowger_core::cluster::meta::{META_KEY, MetaRow};
 use strowger_core::ids::NodeId;
 use strowger_core::ports::{Machine, Proposal, RequestId, Table};
-use strowger_core::state::command::{Action, Command, Refusal, Reply};
+use strowger_core::state::command::{Action, Command, Rejection, Reply};
 use strowger_core::state::engine::machine::encode_command;
 use strowger_core::state::{ExchangeMachine, FEATURE_LEVEL, SharedState, decode_row, encode_row};
 
@@ -29,7 +29,7 @@ fn in_force(world: &World) -> u32 {
 }
 
 fn is_conflict(reply: &Reply) -> bool {
-    matches!(reply, Reply::Refused(Refusal::Conflict(_)))
+    matches!(reply, Reply::Refused(Rejection::Conflict(_)))
 }
 
 fn raise() -> Command {
@@ -49,7 +49,7 @@ fn raised() -> World {
 /// The machine of a program that reads `level`, at these rows.
 fn reading(level: u32, rows: &MemRows) -> ExchangeMachine {
     let sink = Box::new(Recorder::default());
-    let mut machine = ExchangeMachine::new(SharedState::default(), sink).reading(level);
+    let mut machine = ExchangeMachine::new(SharedState::default(), sink).with_feature_level(level);
     machine.restore(rows);
     machine
 }
@@ -107,16 +107,25 @@ fn a_level_outlives_a_restart() {
 fn a_program_stops_before_a_level_it_does_not_read() {
     let world = World::new();
     let old = reading(FEATURE_LEVEL, &world.copy.rows);
-    assert_eq!(old.beyond(&batch(&[Command::Tick, Command::Compare])), None);
-    assert_eq!(old.beyond(&batch(&[Command::Tick, raise()])), Some(NEXT));
-    assert_eq!(old.beyond(&[]), None);
+    assert_eq!(
+        old.unsupported_level(&batch(&[Command::Tick, Command::Compare])),
+        None
+    );
+    assert_eq!(
+        old.unsupported_level(&batch(&[Command::Tick, raise()])),
+        Some(NEXT)
+    );
+    assert_eq!(old.unsupported_level(&[]), None);
     let new = reading(NEXT, &world.copy.rows);
-    assert_eq!(new.beyond(&batch(&[Command::Tick, raise()])), None);
+    assert_eq!(
+        new.unsupported_level(&batch(&[Command::Tick, raise()])),
+        None
+    );
     // Rows written after that entry: a snapshot, or its own after a newer program ran on them.
     let world = raised();
     let old = reading(FEATURE_LEVEL, &world.copy.rows);
-    assert_eq!(old.beyond(&[]), Some(NEXT));
-    assert_eq!(reading(NEXT, &world.copy.rows).beyond(&[]), None);
+    assert_eq!(old.unsupported_level(&[]), Some(NEXT));
+    assert_eq!(reading(NEXT, &world.copy.rows).unsupported_level(&[]), None);
 }
 
 #[test]
@@ -124,7 +133,7 @@ fn rows_without_a_readable_level_are_of_a_later_one() {
     let mut rows = World::new().copy.rows;
     rows.replace(Table::Meta, META_KEY, vec![u8::MAX, 1, 2]);
     let machine = reading(FEATURE_LEVEL, &rows);
-    assert_eq!(machine.beyond(&[]), Some(u32::MAX));
+    assert_eq!(machine.unsupported_level(&[]), Some(u32::MAX));
 }
 
 #[test]
@@ -134,13 +143,13 @@ fn a_command_of_a_later_level_is_refused_as_unreadable() {
     let meta = strowger_core::ports::RowsRead::get(&rows, Table::Meta, META_KEY);
     let meta: MetaRow = decode_row(&meta.expect("written")).expect("of this version");
     let below = MetaRow {
-        feature_level: Command::Tick.level() - 1,
+        feature_level: Command::Tick.feature_level() - 1,
         ..meta
     };
     rows.replace(Table::Meta, META_KEY, encode_row(&below));
     assert_eq!(world.propose(Command::Tick), Reply::Done);
     world.copy = Copy::restored(&rows);
-    let refused = Reply::Refused(Refusal::Unreadable);
+    let refused = Reply::Refused(Rejection::Unreadable);
     assert_eq!(world.propose(Command::Tick), refused);
 }
 

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use strowger_core::call::reconcile::Audio;
-use strowger_core::call::{Cause, Confirmation, Desired};
+use strowger_core::call::{Cause, ConfirmationTone, DesiredLegState};
 use strowger_core::ids::{CallId, Extension, HoursName, LegId, TrunkName};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::pbx::business_hours::{HoursSpec, Span};
 use strowger_core::security::spending::{Limit, Payer, SpendingRow};
 use strowger_core::site::{ClientSpec, ExtensionSpec, LimitSpec, NumberRule, RateSpec, Site};
@@ -129,7 +129,7 @@ fn each_limit_refuses_the_third_call() {
         assert_eq!(refused_with(&third), limit.cause(), "{limit:?}");
         assert_eq!(hits(&world), [(payer.clone(), limit)]);
         let foreseen =
-            world.state(|state| state.foresee_refusal(&tenant(), &caller("1001"), "85550"));
+            world.state(|state| state.predict_rejection(&tenant(), &caller("1001"), "85550"));
         assert!(foreseen.is_some(), "{limit:?}");
         if matches!(payer, Payer::Extension(_)) {
             world.call("1002", "85550");
@@ -146,8 +146,8 @@ fn each_limit_refuses_the_third_call() {
 #[test]
 fn closed_numbers_hours_and_unknown_prices_refuse_a_call() {
     let mut world = limited(|site| {
-        site.tariff.numbers = vec![NumberRule::closed("+"), NumberRule::closed("118")];
-        extension(site, "1002").limits.numbers = vec![NumberRule::open("+44")];
+        site.tariff.numbers = vec![NumberRule::deny("+"), NumberRule::deny("118")];
+        extension(site, "1002").limits.numbers = vec![NumberRule::allow("+44")];
         extension(site, "1090").limits.is_free = true;
         extension(site, "1003").limits.cost_per_day = Some(1_000);
         extension(site, "1004").limits.hours = Some(HoursName::from("office"));
@@ -200,7 +200,7 @@ fn talk_ends_within_its_last_minute_after_a_tone() {
         }
         let row = world.row(call);
         let caller = row.caller().expect("the caller talks");
-        if row.hears(caller) == Audio::Tone(Confirmation::Refused) {
+        if row.steady_audio(caller) == Audio::Tone(ConfirmationTone::Refused) {
             tones.push(step * 500);
         }
     }
@@ -307,7 +307,7 @@ fn numbers_that_can_be_read_in_two_ways_do_not_go_out() {
         ("80#0442071234567", false),
     ] {
         let site = two_trunks(60);
-        let way = strowger_core::pbx::dial_plan::beyond(&site, number);
+        let way = strowger_core::pbx::dial_plan::outbound_route(&site, number);
         assert_eq!(way.is_some(), goes_out, "{number}");
     }
 }
@@ -326,7 +326,7 @@ fn attempt_lost_with_its_node_counts_as_a_call() {
         world.run();
         assert!(!world.is_live(call), "the carrier gets no second call");
         let row = spending(&world, payer("1001"));
-        let begun = row.begun_lately(TimeMs(world.now));
+        let begun = row.calls_last_hour(TimeMs(world.now));
         assert_eq!((row.calls, begun, row.day.minutes), (0, 1, 1));
         restarts_equal(&world);
     }
@@ -385,7 +385,7 @@ fn callback_counts_for_the_agent_who_makes_it() {
         let mut world = World::with_site(site);
         let call = world.call("+4930123456", "4008");
         let leg = world.caller_leg(call);
-        let key = Key::parse('1').expect("a key");
+        let key = DtmfDigit::parse('1').expect("a key");
         world.observe(call, vec![Observation::KeyPressed { leg, key }]);
         world.run();
         world.register("1002", "desk", 3_600);
@@ -400,7 +400,7 @@ fn callback_counts_for_the_agent_who_makes_it() {
 #[test]
 fn emergency_calls_pass_every_limit() {
     let closed = |site: &mut Site| {
-        site.tariff.numbers = vec![NumberRule::closed("")];
+        site.tariff.numbers = vec![NumberRule::deny("")];
         own(site).calls_per_hour = Some(0);
         own(site).minutes_per_day = Some(0);
         for name in ["a", "b"] {
@@ -467,7 +467,7 @@ fn next_attempt_of_a_call_is_no_further_call() {
     let call = world.call("1001", "95550");
     assert_ne!(rung(&world, call), A1);
     let row = spending(&world, payer("1001"));
-    let begun = row.begun_lately(TimeMs(world.now));
+    let begun = row.calls_last_hour(TimeMs(world.now));
     assert_eq!((row.calls, begun, row.day.minutes), (1, 1, 1));
     // The next destination says nothing at all.
     let leg = world.leg(call, is_out).id;
@@ -504,7 +504,7 @@ impl Carriers {
             let mut calls: BTreeMap<String, usize> = BTreeMap::new();
             for call in state.calls.values() {
                 for leg in call.legs.iter().filter(|leg| is_out(&leg.role)) {
-                    if leg.is_live() && !matches!(leg.want, Desired::End(_)) {
+                    if leg.is_live() && !matches!(leg.want, DesiredLegState::End(_)) {
                         *calls.entry(format!("{:?}", leg.role)).or_default() += 1;
                     }
                     if let Some(answered_at) = leg.answered_at.filter(|_| !leg.late) {

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use strowger_core::acd::agent::AgentState;
-use strowger_core::acd::monitoring::Listens;
+use strowger_core::acd::monitoring::MonitorMode;
 use strowger_core::call::LegRole;
 use strowger_core::call::reconcile::Audio;
-use strowger_core::call::rules::connected_party::ShownParty;
+use strowger_core::call::rules::connected_party::PresentedParty;
 use strowger_core::ids::{CallId, Extension, LegId, QueueName};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::security::access::{AuditRow, Author, Role, TokenSpec};
-use strowger_core::site::Listening;
-use strowger_core::state::command::{Action, Command, Given, Refusal, Reply};
+use strowger_core::site::MonitoringVisibility;
+use strowger_core::state::command::{Action, AuthoredCommand, Command, Rejection, Reply};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 
@@ -22,7 +22,7 @@ use crate::transfer::{hangs_up, hears, phones, refer, talk, transfers};
 
 const SUPERVISOR: &str = "sip:1006@desk";
 
-fn listen(call: CallId, mode: Listens) -> Action {
+fn listen(call: CallId, mode: MonitorMode) -> Action {
     Action::Listen {
         call,
         at: Extension::from("1006"),
@@ -31,7 +31,7 @@ fn listen(call: CallId, mode: Listens) -> Action {
 }
 
 /// The supervisor's phone answers by itself.
-fn listens(world: &mut World, call: CallId, mode: Listens) -> LegId {
+fn listens(world: &mut World, call: CallId, mode: MonitorMode) -> LegId {
     world.phones.insert(SUPERVISOR.into(), Phone::Answers);
     assert_eq!(world.act(listen(call, mode)), Reply::Done);
     world.run();
@@ -72,7 +72,7 @@ fn give(world: &mut World, author: Author, action: Action) -> Reply {
         tenant: tenant(),
         action,
     };
-    world.propose(Command::Given(Given {
+    world.propose(Command::Given(AuthoredCommand {
         author,
         what: "call listen".to_string(),
         on: String::new(),
@@ -81,10 +81,15 @@ fn give(world: &mut World, author: Author, action: Action) -> Reply {
 }
 
 /// The party that a phone is shown that shows `told` now.
-fn shown(world: &World, call: CallId, leg: LegId, told: Option<&ShownParty>) -> Option<ShownParty> {
+fn shown(
+    world: &World,
+    call: CallId,
+    leg: LegId,
+    told: Option<&PresentedParty>,
+) -> Option<PresentedParty> {
     world.state(|state| {
         let row = &state.calls[&call];
-        state.connected_after(told, row, row.leg(leg)?)
+        state.connected_party_update(told, row, row.leg(leg)?)
     })
 }
 
@@ -96,11 +101,11 @@ fn mix<const N: usize>(legs: [LegId; N]) -> Audio {
 fn caller_never_hears_a_whisper() {
     let mut world = World::at_work(&["amy"]);
     let (call, caller, amy) = served(&mut world);
-    let own = listens(&mut world, call, Listens::Hears);
+    let own = listens(&mut world, call, MonitorMode::Hears);
     // The sound of the two stays as it was.
     all_talk(&world, call, &[caller, amy]);
     assert_eq!(hears(&world, call, own), mix([caller, amy]));
-    assert_eq!(world.act(listen(call, Listens::Whispers)), Reply::Done);
+    assert_eq!(world.act(listen(call, MonitorMode::Whispers)), Reply::Done);
     world.run();
     assert_eq!(hears(&world, call, caller), mix([amy]));
     assert_eq!(hears(&world, call, amy), mix([caller, own]));
@@ -124,12 +129,12 @@ fn supervisor_joins_steps_back_and_takes_over() {
     let mut world = World::at_work(&["amy"]);
     let (call, caller, amy) = served(&mut world);
     world.advance(10_000);
-    let own = listens(&mut world, call, Listens::Joins);
+    let own = listens(&mut world, call, MonitorMode::Joins);
     all_talk(&world, call, &[caller, amy, own]);
-    world.act(listen(call, Listens::Whispers));
+    world.act(listen(call, MonitorMode::Whispers));
     world.run();
     assert_eq!(hears(&world, call, caller), mix([amy]));
-    world.act(listen(call, Listens::TakesOver));
+    world.act(listen(call, MonitorMode::TakesOver));
     world.run();
     all_talk(&world, call, &[caller, own]);
     assert_eq!(world.agent("amy"), AgentState::WrapUp);
@@ -146,7 +151,7 @@ fn supervisor_joins_steps_back_and_takes_over() {
 fn supervisor_stays_when_the_caller_is_passed_on() {
     let mut world = phones();
     let (call, caller, called) = talk(&mut world, "1001", "1002");
-    let own = listens(&mut world, call, Listens::Whispers);
+    let own = listens(&mut world, call, MonitorMode::Whispers);
     assert_eq!(hears(&world, call, called), mix([caller, own]));
     refer(&mut world, call, called, "1003");
     assert!(matches!(hears(&world, call, own), Audio::Music(_)));
@@ -172,9 +177,9 @@ fn listener_follows_the_agent_into_a_joined_call() {
         let (call, caller, called) = talk(&mut world, "1001", "1002");
         let (consult, asks, agent) = talk(&mut world, "1002", "1003");
         if is_up {
-            listens(&mut world, consult, Listens::Whispers);
+            listens(&mut world, consult, MonitorMode::Whispers);
         } else {
-            world.act(listen(consult, Listens::Whispers));
+            world.act(listen(consult, MonitorMode::Whispers));
             world.run();
         }
         connect(&mut world, (call, called), (consult, asks));
@@ -200,7 +205,7 @@ fn customer_who_goes_on_elsewhere_never_hears_a_whisper() {
         let call = world.call("1003", "4008");
         world.agent_answers(call);
         let (customer, amy) = (world.caller_leg(call), world.far_leg(call));
-        let own = listens(&mut world, call, Listens::Whispers);
+        let own = listens(&mut world, call, MonitorMode::Whispers);
         let (other, caller, called) = talk(&mut world, from, to);
         let (line, colleague, joined) = if customer_moves {
             (caller, called, other)
@@ -218,11 +223,11 @@ fn listening_depends_on_the_token_that_was_used_last() {
     let mut world = World::at_work(&["amy"]);
     let (call, caller, amy) = served(&mut world);
     world.phones.insert(SUPERVISOR.into(), Phone::Answers);
-    let given = act_for(&mut world, "support", listen(call, Listens::Hears));
+    let given = act_for(&mut world, "support", listen(call, MonitorMode::Hears));
     assert_eq!(given, Reply::Done);
     world.run();
     let admin = Author::Admin { renewals: 0 };
-    let given = give(&mut world, admin, listen(call, Listens::Whispers));
+    let given = give(&mut world, admin, listen(call, MonitorMode::Whispers));
     assert_eq!(given, Reply::Done);
     let token = world.state(|state| state.tokens.values().map(|row| row.id).next());
     let token = token.expect("just made");
@@ -240,7 +245,7 @@ fn listening_ends_with_its_token_and_the_trail_says_so() {
     let mut world = World::at_work(&["amy"]);
     let (call, caller, amy) = served(&mut world);
     world.phones.insert(SUPERVISOR.into(), Phone::Answers);
-    let given = act_for(&mut world, "support", listen(call, Listens::Hears));
+    let given = act_for(&mut world, "support", listen(call, MonitorMode::Hears));
     assert_eq!(given, Reply::Done);
     world.run();
     let since = TimeMs(world.now);
@@ -262,7 +267,7 @@ fn listening_ends_with_its_token_and_the_trail_says_so() {
 
 #[test]
 fn phone_of_the_agent_says_so_unless_it_is_hidden() {
-    for listening in Listening::ALL {
+    for listening in MonitoringVisibility::ALL {
         let mut site = site();
         site.listening = listening;
         let mut world = World::with_site(site);
@@ -274,15 +279,15 @@ fn phone_of_the_agent_says_so_unless_it_is_hidden() {
         let shown = |world: &World, leg: LegId| {
             let before = world.state(|state| {
                 let row = &state.calls[&call];
-                let party = state.connected(row, row.leg(leg)?)?;
+                let party = state.connected_party(row, row.leg(leg)?)?;
                 Some(party.before)
             });
             before.unwrap_or_default()
         };
         assert_eq!(shown(&world, amy), "");
-        listens(&mut world, call, Listens::Hears);
+        listens(&mut world, call, MonitorMode::Hears);
         let is_told = world.seen[&call].legs[&amy].overheard;
-        assert_eq!(is_told, listening == Listening::Shown);
+        assert_eq!(is_told, listening == MonitoringVisibility::Shown);
         let wanted = if is_told { "Monitored: " } else { "" };
         assert_eq!(shown(&world, amy), wanted);
         assert_eq!(shown(&world, caller), "");
@@ -295,7 +300,7 @@ fn phone_says_so_in_every_talk_and_no_longer_than_that() {
     let mut world = phones();
     let (call, caller, _) = talk(&mut world, "1001", "05550");
     assert_eq!(shown(&world, call, caller, None), None);
-    let own = listens(&mut world, call, Listens::Hears);
+    let own = listens(&mut world, call, MonitorMode::Hears);
     let told = shown(&world, call, caller, None).expect("somebody listens");
     assert_eq!(
         (&*told.before, &*told.shown.number),
@@ -314,7 +319,7 @@ fn phone_says_so_in_every_talk_and_no_longer_than_that() {
     let third = world.leg_at(call, "sip:1003@desk");
     world.answers(call, third);
     assert_eq!(shown(&world, call, amy, None), None);
-    listens(&mut world, call, Listens::Hears);
+    listens(&mut world, call, MonitorMode::Hears);
     let told = shown(&world, call, amy, None);
     let before = told.map(|told| told.before);
     assert_eq!(before.as_deref(), Some("Monitored: "));
@@ -325,10 +330,10 @@ fn supervisor_of_a_queue_hears_no_talk_outside_it() {
     let mut world = World::at_work(&["amy"]);
     let (call, _, amy) = served(&mut world);
     world.phones.insert(SUPERVISOR.into(), Phone::Answers);
-    let other = act_for(&mut world, "sales", listen(call, Listens::Hears));
+    let other = act_for(&mut world, "sales", listen(call, MonitorMode::Hears));
     let why = format!("{call} is in none of the queues of this token now");
-    assert_eq!(refusal(&other), &Refusal::Conflict(why.clone()));
-    let own = act_for(&mut world, "support", listen(call, Listens::Hears));
+    assert_eq!(refusal(&other), &Rejection::Conflict(why.clone()));
+    let own = act_for(&mut world, "support", listen(call, MonitorMode::Hears));
     assert_eq!(own, Reply::Done);
     world.run();
     assert_eq!(world.row(call).listeners.len(), 1);
@@ -336,29 +341,29 @@ fn supervisor_of_a_queue_hears_no_talk_outside_it() {
     let third = world.leg_at(call, "sip:1003@desk");
     world.answers(call, third);
     assert!(world.row(call).listeners.is_empty(), "the call has left");
-    let again = act_for(&mut world, "support", listen(call, Listens::Hears));
-    assert_eq!(refusal(&again), &Refusal::Conflict(why));
+    let again = act_for(&mut world, "support", listen(call, MonitorMode::Hears));
+    assert_eq!(refusal(&again), &Rejection::Conflict(why));
 }
 
 #[test]
 fn nobody_listens_where_nobody_talks() {
     let mut world = phones();
     let call = world.call("1001", "1002");
-    let early = world.act(listen(call, Listens::Hears));
+    let early = world.act(listen(call, MonitorMode::Hears));
     let why = format!("there is no talk in {call} to listen to now");
-    assert_eq!(refusal(&early), &Refusal::Conflict(why));
+    assert_eq!(refusal(&early), &Rejection::Conflict(why));
     let far = world.far_leg(call);
     world.answers(call, far);
     let party = Action::Listen {
         call,
         at: Extension::from("1002"),
-        mode: Listens::Hears,
+        mode: MonitorMode::Hears,
     };
     let own = world.act(party);
     let why = format!("1002 takes part in {call} already");
-    assert_eq!(refusal(&own), &Refusal::Conflict(why));
+    assert_eq!(refusal(&own), &Rejection::Conflict(why));
     // A phone that does not answer stops ringing, and nothing has changed.
-    assert_eq!(world.act(listen(call, Listens::Joins)), Reply::Done);
+    assert_eq!(world.act(listen(call, MonitorMode::Joins)), Reply::Done);
     world.run();
     world.advance(60_000);
     world.run();
@@ -376,10 +381,10 @@ fn a_queue_supervisor_monitors_its_campaign_calls() {
     world.answers(call, crate::tasks::customer(&world, call));
     world.register("1006", "desk", 3_600);
     assert!(matches!(
-        act_for(&mut world, "sales", listen(call, Listens::Hears)),
+        act_for(&mut world, "sales", listen(call, MonitorMode::Hears)),
         Reply::Refused(_)
     ));
-    let reply = act_for(&mut world, "support", listen(call, Listens::Hears));
+    let reply = act_for(&mut world, "support", listen(call, MonitorMode::Hears));
     world.run();
     assert_eq!(world.row(call).listeners.len(), 1, "{reply:?}");
 }

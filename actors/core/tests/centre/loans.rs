@@ -3,7 +3,7 @@
 use strowger_core::acd::agent::AgentState;
 use strowger_core::acd::skill::SkillRule;
 use strowger_core::ids::QueueName;
-use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::state::command::{Command, Rejection, Reply};
 
 use crate::harness::{World, agent_key, refusal, site, tenant};
 
@@ -59,11 +59,11 @@ fn a_loan_needs_another_existing_queue() {
     let mut world = World::at_work(&["dan"]);
     assert!(matches!(
         refusal(&lend(&mut world, "sales", Some(1))),
-        Refusal::Conflict(_)
+        Rejection::Conflict(_)
     ));
     assert!(matches!(
         refusal(&lend(&mut world, "extra", Some(1))),
-        Refusal::NotFound(_)
+        Rejection::NotFound(_)
     ));
     let mut larger = site();
     larger.queues.insert("extra".into(), Default::default());

@@ -5,8 +5,8 @@ use strowger_core::call::stage::Stage;
 use strowger_core::ids::{CallId, NodeId};
 use strowger_core::limits;
 use strowger_core::operations::event::event_position;
-use strowger_core::ports::{Machine, Meta, Proposal, RequestId, RowsRead, Table};
-use strowger_core::state::command::{Action, Command, Late, Refusal, Reply};
+use strowger_core::ports::{EntryMeta, Machine, Proposal, RequestId, RowsRead, Table};
+use strowger_core::state::command::{Action, Command, DelayedObservation, Rejection, Reply};
 use strowger_core::state::engine::machine::{decode_command, encode_command};
 use strowger_core::state::{ExchangeMachine, SharedState, Wake};
 
@@ -74,7 +74,7 @@ fn a_request_out_of_the_window_is_refused() {
     for sequence in 1..=last {
         assert_eq!(world.commit(vec![ask(sequence)]), [Reply::Done]);
     }
-    let forgotten = Reply::Refused(Refusal::Forgotten);
+    let forgotten = Reply::Refused(Rejection::Forgotten);
     assert_eq!(world.commit(vec![ask(1)]), std::slice::from_ref(&forgotten));
     assert_eq!(world.commit(vec![ask(2)]), [Reply::Done]);
     let kept = world
@@ -92,7 +92,7 @@ fn a_new_incarnation_of_a_proposer_starts_a_new_window() {
     let ask = |incarnation: u64| proposal(request(2, incarnation, 1), &Command::Tick);
     world.commit(vec![ask(1)]);
     assert_eq!(world.commit(vec![ask(2)]), [Reply::Done]);
-    let stale = Reply::Refused(Refusal::Stale);
+    let stale = Reply::Refused(Rejection::Stale);
     assert_eq!(world.commit(vec![ask(1)]), std::slice::from_ref(&stale));
     let kept = world
         .copy
@@ -116,7 +116,7 @@ fn bytes_that_are_no_command_are_refused_and_answered_again() {
         let request = request(3, 1, u64::try_from(command.len()).unwrap_or(0) + 10);
         let bad = Proposal { request, command };
         let replies = world.commit(vec![bad]);
-        assert_eq!(replies, [Reply::Refused(Refusal::Unreadable)]);
+        assert_eq!(replies, [Reply::Refused(Rejection::Unreadable)]);
     }
 }
 
@@ -137,14 +137,14 @@ fn wake_ups_wait_until_the_rows_can_be_read() {
     let mut world = World::new();
     world.copy.wakes.take();
     let command = proposal(request(2, 1, 1), &arrival(&world));
-    let meta = Meta {
+    let meta = EntryMeta {
         index: world.index + 1,
         stamp_ms: world.now,
     };
     let copy = &mut world.copy;
     copy.apply_unpublished(meta, &[command]);
     assert_eq!(copy.wakes.take(), []);
-    copy.machine.published(meta.index);
+    copy.machine.on_published(meta.index);
     let wakes = copy.wakes.take();
     assert!(wakes.iter().any(|wake| matches!(wake, Wake::Call(_))));
     assert!(wakes.contains(&Wake::Events));
@@ -168,7 +168,7 @@ fn a_node_is_woken_for_calls_that_are_or_were_its_own() {
         let (state, wakes) = (SharedState::default(), Recorder::default());
         let mut machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
         if let Some(node) = node {
-            machine = machine.of_node(NodeId(node));
+            machine = machine.for_node(NodeId(node));
         }
         Copy {
             machine,
@@ -180,7 +180,7 @@ fn a_node_is_woken_for_calls_that_are_or_were_its_own() {
     // The entries after which a node looks at the call.
     let woken = |node: Option<u64>| -> Vec<u64> {
         let mut copy = copy_of(node);
-        let looks = |(meta, batch): &(Meta, Vec<Proposal>)| {
+        let looks = |(meta, batch): &(EntryMeta, Vec<Proposal>)| {
             copy.apply(*meta, batch);
             let wakes = copy.wakes.take();
             wakes.contains(&Wake::Call(call)).then_some(meta.index)
@@ -198,10 +198,10 @@ fn a_node_is_woken_for_calls_that_are_or_were_its_own() {
     // The wake-ups that a node gets before the rows of their entry are written.
     let early = |node: u64| -> Vec<(u64, Wake)> {
         let mut copy = copy_of(Some(node));
-        let before_writing = |(meta, batch): &(Meta, Vec<Proposal>)| {
+        let before_writing = |(meta, batch): &(EntryMeta, Vec<Proposal>)| {
             copy.apply_unpublished(*meta, batch);
             let wakes = copy.wakes.take();
-            copy.machine.published(meta.index);
+            copy.machine.on_published(meta.index);
             let later = copy.wakes.take();
             assert!(wakes.iter().all(|wake| later.contains(wake)));
             let index = meta.index;
@@ -220,7 +220,7 @@ fn told_late(world: &mut World) {
     assert!(matches!(world.row(talk).stage, Stage::Bridged { .. }));
     world.advance(20_000);
     let (leg, epoch) = (world.caller_leg(talk), world.row(talk).epoch);
-    let late = Late {
+    let late = DelayedObservation {
         age_ms: 7_000,
         observation: crate::harness::ended(leg, Cause::NORMAL),
     };

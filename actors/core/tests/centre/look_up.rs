@@ -3,38 +3,38 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::call::Observed;
+use strowger_core::call::ObservedLegState;
 use strowger_core::ids::{CallId, FlowName, LookUpName};
 use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::ivr::flow::lookup::Question;
+use strowger_core::ivr::flow::lookup::LookupRequest;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{
-    AnswersFrom, AskSpec, AskedDigits, FlowSpec, FlowStep, LookUpSpec, LookUpStep, Onward, Site,
-    endless_way,
+    CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupSource, LookupSpec, LookupStep,
+    Site, find_routing_loop,
 };
 use strowger_core::state::command::{Command, Reply, SiteApply};
-use strowger_core::state::engine::store::{look_up_secret, secret_key};
+use strowger_core::state::engine::store::{lookup_secret, secret_key};
 
 use crate::harness::{World, tenant};
 use crate::menu::{answers, extension, flow, number, place, queue, sound, types, world};
 use crate::site::site;
 
-fn orders(host: &str) -> LookUpSpec {
-    LookUpSpec {
-        from: AnswersFrom::Url(format!("https://{host}.example/{{key}}")),
+fn orders(host: &str) -> LookupSpec {
+    LookupSpec {
+        from: LookupSource::Url(format!("https://{host}.example/{{key}}")),
         fields: vec!["state".to_owned(), "total".to_owned()],
         has_secret: true,
-        ..LookUpSpec::default()
+        ..LookupSpec::default()
     }
 }
 
 fn look_up(key: &str) -> FlowStep {
-    FlowStep::LookUp(LookUpStep {
+    FlowStep::LookUp(LookupStep {
         look_up: LookUpName::from("orders"),
         key: key.to_owned(),
         timeout_ms: 800,
-        otherwise: Onward::To(queue("sales")),
-        unknown: Some(Onward::To(extension("1002"))),
+        otherwise: IvrTarget::To(queue("sales")),
+        unknown: Some(IvrTarget::To(extension("1002"))),
     })
 }
 
@@ -42,7 +42,7 @@ fn if_sent() -> FlowStep {
     FlowStep::When {
         name: "state".to_owned(),
         is: "sent".to_owned(),
-        go: Onward::To(queue("support")),
+        go: IvrTarget::To(queue("support")),
     }
 }
 
@@ -50,18 +50,18 @@ fn if_sent() -> FlowStep {
 fn house() -> Site {
     let mut site = site();
     site.look_ups.insert("orders".into(), orders("crm"));
-    let ask = FlowStep::Ask(AskSpec {
+    let ask = FlowStep::Ask(CollectSpec {
         prompt: sound(21),
-        digits: AskedDigits::Any {
+        digits: DigitRule::Any {
             least: 2,
             most: 4,
             into: "order".to_owned(),
         },
         wait_ms: 5_000,
         tries: 2,
-        otherwise: Onward::HangUp,
+        otherwise: IvrTarget::HangUp,
     });
-    let leave = FlowStep::Go(Onward::To(extension("1001")));
+    let leave = FlowStep::Go(IvrTarget::To(extension("1001")));
     let steps = vec![ask, look_up("{order}"), if_sent(), leave.clone()];
     site.flows.insert("order".into(), FlowSpec { steps });
     let steps = vec![look_up("{caller}"), if_sent(), leave];
@@ -78,9 +78,9 @@ fn found(state: &str) -> MenuAnswer {
 }
 
 /// The question asked for the call, with the number by which an answer names it.
-fn asked(world: &World, call: CallId) -> (Question, u32) {
+fn asked(world: &World, call: CallId) -> (LookupRequest, u32) {
     let row = world.row(call);
-    let guided = row.guided().expect("the caller is in a flow");
+    let guided = row.ivr().expect("the caller is in a flow");
     let question = guided.asks.clone().expect("something is looked up");
     (question, guided.run.prompt)
 }
@@ -98,7 +98,11 @@ fn what_is_found_decides_where_the_call_goes() {
         let (question, prompt) = asked(&world, call);
         assert_eq!(question.key, "+4930555");
         let caller = world.row(call).caller().map(|leg| leg.seen);
-        assert_eq!(caller, Some(Observed::Fresh), "nothing was played yet");
+        assert_eq!(
+            caller,
+            Some(ObservedLegState::Fresh),
+            "nothing was played yet"
+        );
         answers(&mut world, call, prompt, answer.clone());
         assert_eq!(place(&world, call), wanted, "{answer:?}");
         let events = world.events();
@@ -141,7 +145,7 @@ fn only_wanted_values_stay_with_the_call() {
     types(&mut world, call, "4711");
     let (_, prompt) = asked(&world, call);
     answers(&mut world, call, prompt, found("lost"));
-    let values = world.row(call).guided().map(|own| own.run.values.clone());
+    let values = world.row(call).ivr().map(|own| own.run.values.clone());
     let values = values.expect("the second look-up is under way");
     assert!(!values.contains_key("password"), "{values:?}");
     assert_eq!(asked(&world, call).0.key, "lost");
@@ -155,12 +159,12 @@ fn only_wanted_values_stay_with_the_call() {
 fn values_of_an_earlier_key_are_not_taken_for_another() {
     for nothing in [MenuAnswer::Unknown, MenuAnswer::Silence] {
         let mut site = house();
-        let leave = FlowStep::Go(Onward::To(extension("1001")));
+        let leave = FlowStep::Go(IvrTarget::To(extension("1001")));
         let steps = vec![if_sent(), leave];
         site.flows.insert("compare".into(), FlowSpec { steps });
         let mut second = look_up("{state}");
         if let FlowStep::LookUp(step) = &mut second {
-            step.otherwise = Onward::To(flow("compare"));
+            step.otherwise = IvrTarget::To(flow("compare"));
             step.unknown = None;
         }
         let known = site.flows.get_mut(&FlowName::from("known"));
@@ -179,7 +183,7 @@ fn values_of_an_earlier_key_are_not_taken_for_another() {
 #[test]
 fn a_secret_leaves_with_its_look_up_and_goes_to_no_other_host() {
     let mut world = World::new();
-    let secret = look_up_secret(&"orders".into());
+    let secret = lookup_secret(&"orders".into());
     let key = secret_key(&tenant(), &secret);
     let is_kept = |world: &World| world.copy.rows.get(Table::Secret, &key).is_some();
     let apply = |site: Site, base: u64, secrets| SiteApply {
@@ -203,11 +207,11 @@ fn a_secret_leaves_with_its_look_up_and_goes_to_no_other_host() {
 #[test]
 fn a_look_up_that_leads_back_to_itself_is_found() {
     let mut site = house();
-    assert_eq!(endless_way(&site), None);
+    assert_eq!(find_routing_loop(&site), None);
     let known = site.flows.get_mut(&FlowName::from("known"));
     let first = known.and_then(|flow| flow.steps.first_mut());
     if let Some(FlowStep::LookUp(step)) = first {
-        step.unknown = Some(Onward::To(flow("known")));
+        step.unknown = Some(IvrTarget::To(flow("known")));
     }
-    assert!(endless_way(&site).is_some());
+    assert!(find_routing_loop(&site).is_some());
 }

@@ -1,23 +1,23 @@
 //! Mailboxes: which callers come there, what is kept, and how an owner or an agent hears it.
 
 use strowger_core::acd::callback::CallbackState;
-use strowger_core::call::cdr::{AnsweredBy, Course};
+use strowger_core::call::cdr::{AnsweredBy, CdrDirection};
 use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{Cause, Disposition, LegRole};
 use strowger_core::ids::{
     AgentId, CallId, Extension, LegId, MailboxName, NodeId, QueueName, RecordingId, TenantId,
 };
 use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::ivr::speech::{Announcement, Key, Language};
+use strowger_core::ivr::speech::{Announcement, DtmfDigit, Language};
 use strowger_core::limits;
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::recording::SoundCopy;
+use strowger_core::recording::AudioReplica;
 use strowger_core::site::{
     Callback, MailboxOwner, MailboxSpec, NumberRule, NumberSpec, Numbering, Script, Site, Target,
 };
-use strowger_core::state::command::{Command, Dial, MessageChange, Observation, Reply};
-use strowger_core::voicemail::mailbox::{MailSound, MessageCounts};
-use strowger_core::voicemail::prompts::MailWords;
+use strowger_core::state::command::{Command, Dial, Observation, Reply, VoicemailChange};
+use strowger_core::voicemail::mailbox::{MailboxAudio, VoicemailCounts};
+use strowger_core::voicemail::prompts::VoicemailPrompt;
 
 use crate::consult::dials;
 use crate::harness::World;
@@ -35,7 +35,7 @@ pub fn house() -> Site {
     for owner in owners {
         let spec = MailboxSpec {
             pin: Some("4711".to_string()),
-            ..MailboxSpec::of(owner)
+            ..MailboxSpec::for_owner(owner)
         };
         site.mailboxes.all.insert(spec.owner.mailbox(), spec);
     }
@@ -62,13 +62,13 @@ fn mailbox(name: &str) -> (TenantId, MailboxName) {
 }
 
 pub fn counts(world: &World, name: &str) -> (usize, usize) {
-    let counts = world.state(|state| state.message_counts(&mailbox(name)));
-    let MessageCounts { new, heard } = counts;
+    let counts = world.state(|state| state.voicemail_counts(&mailbox(name)));
+    let VoicemailCounts { new, heard } = counts;
     (new, heard)
 }
 
 /// The sound that the caller hears in a mailbox.
-pub fn heard(world: &World, call: CallId) -> MailSound {
+pub fn heard(world: &World, call: CallId) -> MailboxAudio {
     let row = world.row(call);
     let caller = row.caller().expect("there is a caller").id;
     match hears(world, call, caller) {
@@ -80,8 +80,8 @@ pub fn heard(world: &World, call: CallId) -> MailSound {
     }
 }
 
-fn words<const N: usize>(words: [MailWords; N]) -> MailSound {
-    MailSound::Words(Language::En, words.to_vec())
+fn words<const N: usize>(words: [VoicemailPrompt; N]) -> MailboxAudio {
+    MailboxAudio::Words(Language::En, words.to_vec())
 }
 
 /// The caller answers the present prompt.
@@ -99,14 +99,17 @@ fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
 }
 
 fn press(world: &mut World, call: CallId, key: char) {
-    let key = Key::parse(key).expect("a key");
+    let key = DtmfDigit::parse(key).expect("a key");
     answers(world, call, MenuAnswer::Key(key));
 }
 
 /// Two nodes have what the caller has spoken, or not.
 fn saved(world: &mut World, call: CallId, is_safe: bool) {
     let row = world.row(call);
-    let recording = row.saves().expect("it is to be saved").recording;
+    let recording = row
+        .replicating_recording()
+        .expect("it is to be saved")
+        .recording;
     let leg = row.caller().expect("there is a caller").id;
     let kept = Observation::SoundKept {
         leg,
@@ -138,21 +141,24 @@ fn sounds(world: &World) -> usize {
 
 #[test]
 fn a_message_is_saved_once_two_nodes_have_it() {
-    for (is_safe, told) in [(true, MailWords::Saved), (false, MailWords::Unsaved)] {
+    for (is_safe, told) in [
+        (true, VoicemailPrompt::Saved),
+        (false, VoicemailPrompt::Unsaved),
+    ] {
         let mut world = world();
         let call = world.call("1005", "1002");
         assert_eq!(world.word(call), "ringing");
         world.advance(limits::NO_ANSWER_MS);
-        assert_eq!(heard(&world, call), words([MailWords::Greeting]));
+        assert_eq!(heard(&world, call), words([VoicemailPrompt::Greeting]));
         assert_eq!(world.seen[&call].tape, None);
         answers(&mut world, call, MenuAnswer::Silence);
-        assert_eq!(heard(&world, call), MailSound::Tone);
+        assert_eq!(heard(&world, call), MailboxAudio::Tone);
         let tape = world.seen[&call].tape.clone().expect("it is recorded");
         assert_eq!(tape.customers.len() + tape.others.len(), 1);
         world.advance(5_000);
         // Another key than # does not end the message.
         press(&mut world, call, '5');
-        assert!(world.row(call).speaks().is_some());
+        assert!(world.row(call).caller_recording().is_some());
         press(&mut world, call, '#');
         assert_eq!(world.seen[&call].tape, None);
         assert_eq!(counts(&world, "1002"), (1, 0));
@@ -176,9 +182,12 @@ fn messages_end_by_themselves_and_short_ones_are_none() {
     world.advance(limits::NO_ANSWER_MS);
     answers(&mut world, call, MenuAnswer::Silence);
     world.advance(limits::MESSAGE_MS_MAX);
-    assert!(world.row(call).saves().is_some(), "it was long enough");
+    assert!(
+        world.row(call).replicating_recording().is_some(),
+        "it was long enough"
+    );
     world.advance(limits::MESSAGE_SAVED_MS);
-    assert_eq!(heard(&world, call), words([MailWords::Unsaved]));
+    assert_eq!(heard(&world, call), words([VoicemailPrompt::Unsaved]));
     world.leaves(call);
     world.advance(limits::DAY_MS + 2 * limits::EVENTS_PRUNE_EVERY_MS);
     assert_eq!((counts(&world, "1002"), sounds(&world)), ((0, 0), 0));
@@ -190,22 +199,22 @@ fn the_owner_hears_messages_deletes_them_and_passes_them_on() {
     leaves_message(&mut world, "1005", "1002", 3_000);
     leaves_message(&mut world, "1006", "1002", 3_000);
     let call = world.call("1002", "*97");
-    let count = MailWords::Count { new: 2, heard: 0 };
+    let count = VoicemailPrompt::Count { new: 2, heard: 0 };
     assert_eq!(heard(&world, call), words([count]));
     answers(&mut world, call, MenuAnswer::Silence);
-    let from = |number: &str| MailWords::From(number.to_string());
+    let from = |number: &str| VoicemailPrompt::From(number.to_string());
     assert_eq!(heard(&world, call), words([from("1005")]));
     answers(&mut world, call, MenuAnswer::Silence);
-    assert!(matches!(heard(&world, call), MailSound::Spoken(_)));
+    assert!(matches!(heard(&world, call), MailboxAudio::Spoken(_)));
     answers(&mut world, call, MenuAnswer::Silence);
-    assert_eq!(heard(&world, call), words([MailWords::Choices]));
+    assert_eq!(heard(&world, call), words([VoicemailPrompt::Choices]));
     assert_eq!(counts(&world, "1002"), (1, 1));
     press(&mut world, call, '3');
-    let next = words([MailWords::Deleted, from("1006")]);
+    let next = words([VoicemailPrompt::Deleted, from("1006")]);
     assert_eq!(heard(&world, call), next);
     press(&mut world, call, '5');
     answers(&mut world, call, MenuAnswer::Digits("1001".to_string()));
-    let end = words([MailWords::PassedOn, MailWords::NoMore]);
+    let end = words([VoicemailPrompt::PassedOn, VoicemailPrompt::NoMore]);
     assert_eq!(heard(&world, call), end);
     assert_eq!(
         (counts(&world, "1002"), counts(&world, "1001")),
@@ -222,25 +231,28 @@ fn an_owner_speaks_a_greeting_that_callers_hear() {
     let mut spoken = Vec::new();
     // Nobody can say that the second one is safe, so the first one stays.
     for (is_safe, told) in [
-        (true, MailWords::GreetingSaved),
-        (false, MailWords::Refused),
+        (true, VoicemailPrompt::GreetingSaved),
+        (false, VoicemailPrompt::Refused),
     ] {
         press(&mut world, call, '9');
-        assert_eq!(heard(&world, call), words([MailWords::Speak]));
+        assert_eq!(heard(&world, call), words([VoicemailPrompt::Speak]));
         answers(&mut world, call, MenuAnswer::Silence);
         world.advance(4_000);
         press(&mut world, call, '#');
-        let saves = world.row(call).saves().expect("it is to be saved");
+        let saves = world
+            .row(call)
+            .replicating_recording()
+            .expect("it is to be saved");
         spoken.push(saves.recording);
         saved(&mut world, call, is_safe);
-        assert_eq!(heard(&world, call), words([told, MailWords::NoMore]));
+        assert_eq!(heard(&world, call), words([told, VoicemailPrompt::NoMore]));
     }
     world.leaves(call);
     assert_eq!(counts(&world, "1002"), (0, 0), "it is no message");
     assert_eq!(sounds(&world), 1);
     let call = world.call("1005", "1002");
     world.advance(limits::NO_ANSWER_MS);
-    assert_eq!(heard(&world, call), MailSound::Spoken(spoken[0]));
+    assert_eq!(heard(&world, call), MailboxAudio::Spoken(spoken[0]));
     world.leaves(call);
     // Without it callers hear the usual one again.
     let change = |change| Command::Message {
@@ -248,14 +260,14 @@ fn an_owner_speaks_a_greeting_that_callers_hear() {
         message: spoken[0],
         change,
     };
-    let passed_on = change(MessageChange::PassOn("1001".into()));
+    let passed_on = change(VoicemailChange::PassOn("1001".into()));
     assert!(matches!(world.propose(passed_on), Reply::Refused(_)));
-    let removed = change(MessageChange::Remove);
+    let removed = change(VoicemailChange::Remove);
     assert_eq!(world.propose(removed), Reply::Done);
     assert_eq!(sounds(&world), 0);
     let call = world.call("1005", "1002");
     world.advance(limits::NO_ANSWER_MS);
-    assert_eq!(heard(&world, call), words([MailWords::Greeting]));
+    assert_eq!(heard(&world, call), words([VoicemailPrompt::Greeting]));
 }
 
 #[test]
@@ -263,10 +275,10 @@ fn at_another_phone_the_owner_needs_the_pin() {
     let mut world = world();
     let code = |is_right| MenuAnswer::Code { is_right };
     let call = world.call("1005", "*971002");
-    assert_eq!(heard(&world, call), words([MailWords::Pin]));
+    assert_eq!(heard(&world, call), words([VoicemailPrompt::Pin]));
     answers(&mut world, call, code(false));
     answers(&mut world, call, code(true));
-    let nothing = MailWords::Count { new: 0, heard: 0 };
+    let nothing = VoicemailPrompt::Count { new: 0, heard: 0 };
     assert_eq!(heard(&world, call), words([nothing]));
     world.leaves(call);
     let call = world.call("1005", "*971002");
@@ -292,12 +304,12 @@ fn wrong_pins_close_a_mailbox_at_other_phones_for_an_hour() {
         assert!(!world.is_live(call), "{from} to {to}");
     }
     let call = world.call("1002", "*97");
-    let nothing = MailWords::Count { new: 0, heard: 0 };
+    let nothing = VoicemailPrompt::Count { new: 0, heard: 0 };
     assert_eq!(heard(&world, call), words([nothing]));
     world.leaves(call);
     world.advance(limits::USAGE_WINDOW_MS);
     let call = world.call("1006", "*971002");
-    assert_eq!(heard(&world, call), words([MailWords::Pin]));
+    assert_eq!(heard(&world, call), words([VoicemailPrompt::Pin]));
 }
 
 #[test]
@@ -377,7 +389,7 @@ fn an_agent_hears_a_message_and_then_the_customer_rings() {
     let leg = world.leg_at(offer, "sip:1002@desk");
     world.answers(offer, leg);
     assert!(matches!(hears(&world, offer, leg), Audio::Replay(_, 0, 0)));
-    let key = Key::parse('1').expect("a key");
+    let key = DtmfDigit::parse('1').expect("a key");
     world.observe(offer, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     assert_eq!(world.word(offer), "dialling");
@@ -417,12 +429,12 @@ fn a_mailbox_is_enough_for_agents_to_call_back() {
     let mut site = house();
     site.routes[0].strip = 1;
     let support = site.queues.get_mut(&QueueName::from("support"));
-    support.expect("the site has it").treatment.callback = Some(Callback::for_messages());
+    support.expect("the site has it").treatment.callback = Some(Callback::for_voicemail());
     let mut world = World::with_site(site);
     world.register("1002", "desk", 36_000);
     let waiting = world.call("+4930555", "4008");
-    for key in ['0', '1'].into_iter().filter_map(Key::parse) {
-        let means = world.state(|state| state.key_means(&state.calls[&waiting], key));
+    for key in ['0', '1'].into_iter().filter_map(DtmfDigit::parse) {
+        let means = world.state(|state| state.accepts_dtmf(&state.calls[&waiting], key));
         assert!(!means, "callers cannot ask for it");
     }
     world.leaves(waiting);
@@ -436,7 +448,7 @@ fn a_mailbox_is_enough_for_agents_to_call_back() {
     let offer = offer.expect("bob is asked");
     let leg = world.leg_at(offer, "sip:1002@desk");
     world.answers(offer, leg);
-    let key = Key::parse('1').expect("a key");
+    let key = DtmfDigit::parse('1').expect("a key");
     world.observe(offer, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     let dialled = world.leg(offer, |role| matches!(role, LegRole::Trunk(..)));
@@ -455,9 +467,9 @@ fn a_full_mailbox_takes_none_and_strangers_fill_half_of_it() {
     // Two come at the same time, and there is room for one.
     let [last, late] = [(); 2].map(|()| world.call(stranger, "5000"));
     answers(&mut world, last, MenuAnswer::Silence);
-    assert_eq!(heard(&world, last), MailSound::Tone);
+    assert_eq!(heard(&world, last), MailboxAudio::Tone);
     answers(&mut world, late, MenuAnswer::Silence);
-    assert_eq!(heard(&world, late), words([MailWords::Full]));
+    assert_eq!(heard(&world, late), words([VoicemailPrompt::Full]));
     world.advance(2_500);
     world.leaves(last);
     world.leaves(late);
@@ -465,22 +477,25 @@ fn a_full_mailbox_takes_none_and_strangers_fill_half_of_it() {
         leaves_message(&mut world, customer, "5000", 2_500);
     }
     let call = world.call(customer, "5000");
-    assert_eq!(heard(&world, call), words([MailWords::Full]));
+    assert_eq!(heard(&world, call), words([VoicemailPrompt::Full]));
     world.leaves(call);
     let first = world.state(|state| {
         let mailbox = mailbox("support");
-        let first = state.messages_in(&mailbox).next();
+        let first = state.voicemails_in(&mailbox).next();
         first.map(|row| row.id)
     });
     let remove = |message: RecordingId| Command::Message {
         tenant: tenant(),
         message,
-        change: MessageChange::Remove,
+        change: VoicemailChange::Remove,
     };
     let first = first.expect("it is full");
     assert_eq!(world.propose(remove(first)), Reply::Done);
     assert!(matches!(world.propose(remove(first)), Reply::Refused(_)));
-    for (from, hears) in [(stranger, MailWords::Full), (customer, MailWords::Greeting)] {
+    for (from, hears) in [
+        (stranger, VoicemailPrompt::Full),
+        (customer, VoicemailPrompt::Greeting),
+    ] {
         let call = world.call(from, "5000");
         assert_eq!(heard(&world, call), words([hears]));
     }
@@ -492,18 +507,21 @@ fn one_extension_fills_a_quarter_of_a_mailbox() {
     for _ in 0..limits::MESSAGES_PER_MAILBOX / 4 {
         leaves_message(&mut world, "1003", "5000", 2_500);
     }
-    for (from, hears) in [("1003", MailWords::Full), ("1004", MailWords::Greeting)] {
+    for (from, hears) in [
+        ("1003", VoicemailPrompt::Full),
+        ("1004", VoicemailPrompt::Greeting),
+    ] {
         let call = world.call(from, "5000");
         assert_eq!(heard(&world, call), words([hears]));
     }
     // Neither do its messages get there by way of another mailbox.
     leaves_message(&mut world, "1003", "1001", 2_500);
     let own = mailbox("1001");
-    let left = world.state(|state| state.messages_in(&own).next().map(|row| row.id));
+    let left = world.state(|state| state.voicemails_in(&own).next().map(|row| row.id));
     let pass_on = Command::Message {
         tenant: tenant(),
         message: left.expect("that mailbox has room"),
-        change: MessageChange::PassOn("support".into()),
+        change: VoicemailChange::PassOn("support".into()),
     };
     assert!(matches!(world.propose(pass_on), Reply::Refused(_)));
 }
@@ -517,7 +535,7 @@ fn a_message_is_mailed_once_if_the_site_names_an_address() {
     world.register("1002", "desk", 36_000);
     let due = |world: &World| {
         world.state(|state| {
-            let due = state.messages_to_mail();
+            let due = state.voicemails_to_email();
             let due = due.map(|(row, to)| (row.id, to.to_owned()));
             due.collect::<Vec<_>>()
         })
@@ -535,20 +553,20 @@ fn a_message_is_mailed_once_if_the_site_names_an_address() {
         panic!("{found:?}");
     };
     assert_eq!(to, "anna@example.com");
-    let mailed = || MessageChange::Mailed("1002".into());
+    let mailed = || VoicemailChange::Mailed("1002".into());
     assert_eq!(world.propose(change(*message, mailed())), Reply::Done);
     assert!(due(&world).is_empty());
     let other = world.state(|state| {
-        let other = state.messages_in(&mailbox("support")).next();
+        let other = state.voicemails_in(&mailbox("support")).next();
         other.map(|row| row.id)
     });
     let other = other.expect("it is there");
-    let passed_on = change(other, MessageChange::PassOn("1002".into()));
+    let passed_on = change(other, VoicemailChange::PassOn("1002".into()));
     assert_eq!(world.propose(passed_on), Reply::Done);
     let still_due = [(other, "anna@example.com".to_owned())];
     assert_eq!(due(&world), still_due);
     // It was sent from another mailbox just before it came here.
-    let late = MessageChange::Mailed("support".into());
+    let late = VoicemailChange::Mailed("support".into());
     assert_eq!(world.propose(change(other, late)), Reply::Done);
     assert_eq!(due(&world), still_due);
     assert_eq!(world.propose(change(other, mailed())), Reply::Done);
@@ -559,7 +577,7 @@ fn a_message_is_mailed_once_if_the_site_names_an_address() {
 fn lost(world: &World, name: &str) -> usize {
     let mailbox = mailbox(name);
     world.state(|state| {
-        let all = state.messages_in(&mailbox);
+        let all = state.voicemails_in(&mailbox);
         all.filter(|row| row.is_lost).count()
     })
 }
@@ -576,7 +594,7 @@ fn offer(world: &World) -> CallId {
 /// The announcement that is due for the agent in this call.
 fn told(world: &World, call: CallId) -> Option<Announcement> {
     let row = world.row(call);
-    match row.hears(row.caller()?) {
+    match row.steady_audio(row.caller()?) {
         Audio::Say(_, told) => Some(told),
         _ => None,
     }
@@ -592,7 +610,7 @@ fn message_without_sound_stays_new_and_its_owner_is_told() {
     // The nodes that have it are off, and later they are removed.
     for is_lost in [false, true] {
         press(&mut world, call, '1');
-        let MailSound::Spoken(sound) = heard(&world, call) else {
+        let MailboxAudio::Spoken(sound) = heard(&world, call) else {
             panic!("the message is played");
         };
         sounds.push(sound);
@@ -603,7 +621,7 @@ fn message_without_sound_stays_new_and_its_owner_is_told() {
         };
         world.observe(call, vec![missing]);
         world.run();
-        let told = words([MailWords::Missing, MailWords::Choices]);
+        let told = words([VoicemailPrompt::Missing, VoicemailPrompt::Choices]);
         assert_eq!(heard(&world, call), told);
         assert_eq!(counts(&world, "1002"), (1, 0));
         assert_eq!(lost(&world, "1002"), usize::from(is_lost));
@@ -614,7 +632,7 @@ fn message_without_sound_stays_new_and_its_owner_is_told() {
     assert_eq!(counts(&world, "1002"), (1, 0));
     world.leaves(call);
     // The folder of an old machine is put back.
-    let copy = SoundCopy {
+    let copy = AudioReplica {
         recording: sounds[0],
         samples: Some(24_000),
     };
@@ -631,7 +649,7 @@ fn message_that_a_phone_could_not_play_is_new_again() {
     let mut world = world();
     leaves_message(&mut world, "1005", "1002", 3_000);
     let mailbox = mailbox("1002");
-    let sound = world.state(|state| state.messages_in(&mailbox).next().map(|row| row.id));
+    let sound = world.state(|state| state.voicemails_in(&mailbox).next().map(|row| row.id));
     let sound = sound.expect("it is there");
     let reply = world.propose(Command::Dial {
         id: String::new(),
@@ -696,9 +714,9 @@ fn agent_hears_that_no_sound_is_there_before_the_customer_rings() {
 fn hears_uncalled(from: &str) -> (World, CallId, LegId) {
     let mut site = house();
     site.routes[0].strip = 1;
-    site.tariff.numbers = vec![NumberRule::closed("+33")];
+    site.tariff.numbers = vec![NumberRule::deny("+33")];
     let support = site.queues.get_mut(&QueueName::from("support"));
-    support.expect("the site has it").treatment.callback = Some(Callback::for_messages());
+    support.expect("the site has it").treatment.callback = Some(Callback::for_voicemail());
     let mut world = World::with_site(site);
     world.register("1002", "desk", 36_000);
     leaves_message(&mut world, from, "5000", 3_000);
@@ -763,15 +781,15 @@ fn record_says_who_has_answered_and_where_the_call_went() {
     let (talked, ..) = talk(&mut world, "1001", "1003");
     world.leaves(talked);
     for (call, answered_by, course) in [
-        (inside, AnsweredBy::Mailbox, Course::Internal),
-        (outside, AnsweredBy::Mailbox, Course::In),
-        (collected, AnsweredBy::Exchange, Course::Internal),
-        (talked, AnsweredBy::Person, Course::Internal),
+        (inside, AnsweredBy::Mailbox, CdrDirection::Internal),
+        (outside, AnsweredBy::Mailbox, CdrDirection::In),
+        (collected, AnsweredBy::Exchange, CdrDirection::Internal),
+        (talked, AnsweredBy::Person, CdrDirection::Internal),
     ] {
         let cdr = world.cdr(call);
         assert_eq!(cdr.disposition, Disposition::Answered);
         assert_eq!(
-            (cdr.answered_by(), cdr.course()),
+            (cdr.answered_by(), cdr.direction()),
             (Some(answered_by), course)
         );
     }

@@ -4,13 +4,13 @@ use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{Cause, Disposition, LegRole};
 use strowger_core::ids::{BlobId, CallId, Extension, FlowName, MenuName, QueueName};
 use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::ivr::flow::dtmf::{Answering, Given};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::flow::dtmf::{CollectedInput, DigitCollector};
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::limits;
-use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 use strowger_core::site::{
-    AskSpec, AskedDigits, Closed, FlowSpec, FlowStep, MenuSpec, NumberSpec, Onward, Prompt,
-    RecordRule, RingGroupSpec, Script, Site, Target, endless_way,
+    AfterHoursAction, CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, MenuSpec, NumberSpec,
+    Prompt, RecordRule, RingGroupSpec, Script, Site, Target, find_routing_loop,
 };
 use strowger_core::state::command::{Action, Observation, Reply};
 
@@ -50,8 +50,8 @@ pub fn sound(byte: u8) -> Prompt {
     }
 }
 
-fn ask(byte: u8, digits: AskedDigits, otherwise: Onward) -> FlowStep {
-    FlowStep::Ask(AskSpec {
+fn ask(byte: u8, digits: DigitRule, otherwise: IvrTarget) -> FlowStep {
+    FlowStep::Ask(CollectSpec {
         prompt: sound(byte),
         digits,
         wait_ms: 5_000,
@@ -74,42 +74,42 @@ pub fn number(target: Target) -> NumberSpec {
 pub fn house() -> Site {
     let mut site = site();
     let keys = [
-        ('1', Onward::To(queue("support"))),
-        ('2', Onward::To(extension("1002"))),
-        ('3', Onward::To(flow("order"))),
-        ('9', Onward::Repeat),
-        ('*', Onward::Back),
+        ('1', IvrTarget::To(queue("support"))),
+        ('2', IvrTarget::To(extension("1002"))),
+        ('3', IvrTarget::To(flow("order"))),
+        ('9', IvrTarget::Repeat),
+        ('*', IvrTarget::Back),
     ];
     let keys = keys.into_iter();
     let main = MenuSpec {
         prompt: sound(MENU),
         keys: keys
-            .filter_map(|(key, way)| Some((Key::parse(key)?, way)))
+            .filter_map(|(key, way)| Some((DtmfDigit::parse(key)?, way)))
             .collect(),
         wait_ms: 5_000,
         tries: 2,
-        otherwise: Onward::To(queue("sales")),
+        otherwise: IvrTarget::To(queue("sales")),
     };
     site.menus.insert("main".into(), main);
-    let order = AskedDigits::Any {
+    let order = DigitRule::Any {
         least: 2,
         most: 4,
         into: "order".to_string(),
     };
     let steps = vec![
         FlowStep::Play(sound(HELLO)),
-        ask(ORDER, order, Onward::Back),
+        ask(ORDER, order, IvrTarget::Back),
         FlowStep::When {
             name: "order".to_string(),
             is: "77".to_string(),
-            go: Onward::To(extension("1002")),
+            go: IvrTarget::To(extension("1002")),
         },
-        ask(CODE, AskedDigits::Code(SECRET.to_string()), Onward::HangUp),
+        ask(CODE, DigitRule::Code(SECRET.to_string()), IvrTarget::HangUp),
         FlowStep::Set {
             name: "language".to_string(),
             to: "en".to_string(),
         },
-        FlowStep::Go(Onward::To(queue("support"))),
+        FlowStep::Go(IvrTarget::To(queue("support"))),
     ];
     site.flows.insert("order".into(), FlowSpec { steps });
     site.numbers.insert("5000".into(), number(menu("main")));
@@ -128,7 +128,7 @@ pub fn world(site: Site) -> World {
 /// The prompt that the caller hears, as the row and the owner say.
 fn heard(world: &World, call: CallId) -> u8 {
     let row = world.row(call);
-    let (guided, caller) = (row.guided(), row.caller());
+    let (guided, caller) = (row.ivr(), row.caller());
     let guided = guided.expect("the caller is in a menu or flow");
     let audio = Audio::MenuPrompt(guided.sound, guided.run.prompt);
     let caller = caller.expect("there is a caller").id;
@@ -150,18 +150,18 @@ pub fn answers(world: &mut World, call: CallId, prompt: u32, answer: MenuAnswer)
 
 /// The caller presses these keys and waits.
 pub fn types(world: &mut World, call: CallId, keys: &str) {
-    let expects = world.state(|state| state.expects(&state.calls[&call]));
+    let expects = world.state(|state| state.expected_input(&state.calls[&call]));
     let expects = expects.expect("the caller is in a menu or flow");
-    let mut answering = Answering::default();
+    let mut answering = DigitCollector::default();
     let mut answer = None;
-    for key in keys.chars().filter_map(Key::parse) {
-        answer = answering.press(key, Some(&expects));
+    for key in keys.chars().filter_map(DtmfDigit::parse) {
+        answer = answering.push_digit(key, Some(&expects));
     }
-    let answer = answer.or_else(|| answering.pause(&expects));
-    let prompt = world.row(call).guided().expect("as before").run.prompt;
+    let answer = answer.or_else(|| answering.on_timeout(&expects));
+    let prompt = world.row(call).ivr().expect("as before").run.prompt;
     match answer.expect("a pause ends it") {
-        Given::Answer(answer) => answers(world, call, prompt, answer),
-        Given::Secret(digits) => panic!("{digits:?} are to be checked first"),
+        CollectedInput::Answer(answer) => answers(world, call, prompt, answer),
+        CollectedInput::Secret(digits) => panic!("{digits:?} are to be checked first"),
     }
 }
 
@@ -220,7 +220,7 @@ fn another_node_asks_again_and_keeps_earlier_digits() {
     let row = world.row(call);
     assert_ne!(row.owner, before.owner);
     assert_eq!(heard(&world, call), CODE);
-    let run = &row.guided().expect("heard").run;
+    let run = &row.ivr().expect("heard").run;
     assert_eq!(run.values["order"], "1234");
     types(&mut world, call, SECRET);
     assert_eq!(place(&world, call), "queue support");
@@ -246,12 +246,12 @@ fn digits_of_half_an_answer_outlive_the_node() {
     assert_eq!(heard(&world, call), ORDER);
     let typed = |world: &World| {
         let row = world.row(call);
-        row.guided().map(|guided| guided.typed.clone())
+        row.ivr().map(|guided| guided.typed.clone())
     };
     let row = world.row(call);
     let half = Observation::DigitsTyped {
         leg: row.caller().expect("there is a caller").id,
-        prompt: row.guided().expect("heard").run.prompt,
+        prompt: row.ivr().expect("heard").run.prompt,
         digits: "12".to_string(),
     };
     world.observe(call, vec![half.clone()]);
@@ -289,12 +289,12 @@ fn callers_go_on_when_the_site_changes() {
         .insert("welcome".into(), main.expect("the site has it"));
     site.numbers.insert("5000".into(), number(menu("welcome")));
     let order = site.flows.get_mut(&FlowName::from("order"));
-    let open = AskedDigits::Any {
+    let open = DigitRule::Any {
         least: 1,
         most: 8,
         into: "order".to_string(),
     };
-    order.expect("the site has it").steps[3] = ask(ORDER, open, Onward::HangUp);
+    order.expect("the site has it").steps[3] = ask(ORDER, open, IvrTarget::HangUp);
     assert_eq!(world.apply_site(site, 1), Reply::Site { version: 2 });
     let begin = world.log.len();
     types(&mut world, secret, SECRET);
@@ -310,15 +310,15 @@ fn callers_go_on_when_the_site_changes() {
 fn keys_of_a_menu_do_not_refuse_the_recording() {
     let mut site = house();
     site.recordings.notice = Some(BlobId([9; 32]));
-    site.recordings.refuse_key = Key::parse('9');
+    site.recordings.refuse_key = DtmfDigit::parse('9');
     let support = site.queues.get_mut(&QueueName::from("support"));
     support.expect("the site has it").record = Some(RecordRule::Always);
     let mut world = world(site);
     world.sign_in("amy");
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
-    let nine = Key::parse('9').expect("a key");
-    let means = |world: &World| world.state(|state| state.key_means(&state.calls[&call], nine));
+    let nine = DtmfDigit::parse('9').expect("a key");
+    let means = |world: &World| world.state(|state| state.accepts_dtmf(&state.calls[&call], nine));
     assert!(means(&world), "while they talk");
     let amy = world.far_leg(call);
     refer(&mut world, call, amy, "5000");
@@ -331,7 +331,7 @@ fn answer_to_an_earlier_prompt_changes_nothing() {
     let mut world = world(house());
     let call = world.call("+4930555", "5000");
     types(&mut world, call, "9");
-    let one = Key::parse('1').map(MenuAnswer::Key).expect("a key");
+    let one = DtmfDigit::parse('1').map(MenuAnswer::Key).expect("a key");
     answers(&mut world, call, 1, one.clone());
     assert_eq!(heard(&world, call), MENU);
     answers(&mut world, call, 2, one);
@@ -366,7 +366,7 @@ fn house_with_ways() -> Site {
     let mut site = house();
     site.hours.insert("office".into(), Default::default());
     let support = site.numbers.get_mut("4008").expect("the site has it");
-    support.hours = Some(("office".into(), Closed::To(menu("main"))));
+    support.hours = Some(("office".into(), AfterHoursAction::To(menu("main"))));
     let sales = site.queues.get_mut(&QueueName::from("sales"));
     sales.expect("the site has it").treatment.unstaffed = Some(menu("main"));
     let nobody = RingGroupSpec {
@@ -385,9 +385,9 @@ fn forwards_all(world: &mut World, extension: &str, to: &str) {
         when: ForwardWhen::Always,
         to: Some(to.to_owned()),
     };
-    let wish = ForwardWish {
+    let wish = ForwardRequest {
         changes: vec![change],
-        ..ForwardWish::default()
+        ..ForwardRequest::default()
     };
     let extension = Extension::from(extension);
     assert_eq!(world.act(Action::Forward { extension, wish }), Reply::Done);
@@ -410,7 +410,7 @@ fn hours_queues_groups_and_forwards_lead_to_menus() {
 fn house_with_a_circle(change: impl FnOnce(&mut Site)) -> World {
     let mut site = house();
     let main = site.menus.get_mut(&MenuName::from("main"));
-    let sales = Key::parse('4').map(|key| (key, Onward::To(queue("sales"))));
+    let sales = DtmfDigit::parse('4').map(|key| (key, IvrTarget::To(queue("sales"))));
     main.expect("the site has it").keys.extend(sales);
     change(&mut site);
     world(site)
@@ -426,7 +426,7 @@ fn callers_are_asked_anew_each_time_a_queue_leads_back() {
     let mut before = 0;
     for _ in 0..limits::PROMPTS_PER_CALL {
         // The owner tells the prompts of a call apart by their numbers alone.
-        let prompt = world.row(call).guided().map(|guided| guided.run.prompt);
+        let prompt = world.row(call).ivr().map(|guided| guided.run.prompt);
         assert!(prompt > Some(before), "{prompt:?} after {before}");
         before = prompt.unwrap_or_default();
         world.advance(1);
@@ -448,7 +448,7 @@ fn callers_keep_their_turn_on_the_way_through_a_menu() {
     world.advance(30_000);
     assert_eq!(heard(&world, first), MENU);
     types(&mut world, first, "4");
-    let position = |call: CallId| world.state(|state| state.position(&state.calls[&call]));
+    let position = |call: CallId| world.state(|state| state.queue_position(&state.calls[&call]));
     assert_eq!((position(first), position(second)), (Some(1), Some(2)));
 }
 
@@ -464,7 +464,7 @@ fn a_party_is_passed_on_to_a_menu() {
 #[test]
 fn a_party_comes_back_whom_a_flow_leads_to_nobody() {
     let mut site = house();
-    let steps = vec![FlowStep::Go(Onward::To(extension("1008")))];
+    let steps = vec![FlowStep::Go(IvrTarget::To(extension("1008")))];
     site.flows.insert("direct".into(), FlowSpec { steps });
     site.numbers.insert("5002".into(), number(flow("direct")));
     let mut world = world(site);
@@ -476,7 +476,7 @@ fn a_party_comes_back_whom_a_flow_leads_to_nobody() {
 #[test]
 fn call_that_would_go_in_circles_ends() {
     let mut site = house();
-    let steps = vec![FlowStep::Go(Onward::To(extension("1003")))];
+    let steps = vec![FlowStep::Go(IvrTarget::To(extension("1003")))];
     site.flows.insert("round".into(), FlowSpec { steps });
     site.numbers.insert("5002".into(), number(flow("round")));
     let mut world = world(site);
@@ -497,16 +497,16 @@ fn site_that_leads_silent_callers_in_circles_is_found() {
     let way = |change: &dyn Fn(&mut Site)| {
         let mut site = house();
         change(&mut site);
-        let way = endless_way(&site)?;
+        let way = find_routing_loop(&site)?;
         let names: Vec<String> = way.iter().map(ToString::to_string).collect();
         Some(names.join(" "))
     };
-    let leads = |site: &mut Site, otherwise: Onward| {
+    let leads = |site: &mut Site, otherwise: IvrTarget| {
         let main = site.menus.get_mut(&MenuName::from("main"));
         main.expect("the site has it").otherwise = otherwise;
     };
     assert_eq!(way(&|_| {}), None, "the key of a menu may lead back to it");
-    let to_itself = way(&|site| leads(site, Onward::To(menu("main"))));
+    let to_itself = way(&|site| leads(site, IvrTarget::To(menu("main"))));
     assert_eq!(to_itself.as_deref(), Some("menu:main menu:main"));
     let through_queue = way(&|site| {
         let sales = site.queues.get_mut(&QueueName::from("sales"));
@@ -514,7 +514,7 @@ fn site_that_leads_silent_callers_in_circles_is_found() {
     });
     let named = Some("menu:main queue:sales menu:main");
     assert_eq!(through_queue.as_deref(), named);
-    let through_back = way(&|site| leads(site, Onward::To(flow("order"))));
+    let through_back = way(&|site| leads(site, IvrTarget::To(flow("order"))));
     let named = Some("menu:main flow:order menu:main");
     assert_eq!(through_back.as_deref(), named);
 }

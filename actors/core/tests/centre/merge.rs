@@ -5,11 +5,13 @@ use strowger_core::crm::case::CaseList;
 use strowger_core::crm::merge::{MergedRow, read_merged};
 use strowger_core::crm::record::records_of;
 use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{Content, Customer, Interaction, Record, keys};
+use strowger_core::crm::{Customer, Interaction, Record, RecordContent, keys};
 use strowger_core::ids::{CallId, CustomerId, TaskId};
 use strowger_core::outbound::task::{NewTask, read_opt_out};
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::state::command::{CrmChange, NewOptOut, Refusal, Reply, TaskChange, TaskReply};
+use strowger_core::state::command::{
+    CrmChange, NewOptOut, Rejection, Reply, TaskChange, TaskReply,
+};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 
@@ -34,8 +36,8 @@ fn merge(world: &mut World, from: &str, into: &str) -> Reply {
     crm(world, CrmChange::Merge(from.into(), into.into()))
 }
 
-fn purchase(customer: &str, id: &str) -> Content {
-    Content {
+fn purchase(customer: &str, id: &str) -> RecordContent {
+    RecordContent {
         kind: "purchase".into(),
         id: id.into(),
         customer: Some(CustomerId::from(customer)),
@@ -208,7 +210,10 @@ fn merging_goes_on_from_one_to_the_next_and_back() {
         assert_eq!((row.into.as_str(), row.taken_with), ("ann", 3), "{from}");
     }
     let reply = merge(&mut world, "ann", "lee");
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)), "{reply:?}");
+    assert!(
+        matches!(refusal(&reply), Rejection::Conflict(_)),
+        "{reply:?}"
+    );
     let anew = CrmChange::Put {
         profile: profile("lee", &[]),
         expected: Some(0),
@@ -294,12 +299,12 @@ fn customers_who_do_not_fit_stay_apart() {
     for (from, into) in [("lee", "lee"), ("lee", "zoe"), ("zoe", "lee")] {
         let reply = merge(&mut world, from, into);
         assert!(
-            matches!(refusal(&reply), Refusal::Conflict(_)),
+            matches!(refusal(&reply), Rejection::Conflict(_)),
             "{from} {into}"
         );
     }
     let reply = merge(&mut world, "lee", "nobody");
-    assert!(matches!(refusal(&reply), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
     assert!(customer(&world, "lee").is_some(), "nothing was changed");
 }
 
@@ -314,7 +319,10 @@ fn a_merged_id_is_free_only_for_a_new_customer() {
         expected,
     };
     let reply = crm(&mut world, again(None));
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)), "{reply:?}");
+    assert!(
+        matches!(refusal(&reply), Rejection::Conflict(_)),
+        "{reply:?}"
+    );
     // They were two after all. The history goes on where it had ended.
     let made = Reply::Customer {
         id: "lee".into(),

@@ -4,7 +4,7 @@ use strowger_core::acd::outage::OutageRow;
 use strowger_core::call::Disposition;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{BlobId, CallId};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::limits;
 use strowger_core::site::{RingGroupSpec, Target};
 use strowger_core::state::command::{Command, Observation, Reply};
@@ -98,7 +98,10 @@ fn a_queue_without_callback_settings_calls_back_and_retries() {
     let mut world = World::with_site(site.clone());
     start(&mut world, None);
     let call = world.call("+4930555001", "4008");
-    let (leg, key) = (world.caller_leg(call), Key::parse('1').expect("a key"));
+    let (leg, key) = (
+        world.caller_leg(call),
+        DtmfDigit::parse('1').expect("a key"),
+    );
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     assert_eq!(world.cdr(call).disposition, Disposition::CallbackTaken);

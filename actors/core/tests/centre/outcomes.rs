@@ -7,8 +7,10 @@ use strowger_core::ids::{AgentId, CallId, CustomerId, QueueName, TenantId};
 use strowger_core::limits;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::security::access::{AuditRow, Author};
-use strowger_core::site::{GuideChoice, GuideSpec, GuideStep, OutcomeRule};
-use strowger_core::state::command::{Action, Command, CrmChange, Given, Refusal, Reply};
+use strowger_core::site::{AgentScriptChoice, AgentScriptSpec, AgentScriptStep, OutcomeRule};
+use strowger_core::state::command::{
+    Action, AuthoredCommand, Command, CrmChange, Rejection, Reply,
+};
 use strowger_core::state::decode_row;
 use strowger_core::statistics::tally::{Fact, Subject, quarter_of};
 use strowger_core::time::TimeMs;
@@ -23,13 +25,13 @@ fn amy() -> AgentId {
 }
 
 /// A script with two questions. The answer "again" leads back to the first one.
-fn guide() -> GuideSpec {
+fn guide() -> AgentScriptSpec {
     let step = |id: &str, choices: &[(&str, &str)]| {
-        let choices = choices.iter().map(|(label, go)| GuideChoice {
+        let choices = choices.iter().map(|(label, go)| AgentScriptChoice {
             label: (*label).to_owned(),
             go: (*go).to_owned(),
         });
-        GuideStep {
+        AgentScriptStep {
             id: id.to_owned(),
             say: id.to_owned(),
             choices: choices.collect(),
@@ -40,7 +42,7 @@ fn guide() -> GuideSpec {
         step("how", &[("by post", "end"), ("again", "hello")]),
         step("end", &[]),
     ];
-    GuideSpec { steps }
+    AgentScriptSpec { steps }
 }
 
 /// Three outcomes, a script, and a customer; Amy is at work, with ten seconds of wrap-up.
@@ -132,12 +134,15 @@ fn forced_wrap_up_lasts_until_an_outcome_is_chosen() {
         Action::EndWrapUp { agent: amy() },
     ] {
         let reply = world.act(early);
-        assert!(matches!(refusal(&reply), Refusal::Conflict(_)), "{reply:?}");
+        assert!(
+            matches!(refusal(&reply), Rejection::Conflict(_)),
+            "{reply:?}"
+        );
     }
     let next = world.call("anonymous", "4008");
     assert_eq!(world.offered_to(next), None);
     let unknown = world.act(chosen(call, "complaint"));
-    assert!(matches!(refusal(&unknown), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&unknown), Rejection::NotFound(_)));
     assert_eq!(world.act(chosen(call, "order")), Reply::Done);
     world.run();
     assert_eq!(world.offered_to(next).as_deref(), Some("amy"));
@@ -293,7 +298,7 @@ fn last_note_holds_and_fills_no_trail() {
     let call = world.call(LEE, "4008");
     world.agent_answers(call);
     let type_in = |world: &mut World, text: &str| {
-        let given = Command::Given(Given {
+        let given = Command::Given(AuthoredCommand {
             author: Author::Admin { renewals: 0 },
             what: "call note".to_owned(),
             on: call.to_string(),
@@ -322,7 +327,7 @@ fn last_note_holds_and_fills_no_trail() {
     assert_eq!(trail.len(), 1, "{trail:?}");
     let long = "x".repeat(limits::NOTE_BYTES + 1);
     let reply = world.act(noted(call, &long));
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
 }
 
 #[test]
@@ -345,7 +350,10 @@ fn agents_write_about_their_own_talks_alone() {
     };
     for action in [outcome, note] {
         let reply = world.act(action);
-        assert!(matches!(refusal(&reply), Refusal::NotFound(_)), "{reply:?}");
+        assert!(
+            matches!(refusal(&reply), Rejection::NotFound(_)),
+            "{reply:?}"
+        );
     }
     assert_eq!(world.cdr(call).summary.joined_notes(), "");
 }
@@ -371,11 +379,14 @@ fn nobody_writes_about_calls_of_another_tenant() {
             world.leaves(call);
         }
         let reply = write(&mut world, TenantId::from("other"), call, "theirs");
-        assert_eq!(refusal(&reply), &Refusal::NotFound(call.to_string()));
+        assert_eq!(refusal(&reply), &Rejection::NotFound(call.to_string()));
         assert_eq!(write(&mut world, tenant(), call, "ours"), Reply::Done);
     }
     let reply = write(&mut world, tenant(), CallId(u64::MAX), "ours");
-    assert!(matches!(refusal(&reply), Refusal::NotFound(_)), "{reply:?}");
+    assert!(
+        matches!(refusal(&reply), Rejection::NotFound(_)),
+        "{reply:?}"
+    );
     assert_eq!(world.cdr(call).summary.joined_notes(), "ours");
 }
 
@@ -428,16 +439,22 @@ fn way_through_a_script_is_kept_with_the_contact() {
         &circles[..],
     ] {
         let reply = world.act(way("order", wrong));
-        assert!(matches!(refusal(&reply), Refusal::Conflict(_)), "{reply:?}");
+        assert!(
+            matches!(refusal(&reply), Rejection::Conflict(_)),
+            "{reply:?}"
+        );
     }
     let reply = world.act(way("repair", &["new"]));
-    assert!(matches!(refusal(&reply), Refusal::NotFound(_)), "{reply:?}");
+    assert!(
+        matches!(refusal(&reply), Rejection::NotFound(_)),
+        "{reply:?}"
+    );
     world.leaves(call);
     assert_eq!(contact(&world).guides, "order: new");
     // The last answer may come when the caller has hung up.
     assert_eq!(world.act(way("order", &["new", "by post"])), Reply::Done);
     let wanted = "order: new → by post";
-    assert_eq!(world.cdr(call).summary.joined_guides(), wanted);
+    assert_eq!(world.cdr(call).summary.joined_script_paths(), wanted);
     assert_eq!(contact(&world).guides, wanted);
 }
 

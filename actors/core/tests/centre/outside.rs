@@ -6,7 +6,9 @@ use std::sync::Arc;
 use strowger_core::call::{Cause, Disposition, LegRole};
 use strowger_core::ids::{CallId, Extension, TrunkName};
 use strowger_core::pbx::dial_plan::{Destination, route};
-use strowger_core::site::{CallerId, Choice, NumberSpec, RouteSpec, Site, Target, TrunkSpec};
+use strowger_core::site::{
+    CallerId, NumberSpec, RouteSpec, Site, Target, TrunkSpec, WeightedEntry,
+};
 use strowger_core::state::command::{Command, Observation, Reply, SiteApply};
 
 use crate::harness::{Phone, World, caller, site, tenant};
@@ -22,7 +24,7 @@ fn beside_old() -> Site {
     let trunk = |hosts: &[&str]| TrunkSpec {
         destinations: hosts
             .iter()
-            .map(|host| Choice::plain(format!("sip:{host}:5060")))
+            .map(|host| WeightedEntry::unweighted(format!("sip:{host}:5060")))
             .collect(),
         qualify_s: 0,
         ..TrunkSpec::default()
@@ -33,7 +35,7 @@ fn beside_old() -> Site {
     let rule = |prefix: &str, trunk: &str| RouteSpec {
         prefix: prefix.to_string(),
         strip: 0,
-        trunks: vec![Choice::plain(TrunkName::from(trunk))],
+        trunks: vec![WeightedEntry::unweighted(TrunkName::from(trunk))],
     };
     site.routes = vec![rule("0", "out"), rule("1", "old")];
     for (number, to) in [("1050", "1050"), ("4100", "01711234")] {
@@ -120,12 +122,12 @@ fn exchange_that_asks_first_leaves_no_trace() {
     let mut world = world();
     let before = (world.cdrs().len(), world.events().len());
     let from = caller("via-old");
-    let asked = world.state(|state| state.turns_away(&tenant(), &from, "1050"));
+    let asked = world.state(|state| state.guest_rejection(&tenant(), &from, "1050"));
     assert_eq!(asked, Some(Cause::NOT_HERE));
     let reply = world.invite_at(1, "via-old", "1050");
     assert_eq!(reply, Reply::CallRefused(Cause::NOT_HERE));
     assert_eq!((world.cdrs().len(), world.events().len()), before);
-    let taken = world.state(|state| state.turns_away(&tenant(), &from, "1001"));
+    let taken = world.state(|state| state.guest_rejection(&tenant(), &from, "1001"));
     assert_eq!(taken, None);
 }
 
@@ -208,7 +210,7 @@ fn number_shown_outside_is_one_of_the_house() {
         let mut world = World::with_site(site);
         let call = world.call(from, to);
         let leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
-        let seen = world.state(|state| state.shown_caller(&state.calls[&call], &leg.role));
+        let seen = world.state(|state| state.presented_caller_id(&state.calls[&call], &leg.role));
         assert_eq!(seen.number, shown, "{from} dials {to} with {rule:?}");
     }
 }
@@ -229,7 +231,7 @@ fn extension_shows_a_number_of_its_own_outside() {
         let mut world = World::with_site(site);
         let call = world.call("1001", "030123");
         let leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
-        let seen = world.state(|state| state.shown_caller(&state.calls[&call], &leg.role));
+        let seen = world.state(|state| state.presented_caller_id(&state.calls[&call], &leg.role));
         assert_eq!(seen.number, shown, "{rule:?}");
     }
 }

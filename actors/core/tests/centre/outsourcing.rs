@@ -4,9 +4,9 @@
 use strowger_core::call::LegRole;
 use strowger_core::ids::{AgentId, CallId, ClientName, NodeId, QueueName, WebhookName};
 use strowger_core::limits::{DAY_MS, RESOLVED_MS};
-use strowger_core::operations::progress::{Duty, ProgressRow};
+use strowger_core::operations::progress::{ClusterJob, JobCursor};
 use strowger_core::site::{ClientSpec, Site, WebhookSpec};
-use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::state::command::{Command, Rejection, Reply};
 use strowger_core::statistics::tally::{Fact, Subject};
 
 use crate::harness::{World, refusal, site, tenant};
@@ -35,7 +35,7 @@ fn an_answer_that_did_not_help_is_counted_once() {
             .iter()
             .find(|one| one.fact == Fact::CalledAgain);
         let bob = Subject::Agent(AgentId::from("bob"));
-        assert_eq!(noted.is_some_and(|one| one.is_of(&bob)), again > 0);
+        assert_eq!(noted.is_some_and(|one| one.has_subject(&bob)), again > 0);
     }
     assert_eq!(world.figure("support").resolved_share(), Some(500));
     // Giving up twice is not two more answers that did not help.
@@ -70,7 +70,7 @@ fn calls_belong_to_the_client_of_their_number() {
         let call = world.call("1005", number);
         let row = world.row(call);
         let agent = LegRole::Agent(AgentId::from("bob"));
-        let shown = world.state(|state| state.shown_to(&row, &agent));
+        let shown = world.state(|state| state.ringing_party_id(&row, &agent));
         assert_eq!(shown.before, title);
         world.leaves(call);
         let record = world.cdr(call);
@@ -81,7 +81,7 @@ fn calls_belong_to_the_client_of_their_number() {
 #[test]
 fn a_duty_goes_on_where_it_was_and_ends_with_the_site() {
     let name = WebhookName::from("shop");
-    let duty = Duty::Webhook(name.clone());
+    let duty = ClusterJob::Webhook(name.clone());
     let mut with = site();
     with.webhooks.insert(name, WebhookSpec::default());
     let mut world = World::with_site(with.clone());
@@ -97,7 +97,7 @@ fn a_duty_goes_on_where_it_was_and_ends_with_the_site() {
         "no event of the past is sent"
     );
     let done = |done: u64, part: u32| {
-        Command::Progress(ProgressRow {
+        Command::Progress(JobCursor {
             tenant: tenant(),
             duty: duty.clone(),
             done,
@@ -114,5 +114,5 @@ fn a_duty_goes_on_where_it_was_and_ends_with_the_site() {
     assert_eq!(world.apply_site(site(), 2), Reply::Site { version: 3 });
     assert_eq!(progress(&world), None);
     let refused = world.propose(done(902, 0));
-    assert!(matches!(refusal(&refused), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&refused), Rejection::NotFound(_)));
 }

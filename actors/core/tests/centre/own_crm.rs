@@ -6,10 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use strowger_core::crm::case::{CaseChange, CaseSpec, NewCase};
 use strowger_core::crm::history::versions;
 use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{CallerCard, Card, CardAnswer, Customer, HistoryOf, Owed, Profile, keys};
+use strowger_core::crm::{
+    Customer, ExternalContact, HistorySubject, Profile, ScreenPop, ScreenPopResponse, WriteBack,
+    keys,
+};
 use strowger_core::ids::{AgentId, CallId, CrmName, CustomerId, QueueName};
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{CallsTo, ClientSpec, CrmSpec, Site};
+use strowger_core::site::{CallLogTarget, ClientSpec, CrmSpec, Site};
 use strowger_core::state::command::{Command, CrmChange, Reply};
 use strowger_core::state::{State, decode_row};
 
@@ -30,7 +33,7 @@ fn exchange_with(change: impl FnOnce(&mut Site)) -> World {
     let mut site = site();
     let spec = CrmSpec {
         card: Some("people".into()),
-        calls: Some(CallsTo::Url("https://crm.example/calls".to_owned())),
+        calls: Some(CallLogTarget::Url("https://crm.example/calls".to_owned())),
         cache_ms: CACHE_MS,
         ..CrmSpec::default()
     };
@@ -50,8 +53,8 @@ fn exchange_with(change: impl FnOnce(&mut Site)) -> World {
 }
 
 /// Lee, a good customer whom bob looks after.
-fn lee() -> Card {
-    Card {
+fn lee() -> ExternalContact {
+    ExternalContact {
         profile: Profile {
             id: CustomerId::from("7"),
             name: "Lee".to_owned(),
@@ -73,15 +76,15 @@ fn crm(world: &mut World, change: CrmChange) -> Reply {
         change,
     });
     world.run();
-    let broken = world.state(State::check);
+    let broken = world.state(State::check_invariants);
     assert_eq!(broken, Vec::<String>::new());
     reply
 }
 
 /// The company's own system answers about the caller of a call.
-fn answers(world: &mut World, call: CallId, card: Option<Card>) -> Reply {
+fn answers(world: &mut World, call: CallId, card: Option<ExternalContact>) -> Reply {
     let number = asked(world, call).number;
-    let answer = CardAnswer {
+    let answer = ScreenPopResponse {
         crm: CrmName::from("own"),
         number,
         call,
@@ -91,7 +94,7 @@ fn answers(world: &mut World, call: CallId, card: Option<Card>) -> Reply {
 }
 
 /// The question about the caller of a call.
-fn asked(world: &World, call: CallId) -> CallerCard {
+fn asked(world: &World, call: CallId) -> ScreenPop {
     world.row(call).card.expect("there is a question")
 }
 
@@ -101,11 +104,11 @@ fn customer(world: &World, id: &str) -> Option<Customer> {
 
 /// The calls that are still to be written, with the numbers in their keys.
 fn owed(world: &World) -> Vec<(u64, CallId)> {
-    let prefix = keys::all_owed(&tenant(), &CrmName::from("own"));
+    let prefix = keys::write_backs(&tenant(), &CrmName::from("own"));
     let rows = world.copy.rows.scan(Table::Owed, &prefix, None, usize::MAX);
     let read = rows.iter().map(|(key, value)| {
-        let row: Owed = decode_row(value).expect("a row of this version");
-        (keys::owed_parts(key).expect("a key").2, row.call)
+        let row: WriteBack = decode_row(value).expect("a row of this version");
+        (keys::parse_write_back(key).expect("a key").2, row.call)
     });
     read.collect()
 }
@@ -180,7 +183,7 @@ fn open_case_counts_in_the_queue_also_when_the_card_has_come() {
     answers(&mut world, first, Some(lee()));
     let new = NewCase {
         call: Some(first),
-        ..NewCase::of("complaint".into())
+        ..NewCase::new("complaint".into())
     };
     let opened = CrmChange::Case(Box::new(CaseChange::Open(new)));
     assert!(matches!(crm(&mut world, opened), Reply::Case { .. }));
@@ -202,9 +205,9 @@ fn the_history_names_the_system_that_told_a_change() {
         world.leaves(call);
         world.advance(CACHE_MS);
     }
-    let of = HistoryOf::Customer(CustomerId::from("7"));
+    let of = HistorySubject::Customer(CustomerId::from("7"));
     let all = versions(&world.copy.rows, &tenant(), &of);
-    let told: Vec<_> = all.iter().map(|one| (one.number, one.by.words())).collect();
+    let told: Vec<_> = all.iter().map(|one| (one.number, one.by.label())).collect();
     let crm = || Some("crm own".to_owned());
     assert_eq!(told, [(2, crm()), (1, crm())]);
 }

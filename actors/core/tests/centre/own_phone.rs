@@ -5,8 +5,8 @@ use strowger_core::acd::agent::AgentState;
 use strowger_core::call::reconcile::{Audio, Effect, reconcile_plan};
 use strowger_core::call::{Cause, Disposition};
 use strowger_core::ids::AgentId;
-use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
-use strowger_core::state::command::{Action, Refusal, Reply};
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
+use strowger_core::state::command::{Action, Rejection, Reply};
 
 use crate::harness::{Phone, World, agent_key, held, refusal};
 use crate::transfer::{hears, phones, talk};
@@ -45,7 +45,7 @@ fn ringing_phone_is_called_anew_once_it_is_free() {
     assert_eq!(world.word(call), "bridged");
     assert_eq!(world.agent_figure("amy").missed, 0);
     let reply = world.act(answer());
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
 }
 
 #[test]
@@ -87,7 +87,10 @@ fn hold_by_command_lasts_until_it_is_taken_back() {
 
     world.observe(call, vec![held(own, true)]);
     let reply = world.act(hold(false));
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)), "{reply:?}");
+    assert!(
+        matches!(refusal(&reply), Rejection::Conflict(_)),
+        "{reply:?}"
+    );
     world.observe(call, vec![held(own, false)]);
     assert_eq!(world.agent("amy"), AgentState::Talking);
 }
@@ -111,7 +114,7 @@ fn agent_who_hangs_up_lets_the_others_talk() {
         agent: AgentId::from(agent),
     };
     let other = world.act(leave("dan"));
-    assert!(matches!(refusal(&other), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&other), Rejection::Conflict(_)));
     assert_eq!(world.act(leave("amy")), Reply::Done);
     world.run();
     assert!(
@@ -141,7 +144,7 @@ fn agent_who_declines_is_passed_over() {
         assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
         assert_eq!(world.agent_figure("amy").missed, 1);
         let again = world.act(decline);
-        assert!(matches!(refusal(&again), Refusal::Conflict(_)));
+        assert!(matches!(refusal(&again), Rejection::Conflict(_)));
     }
 }
 
@@ -157,7 +160,7 @@ fn declined_direct_call_goes_on_as_if_she_were_busy() {
         when: ForwardWhen::Busy,
         to: Some("1003".to_owned()),
     };
-    let wish = ForwardWish {
+    let wish = ForwardRequest {
         anew: true,
         changes: vec![change],
         no_answer_ms: None,
@@ -171,7 +174,7 @@ fn declined_direct_call_goes_on_as_if_she_were_busy() {
     world.answers(call, third);
     assert_eq!(world.word(call), "bridged");
     let reply = world.act(decline(call));
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
 }
 
 #[test]
@@ -259,5 +262,5 @@ fn call_for_help_stands_until_a_supervisor_reacts() {
     };
     world.act(gone);
     let reply = world.act(message("where are you?"));
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
 }

@@ -5,7 +5,7 @@ use strowger_core::call::Cause;
 use strowger_core::ids::{AgentId, CallId, Extension};
 use strowger_core::limits;
 use strowger_core::pbx::phone::PhoneName;
-use strowger_core::state::command::{Command, PhoneSeen, Refusal, Reply};
+use strowger_core::state::command::{Command, PhoneProbeResult, Rejection, Reply};
 
 use crate::harness::{Phone, World, agent_key, refusal, site, tenant};
 use crate::rows::Copy;
@@ -32,7 +32,7 @@ fn checked(agents: &[&str]) -> World {
 
 fn seen(world: &mut World, phone: PhoneName, failed: Option<u16>) -> Reply {
     let tenant = tenant();
-    let reply = world.propose(Command::PhoneSeen(PhoneSeen {
+    let reply = world.propose(Command::PhoneSeen(PhoneProbeResult {
         tenant,
         phone,
         failed,
@@ -127,7 +127,10 @@ fn an_offer_that_meets_silence_takes_the_phone_away() {
         world.phones.insert(uri, Phone::Rings);
         assert!(waits(&world, call));
         let key = (tenant(), desk("1002"));
-        assert_eq!(world.state(|state| state.is_failing(&key)), failing);
+        assert_eq!(
+            world.state(|state| state.is_phone_unreachable(&key)),
+            failing
+        );
         world.advance(limits::UNREACHABLE_MS + limits::MISSED_SKIP_MS);
         assert_eq!(waits(&world, call), failing, "{status}");
         if failing {
@@ -144,7 +147,7 @@ fn a_lack_of_ports_is_not_the_phones_fault() {
     let leg = world.far_leg(call);
     world.ends(call, leg, Cause::CONGESTION);
     let key = (tenant(), desk("1002"));
-    assert!(!world.state(|state| state.is_failing(&key)));
+    assert!(!world.state(|state| state.is_phone_unreachable(&key)));
 }
 
 #[test]
@@ -163,12 +166,12 @@ fn a_fixed_device_is_known_by_its_agent() {
 fn phones_that_are_unchecked_or_gone_are_forgotten() {
     let mut world = checked(&["bob"]);
     let nobody = seen(&mut world, desk("1999"), Some(408));
-    assert!(matches!(refusal(&nobody), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&nobody), Rejection::NotFound(_)));
     seen(&mut world, desk("1002"), Some(408));
     world.apply_site(site(), 1);
     assert_eq!(world.agent("bob"), AgentState::Ready, "checked no more");
     let unchecked = seen(&mut world, desk("1002"), Some(408));
-    assert!(matches!(refusal(&unchecked), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&unchecked), Rejection::NotFound(_)));
     let mut world = checked(&["bob"]);
     seen(&mut world, desk("1002"), Some(408));
     world.register("1002", "desk", 0);

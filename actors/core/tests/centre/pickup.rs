@@ -3,12 +3,12 @@
 use strowger_core::acd::agent::AgentState;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::call::rules::join::OtherLeg;
-use strowger_core::call::{Cause, Desired, Disposition};
+use strowger_core::call::{Cause, DesiredLegState, Disposition};
 use strowger_core::ids::{CallId, Extension, LegId};
 use strowger_core::limits;
 use strowger_core::pbx::parking::ParkSpec;
 use strowger_core::site::Site;
-use strowger_core::state::command::{Action, Refusal, Reply};
+use strowger_core::state::command::{Action, Rejection, Reply};
 
 use crate::harness::{World, answered, ended, held, refusal, site};
 use crate::join::connect;
@@ -61,7 +61,7 @@ fn ringing_call_of_the_group_is_picked_up() {
         hear_each_other(&world, call, caller, picker);
         let row = world.row(call);
         let rung = row.leg(rung).expect("it is in the row");
-        assert_eq!(rung.want, Desired::End(Cause::ELSEWHERE));
+        assert_eq!(rung.want, DesiredLegState::End(Cause::ELSEWHERE));
         world.advance(10_000);
         hangs_up(&mut world, call, picker);
         let cdr = world.cdr(call);
@@ -304,7 +304,7 @@ fn one_party_cannot_take_all_parking_places() {
     assert_eq!(told(&world, call, called), Some(486));
     hear_each_other(&world, call, caller, called);
     let words = "the party that passes it on has too many others parked";
-    let refused = Refusal::Conflict(format!("705 does not take {call}: {words}"));
+    let refused = Rejection::Conflict(format!("705 does not take {call}: {words}"));
     assert_eq!(refusal(&park(&mut world, call, None)), &refused);
     // Others still find a place, and one that is taken up makes room.
     let (other, _, asks) = talk(&mut world, "1005", "1003");
@@ -332,7 +332,7 @@ fn command_parks_at_the_first_free_place() {
         .collect();
     for ((call, _, called), place) in talks.iter().zip(["701", "702"]) {
         assert_eq!(park(&mut world, *call, None), Reply::Done);
-        let at = world.row(*call).parked_at().map(ToString::to_string);
+        let at = world.row(*call).parked_slot().map(ToString::to_string);
         assert_eq!(at.as_deref(), Some(place));
         // The phone has not asked, so it is let go at once, and told nothing about a transfer.
         world.advance(1);
@@ -345,12 +345,12 @@ fn command_parks_at_the_first_free_place() {
         assert_eq!(told(&world, *call, *called), None);
     }
     let (call, caller, called) = talks[2];
-    let full = Refusal::Conflict("all 2 parking places are taken".to_string());
+    let full = Rejection::Conflict("all 2 parking places are taken".to_string());
     assert_eq!(refusal(&park(&mut world, call, None)), &full);
     let taken = format!("701 does not take {call}: another call is parked there");
     let reply = park(&mut world, call, Some("701"));
-    assert_eq!(refusal(&reply), &Refusal::Conflict(taken));
-    let unknown = Refusal::NotFound("parking place 799".to_string());
+    assert_eq!(refusal(&reply), &Rejection::Conflict(taken));
+    let unknown = Rejection::NotFound("parking place 799".to_string());
     assert_eq!(refusal(&park(&mut world, call, Some("799"))), &unknown);
     world.run();
     hear_each_other(&world, call, caller, called);
@@ -368,7 +368,7 @@ fn command_passes_a_party_on() {
         };
         let nobody = world.act(transfer("1999"));
         assert!(
-            matches!(nobody, Reply::Refused(Refusal::Conflict(_))),
+            matches!(nobody, Reply::Refused(Rejection::Conflict(_))),
             "{nobody:?}"
         );
         assert_eq!(world.act(transfer("1003")), Reply::Done);
@@ -394,7 +394,7 @@ fn command_passes_a_party_on() {
         by: None,
     });
     assert!(
-        matches!(early, Reply::Refused(Refusal::Conflict(_))),
+        matches!(early, Reply::Refused(Rejection::Conflict(_))),
         "{early:?}"
     );
 }

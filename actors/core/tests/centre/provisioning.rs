@@ -7,7 +7,7 @@ use strowger_core::limits::{PHONE_REFETCH_MS, PHONES, PHONES_PER_COMMAND};
 use strowger_core::pbx::provisioning::PhoneSpec;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Target;
-use strowger_core::state::command::{Command, Refusal, Reply, SiteApply};
+use strowger_core::state::command::{Command, Rejection, Reply, SiteApply};
 use strowger_core::state::engine::store::{phone_secret, secret_key};
 
 use crate::harness::{World, refusal, site, tenant};
@@ -126,7 +126,7 @@ fn the_login_of_a_phone_ends_with_the_phone() {
         Command::PhoneRenew { phone: DESK },
     ] {
         let reply = world.propose(command);
-        let wanted = Refusal::NotFound("phone 001565000001".to_string());
+        let wanted = Rejection::NotFound("phone 001565000001".to_string());
         assert_eq!(refusal(&reply), &wanted);
     }
 }

@@ -10,9 +10,11 @@ use strowger_core::limits;
 use strowger_core::operations::alarm::AcknowledgementRow;
 use strowger_core::operations::quarantine::QUARANTINE_ALARM;
 use strowger_core::state::State;
-use strowger_core::state::command::{Action, Command, Refusal, Reply};
+use strowger_core::state::command::{Action, Command, Rejection, Reply};
 use strowger_core::state::engine::machine::{Changes, Observer};
-use strowger_core::state::engine::step::{Blocked, CALL_TEARDOWN, ENTRY_FINISH, ENTRY_START, Step};
+use strowger_core::state::engine::step::{
+    BlockedCalls, CALL_TEARDOWN, ENTRY_FINISH, ENTRY_START, Step,
+};
 use strowger_core::time::TimeMs;
 
 use crate::harness::{World, tenant};
@@ -80,7 +82,7 @@ fn only_the_culprit_is_dropped_and_a_restarted_node_agrees() {
         inject(&mut world.copy);
         inject(&mut peer);
         let replies = world.propose_all(&[drain(2), sign_out("eve"), drain(3)]);
-        let refused = Reply::Refused(Refusal::Quarantined(world.index));
+        let refused = Reply::Refused(Rejection::Quarantined(world.index));
         assert_eq!(replies, [Reply::Done, refused, Reply::Done]);
         assert_eq!(kinds(&world), [SIGN_OUT]);
         assert_eq!(world.agent("eve"), AgentState::Ready);
@@ -169,7 +171,7 @@ fn a_stuck_call_ends_with_a_cdr_even_if_its_hangup_panics() {
     });
     let is_hangup = AtomicBool::new(true);
     poison(&mut world.copy, move |step| {
-        step.blocks == Some(Blocked::Call(stuck))
+        step.blocks == Some(BlockedCalls::Call(stuck))
             || step.kind == CALL_TEARDOWN && is_hangup.swap(false, Relaxed)
     });
     for backoff_ms in [0, 1_000, 2_000, 4_000] {
@@ -213,7 +215,10 @@ fn a_node_on_which_every_step_panics_still_learns_that_it_diverged() {
             hash,
         });
     }
-    assert_eq!(world.state(|state| state.diverged(NodeId(1))), Some(index));
+    assert_eq!(
+        world.state(|state| state.diverged_at(NodeId(1))),
+        Some(index)
+    );
 }
 
 #[test]
@@ -258,7 +263,7 @@ fn the_observer_sees_no_failed_attempt_and_cannot_fail_an_entry() {
         World::at_work(&["eve"]),
         Arc::new(PanickingObserver::default()),
     );
-    world.copy.machine = world.copy.machine.observed_by(observer.clone());
+    world.copy.machine = world.copy.machine.with_observer(observer.clone());
     poison_finish(&mut world.copy, SIGN_OUT);
     assert_eq!(
         world.propose_all(&[sign_out("eve"), drain(2)])[1],

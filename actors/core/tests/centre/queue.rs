@@ -1,11 +1,11 @@
 //! Queues and agents: which agent is offered which call, and how agents' time is counted.
 
-use strowger_core::acd::agent::{Activity, AgentState};
-use strowger_core::call::reconcile::Phase;
-use strowger_core::call::{Cause, Disposition, Observed};
+use strowger_core::acd::agent::{AgentActivity, AgentState};
+use strowger_core::call::reconcile::LegPhase;
+use strowger_core::call::{Cause, Disposition, ObservedLegState};
 use strowger_core::ids::AgentId;
 use strowger_core::limits;
-use strowger_core::state::command::{Action, Command, Refusal, Reply};
+use strowger_core::state::command::{Action, Command, Rejection, Reply};
 
 use crate::harness::{Phone, World, agent_key, answered, held, queue_key, refusal};
 
@@ -19,7 +19,7 @@ fn callers_are_served_in_the_order_they_came() {
     let calls: Vec<_> = (0..4).map(|_| world.call("anonymous", "4008")).collect();
     let places: Vec<_> = calls
         .iter()
-        .map(|call| world.state(|state| state.position(&state.calls[call])))
+        .map(|call| world.state(|state| state.queue_position(&state.calls[call])))
         .collect();
     assert_eq!(places, [Some(1), Some(2), Some(3), Some(4)]);
     world.sign_in("bob");
@@ -84,7 +84,8 @@ fn a_missed_caller_keeps_the_place_and_the_next_agent_is_asked() {
     });
     let second = world.call("anonymous", "4008");
     world.advance(15_000);
-    let position = |world: &World, call| world.state(|state| state.position(&state.calls[&call]));
+    let position =
+        |world: &World, call| world.state(|state| state.queue_position(&state.calls[&call]));
     assert_eq!(position(&world, first), Some(1));
     assert_eq!(position(&world, second), Some(2));
     // Bob has just missed the first caller, so bob is offered the second one meanwhile.
@@ -176,7 +177,7 @@ fn an_answer_that_crosses_the_end_of_the_offer_is_let_go() {
     let leg = world.far_leg(call);
     world.now += 15_000;
     world.propose(Command::Tick);
-    world.set_phase(call, leg, Phase::Proposed);
+    world.set_phase(call, leg, LegPhase::Proposed);
     world.observe(call, vec![answered(leg)]);
     assert_eq!(world.word(call), "queued");
     assert_eq!(
@@ -185,7 +186,7 @@ fn an_answer_that_crosses_the_end_of_the_offer_is_let_go() {
         "until the leg has ended"
     );
     world.run();
-    assert_eq!(world.row(call).legs[1].seen, Observed::Ended);
+    assert_eq!(world.row(call).legs[1].seen, ObservedLegState::Ended);
     assert_eq!(world.agent("bob"), AgentState::Ready);
     assert_eq!(world.figure("support").answered, 0);
 }
@@ -196,8 +197,8 @@ fn a_caller_who_leaves_as_the_agent_answers_counts_once() {
         let mut world = World::at_work(&["bob"]);
         let call = world.call("anonymous", "4008");
         let (near, far) = (world.caller_leg(call), world.far_leg(call));
-        world.set_phase(call, near, Phase::Gone);
-        world.set_phase(call, far, Phase::Proposed);
+        world.set_phase(call, near, LegPhase::Gone);
+        world.set_phase(call, far, LegPhase::Proposed);
         let left = crate::harness::ended(near, Cause::NORMAL);
         let both = if caller_first {
             vec![left, answered(far)]
@@ -412,16 +413,16 @@ fn two_agents_cannot_sit_at_one_phone() {
         extension: Some(extension.into()),
     };
     let taken = world.act(at("1002"));
-    assert!(matches!(refusal(&taken), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&taken), Rejection::Conflict(_)));
     let unknown = world.act(at("9999"));
-    assert!(matches!(refusal(&unknown), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&unknown), Rejection::NotFound(_)));
     world.act(Action::SignOut {
         agent: agent("bob"),
     });
     assert_eq!(world.act(at("1002")), Reply::Done);
     let home = world.sign_in("bob");
     assert!(
-        matches!(refusal(&home), Refusal::Conflict(_)),
+        matches!(refusal(&home), Rejection::Conflict(_)),
         "bob's extension is taken"
     );
 }
@@ -430,17 +431,17 @@ fn two_agents_cannot_sit_at_one_phone() {
 fn actions_that_make_no_sense_are_refused() {
     let mut world = World::new();
     let reply = world.sign_in("nobody");
-    assert!(matches!(refusal(&reply), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
     let reply = world.act(Action::Ready {
         agent: agent("bob"),
     });
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
     let reason = String::new();
     let reply = world.act(Action::Pause {
         agent: agent("bob"),
         reason,
     });
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
 }
 
 #[test]
@@ -502,12 +503,12 @@ fn the_queue_and_the_agents_agree_about_who_waits() {
     world.agent_answers(calls[0]);
     world.state(|state| {
         let waiting: Vec<_> = state
-            .waiting(&queue_key("support"))
+            .waiting_calls(&queue_key("support"))
             .map(|call| call.id)
             .collect();
         assert_eq!(waiting, calls[1..]);
         let bob = &state.agents[&agent_key("bob")];
-        assert_eq!(bob.activity, Activity::Talking(calls[0]));
+        assert_eq!(bob.activity, AgentActivity::Talking(calls[0]));
     });
 }
 
@@ -519,8 +520,9 @@ fn place_is_that_in_the_order_of_service() {
         world.advance(1_000);
         call
     });
-    let places =
-        |world: &World| calls.map(|call| world.state(|state| state.position(&state.calls[&call])));
+    let places = |world: &World| {
+        calls.map(|call| world.state(|state| state.queue_position(&state.calls[&call])))
+    };
     assert_eq!(places(&world), [Some(1), Some(2), Some(3)]);
     let (call, weight) = (calls[2], 100);
     world.act(Action::Prioritize { call, weight });

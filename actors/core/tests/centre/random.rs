@@ -8,20 +8,20 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use strowger_core::acd::agent::Activity;
-use strowger_core::acd::monitoring::Listens;
+use strowger_core::acd::agent::AgentActivity;
+use strowger_core::acd::monitoring::MonitorMode;
 use strowger_core::call::Cause;
-use strowger_core::call::reconcile::Phase;
+use strowger_core::call::reconcile::LegPhase;
 use strowger_core::call::rules::join::OtherLeg;
 use strowger_core::ids::{AgentId, CallId, Extension, GroupName, HoursName, NodeId, QueueName};
 use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::pbx::business_hours::{HoursSpec, OpenTimes, Span};
-use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 use strowger_core::pbx::parking::ParkSpec;
 use strowger_core::ports::Machine;
 use strowger_core::site::{
-    FlowSpec, FlowStep, MailboxOwner, MailboxSpec, MenuSpec, NumberSpec, Onward, Prompt,
-    RingGroupSpec, RingOrder, RoomSpec, RungFirst, Script, Site, TakeoverMode, Target,
+    CallbackOrder, FailoverMode, FlowSpec, FlowStep, IvrTarget, MailboxOwner, MailboxSpec,
+    MenuSpec, NumberSpec, Prompt, RingGroupSpec, RingOrder, RoomSpec, Script, Site, Target,
 };
 use strowger_core::state::command::{Action, Command, Dial, Observation, Reply, SiteApply};
 use strowger_core::time::TimeMs;
@@ -257,7 +257,7 @@ fn busy_site() -> Site {
     let sales = site.queues.get_mut(&QueueName::from("sales"));
     let rule = sales.and_then(|spec| spec.treatment.callback.as_mut());
     let rule = rule.expect("it calls back");
-    rule.first = RungFirst::Agent;
+    rule.first = CallbackOrder::Agent;
     rule.hours = Some(HoursName::from("office"));
     add_menus(&mut site);
     let support = site.queues.get_mut(&QueueName::from("support"));
@@ -266,7 +266,7 @@ fn busy_site() -> Site {
         MailboxOwner::Extension(Extension::from("1005")),
         MailboxOwner::Queue(QueueName::from("sales")),
     ] {
-        let spec = MailboxSpec::of(owner);
+        let spec = MailboxSpec::for_owner(owner);
         site.mailboxes.all.insert(spec.owner.mailbox(), spec);
     }
     site.parking.insert("701".to_string(), ParkSpec::default());
@@ -282,12 +282,12 @@ fn busy_site() -> Site {
 fn add_menus(site: &mut Site) {
     let menu = Target::Script(Script::Menu("main".into()));
     let flow = Target::Script(Script::Flow("office".into()));
-    let support = Onward::To(Target::Queue(QueueName::from("support")));
-    let key = strowger_core::ivr::speech::Key::parse('1').expect("a key");
+    let support = IvrTarget::To(Target::Queue(QueueName::from("support")));
+    let key = strowger_core::ivr::speech::DtmfDigit::parse('1').expect("a key");
     let main = MenuSpec {
         keys: [(key, support.clone())].into(),
         tries: 2,
-        otherwise: Onward::To(Target::Group(GroupName::from("office"))),
+        otherwise: IvrTarget::To(Target::Group(GroupName::from("office"))),
         ..MenuSpec::default()
     };
     site.menus.insert("main".into(), main);
@@ -297,7 +297,7 @@ fn add_menus(site: &mut Site) {
             hours: HoursName::from("office"),
             go: support,
         },
-        FlowStep::Go(Onward::To(menu.clone())),
+        FlowStep::Go(IvrTarget::To(menu.clone())),
     ];
     site.flows.insert("office".into(), FlowSpec { steps });
     let mailbox = Target::Script(Script::Mailbox("sales".into()));
@@ -316,7 +316,7 @@ fn add_menus(site: &mut Site) {
 /// The answer of a party to the prompt that it hears, or else what the caller of another call does.
 fn by_caller(world: &World, call: CallId, answer: MenuAnswer, other: Observation) -> Observation {
     let row = world.row(call);
-    match (row.prompt(), row.prompted()) {
+    match (row.prompt(), row.prompted_leg()) {
         (Some((prompt, _)), Some(leg)) => Observation::MenuAnswered {
             leg,
             prompt,
@@ -359,7 +359,7 @@ fn parties(world: &World) -> BTreeMap<String, Vec<OtherLeg>> {
     world.state(|state| {
         for call in state.calls.values() {
             for leg in call.legs.iter().filter(|leg| leg.is_live()) {
-                if let Some(extension) = state.party(call, leg).extension {
+                if let Some(extension) = state.party_at(call, leg).extension {
                     let (call, leg) = (call.id, leg.id);
                     let legs = parties.entry(extension.to_string()).or_default();
                     legs.push(OtherLeg { call, leg });
@@ -382,17 +382,17 @@ fn play(world: &mut World, step: &Step) {
             let from = CALLERS[usize::from(from)];
             world.invite_at(at, from, DIALLED[usize::from(to)]);
         }
-        Step::Answer { call, leg } => report(world, call, leg, Phase::Proposed, answered),
+        Step::Answer { call, leg } => report(world, call, leg, LegPhase::Proposed, answered),
         Step::End { call, leg, status } => {
             let cause = Cause::from_status(status);
-            report(world, call, leg, Phase::Gone, |leg| ended(leg, cause));
+            report(world, call, leg, LegPhase::Gone, |leg| ended(leg, cause));
         }
         Step::Hold {
             call,
             leg,
             held: on,
         } => {
-            report(world, call, leg, Phase::Up, |leg| held(leg, on));
+            report(world, call, leg, LegPhase::Up, |leg| held(leg, on));
         }
         Step::Refer { call, leg, to } => {
             // One call enters a queue once in a moment.
@@ -405,11 +405,13 @@ fn play(world: &mut World, step: &Step) {
                     _ => crate::consult::asks(world, call, leg, DIALLED[usize::from(to)]),
                 };
             }
-            report(world, call, leg, Phase::Up, |leg| Observation::Referred {
-                leg,
-                request,
-                to: DIALLED[usize::from(to)].to_string(),
-                joins: None,
+            report(world, call, leg, LegPhase::Up, |leg| {
+                Observation::Referred {
+                    leg,
+                    request,
+                    to: DIALLED[usize::from(to)].to_string(),
+                    joins: None,
+                }
             });
         }
         Step::Join { party } => {
@@ -458,7 +460,7 @@ fn play(world: &mut World, step: &Step) {
         Step::Key { call } => {
             if let Some(call) = live_call(world, call) {
                 let leg = world.row(call).legs[0].id;
-                let key = strowger_core::ivr::speech::Key::parse('1').expect("a key");
+                let key = strowger_core::ivr::speech::DtmfDigit::parse('1').expect("a key");
                 let pressed = Observation::KeyPressed { leg, key };
                 let pressed = by_caller(world, call, MenuAnswer::Key(key), pressed);
                 world.observe(call, vec![pressed]);
@@ -534,7 +536,7 @@ fn play(world: &mut World, step: &Step) {
         Step::Listen { call, at, mode } => {
             if let Some(call) = live_call(world, call) {
                 let at = Extension::from((1_000 + u32::from(at)).to_string());
-                let mode = Listens::ALL[usize::from(mode)];
+                let mode = MonitorMode::ALL[usize::from(mode)];
                 world.act(Action::Listen { call, at, mode });
             }
         }
@@ -552,7 +554,7 @@ fn play(world: &mut World, step: &Step) {
                 },
                 Some(when) => Action::Forward {
                     extension,
-                    wish: ForwardWish {
+                    wish: ForwardRequest {
                         anew: false,
                         changes: vec![ForwardChange { when, to }],
                         no_answer_ms: None,
@@ -568,7 +570,7 @@ fn play(world: &mut World, step: &Step) {
         } => {
             let mut next = busy_site();
             if leaves {
-                next.takeover = TakeoverMode::Reinvite;
+                next.takeover = FailoverMode::Reinvite;
             }
             next.queues
                 .values_mut()
@@ -599,7 +601,7 @@ fn report(
     world: &mut World,
     call: u8,
     leg: u8,
-    phase: Phase,
+    phase: LegPhase,
     told: impl Fn(strowger_core::ids::LegId) -> strowger_core::state::command::Observation,
 ) {
     let Some(call) = live_call(world, call) else {
@@ -693,7 +695,7 @@ proptest! {
         prop_assert!(world.state(|state| state.calls.is_empty()));
         let busy = world.state(|state| {
             let agents = state.agents.values();
-            agents.filter(|agent| !matches!(agent.activity, Activity::Idle)).count()
+            agents.filter(|agent| !matches!(agent.activity, AgentActivity::Idle)).count()
         });
         prop_assert_eq!(busy, 0, "agents are free when all calls are over");
     }
@@ -766,7 +768,7 @@ fn day(steps: &[Step], faults: &[u8]) -> String {
             .values()
             .map(|call| {
                 (
-                    call.state().word(),
+                    call.state().as_str(),
                     call.visit.as_ref().map(|v| v.offers.clone()),
                 )
             })

@@ -6,14 +6,14 @@ use strowger_core::call::reconcile::{Audio, Effect, reconcile_plan};
 use strowger_core::ids::{
     AgentId, BlobId, CallId, Extension, LegId, NodeId, QueueName, RecordingId,
 };
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::limits::{DAY_MS, RECORDING_REFUSED_MS, REVIEWS_PER_AGENT};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::recording::archive::ArchiveObject;
-use strowger_core::recording::{RecordingRow, SealedKey, SoundCopy, Tape};
+use strowger_core::recording::{AudioReplica, RecordedLegs, RecordingRow, SealedKey};
 use strowger_core::site::{NumberSpec, RecordRule, RoomSpec, Site, Target};
 use strowger_core::state::command::{
-    Action, Command, Dial, Observation, RecordingChange, Refusal, Reply,
+    Action, Command, Dial, Observation, RecordingChange, Rejection, Reply,
 };
 use strowger_core::state::{Wake, decode_row, encode_row};
 
@@ -34,7 +34,7 @@ fn site_with(rule: RecordRule) -> Site {
 fn announced(rule: RecordRule) -> Site {
     let mut site = site_with(rule);
     site.recordings.notice = Some(NOTICE);
-    site.recordings.refuse_key = Key::parse('9');
+    site.recordings.refuse_key = DtmfDigit::parse('9');
     site
 }
 
@@ -64,7 +64,7 @@ fn kept(world: &World) -> Vec<RecordingRow> {
     rows.map(|row| row.expect("a recording")).collect()
 }
 
-fn tape(world: &World, call: CallId) -> Option<Tape> {
+fn tape(world: &World, call: CallId) -> Option<RecordedLegs> {
     world.seen[&call].tape.clone()
 }
 
@@ -80,7 +80,7 @@ fn add_number(site: &mut Site, number: &str, extension: &str, rule: RecordRule) 
 
 fn press(world: &mut World, call: CallId, key: char) {
     let leg = world.caller_leg(call);
-    let key = Key::parse(key).expect("a key");
+    let key = DtmfDigit::parse(key).expect("a key");
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
 }
@@ -137,7 +137,7 @@ fn the_strictest_rule_counts() {
     let call = served(&mut world);
     assert_eq!(world.row(call).recording.id, None);
     let reply = record(&mut world, call, true);
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
     world.leaves(call);
     assert!(kept(&world).is_empty());
 }
@@ -230,7 +230,7 @@ fn a_recording_ends_at_the_door_of_a_conference_room() {
     world.advance(5_000);
     // People come who know nothing of it.
     world.call("1006", "7000");
-    assert_eq!(world.row(call).talking().count(), 2);
+    assert_eq!(world.row(call).connected_legs().count(), 2);
     assert_eq!(tape(&world, call), None);
     assert_eq!(world.row(call).recording.state(), None);
     let ended_at = kept(&world)[0].ended_at;
@@ -262,7 +262,7 @@ fn a_refusal_goes_with_the_party_into_another_call() {
         assert_eq!(world.word(second), "bridged");
         assert_eq!(tape(&world, second), None, "{own:?}");
         let reply = record(&mut world, second, true);
-        assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
+        assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
     }
 }
 
@@ -402,7 +402,7 @@ fn old_recordings_go_unless_somebody_holds_them() {
     );
     let reply = change(&mut world, ids[1], RecordingChange::Remove);
     assert!(
-        matches!(refusal(&reply), Refusal::Conflict(_)),
+        matches!(refusal(&reply), Rejection::Conflict(_)),
         "it is held"
     );
     assert_eq!(
@@ -445,7 +445,7 @@ fn a_recording_is_played_at_a_phone_and_keys_skip() {
     rows.replace(Table::Recording, &key, encode_row(&others));
     for unknown in [RecordingId(7), others.id] {
         let reply = world.propose(dial(unknown));
-        assert!(matches!(refusal(&reply), Refusal::NotFound(_)));
+        assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
     }
     let reply = world.propose(dial(id));
     let Reply::Call { call, leg } = reply else {
@@ -483,7 +483,7 @@ fn propose_key(world: &mut World, recording: RecordingId, key: u8) {
 fn has(world: &mut World, node: u64, recording: RecordingId, samples: Option<u64>) -> Reply {
     world.propose(Command::RecordingCopies {
         node: NodeId(node),
-        copies: vec![SoundCopy { recording, samples }],
+        copies: vec![AudioReplica { recording, samples }],
     })
 }
 
@@ -550,7 +550,7 @@ fn a_new_copy_is_made_for_a_removed_node_only() {
     let id = recorded(&mut world);
     let next = |world: &World| {
         let row = kept(world).pop().expect("it is kept");
-        world.state(|state| state.next_copier(&row))
+        world.state(|state| state.next_replica_node(&row))
     };
     assert_eq!(next(&world), None, "those with a part of it come first");
     has(&mut world, 1, id, Some(100));
@@ -562,11 +562,11 @@ fn a_new_copy_is_made_for_a_removed_node_only() {
     world.act(Action::Forget { node: NodeId(2) });
     assert_eq!(next(&world), Some(NodeId(3)));
     let late = has(&mut world, 2, id, Some(100));
-    assert!(matches!(refusal(&late), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&late), Rejection::NotFound(_)));
     has(&mut world, 3, id, Some(100));
     assert_eq!(next(&world), None);
     let row = kept(&world).pop().expect("it is kept");
-    let holders = world.state(|state| state.holders_of(&row));
+    let holders = world.state(|state| state.replica_nodes(&row));
     assert!(holders.into_iter().eq([NodeId(1), NodeId(3)]));
 }
 

@@ -2,7 +2,7 @@
 
 use strowger_core::call::LegRole;
 use strowger_core::ids::{CallId, LegId};
-use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 use strowger_core::pbx::parking::ParkSpec;
 use strowger_core::site::{CampaignSpec, ClientSpec, RecordRule, Site};
 use strowger_core::state::command::{Action, CrmChange, Reply};
@@ -154,9 +154,9 @@ fn start(world: &mut World, how: Start) -> CallId {
                 when: ForwardWhen::Always,
                 to: Some("4008".into()),
             };
-            let wish = ForwardWish {
+            let wish = ForwardRequest {
                 changes: vec![change],
-                ..ForwardWish::default()
+                ..ForwardRequest::default()
             };
             world.act(Action::Forward {
                 extension: "1008".into(),
@@ -196,7 +196,7 @@ fn hand_over(world: &mut World, call: CallId, how: Move) -> CallId {
         LegRole::Agent("amy".into())
     };
     let leg = |is_amy: bool| -> LegId {
-        row.talking()
+        row.connected_legs()
             .find(|leg| (leg.role == own) == is_amy)
             .expect("the test has set it up")
             .id
@@ -239,7 +239,7 @@ fn hand_over(world: &mut World, call: CallId, how: Move) -> CallId {
     }
     let call = world.state(|state| {
         state
-            .call_with(customer)
+            .call_of_leg(customer)
             .expect("the test has set it up")
             .id
     });

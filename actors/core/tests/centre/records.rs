@@ -2,19 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::crm::facts::{Facts, Needs};
+use strowger_core::crm::facts::{CustomerFacts, RequiredFacts};
 use strowger_core::crm::formula::Formula;
 use strowger_core::crm::history::{as_of, versions};
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{
-    Content, FieldForm, FieldSpec, FieldValue, HistoryOf, KindSpec, Version, Versioned, WrittenBy,
+    FieldSpec, FieldType, FieldValue, HistorySubject, KindSpec, RecordContent, Version,
+    VersionContent, WrittenBy,
 };
 use strowger_core::ids::{ClientName, CustomerId, KindName, QueueName};
 use strowger_core::limits::{DAY_MS, VERSIONS_KEPT};
 use strowger_core::ports::Table;
 use strowger_core::security::access::Author;
 use strowger_core::site::{ClientSpec, Site};
-use strowger_core::state::command::{Command, CrmChange, Given, Refusal, Reply};
+use strowger_core::state::command::{AuthoredCommand, Command, CrmChange, Rejection, Reply};
 use strowger_core::time::TimeMs;
 
 use crate::crm::{LEE, batch, crm, import, profile, put, rows_of};
@@ -23,9 +24,14 @@ use crate::harness::{World, refusal, site, tenant};
 const HISTORY: [Table; 2] = [Table::History, Table::HistoryByAge];
 const RECORDS: [Table; 2] = [Table::Record, Table::RecordByCustomer];
 
-pub fn record(kind: &str, id: &str, customer: Option<&str>, fields: &[(&str, &str)]) -> Content {
+pub fn record(
+    kind: &str,
+    id: &str,
+    customer: Option<&str>,
+    fields: &[(&str, &str)],
+) -> RecordContent {
     let fields = fields.iter();
-    Content {
+    RecordContent {
         kind: kind.into(),
         id: id.into(),
         customer: customer.map(CustomerId::from),
@@ -36,11 +42,11 @@ pub fn record(kind: &str, id: &str, customer: Option<&str>, fields: &[(&str, &st
     }
 }
 
-fn put_record(world: &mut World, content: Content, expected: Option<u64>) -> Reply {
+fn put_record(world: &mut World, content: RecordContent, expected: Option<u64>) -> Reply {
     crm(world, CrmChange::PutRecord { content, expected })
 }
 
-fn history(world: &World, of: &HistoryOf) -> Vec<Version> {
+fn history(world: &World, of: &HistorySubject) -> Vec<Version> {
     versions(&world.copy.rows, &tenant(), of)
 }
 
@@ -86,7 +92,7 @@ fn records_are_checked_and_changed_by_version() {
     };
     assert_eq!(crm(&mut world, delete()), Reply::Done);
     let gone = crm(&mut world, delete());
-    assert!(matches!(refusal(&gone), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&gone), Rejection::NotFound(_)));
     assert_eq!(rows_of(&world.copy.rows, &HISTORY), []);
     assert_eq!(rows_of(&world.copy.rows, &[Table::RecordByCustomer]), []);
 }
@@ -108,14 +114,14 @@ fn history_says_what_a_customer_was_and_who_wrote_it() {
         tenant: tenant(),
         change,
     };
-    world.propose(Command::Given(Given {
+    world.propose(Command::Given(AuthoredCommand {
         author: Author::Admin { renewals: 0 },
         what: "customer edit".to_owned(),
         on: "lee".to_owned(),
         command: Box::new(command),
     }));
-    let all = history(&world, &HistoryOf::Customer("lee".into()));
-    let told: Vec<_> = all.iter().map(|one| (one.number, one.by.words())).collect();
+    let all = history(&world, &HistorySubject::Customer("lee".into()));
+    let told: Vec<_> = all.iter().map(|one| (one.number, one.by.label())).collect();
     assert_eq!(told, [(2, Some("admin".to_owned())), (1, None)]);
     for (at, name) in [
         (TimeMs(world.now), Some("Lee of Xian")),
@@ -123,8 +129,10 @@ fn history_says_what_a_customer_was_and_who_wrote_it() {
         (begun.before(1), None),
     ] {
         let then = as_of(&all, at).map(|version| match &version.content {
-            Versioned::Customer(profile) => profile.name.as_str(),
-            Versioned::Record(_) | Versioned::Case(_) => panic!("a customer was asked for"),
+            VersionContent::Customer(profile) => profile.name.as_str(),
+            VersionContent::Record(_) | VersionContent::Case(_) => {
+                panic!("a customer was asked for")
+            }
         });
         assert_eq!(then, name, "at {at}");
     }
@@ -143,7 +151,10 @@ fn history_is_bounded_by_number_and_age() {
     }
     let kept = usize::try_from(VERSIONS_KEPT).expect("few");
     assert_eq!(rows_of(&world.copy.rows, &HISTORY).len(), 2 * kept);
-    let all = history(&world, &HistoryOf::Record("purchase".into(), "P1".into()));
+    let all = history(
+        &world,
+        &HistorySubject::Record("purchase".into(), "P1".into()),
+    );
     assert_eq!(all.len(), kept + 1, "with the present one");
     assert_eq!(all.last().map(|one| one.number), Some(6));
     world.check_every = 0;
@@ -231,11 +242,14 @@ fn import_brings_records_of_customers_who_are_there() {
     assert_eq!((done.created, done.rejected), (1, 1));
     file.restart = true;
     assert_eq!(import(&mut world, file.clone()).unchanged, 1);
-    let all = history(&world, &HistoryOf::Record("purchase".into(), "P1".into()));
+    let all = history(
+        &world,
+        &HistorySubject::Record("purchase".into(), "P1".into()),
+    );
     assert_eq!(all[0].by, WrittenBy::Import("file".to_owned()));
     file.records[0].kind = "boat".into();
     let reply = crm(&mut world, CrmChange::Import(file));
-    assert!(matches!(refusal(&reply), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
 }
 
 #[test]
@@ -254,19 +268,19 @@ fn next_file_leaves_what_was_written_about_a_record() {
     let mut edited = row("4");
     edited.fields.insert("serial".to_owned(), "A-1".to_owned());
     put_record(&mut world, edited.clone(), None);
-    let of = HistoryOf::Record("purchase".into(), "P1".into());
+    let of = HistorySubject::Record("purchase".into(), "P1".into());
     let now = |world: &World| history(world, &of).remove(0).content;
     assert_eq!(file(&mut world, "5"), 0);
-    assert_eq!(now(&world), Versioned::Record(edited.clone()));
+    assert_eq!(now(&world), VersionContent::Record(edited.clone()));
     assert_eq!(file(&mut world, "6"), 1);
     edited.fields.insert("price".to_owned(), "6".to_owned());
-    assert_eq!(now(&world), Versioned::Record(edited));
+    assert_eq!(now(&world), VersionContent::Record(edited));
 }
 
 #[test]
 fn facts_are_typed_in_the_order_of_time_and_linked() {
     let mut site = site();
-    let age = FieldSpec::new("age", "Age", FieldForm::Number);
+    let age = FieldSpec::new("age", "Age", FieldType::Number);
     site.records.customer_fields.push(age);
     let mut world = World::with_site(site.clone());
     let mut lee = profile("lee", &[LEE]);
@@ -291,7 +305,7 @@ fn facts_are_typed_in_the_order_of_time_and_linked() {
     }
     let rows = &world.copy.rows;
     let customer = read_customer(rows, &tenant(), &"lee".into()).expect("there");
-    let facts = Facts::gather(rows, &site, customer, &Needs::all(&site));
+    let facts = CustomerFacts::load(rows, &site, customer, &RequiredFacts::all(&site));
     assert!(matches!(facts.field("age"), Some(FieldValue::Number(_))));
     assert_eq!(facts.field("city"), Some(FieldValue::Text("Xian")));
     assert_eq!(facts.field("number"), Some(FieldValue::Text(LEE)));
@@ -311,15 +325,15 @@ fn facts_are_typed_in_the_order_of_time_and_linked() {
 fn company() -> (World, Site) {
     let mut site = site();
     site.tariff.offsets = vec![(TimeMs(0), 8 * 3_600)];
-    let dealer = FieldForm::Link("dealer".into());
+    let dealer = FieldType::Link("dealer".into());
     site.records.customer_fields = vec![
-        FieldSpec::new("age", "Age", FieldForm::Number),
+        FieldSpec::new("age", "Age", FieldType::Number),
         FieldSpec::new("dealer", "Dealer", dealer),
-        FieldSpec::new("last_lead", "Last idea", FieldForm::Text),
+        FieldSpec::new("last_lead", "Last idea", FieldType::Text),
     ];
     let dealers = KindSpec {
         title: "Dealer".to_owned(),
-        fields: vec![FieldSpec::new("city", "City", FieldForm::Text)],
+        fields: vec![FieldSpec::new("city", "City", FieldType::Text)],
     };
     site.records.kinds.insert("dealer".into(), dealers);
     let mut world = World::with_site(site.clone());
@@ -380,10 +394,10 @@ fn formulas_know_a_customer_with_records_and_contacts() {
         let formula = Formula::parse(text).unwrap_or_else(|fault| panic!("{text}: {fault}"));
         assert_eq!(formula.check(&site), [], "{text}");
         let customer = read_customer(rows, &tenant(), &"lee".into()).expect("there");
-        let needs = Needs::of(&site, [&formula]);
-        let facts = Facts::gather(rows, &site, customer, &needs);
-        let value = formula.value(&facts, &clock);
-        assert_eq!(value.shown(&clock), wanted, "{text}");
+        let needs = RequiredFacts::for_formulas(&site, [&formula]);
+        let facts = CustomerFacts::load(rows, &site, customer, &needs);
+        let value = formula.eval(&facts, &clock);
+        assert_eq!(value.display(&clock), wanted, "{text}");
     }
 }
 
@@ -402,7 +416,7 @@ fn only_facts_that_formulas_use_are_needed() {
         ("last(purchase.product.model) is missing", "purchase links"),
     ] {
         let formula = Formula::parse(text).unwrap_or_else(|fault| panic!("{text}: {fault}"));
-        let needs = Needs::of(&site, [&formula]);
+        let needs = RequiredFacts::for_formulas(&site, [&formula]);
         let mut told: Vec<&str> = needs.kinds.iter().map(KindName::as_str).collect();
         told.extend(needs.contacts.then_some("contacts"));
         told.extend(needs.links.then_some("links"));

@@ -9,7 +9,7 @@ use crate::rows::Copy;
 use crate::site::{queue_key, site};
 
 fn place(world: &World, call: CallId) -> Option<u64> {
-    world.state(|state| state.position(&state.calls[&call]))
+    world.state(|state| state.queue_position(&state.calls[&call]))
 }
 
 fn kept(world: &World) -> usize {
@@ -20,7 +20,7 @@ fn kept(world: &World) -> usize {
 fn line(world: &World, queue: &str) -> Vec<String> {
     world.state(|state| {
         let key = queue_key(queue);
-        let waiting = state.waiting(&key);
+        let waiting = state.waiting_calls(&key);
         waiting.map(|call| call.from.number.clone()).collect()
     })
 }
@@ -188,8 +188,11 @@ fn a_call_lost_with_its_node_and_a_restart_cost_no_place() {
     let restarted = Copy::restored(&world.copy.rows);
     let places = world.state(|state| state.places.clone());
     assert_eq!(*restarted.state.read().places, places);
-    assert_eq!(restarted.state.read().check(), Vec::<String>::new());
-    assert_eq!(world.state(State::check), Vec::<String>::new());
+    assert_eq!(
+        restarted.state.read().check_invariants(),
+        Vec::<String>::new()
+    );
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
     let again = world.invite_at(survivor, "1005", "4008");
     assert!(matches!(
         again,

@@ -4,10 +4,10 @@ use strowger_core::acd::agent::AgentState;
 use strowger_core::call::Cause;
 use strowger_core::ids::Extension;
 use strowger_core::limits;
-use strowger_core::pbx::registration::{ContactWish, Register};
+use strowger_core::pbx::registration::{ContactRequest, Register};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::FEATURE_LEVEL;
-use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::state::command::{Command, Rejection, Reply};
 
 use crate::harness::{World, flow, refusal, tenant};
 
@@ -21,7 +21,7 @@ fn bindings(reply: &Reply) -> Vec<(String, u64)> {
     }
 }
 
-fn wish(cseq: u32, contacts: Vec<ContactWish>) -> Register {
+fn wish(cseq: u32, contacts: Vec<ContactRequest>) -> Register {
     Register {
         tenant: tenant(),
         extension: Extension::from("1001"),
@@ -94,20 +94,23 @@ fn invalid_registrations_are_refused() {
     let mut world = World::new();
     for unknown in ["9999", "1090"] {
         let reply = world.register(unknown, "desk", 60);
-        assert!(matches!(refusal(&reply), Refusal::NotFound(_)), "{unknown}");
+        assert!(
+            matches!(refusal(&reply), Rejection::NotFound(_)),
+            "{unknown}"
+        );
     }
-    let contact = |n: usize| ContactWish {
+    let contact = |n: usize| ContactRequest {
         contact: format!("sip:{n}@desk"),
         expires_s: 60,
         q: 500,
-        ..ContactWish::default()
+        ..ContactRequest::default()
     };
     let many = (0..=limits::BINDINGS_PER_EXTENSION).map(contact).collect();
     let reply = world.propose(Command::Register(wish(5, many)));
-    assert_eq!(refusal(&reply), &Refusal::TooManyContacts);
+    assert_eq!(refusal(&reply), &Rejection::TooManyContacts);
     world.propose(Command::Register(wish(5, vec![contact(1)])));
     let late = world.propose(Command::Register(wish(4, vec![contact(1)])));
-    assert_eq!(refusal(&late), &Refusal::OutOfOrder);
+    assert_eq!(refusal(&late), &Rejection::OutOfOrder);
     let again = world.propose(Command::Register(wish(5, vec![contact(1)])));
     assert_eq!(bindings(&again).len(), 1, "a retransmission is answered");
 }
@@ -133,12 +136,12 @@ fn removing_all_leaves_nothing_and_a_long_wish_is_shortened() {
 #[test]
 fn a_restart_of_a_phone_replaces_its_binding_by_instance() {
     let mut world = World::new();
-    let at = |contact: &str| ContactWish {
+    let at = |contact: &str| ContactRequest {
         contact: contact.to_string(),
         expires_s: 60,
         q: 500,
         instance: Some(("urn:uuid:1".to_string(), 1)),
-        ..ContactWish::default()
+        ..ContactRequest::default()
     };
     world.propose(Command::Register(wish(1, vec![at("sip:a@desk:1")])));
     let moved = world.propose(Command::Register(wish(2, vec![at("sip:a@desk:2")])));
@@ -148,12 +151,12 @@ fn a_restart_of_a_phone_replaces_its_binding_by_instance() {
 #[test]
 fn a_phone_that_has_forgotten_its_instance_is_still_one_phone() {
     let mut world = World::new();
-    let with = |instance: &str| ContactWish {
+    let with = |instance: &str| ContactRequest {
         contact: "sip:a@192.168.1.2".to_string(),
         expires_s: 60,
         q: 500,
         instance: Some((instance.to_string(), 1)),
-        ..ContactWish::default()
+        ..ContactRequest::default()
     };
     world.propose(Command::Register(wish(1, vec![with("urn:uuid:1")])));
     let mut reset = wish(1, vec![with("urn:uuid:2")]);
@@ -171,12 +174,12 @@ fn a_phone_that_has_forgotten_its_instance_is_still_one_phone() {
 fn phones_behind_one_proxy_do_not_displace_each_other() {
     let mut world = World::new();
     let register = |cseq: u32, instance: (&str, u32), home: &str| {
-        let contact = ContactWish {
+        let contact = ContactRequest {
             contact: "sip:a@192.168.1.2".to_string(),
             expires_s: 60,
             q: 500,
             instance: Some((instance.0.to_string(), instance.1)),
-            ..ContactWish::default()
+            ..ContactRequest::default()
         };
         let mut register = wish(cseq, vec![contact]);
         register.call_id = home.to_string();
@@ -194,11 +197,11 @@ fn phones_behind_one_proxy_do_not_displace_each_other() {
 #[test]
 fn the_preferred_contact_is_rung_first() {
     let mut world = World::new();
-    let at = |contact: &str, q: u16| ContactWish {
+    let at = |contact: &str, q: u16| ContactRequest {
         contact: contact.to_string(),
         expires_s: 60,
         q,
-        ..ContactWish::default()
+        ..ContactRequest::default()
     };
     let contacts = vec![at("sip:low@desk", 100), at("sip:high@desk", 900)];
     world.propose(Command::Register(wish(1, contacts)));

@@ -124,7 +124,7 @@ pub fn rehearsal_site(lines: &[Line], staff: Staff<'_>) -> Site {
     site.numbers.clear();
     for (n, line) in lines.iter().enumerate() {
         let queue = QueueName::from(queue_name(n));
-        let spec = QueueSpec::plain(line.strategy, 60_000, line.wrap_s * 1_000, 0);
+        let spec = QueueSpec::basic(line.strategy, 60_000, line.wrap_s * 1_000, 0);
         site.queues.insert(queue.clone(), spec);
         let number = NumberSpec {
             target: Target::Queue(queue),
@@ -235,7 +235,7 @@ impl Rehearsal {
             entered: self.world.now,
             place: self
                 .world
-                .state(|state| state.position(&row))
+                .state(|state| state.queue_position(&row))
                 .unwrap_or_default(),
             expected_ms: row.visit.and_then(|visit| visit.expected_ms),
             waited_ms: None,

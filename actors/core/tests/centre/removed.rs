@@ -118,7 +118,7 @@ fn next_owner_of_a_name_inherits_nothing() {
             state
                 .messages
                 .values()
-                .all(|row| state.message(row.id).is_none())
+                .all(|row| state.voicemail(row.id).is_none())
         );
     });
 }

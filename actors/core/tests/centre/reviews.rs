@@ -5,14 +5,14 @@ use strowger_core::ids::{CallId, ReviewId};
 use strowger_core::limits::{DAY_MS, REVIEW_REPLIES};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::quality::score::scores;
-use strowger_core::quality::scorecard::{Answers, Criterion, SamplingRule, Scorecard};
+use strowger_core::quality::scorecard::{Criterion, CriterionRatings, SamplingRule, Scorecard};
 use strowger_core::quality::store::reviews_of;
 use strowger_core::quality::{
     Contact, Origin, ReviewAction as Act, ReviewChange, ReviewRequest, ReviewRow, ReviewState,
 };
 use strowger_core::security::access::{Author, Role};
 use strowger_core::site::{RecordRule, Site};
-use strowger_core::state::command::{Action, Command, Given, Reply};
+use strowger_core::state::command::{Action, AuthoredCommand, Command, Reply};
 use strowger_core::time::TimeMs;
 
 use crate::harness::{World, site, tenant};
@@ -43,7 +43,7 @@ pub fn card() -> Scorecard {
     }
 }
 
-fn answers(ratings: &[u8]) -> Answers {
+fn answers(ratings: &[u8]) -> CriterionRatings {
     let names = card()
         .criteria
         .into_iter()
@@ -115,7 +115,7 @@ fn is_sampled(world: &mut World) -> bool {
 
 fn give(world: &mut World, author: Author, change: ReviewChange) -> Option<ReviewId> {
     let command = Box::new(Command::Review(change));
-    match world.propose(Command::Given(Given {
+    match world.propose(Command::Given(AuthoredCommand {
         author,
         what: "review".to_owned(),
         on: String::new(),
@@ -188,9 +188,9 @@ fn rules_draw_their_share_independently() {
     };
     let drawn = (0..10_000_u64)
         .map(|index| index << 16)
-        .filter(|id| rule.draws("a", *id));
+        .filter(|id| rule.is_sampled("a", *id));
     assert!((1_880..2_120).contains(&drawn.clone().count()));
-    assert!((340..460).contains(&drawn.filter(|id| rule.draws("b", *id)).count()));
+    assert!((340..460).contains(&drawn.filter(|id| rule.is_sampled("b", *id)).count()));
 }
 
 #[test]

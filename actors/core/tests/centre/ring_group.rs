@@ -3,10 +3,10 @@
 use strowger_core::call::{Cause, Disposition, LegRole};
 use strowger_core::ids::{CallId, Extension, GroupName, QueueName};
 use strowger_core::limits;
-use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 use strowger_core::pbx::phone::PhoneName;
-use strowger_core::site::{NumberSpec, RingGroupSpec, RingOrder, Site, Target, endless_groups};
-use strowger_core::state::command::{Action, Command, PhoneSeen, Reply};
+use strowger_core::site::{NumberSpec, RingGroupSpec, RingOrder, Site, Target, find_group_loop};
+use strowger_core::state::command::{Action, Command, PhoneProbeResult, Reply};
 
 use crate::harness::{Phone, World, forwards, site, tenant};
 
@@ -90,7 +90,7 @@ fn phone_that_may_be_off_rings_beside_the_next_one() {
             let leg = world.leg_at(call, "sip:1002@desk");
             world.answers(call, leg);
         } else {
-            let heard = world.propose(Command::PhoneSeen(PhoneSeen {
+            let heard = world.propose(Command::PhoneSeen(PhoneProbeResult {
                 tenant: tenant(),
                 phone: PhoneName::Extension(Extension::from("1002")),
                 failed: None,
@@ -138,12 +138,12 @@ fn call_ends_when_nobody_answers_and_nothing_follows() {
 #[test]
 fn members_who_are_away_are_passed_over() {
     let mut world = phones(group(RingOrder::All, None));
-    let forward = |when, to: &str| ForwardWish {
+    let forward = |when, to: &str| ForwardRequest {
         changes: vec![ForwardChange {
             when,
             to: Some(to.to_owned()),
         }],
-        ..ForwardWish::default()
+        ..ForwardRequest::default()
     };
     world.act(Action::Forward {
         extension: Extension::from("1002"),
@@ -189,9 +189,9 @@ fn a_forward_leads_to_a_group_and_names_the_forwarder() {
         when: ForwardWhen::Always,
         to: Some("600".to_owned()),
     };
-    let wish = ForwardWish {
+    let wish = ForwardRequest {
         changes: vec![change],
-        ..ForwardWish::default()
+        ..ForwardRequest::default()
     };
     let extension = Extension::from("1005");
     assert_eq!(world.act(Action::Forward { extension, wish }), Reply::Done);
@@ -241,9 +241,9 @@ fn a_forward_to_a_group_without_anybody_lets_the_phone_ring_on() {
         when: ForwardWhen::NoAnswer,
         to: Some("600".to_owned()),
     };
-    let wish = ForwardWish {
+    let wish = ForwardRequest {
         changes: vec![change],
-        ..ForwardWish::default()
+        ..ForwardRequest::default()
     };
     let extension = Extension::from("1005");
     assert_eq!(world.act(Action::Forward { extension, wish }), Reply::Done);
@@ -263,7 +263,7 @@ fn groups_that_lead_round_are_found() {
             ..RingGroupSpec::default()
         };
         site.ring_groups.insert(GroupName::from(from), spec);
-        endless_groups(&site.ring_groups)
+        find_group_loop(&site.ring_groups)
     };
     assert_eq!(lead("a", "office"), None);
     assert_eq!(lead("b", "a"), None);

@@ -1,14 +1,14 @@
 //! Conference rooms: calls of several nodes come together, and some need a PIN.
 
-use strowger_core::acd::monitoring::Listens;
-use strowger_core::call::reconcile::{Audio, Effect, Phase, reconcile_plan};
-use strowger_core::call::stage::Dials;
-use strowger_core::call::{Cause, Confirmation, Disposition};
+use strowger_core::acd::monitoring::MonitorMode;
+use strowger_core::call::reconcile::{Audio, Effect, LegPhase, reconcile_plan};
+use strowger_core::call::stage::InCallDtmfMode;
+use strowger_core::call::{Cause, ConfirmationTone, Disposition};
 use strowger_core::ids::{CallId, Extension, LegId, TrunkName};
 use strowger_core::ivr::speech::{Announcement, Language};
 use strowger_core::limits;
 use strowger_core::site::RoomSpec;
-use strowger_core::state::command::{Action, Observation, Refusal, Reply};
+use strowger_core::state::command::{Action, Observation, Rejection, Reply};
 
 use crate::conference::all_talk;
 use crate::harness::{Phone, World, answered, refusal, site};
@@ -85,7 +85,7 @@ fn those_in_a_room_talk_until_the_last_one_leaves() {
 /// The sound that is due on a leg, before its owner plays it.
 fn is_to_hear(world: &World, call: CallId, leg: LegId) -> Audio {
     let row = world.row(call);
-    row.hears(row.leg(leg).expect("it is in the call"))
+    row.steady_audio(row.leg(leg).expect("it is in the call"))
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn twenty_talk_and_the_next_one_hears_that_the_room_is_full() {
     let Reply::Call { call, leg } = world.invite_at(3, "+4930199", "7000") else {
         panic!("it may dial the room");
     };
-    world.set_phase(call, leg, Phase::Proposed);
+    world.set_phase(call, leg, LegPhase::Proposed);
     world.observe(call, vec![answered(leg)]);
     let told = Audio::Say(Language::En, Announcement::RoomFull);
     assert_eq!(is_to_hear(&world, call, leg), told);
@@ -132,7 +132,7 @@ fn one_extension_does_not_fill_a_room() {
         for _ in 0..people {
             dials_room(&mut world, 2, "1001");
         }
-        assert_eq!(world.row(room).talking().count(), places);
+        assert_eq!(world.row(room).connected_legs().count(), places);
         let (call, _) = dials_room(&mut world, 3, "1002");
         assert_eq!(world.cdr(call).joined, Some(room), "room for {people}");
     }
@@ -149,7 +149,7 @@ fn caller_is_not_lost_in_a_full_room() {
     refer(&mut world, call, called, "7000");
     assert_eq!(told(&world, call, called), Some(486));
     all_talk(&world, call, &[caller, called]);
-    assert_eq!(world.row(room).talking().count(), 3);
+    assert_eq!(world.row(room).connected_legs().count(), 3);
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn tone_says_who_comes_and_goes() {
     let mut world = house(None);
     let (room, first) = dials_room(&mut world, 1, "1001");
     let (_, second) = dials_room(&mut world, 1, "1002");
-    let notices = |world: &World| world.row(room).notices();
+    let notices = |world: &World| world.row(room).join_leave_tones();
     assert_eq!(notices(&world), 1);
     // The first one hears each tone once, and then what it heard before.
     let due = |world: &World, noticed: u32| {
@@ -171,11 +171,11 @@ fn tone_says_who_comes_and_goes() {
         })
     };
     let tone = |which, count| Some(Audio::Notice(which, count));
-    assert_eq!(due(&world, 0), tone(Confirmation::Done, 1));
+    assert_eq!(due(&world, 0), tone(ConfirmationTone::Done, 1));
     assert_eq!(due(&world, 1), Some(Audio::Bridge(second)));
     hangs_up(&mut world, room, second);
     assert_eq!(notices(&world), 2);
-    assert_eq!(due(&world, 1), tone(Confirmation::Refused, 2));
+    assert_eq!(due(&world, 1), tone(ConfirmationTone::Refused, 2));
     assert!(matches!(due(&world, 2), Some(Audio::Music(_))));
     assert_eq!(world.act(Action::Hangup { call: room }), Reply::Done);
     world.run();
@@ -188,8 +188,8 @@ fn room_with_a_pin_turns_away_after_three_wrong_ones() {
         let mut world = house(Some("1234"));
         let (call, leg) = dials_room(&mut world, 1, "1001");
         assert_eq!(world.word(call), "announcing");
-        let meaning = world.state(|state| state.dials(&state.calls[&call], leg));
-        assert_eq!(meaning, Some(Dials::Pin("1234".to_string())));
+        let meaning = world.state(|state| state.in_call_dial_mode(&state.calls[&call], leg));
+        assert_eq!(meaning, Some(InCallDtmfMode::Pin("1234".to_string())));
         let says = |what| Audio::Say(Language::En, what);
         assert_eq!(hears(&world, call, leg), says(Announcement::PinAsked));
         let types = |world: &mut World, is_right: bool| {
@@ -246,7 +246,7 @@ fn phone_leads_the_parties_of_two_calls_into_its_own_room() {
     let named = [leads, first].map(|leg| {
         world.state(|state| {
             let call = &state.calls[&room];
-            state.own_room(call, call.leg(leg)?)
+            state.personal_room(call, call.leg(leg)?)
         })
     });
     assert_eq!(named, [Some("7100".to_string()), None]);
@@ -279,7 +279,7 @@ fn only_its_extension_lets_others_into_an_own_room() {
         by: Some(Extension::from("1003")),
     };
     let reply = world.act(by_command);
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
     world.run();
     all_talk(&world, call, &[own, guest]);
     refer(&mut world, call, own, "7100");
@@ -294,7 +294,7 @@ fn nobody_gets_into_a_room_but_by_its_door() {
     let listen = Action::Listen {
         call,
         at: Extension::from("1006"),
-        mode: Listens::Hears,
+        mode: MonitorMode::Hears,
     };
     assert_eq!(world.act(listen.clone()), Reply::Done);
     world.run();
@@ -318,7 +318,7 @@ fn nobody_gets_into_a_room_but_by_its_door() {
     };
     for action in [listen, joins] {
         let reply = world.act(action);
-        assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
+        assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
     }
 }
 

@@ -8,7 +8,7 @@ use strowger_core::ivr::speech::Language;
 use strowger_core::ivr::text::{SpokenPart, SpokenText, TextPart, TextSpec};
 use strowger_core::ivr::value::ValueKind;
 use strowger_core::site::{
-    AskSpec, AskedDigits, FlowSpec, FlowStep, NumberSpec, Onward, Prompt, Script, Site, Target,
+    CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, NumberSpec, Prompt, Script, Site, Target,
 };
 use strowger_core::state::command::{Command, Dial, Observation, Reply};
 
@@ -51,21 +51,21 @@ fn house() -> Site {
         file: String::new(),
         text,
     };
-    let question = AskSpec {
+    let question = CollectSpec {
         prompt: prompt(2, None),
-        digits: AskedDigits::Any {
+        digits: DigitRule::Any {
             least: 2,
             most: 4,
             into: "order".to_string(),
         },
         wait_ms: 5_000,
         tries: 2,
-        otherwise: Onward::HangUp,
+        otherwise: IvrTarget::HangUp,
     };
     let steps = vec![
         FlowStep::Ask(question),
         FlowStep::Play(prompt(3, Some(text()))),
-        FlowStep::Go(Onward::HangUp),
+        FlowStep::Go(IvrTarget::HangUp),
     ];
     site.flows.insert("order".into(), FlowSpec { steps });
     let number = NumberSpec {

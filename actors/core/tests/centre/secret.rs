@@ -3,14 +3,14 @@
 use strowger_core::call::Disposition;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::call::segment::SegmentKind;
-use strowger_core::desktop::notes::{SecretOutcome, Summary};
+use strowger_core::desktop::notes::{SecureDtmfOutcome, WrapUpSummary};
 use strowger_core::ids::{AgentId, BlobId, CallId, LegId, QueueName};
-use strowger_core::ivr::flow::secure_dtmf::Judged;
-use strowger_core::ivr::flow::{Expects, MenuAnswer};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::flow::secure_dtmf::SecretVerdict;
+use strowger_core::ivr::flow::{ExpectedInput, MenuAnswer};
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::limits;
-use strowger_core::site::{RecordRule, SecretCheck, SecretLookUp, SecretSpec, Site};
-use strowger_core::state::command::{Action, Command, Observation, Refusal, Reply};
+use strowger_core::site::{RecordRule, SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec, Site};
+use strowger_core::state::command::{Action, Command, Observation, Rejection, Reply};
 
 use crate::consult::dials;
 use crate::harness::{World, held, refusal, site};
@@ -25,11 +25,11 @@ const QUESTION: BlobId = BlobId([60; 32]);
 const RIGHT: &str = "79927398713";
 const WRONG: &str = "79927398710";
 
-fn card() -> SecretSpec {
-    SecretSpec {
+fn card() -> SecureDtmfSpec {
+    SecureDtmfSpec {
         title: "Card number".to_string(),
         sound: QUESTION,
-        check: SecretCheck {
+        check: SecureDtmfCheck {
             least: 8,
             most: 19,
             has_check_digit: true,
@@ -37,7 +37,7 @@ fn card() -> SecretSpec {
         },
         tries: 2,
         code: CODE.to_string(),
-        ..SecretSpec::default()
+        ..SecureDtmfSpec::default()
     }
 }
 
@@ -56,7 +56,7 @@ pub fn asks(world: &mut World, call: CallId, leg: u8) {
 }
 
 /// Amy talks with a caller, and that is recorded: the call, and the legs of the two.
-fn served(spec: SecretSpec) -> (World, CallId, LegId, LegId) {
+fn served(spec: SecureDtmfSpec) -> (World, CallId, LegId, LegId) {
     let mut site = site();
     site.workplace.secrets.insert("card".to_string(), spec);
     served_at(site)
@@ -88,7 +88,7 @@ fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
     let row = world.row(call);
     let (prompt, _) = row.prompt().expect("somebody is asked");
     let answered = Observation::MenuAnswered {
-        leg: row.prompted().expect("somebody is asked"),
+        leg: row.prompted_leg().expect("somebody is asked"),
         prompt,
         answer,
     };
@@ -97,10 +97,10 @@ fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
 }
 
 /// The judgement about digits that the party types.
-fn judged(world: &World, call: CallId, digits: &str) -> Judged {
-    let expects = world.state(|state| state.expects(&state.calls[&call]));
+fn judged(world: &World, call: CallId, digits: &str) -> SecretVerdict {
+    let expects = world.state(|state| state.expected_input(&state.calls[&call]));
     match expects {
-        Some(Expects::Secret(asked)) => asked.judge(&digits.to_string().into()),
+        Some(ExpectedInput::Secret(asked)) => asked.validate(&digits.to_string().into()),
         other => panic!("{other:?} is awaited"),
     }
 }
@@ -108,19 +108,19 @@ fn judged(world: &World, call: CallId, digits: &str) -> Judged {
 fn types(world: &mut World, call: CallId, digits: &str) {
     let answer = match judged(world, call, digits) {
         _ if digits.is_empty() => MenuAnswer::Silence,
-        Judged::Known(answer) => answer,
-        Judged::Asks(question) => panic!("{question:?} is asked"),
+        SecretVerdict::Known(answer) => answer,
+        SecretVerdict::Asks(question) => panic!("{question:?} is asked"),
     };
     answers(world, call, answer);
 }
 
 #[test]
 fn agents_learn_only_whether_secret_digits_are_right() {
-    let ways: [(&[&str], SecretOutcome); 4] = [
-        (&[RIGHT], SecretOutcome::Valid),
-        (&[WRONG, RIGHT], SecretOutcome::Valid),
-        (&["", WRONG], SecretOutcome::Invalid),
-        (&["", ""], SecretOutcome::Missing),
+    let ways: [(&[&str], SecureDtmfOutcome); 4] = [
+        (&[RIGHT], SecureDtmfOutcome::Valid),
+        (&[WRONG, RIGHT], SecureDtmfOutcome::Valid),
+        (&["", WRONG], SecureDtmfOutcome::Invalid),
+        (&["", ""], SecureDtmfOutcome::Missing),
     ];
     for (typed, outcome) in ways {
         for by_phone in [true, false] {
@@ -162,25 +162,28 @@ fn agents_learn_only_whether_secret_digits_are_right() {
 #[test]
 fn a_place_that_knows_the_customer_is_asked() {
     let mut spec = card();
-    spec.check.look_up = Some(SecretLookUp {
+    spec.check.look_up = Some(SecureDtmfLookup {
         look_up: "pins".into(),
         key: "{caller}/{digits}".to_string(),
         timeout_ms: 3_000,
     });
     let (mut world, call, _, amy) = served(spec);
     for (answer, outcome) in [
-        (MenuAnswer::Code { is_right: true }, SecretOutcome::Valid),
+        (
+            MenuAnswer::Code { is_right: true },
+            SecureDtmfOutcome::Valid,
+        ),
         // Another attempt would have no answer either.
-        (MenuAnswer::Unchecked, SecretOutcome::Unchecked),
+        (MenuAnswer::Unchecked, SecureDtmfOutcome::Unchecked),
     ] {
         dials(&mut world, call, amy, CODE);
-        let wrong = Judged::Known(MenuAnswer::Code { is_right: false });
+        let wrong = SecretVerdict::Known(MenuAnswer::Code { is_right: false });
         assert_eq!(judged(&world, call, WRONG), wrong, "nobody is asked");
         match judged(&world, call, RIGHT) {
-            Judged::Asks(question) => {
+            SecretVerdict::Asks(question) => {
                 assert_eq!(question.key.reveal(), format!("+4930555/{RIGHT}"));
             }
-            known @ Judged::Known(_) => panic!("{known:?}"),
+            known @ SecretVerdict::Known(_) => panic!("{known:?}"),
         }
         answers(&mut world, call, answer);
         assert_eq!(world.word(call), "bridged");
@@ -190,13 +193,13 @@ fn a_place_that_knows_the_customer_is_asked() {
 }
 
 /// The outcomes of the questions of a call.
-fn outcomes(summary: &Summary) -> Vec<SecretOutcome> {
+fn outcomes(summary: &WrapUpSummary) -> Vec<SecureDtmfOutcome> {
     summary.secrets.iter().map(|one| one.outcome).collect()
 }
 
 #[test]
 fn the_question_ends_when_it_is_taken_back_or_a_party_leaves() {
-    let unfinished = [SecretOutcome::Unfinished];
+    let unfinished = [SecureDtmfOutcome::Unfinished];
     for way in ["code", "command", "caller", "agent"] {
         let (mut world, call, caller, amy) = served(card());
         dials(&mut world, call, amy, CODE);
@@ -230,7 +233,7 @@ fn the_question_ends_when_it_is_taken_back_or_a_party_leaves() {
         assert_eq!(outcomes(&world.row(call).summary), unfinished, "{way}");
         dials(&mut world, call, amy, CODE);
         types(&mut world, call, RIGHT);
-        let both = [SecretOutcome::Unfinished, SecretOutcome::Valid];
+        let both = [SecureDtmfOutcome::Unfinished, SecureDtmfOutcome::Valid];
         assert_eq!(outcomes(&world.row(call).summary), both, "{way}");
     }
 }
@@ -241,17 +244,17 @@ fn only_people_of_the_house_ask_for_secret_digits() {
     dials(&mut world, call, caller, CODE);
     assert_eq!(world.word(call), "bridged", "a caller cannot");
     let reply = world.act(by_command(call, Some("pin")));
-    assert!(matches!(refusal(&reply), Refusal::NotFound(_)));
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
     world.observe(call, vec![held(caller, true)]);
     world.run();
     let reply = world.act(by_command(call, None));
-    let is_refused = matches!(refusal(&reply), Refusal::Conflict(_));
+    let is_refused = matches!(refusal(&reply), Rejection::Conflict(_));
     assert!(is_refused, "the caller hears nothing on hold");
     world.observe(call, vec![held(caller, false)]);
     world.run();
     dials(&mut world, call, amy, CODE);
     let reply = world.act(by_command(call, None));
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)), "once");
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "once");
     // Without such digits in the site, the keys mean nothing.
     let mut world = phones();
     let (call, _, called) = talk(&mut world, "1001", "1002");
@@ -262,7 +265,7 @@ fn only_people_of_the_house_ask_for_secret_digits() {
         secret: None,
         agent: None,
     });
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
 }
 
 #[test]
@@ -271,7 +274,7 @@ fn the_result_is_told_by_a_tone_that_ends() {
     dials(&mut world, call, amy, CODE);
     let row = world.row(call);
     let answered = Observation::MenuAnswered {
-        leg: row.prompted().expect("the caller is asked"),
+        leg: row.prompted_leg().expect("the caller is asked"),
         prompt: row.prompt().expect("the caller is asked").0,
         answer: MenuAnswer::Code { is_right: true },
     };
@@ -288,10 +291,10 @@ fn secret_digits_do_not_refuse_the_recording() {
     let mut site = site();
     add_card(&mut site);
     site.recordings.notice = Some(BlobId([9; 32]));
-    site.recordings.refuse_key = Key::parse('9');
+    site.recordings.refuse_key = DtmfDigit::parse('9');
     let (mut world, call, _, amy) = served_at(site);
-    let nine = Key::parse('9').expect("a key");
-    let means = |world: &World| world.state(|state| state.key_means(&state.calls[&call], nine));
+    let nine = DtmfDigit::parse('9').expect("a key");
+    let means = |world: &World| world.state(|state| state.accepts_dtmf(&state.calls[&call], nine));
     assert!(means(&world), "while they talk");
     dials(&mut world, call, amy, CODE);
     assert!(!means(&world));
@@ -307,6 +310,6 @@ fn a_hold_that_begins_meanwhile_counts_afterwards() {
     // Amy's phone hears no tone.
     world.advance(limits::SECRET_TOLD_MS);
     let row = world.row(call);
-    assert_eq!(row.awaits_secret(), None, "the talk goes on");
+    assert_eq!(row.secure_dtmf_requester(), None, "the talk goes on");
     assert!(row.held_since.is_some(), "and she holds the caller");
 }

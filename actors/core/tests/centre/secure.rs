@@ -2,10 +2,10 @@
 
 use strowger_core::call::{Cause, FlowRef, Transport};
 use strowger_core::ids::{Extension, TrunkName};
-use strowger_core::pbx::registration::{ContactWish, Register};
-use strowger_core::site::{Choice, ExtensionSpec, Secure, Site, TrunkSpec};
-use strowger_core::state::command::{Command, Refusal, Reply};
-use strowger_core::trunk::Reach;
+use strowger_core::pbx::registration::{ContactRequest, Register};
+use strowger_core::site::{EncryptionPolicy, ExtensionSpec, Site, TrunkSpec, WeightedEntry};
+use strowger_core::state::command::{Command, Rejection, Reply};
+use strowger_core::trunk::TrunkReachability;
 
 use crate::harness::{World, caller, flow, refusal, site, tenant};
 
@@ -17,16 +17,16 @@ fn register(world: &mut World, transport: Transport, cseq: u32) -> Reply {
         flow: FlowRef { transport, ..flow },
         call_id: transport.as_str().to_owned(),
         cseq,
-        contacts: vec![ContactWish {
+        contacts: vec![ContactRequest {
             contact: format!("sip:1001@{}", transport.as_str()),
             expires_s: 3_600,
-            ..ContactWish::default()
+            ..ContactRequest::default()
         }],
         remove_all: false,
     }))
 }
 
-fn with(secure: Secure) -> Site {
+fn with(secure: EncryptionPolicy) -> Site {
     let mut site = site();
     let spec = ExtensionSpec {
         secure,
@@ -49,15 +49,18 @@ fn contacts(world: &World) -> Vec<String> {
 
 #[test]
 fn a_phone_in_the_clear_leaves_once_that_is_not_allowed() {
-    let mut world = World::with_site(with(Secure::Wanted));
+    let mut world = World::with_site(with(EncryptionPolicy::Wanted));
     register(&mut world, Transport::Udp, 1);
     register(&mut world, Transport::Tls, 1);
     assert_eq!(contacts(&world), ["sip:1001@udp", "sip:1001@tls"]);
-    world.apply_site(with(Secure::Required), 1);
+    world.apply_site(with(EncryptionPolicy::Required), 1);
     assert_eq!(contacts(&world), ["sip:1001@tls"]);
     for transport in [Transport::Udp, Transport::Tcp, Transport::Ws] {
         let reply = register(&mut world, transport, 2);
-        assert!(matches!(refusal(&reply), Refusal::Conflict(_)), "{reply:?}");
+        assert!(
+            matches!(refusal(&reply), Rejection::Conflict(_)),
+            "{reply:?}"
+        );
     }
     register(&mut world, Transport::Wss, 2);
     assert_eq!(contacts(&world), ["sip:1001@tls", "sip:1001@wss"]);
@@ -65,16 +68,25 @@ fn a_phone_in_the_clear_leaves_once_that_is_not_allowed() {
 
 #[test]
 fn the_site_says_whose_calls_have_to_be_encrypted() {
-    let mut site = with(Secure::Required);
+    let mut site = with(EncryptionPolicy::Required);
     let trunk = TrunkSpec {
-        secure: Secure::Wanted,
+        secure: EncryptionPolicy::Wanted,
         ..TrunkSpec::default()
     };
     site.trunks.insert(TrunkName::from("out"), trunk);
-    assert_eq!(site.secure_of(&caller("1001")), Secure::Required);
-    assert_eq!(site.secure_of(&caller("1002")), Secure::Off);
-    assert_eq!(site.secure_of(&caller("via-out")), Secure::Wanted);
-    assert_eq!(site.secure_of(&caller("anonymous")), Secure::Off);
+    assert_eq!(
+        site.encryption_for(&caller("1001")),
+        EncryptionPolicy::Required
+    );
+    assert_eq!(site.encryption_for(&caller("1002")), EncryptionPolicy::Off);
+    assert_eq!(
+        site.encryption_for(&caller("via-out")),
+        EncryptionPolicy::Wanted
+    );
+    assert_eq!(
+        site.encryption_for(&caller("anonymous")),
+        EncryptionPolicy::Off
+    );
     assert_eq!(Cause::NOT_SECURE.status, 403);
 }
 
@@ -83,11 +95,11 @@ fn a_call_to_a_secure_destination_stays_secure() {
     let (to, out) = ("sips:sbc.example:5071", TrunkName::from("out"));
     let mut site = site();
     let spec = site.trunks.get_mut(&out).expect("there");
-    spec.destinations = vec![Choice::plain(to.to_string())];
+    spec.destinations = vec![WeightedEntry::unweighted(to.to_string())];
     let mut world = World::with_site(site);
     let call = world.call("1001", "05550");
     let leg = world.leg_at(call, "sips:5550@sbc.example:5071");
     world.answers(call, leg);
-    let reach = world.state(|state| state.destination_reach(&(tenant(), out), to));
-    assert_eq!(reach, Reach::Up, "the answer is its");
+    let reach = world.state(|state| state.destination_reachability(&(tenant(), out), to));
+    assert_eq!(reach, TrunkReachability::Up, "the answer is its");
 }

@@ -2,7 +2,8 @@
 
 use strowger_core::conversation::sms::{Reassembly, SmsChange, SmsEnvelope, SmsPart};
 use strowger_core::conversation::{
-    Content, ConversationChange, Medium, Outbound, Party, Status, read,
+    ConversationChange, ConversationParty, Medium, MessageContent, MessageStatus, OutboundMessage,
+    read,
 };
 use strowger_core::limits::SMS_REDELIVERY_MS;
 use strowger_core::site::AccountSpec;
@@ -67,19 +68,19 @@ fn store(world: &mut World, parts: &[(u8, &str)]) -> Vec<Vec<u8>> {
 
 fn send(world: &mut World, to: &str, length: usize) -> Reply {
     let (to, content) = (
-        Party {
+        ConversationParty {
             address: to.into(),
-            ..Party::default()
+            ..ConversationParty::default()
         },
-        Content::text("中".repeat(length)),
+        MessageContent::text("中".repeat(length)),
     );
     change(
         world,
-        ConversationChange::Start(Outbound {
+        ConversationChange::Start(OutboundMessage {
             account: ACCOUNT.into(),
             to,
             content,
-            ..Outbound::default()
+            ..OutboundMessage::default()
         }),
     )
 }
@@ -121,7 +122,7 @@ fn an_opt_out_also_stops_what_is_in_the_outbox() {
     );
     assert_eq!(
         read::message(&world.copy.rows, queued.message).map(|message| message.status),
-        Some(Status::Failed)
+        Some(MessageStatus::Failed)
     );
     for (to, length, reason) in [
         (NUMBER, 1, "do-not-call"),

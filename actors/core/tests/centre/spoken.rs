@@ -4,16 +4,16 @@ use strowger_core::acd::callback::CallbackRow;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{CallId, FlowName, MailboxName, QueueName, RecordingId};
 use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::limits;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::recording::RecordingRow;
 use strowger_core::site::{
-    FlowSpec, FlowStep, MailboxOwner, MailboxSpec, Onward, RecordStep, RecordingOwner, Site,
+    FlowSpec, FlowStep, IvrTarget, MailboxOwner, MailboxSpec, RecordStep, RecordingOwner, Site,
 };
 use strowger_core::state::command::Observation;
 use strowger_core::state::decode_row;
-use strowger_core::voicemail::mailbox::MailSound;
+use strowger_core::voicemail::mailbox::MailboxAudio;
 
 use crate::harness::{World, tenant};
 use crate::menu::{extension, flow, number, place, queue, sound, world};
@@ -32,20 +32,20 @@ pub fn record(owner: Option<RecordingOwner>) -> RecordStep {
         longest_ms: 60_000,
         wait_ms: 4_000,
         tries: 2,
-        otherwise: Onward::To(extension("1001")),
+        otherwise: IvrTarget::To(extension("1001")),
     }
 }
 
 /// At 5001 callers say something, and go on to the queue `support`, which has a mailbox.
 fn house(step: RecordStep) -> Site {
     let mut site = site();
-    let leave = FlowStep::Go(Onward::To(queue("support")));
+    let leave = FlowStep::Go(IvrTarget::To(queue("support")));
     let steps = vec![FlowStep::Record(step), leave];
     site.flows.insert("complaint".into(), FlowSpec { steps });
     site.numbers
         .insert("5001".into(), number(flow("complaint")));
     let owner = MailboxOwner::Queue(QueueName::from("support"));
-    let mailbox = MailboxSpec::of(owner.clone());
+    let mailbox = MailboxSpec::for_owner(owner.clone());
     site.mailboxes.all.insert(owner.mailbox(), mailbox);
     site
 }
@@ -67,7 +67,7 @@ pub fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
 }
 
 fn press(world: &mut World, call: CallId, key: char) {
-    let key = Key::parse(key).expect("a key");
+    let key = DtmfDigit::parse(key).expect("a key");
     answers(world, call, MenuAnswer::Key(key));
 }
 
@@ -80,7 +80,10 @@ fn speaks(world: &mut World, call: CallId, ms: u64) {
 
 /// The nodes have the sound, and know whether there is a voice in it.
 fn kept(world: &mut World, call: CallId, is_silent: bool) -> RecordingId {
-    let saves = world.row(call).saves().expect("it is to be saved");
+    let saves = world
+        .row(call)
+        .replicating_recording()
+        .expect("it is to be saved");
     let kept = Observation::SoundKept {
         leg: world.caller_leg(call),
         recording: saves.recording,
@@ -103,7 +106,7 @@ fn recordings(world: &World) -> Vec<RecordingRow> {
 
 fn messages(world: &World) -> usize {
     let mailbox = (tenant(), MailboxName::from("support"));
-    world.state(|state| state.message_counts(&mailbox).new)
+    world.state(|state| state.voicemail_counts(&mailbox).new)
 }
 
 #[test]
@@ -116,7 +119,7 @@ fn words_of_a_caller_are_recorded_and_the_flow_goes_on() {
     answers(&mut world, call, MenuAnswer::Silence);
     assert!(matches!(
         heard(&world, call),
-        Audio::Mailbox(MailSound::Tone, _)
+        Audio::Mailbox(MailboxAudio::Tone, _)
     ));
     let tape = world.seen[&call].tape.clone().expect("it is recorded");
     assert_eq!(tape.silence_ms, Some(4_000));
@@ -124,7 +127,10 @@ fn words_of_a_caller_are_recorded_and_the_flow_goes_on() {
     // Another key than # does not end it.
     press(&mut world, call, '5');
     assert_eq!(
-        world.row(call).speaks().map(|spoken| spoken.recording),
+        world
+            .row(call)
+            .caller_recording()
+            .map(|spoken| spoken.recording),
         Some(tape.recording)
     );
     press(&mut world, call, '#');
@@ -171,7 +177,7 @@ fn callers_hear_their_words_again_before_a_mailbox_gets_them() {
     let first = kept(&mut world, call, false);
     assert!(matches!(heard(&world, call), Audio::MenuPrompt(..)));
     press(&mut world, call, '1');
-    let own = MailSound::Spoken(first);
+    let own = MailboxAudio::Spoken(first);
     assert!(matches!(heard(&world, call), Audio::Mailbox(sound, _) if sound == own));
     answers(&mut world, call, MenuAnswer::Silence);
     press(&mut world, call, '2');
@@ -202,7 +208,7 @@ fn a_caller_who_speaks_anew_and_says_nothing_leaves_no_answer() {
     press(&mut world, call, '#');
     kept(&mut world, call, true);
     let row = world.row(call);
-    let guided = row.guided().expect("the caller is asked again");
+    let guided = row.ivr().expect("the caller is asked again");
     assert_eq!(guided.run.values.get("complaint"), None);
     assert!(recordings(&world).is_empty());
 }
@@ -211,7 +217,7 @@ fn a_caller_who_speaks_anew_and_says_nothing_leaves_no_answer() {
 fn leaves_word_for_support(next: &str) -> Site {
     let mut site = house(record(Some(RecordingOwner::Mailbox("support".into()))));
     let flow = site.flows.get_mut(&FlowName::from("complaint"));
-    flow.expect("the site has it").steps[1] = FlowStep::Go(Onward::To(queue(next)));
+    flow.expect("the site has it").steps[1] = FlowStep::Go(IvrTarget::To(queue(next)));
     site
 }
 
@@ -258,7 +264,10 @@ fn a_place_in_another_queue_replaces_the_callback_for_a_message() {
     kept(&mut world, call, false);
     assert_eq!(place(&world, call), "queue sales");
     assert_eq!(queues(&world), [QueueName::from("support")]);
-    let (leg, key) = (world.caller_leg(call), Key::parse('1').expect("a key"));
+    let (leg, key) = (
+        world.caller_leg(call),
+        DtmfDigit::parse('1').expect("a key"),
+    );
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     assert_eq!(queues(&world), [QueueName::from("sales")]);
@@ -273,7 +282,10 @@ fn words_are_kept_though_the_caller_hangs_up() {
     let call = world.call("+4930555", "5001");
     answers(&mut world, call, MenuAnswer::Silence);
     world.advance(3_000);
-    let spoken = world.row(call).speaks().expect("the caller speaks");
+    let spoken = world
+        .row(call)
+        .caller_recording()
+        .expect("the caller speaks");
     world.leaves(call);
     let cdr = world.cdr(call);
     assert_eq!(cdr.menus[0].keys, [spoken.recording.to_string()]);
@@ -298,6 +310,10 @@ fn room_for_words_is_bounded_and_strangers_get_half() {
     ] {
         let call = world.call(from, "5001");
         answers(&mut world, call, MenuAnswer::Silence);
-        assert_eq!(world.row(call).speaks().is_some(), speaks, "{from}");
+        assert_eq!(
+            world.row(call).caller_recording().is_some(),
+            speaks,
+            "{from}"
+        );
     }
 }

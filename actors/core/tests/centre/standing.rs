@@ -8,17 +8,19 @@ use std::time::Instant;
 use strowger_core::crm::formula::{Formula, Number};
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::segmentation::{
-    Portion, Rules, SortStep, SortingRound, SortingRow, StandingCounts, Thresholds, Weighing,
-    Worth, applied, counts_key, counts_of_all, customers_in, read_sorting, segment_key,
+    DerivedValue, ProfileCounts, SegmentationBatch, SegmentationRound, SegmentationRow,
+    SegmentationRules, SegmentationStep, ThresholdScan, Thresholds, applied_index, counts_key,
+    customers_in, read_segmentation, segment_key, total_counts,
 };
 use strowger_core::crm::{
-    Content, Customer, FieldForm, FieldSpec, Interaction, OfferResult, Standing, keys, last_import,
+    Customer, DerivedProfile, FieldSpec, FieldType, Interaction, OfferResult, RecordContent, keys,
+    last_import,
 };
 use strowger_core::ids::{AgentId, CallId, CustomerId};
 use strowger_core::limits::{DAY_MS, SORTED_AT_ONCE};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{SegmentSpec, Site, ValueForm, ValueSpec};
-use strowger_core::state::command::{Action, CrmChange, ImportBatch, Refusal, Reply};
+use strowger_core::state::command::{Action, CrmChange, ImportBatch, Rejection, Reply};
 use strowger_core::state::{decode_row, encode_row};
 use strowger_core::time::TimeMs;
 
@@ -40,9 +42,9 @@ fn segment(name: &str, when: &str) -> SegmentSpec {
 
 /// A shop that has to know the region of its customers.
 fn shop() -> Site {
-    let mut region = FieldSpec::new("region", "Region", FieldForm::Text);
+    let mut region = FieldSpec::new("region", "Region", FieldType::Text);
     region.key = true;
-    let points = FieldSpec::new("points", "Points", FieldForm::Number);
+    let points = FieldSpec::new("points", "Points", FieldType::Number);
     let mut regular = segment("regular", "frequency >= 2");
     regular.tier = Some("vip".to_owned());
     "Offer the warranty".clone_into(&mut regular.offer);
@@ -61,8 +63,8 @@ fn customer(world: &World, id: &str) -> Customer {
 }
 
 /// A customer has bought something for 499.
-fn bought(customer: &str, purchase: &str) -> Content {
-    Content {
+fn bought(customer: &str, purchase: &str) -> RecordContent {
+    RecordContent {
         kind: "purchase".into(),
         id: purchase.into(),
         customer: Some(CustomerId::from(customer)),
@@ -90,14 +92,14 @@ pub fn numbers_fit(world: &World) {
     let all = rows_of(rows, &[Table::Customer]);
     let all = all.iter().map(|(_, _, row)| decode_row::<Customer>(row));
     let all: Vec<Customer> = all.map(|row| row.expect("a customer")).collect();
-    let mut sum = StandingCounts::default();
+    let mut sum = ProfileCounts::default();
     let mut members = BTreeSet::new();
     for one in &all {
-        sum.add(&StandingCounts::of(one), 1);
+        sum.add(&ProfileCounts::for_customer(one), 1);
         let segments = one.standing.segments.iter().cloned();
         members.extend(segments.map(|name| (name, one.profile.id.clone())));
     }
-    let counted = counts_of_all(rows, &tenant());
+    let counted = total_counts(rows, &tenant());
     (sum.taken, sum.declined) = (counted.taken.clone(), counted.declined.clone());
     assert_eq!(counted, sum);
     let indexed = rows_of(rows, &[Table::CustomerBySegment]);
@@ -126,7 +128,7 @@ fn a_purchase_sorts_its_customer_at_once() {
         numbers_fit(&world);
     }
     let values = customer(&world, "lee").standing.values;
-    assert_eq!(values["money"], Worth::Number(Number::whole(998)));
+    assert_eq!(values["money"], DerivedValue::Number(Number::from_int(998)));
     let change = CrmChange::DeleteRecord {
         kind: "purchase".into(),
         id: "P2".into(),
@@ -136,8 +138,8 @@ fn a_purchase_sorts_its_customer_at_once() {
     let customer = CustomerId::from("lee");
     assert_eq!(crm(&mut world, CrmChange::Delete { customer }), Reply::Done);
     numbers_fit(&world);
-    let left = counts_of_all(&world.copy.rows, &tenant());
-    assert_eq!(left, StandingCounts::default());
+    let left = total_counts(&world.copy.rows, &tenant());
+    assert_eq!(left, ProfileCounts::default());
 }
 
 #[test]
@@ -167,7 +169,7 @@ fn customers_of_an_older_program_are_counted_once() {
     for id in ["lee", "wang", "ann"] {
         put(&mut world, profile(id, &[]));
         let row = Customer {
-            standing: Standing::default(),
+            standing: DerivedProfile::default(),
             touched: 0,
             ..customer(&world, id)
         };
@@ -178,7 +180,7 @@ fn customers_of_an_older_program_are_counted_once() {
         rows.lose(Table::CustomerBySegment, &segment_key(&tenant, "new", id));
         rows.lose(Table::Standing, &counts_key(&tenant, None));
     }
-    let counted = |world: &World| counts_of_all(&world.copy.rows, &tenant()).customers;
+    let counted = |world: &World| total_counts(&world.copy.rows, &tenant()).customers;
     buys(&mut world, "lee", "P1");
     assert_eq!(counted(&world), 1, "something has happened to one");
     let customer = CustomerId::from("ann");
@@ -200,7 +202,7 @@ fn a_missing_key_field_is_named_until_it_is_there() {
         }
         put(&mut world, lee.clone());
         assert_eq!(customer(&world, "lee").standing.missing, missing);
-        let counts = counts_of_all(&world.copy.rows, &tenant());
+        let counts = total_counts(&world.copy.rows, &tenant());
         let lacking = i64::from(!missing.is_empty());
         let found = (counts.customers, counts.effective);
         assert_eq!(found, (1, 1 - lacking));
@@ -244,7 +246,7 @@ fn the_answer_to_an_offer_stands_in_contact_and_numbers() {
         result,
     };
     let counted = |world: &World| {
-        let counts = counts_of_all(&world.copy.rows, &tenant());
+        let counts = total_counts(&world.copy.rows, &tenant());
         let of = |all: &std::collections::BTreeMap<String, i64>| all.get("regular").copied();
         (of(&counts.taken), of(&counts.declined))
     };
@@ -287,36 +289,36 @@ fn site_of(world: &World) -> Arc<Site> {
     world.state(|state| Arc::clone(&state.sites[&tenant()].site))
 }
 
-fn sorting(world: &World) -> SortingRow {
-    read_sorting(&world.copy.rows, &tenant()).expect("sorting has begun")
+fn sorting(world: &World) -> SegmentationRow {
+    read_segmentation(&world.copy.rows, &tenant()).expect("sorting has begun")
 }
 
-fn sort(world: &mut World, step: SortStep) -> Reply {
+fn sort(world: &mut World, step: SegmentationStep) -> Reply {
     let site_version = world.state(|state| state.sites[&tenant()].version);
     crm(world, CrmChange::Sort { site_version, step })
 }
 
 /// The first step of a node: it looks who is among the best.
-fn begin(world: &World) -> SortStep {
+fn begin(world: &World) -> SegmentationStep {
     let (site, now) = (site_of(world), TimeMs(world.now));
-    let known = read_sorting(&world.copy.rows, &tenant());
+    let known = read_segmentation(&world.copy.rows, &tenant());
     let before = known.map_or_else(Thresholds::new, |row| row.thresholds);
-    let rules = Rules::of(&site, &before);
-    let mut weighing = Weighing::default();
-    while !weighing.go_on(&world.copy.rows, &rules, now, 64) {}
-    SortStep::Begin {
-        round: SortingRound::of(&site, now, last_import(&world.copy.rows, &tenant())),
+    let rules = SegmentationRules::new(&site, &before);
+    let mut weighing = ThresholdScan::default();
+    while !weighing.advance(&world.copy.rows, &rules, now, 64) {}
+    SegmentationStep::Begin {
+        round: SegmentationRound::for_site(&site, now, last_import(&world.copy.rows, &tenant())),
         thresholds: weighing.thresholds(&rules, &before),
     }
 }
 
 /// The next portion, as it is worked out by a node that has just begun to lead.
-fn next_portion(world: &World) -> Portion {
+fn next_portion(world: &World) -> SegmentationBatch {
     let (site, row) = (site_of(world), sorting(world));
     let rows = &world.copy.rows;
-    let rules = Rules::of(&site, &row.thresholds);
-    let mut portion = Portion::behind(&row, applied(rows));
-    while !portion.go_on(rows, &rules, TimeMs(world.now), 64) {}
+    let rules = SegmentationRules::new(&site, &row.thresholds);
+    let mut portion = SegmentationBatch::resume_from(&row, applied_index(rows));
+    while !portion.advance(rows, &rules, TimeMs(world.now), 64) {}
     portion
 }
 
@@ -327,7 +329,7 @@ fn sort_all(world: &mut World) -> usize {
     for portions in 1.. {
         let portion = next_portion(world);
         let is_last = portion.is_last;
-        assert_eq!(sort(world, SortStep::Portion(portion)), Reply::Done);
+        assert_eq!(sort(world, SegmentationStep::Portion(portion)), Reply::Done);
         if is_last {
             return portions;
         }
@@ -356,7 +358,11 @@ fn other_rules_sort_everybody_anew_in_portions() {
     assert_eq!(world.apply_site(shop(), 1), Reply::Site { version: 2 });
     let first = begin(&world);
     assert_eq!(sort(&mut world, first.clone()), Reply::Done);
-    assert_eq!(refusal(&sort(&mut world, first)), &Refusal::Stale, "twice");
+    assert_eq!(
+        refusal(&sort(&mut world, first)),
+        &Rejection::Stale,
+        "twice"
+    );
 
     let portion = next_portion(&world);
     assert_eq!(portion.changes.len(), SORTED_AT_ONCE);
@@ -369,22 +375,25 @@ fn other_rules_sort_everybody_anew_in_portions() {
     // Something happens to a customer before the portion is committed.
     buys(&mut world, "c1", "P1");
     buys(&mut world, "c1", "P2");
-    let step = SortStep::Portion(portion);
+    let step = SegmentationStep::Portion(portion);
     assert_eq!(sort(&mut world, step.clone()), Reply::Done);
     assert_eq!(sorted(&world, "c1").0, "regular", "that is newer");
     numbers_fit(&world);
     let again = sort(&mut world, step.clone());
-    assert_eq!(refusal(&again), &Refusal::Stale, "by another node");
+    assert_eq!(refusal(&again), &Rejection::Stale, "by another node");
     let old = CrmChange::Sort {
         site_version: 1,
         step,
     };
-    assert_eq!(refusal(&crm(&mut world, old)), &Refusal::Stale);
+    assert_eq!(refusal(&crm(&mut world, old)), &Rejection::Stale);
 
     loop {
         let portion = next_portion(&world);
         let is_last = portion.is_last;
-        assert_eq!(sort(&mut world, SortStep::Portion(portion)), Reply::Done);
+        assert_eq!(
+            sort(&mut world, SegmentationStep::Portion(portion)),
+            Reply::Done
+        );
         if is_last {
             break;
         }
@@ -392,7 +401,7 @@ fn other_rules_sort_everybody_anew_in_portions() {
     let row = sorting(&world);
     assert_eq!((row.looked, row.changed), (500, 499));
     assert!(row.ended_at.is_some());
-    let counts = counts_of_all(&world.copy.rows, &tenant());
+    let counts = total_counts(&world.copy.rows, &tenant());
     assert_eq!(
         (counts.segments["new"], counts.missing["region"]),
         (499, 500)
@@ -486,7 +495,7 @@ fn the_best_fifth_is_a_fifth_and_stays_so() {
     import(&mut world, more.clone());
     let wanted = |world: &World| {
         let imported_at = last_import(&world.copy.rows, &tenant());
-        SortingRound::of(&site_of(world), TimeMs(world.now), imported_at)
+        SegmentationRound::for_site(&site_of(world), TimeMs(world.now), imported_at)
     };
     let (before, now) = (row.round, wanted(&world));
     assert!(!before.covers(&now));
@@ -520,7 +529,7 @@ fn key_field_is_effective_only_while_it_is_confirmed() {
     writes(&mut world, "north");
     assert_eq!(open(&world), ["region"], "a program has written it");
     assert_eq!(crm(&mut world, confirm()), Reply::Done);
-    assert!(customer(&world, "lee").standing.is_effective());
+    assert!(customer(&world, "lee").standing.is_complete());
     writes(&mut world, "north");
     assert!(open(&world).is_empty(), "it is the same");
     writes(&mut world, "south");
@@ -531,10 +540,13 @@ fn key_field_is_effective_only_while_it_is_confirmed() {
     world.now += 31 * DAY_MS;
     sort_all(&mut world);
     assert_eq!(open(&world), ["region"], "it was confirmed long ago");
-    assert_eq!(counts_of_all(&world.copy.rows, &tenant()).effective, 0);
+    assert_eq!(total_counts(&world.copy.rows, &tenant()).effective, 0);
     put(&mut world, profile("lee", &[LEE]));
     let reply = crm(&mut world, confirm());
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)), "{reply:?}");
+    assert!(
+        matches!(refusal(&reply), Rejection::Conflict(_)),
+        "{reply:?}"
+    );
 }
 
 #[test]
@@ -551,11 +563,11 @@ fn a_million_standings_take_less_than_a_minute() {
         buys(&mut world, &format!("c{n}"), &format!("P{n}"));
     }
     let (site, rows) = (site_of(&world), &world.copy.rows);
-    let rules = Rules::of(&site, &Thresholds::new());
+    let rules = SegmentationRules::new(&site, &Thresholds::new());
     let begun = Instant::now();
     for _ in 0..50 {
-        let mut weighing = Weighing::default();
-        while !weighing.go_on(rows, &rules, TimeMs(world.now), 1_000) {}
+        let mut weighing = ThresholdScan::default();
+        while !weighing.advance(rows, &rules, TimeMs(world.now), 1_000) {}
     }
     let seconds = begun.elapsed().as_secs_f64();
     println!("five formulas and the values of a million customers: {seconds:.1} s");
@@ -571,7 +583,7 @@ fn a_million_standings_take_less_than_a_minute() {
         let portion = next_portion(&world);
         let is_last = portion.is_last;
         let begun = Instant::now();
-        sort(&mut world, SortStep::Portion(portion));
+        sort(&mut world, SegmentationStep::Portion(portion));
         times.push(begun.elapsed().as_secs_f64() * 1_000.0);
         if is_last {
             break;

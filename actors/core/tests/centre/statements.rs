@@ -6,9 +6,10 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{ClientSpec, PriceSpec, PricedUnit, RateSpec, Site};
 use strowger_core::state::command::{Action, Command, Reply};
 use strowger_core::state::decode_row;
-use strowger_core::statistics::counted::Counted;
+use strowger_core::statistics::counted::CountedFact;
 use strowger_core::statistics::statement::{
-    Entry, Reckoning, Statement, StatementFigure, StatementRow, Terms, statement_key,
+    BillingTerms, Statement, StatementBuilder, StatementEntry, StatementFigure, StatementRow,
+    statement_key,
 };
 use strowger_core::statistics::tally::Fact;
 use strowger_core::time::TimeMs;
@@ -45,16 +46,19 @@ pub fn outsourced(mut site: Site) -> Site {
     site
 }
 
-pub fn terms(from: u64, site: &Site) -> Terms {
+pub fn terms(from: u64, site: &Site) -> BillingTerms {
     let rest = (site.numbering.clone(), site.tariff.clone());
-    Terms::new(TimeMs(from), site.clients[&acme()].clone(), rest)
+    BillingTerms::new(TimeMs(from), site.clients[&acme()].clone(), rest)
 }
 
-pub fn statement(world: &World, terms: &[Terms]) -> Statement {
-    let mut sums = Reckoning::default();
+pub fn statement(world: &World, terms: &[BillingTerms]) -> Statement {
+    let mut sums = StatementBuilder::default();
     let all = world.cdrs();
     for cdr in all.iter().filter(|cdr| cdr.client == Some(acme())) {
-        sums.add(cdr, Terms::at(terms, cdr.ended_at).expect("some hold"));
+        sums.add(
+            cdr,
+            BillingTerms::effective_at(terms, cdr.ended_at).expect("some hold"),
+        );
     }
     sums.finish(terms.last().expect("some hold"))
 }
@@ -170,7 +174,7 @@ fn each_call_is_counted_once_whatever_its_queues() {
     let mut world = at_work(site.clone());
     let record = order(&mut world);
     let terms = terms(0, &site);
-    let fact = |s: u64, fact| Counted {
+    let fact = |s: u64, fact| CountedFact {
         at: TimeMs(s * 1_000),
         queue: Some("support".into()),
         agent: None,
@@ -185,7 +189,7 @@ fn each_call_is_counted_once_whatever_its_queues() {
         short,
     };
     let late = ["offered", "answered", "answered_late"];
-    let table: [(&[Counted], &[&str]); 7] = [
+    let table: [(&[CountedFact], &[&str]); 7] = [
         (&[], &[]),
         (&[fact(0, Fact::Closed)], &["closed"]),
         (
@@ -231,10 +235,10 @@ fn each_call_is_counted_once_whatever_its_queues() {
             counted: counted.to_vec(),
             ..record.clone()
         };
-        let entry = Entry::of(&record, &terms);
+        let entry = StatementEntry::from_cdr(&record, &terms);
         let always = ["calls", "contacts"];
         let figures = StatementFigure::ALL.into_iter();
-        let figures = figures.filter(|one| entry.is_in(*one));
+        let figures = figures.filter(|one| entry.counts_toward(*one));
         let names = figures.map(StatementFigure::as_str);
         let names: Vec<&str> = names.filter(|name| !always.contains(name)).collect();
         assert_eq!(names, wanted, "{counted:?}");

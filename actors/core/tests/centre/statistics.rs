@@ -9,7 +9,7 @@ use strowger_core::call::{Cause, Disposition};
 use strowger_core::ids::{BlobId, CallId};
 use strowger_core::site::PricedUnit;
 use strowger_core::state::command::{Action, Reply};
-use strowger_core::statistics::tally::{Subject, Tally};
+use strowger_core::statistics::tally::{StatsCounters, Subject};
 
 use crate::harness::{World, agent_key, tenant};
 use crate::recording_policy::answer_all;
@@ -81,8 +81,8 @@ fn transferred(world: &mut World, from: &str, times: (u64, u64)) -> CallId {
 /// The totals of a day, as its script has them.
 #[derive(Default)]
 struct Expected {
-    amy: Tally,
-    ivr: Tally,
+    amy: StatsCounters,
+    ivr: StatsCounters,
     campaign_calls: u64,
     orders: u64,
 }
@@ -145,7 +145,7 @@ fn play(
             world.act(Action::Ready {
                 agent: "amy".into(),
             });
-            amy.note_pause(reason, ms);
+            amy.record_pause(reason, ms);
         }
     }
     ivr.ivr_calls += u64::from(matches!(kind, 1 | 2));
@@ -163,7 +163,7 @@ fn play(
 }
 
 /// The figures that come from calls.
-fn of_calls(tally: &Tally) -> [u64; 11] {
+fn of_calls(tally: &StatsCounters) -> [u64; 11] {
     [
         tally.answered,
         tally.abandoned,
@@ -179,8 +179,8 @@ fn of_calls(tally: &Tally) -> [u64; 11] {
     ]
 }
 
-fn recomputed(cdrs: &[CdrRow], subject: &Subject) -> Tally {
-    let mut tally = Tally::default();
+fn recomputed(cdrs: &[CdrRow], subject: &Subject) -> StatsCounters {
+    let mut tally = StatsCounters::default();
     for cdr in cdrs {
         let facts = cdr.counted.iter().filter(|one| match subject {
             Subject::Client(client) => cdr.client.as_ref() == Some(client) && one.queue.is_none(),
@@ -190,9 +190,9 @@ fn recomputed(cdrs: &[CdrRow], subject: &Subject) -> Tally {
                 .queue
                 .clone()
                 .is_some_and(|queue| Subject::Queue(queue).share_subject(1) == *subject),
-            _ => one.is_of(subject),
+            _ => one.has_subject(subject),
         });
-        facts.for_each(|one| tally.note(one.fact));
+        facts.for_each(|one| tally.record(one.fact));
     }
     tally
 }
@@ -220,12 +220,12 @@ proptest! {
         let named = cdrs.iter().filter(|cdr| cdr.attribution().has_agent("amy"));
         prop_assert_eq!(named.count() as u64, amy.answered + amy.outbound);
 
-        let live: BTreeMap<Subject, Tally> = world.state(|state| {
+        let live: BTreeMap<Subject, StatsCounters> = world.state(|state| {
             state.figures.values().map(|row| (row.subject.clone(), row.tally.clone())).collect()
         });
         for (subject, tally) in &live {
             prop_assert_eq!(of_calls(tally), of_calls(&recomputed(&cdrs, subject)), "{}", subject);
-            let mut quarters = Tally::default();
+            let mut quarters = StatsCounters::default();
             world.quarters(subject).iter().for_each(|(_, one)| quarters.add(one));
             prop_assert_eq!(tally, &quarters);
         }
@@ -237,7 +237,7 @@ proptest! {
         let statement = statements::statement(&world, &[terms]);
         let support = world.figure("support");
         prop_assert_eq!(statement.handling_ms(), support.mean_handling_ms());
-        prop_assert_eq!(&of_calls(&statement.tally())[..3], &of_calls(&support)[..3]);
+        prop_assert_eq!(&of_calls(&statement.counters())[..3], &of_calls(&support)[..3]);
         let orders = statement.charges.iter().find(|one| matches!(one.per, PricedUnit::Outcome(_)));
         prop_assert_eq!(orders.expect("the test has set it up").units, expected.orders);
     }

@@ -6,11 +6,11 @@ use strowger_core::ids::{CallId, MailboxName};
 use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::limits;
 use strowger_core::site::{
-    AnswersFrom, AskSpec, AskedDigits, FlowSpec, FlowStep, LookUpSpec, LookUpStep, MailboxOwner,
-    MailboxSpec, MenuSpec, Onward, RecordStep, Script, Site, Target,
+    CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupSource, LookupSpec, LookupStep,
+    MailboxOwner, MailboxSpec, MenuSpec, RecordStep, Script, Site, Target,
 };
 use strowger_core::state::command::Observation;
-use strowger_core::voicemail::mailbox::MailSound;
+use strowger_core::voicemail::mailbox::MailboxAudio;
 
 use crate::consult::dials;
 use crate::harness::World;
@@ -29,28 +29,28 @@ fn house() -> Site {
     site.menus.insert("main".into(), menu);
     let main = Target::Script(Script::Menu("main".into()));
     site.numbers.insert("5000".into(), number(main));
-    let ask = FlowStep::Ask(AskSpec {
+    let ask = FlowStep::Ask(CollectSpec {
         prompt: sound(21),
-        digits: AskedDigits::Any {
+        digits: DigitRule::Any {
             least: 2,
             most: 4,
             into: "order".to_string(),
         },
         wait_ms: 5_000,
         tries: 2,
-        otherwise: Onward::HangUp,
+        otherwise: IvrTarget::HangUp,
     });
-    let look_up = LookUpSpec {
-        from: AnswersFrom::Customers,
+    let look_up = LookupSpec {
+        from: LookupSource::Customers,
         fields: vec!["name".to_string()],
-        ..LookUpSpec::default()
+        ..LookupSpec::default()
     };
     site.look_ups.insert("people".into(), look_up);
-    let looks = FlowStep::LookUp(LookUpStep {
+    let looks = FlowStep::LookUp(LookupStep {
         look_up: "people".into(),
         key: "{caller}".to_string(),
         timeout_ms: 800,
-        otherwise: Onward::HangUp,
+        otherwise: IvrTarget::HangUp,
         unknown: None,
     });
     let records = FlowStep::Record(RecordStep {
@@ -63,11 +63,11 @@ fn house() -> Site {
         ("hello", "5003", FlowStep::Play(sound(20))),
         ("complaint", "5004", records),
     ] {
-        let steps = vec![step, FlowStep::Go(Onward::HangUp)];
+        let steps = vec![step, FlowStep::Go(IvrTarget::HangUp)];
         site.flows.insert(name.into(), FlowSpec { steps });
         site.numbers.insert(dialled.into(), number(flow(name)));
     }
-    let mailbox = MailboxSpec::of(MailboxOwner::Extension("1002".into()));
+    let mailbox = MailboxSpec::for_owner(MailboxOwner::Extension("1002".into()));
     let name = MailboxName::from("1002");
     site.mailboxes.all.insert(name, mailbox);
     for queue in site.queues.values_mut() {
@@ -101,7 +101,10 @@ fn has_spoken(world: &mut World) -> CallId {
     passes(world, call);
     world.advance(3_000);
     passes(world, call);
-    let saves = world.row(call).saves().expect("it is to be saved");
+    let saves = world
+        .row(call)
+        .replicating_recording()
+        .expect("it is to be saved");
     let kept = Observation::SoundKept {
         leg: world.caller_leg(call),
         recording: saves.recording,
@@ -196,7 +199,7 @@ fn every_kind_of_step_is_asked_again_by_the_next_node() {
         let again = world.seen[&call].tape.clone();
         let recordings = [&tape, &again].map(|tape| tape.as_ref().map(|tape| tape.recording));
         assert_eq!(recordings[0], recordings[1], "{step}");
-        let speaks = matches!(before.1, Audio::Mailbox(MailSound::Tone, _));
+        let speaks = matches!(before.1, Audio::Mailbox(MailboxAudio::Tone, _));
         assert_eq!(tape.is_some(), speaks, "{step}");
     }
 }

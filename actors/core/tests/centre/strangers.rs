@@ -136,7 +136,7 @@ fn known_callers_go_before_strangers_who_wait_longer() {
     world.advance(60_000);
     let known = world.call("+4930123", "4008");
     let places = |world: &World| {
-        [first, known].map(|call| world.state(|state| state.position(&state.calls[&call])))
+        [first, known].map(|call| world.state(|state| state.queue_position(&state.calls[&call])))
     };
     assert_eq!(places(&world), [Some(2), Some(1)]);
     let priority = world.row(first).visit.map(|visit| visit.own_priority());
@@ -183,7 +183,8 @@ fn a_stranger_who_is_refused_leaves_no_record_and_no_event() {
         ("7777", Cause::FORBIDDEN),
         ("4010", Cause::NOT_REGISTERED),
     ] {
-        let before = world.state(|state| state.turns_away(&tenant(), &caller("anonymous"), to));
+        let before =
+            world.state(|state| state.guest_rejection(&tenant(), &caller("anonymous"), to));
         assert_eq!(before, Some(cause), "{to}");
         let reply = world.invite_at(1, "anonymous", to);
         assert_eq!(reply, Reply::CallRefused(cause), "{to}");
@@ -194,7 +195,7 @@ fn a_stranger_who_is_refused_leaves_no_record_and_no_event() {
     let refused = world.invite_at(1, "1005", "1006");
     assert_eq!(refused, Reply::CallRefused(Cause::NOT_REGISTERED));
     assert_eq!(world.cdrs().len(), 1);
-    let taken = world.state(|state| state.turns_away(&tenant(), &caller("anonymous"), "4008"));
+    let taken = world.state(|state| state.guest_rejection(&tenant(), &caller("anonymous"), "4008"));
     assert_eq!(taken, None);
 }
 
@@ -237,7 +238,7 @@ fn a_hidden_caller_is_hidden_from_phones_and_kept_in_the_record() {
         panic!("{reply:?}");
     };
     let role = LegRole::Extension(Extension::from("1002"));
-    let shown = world.state(|state| state.shown_caller(&state.calls[&call], &role));
+    let shown = world.state(|state| state.presented_caller_id(&state.calls[&call], &role));
     assert!(shown.hidden);
     world.leaves(call);
     assert_eq!(world.cdr(call).from, "1001");

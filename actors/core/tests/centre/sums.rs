@@ -8,8 +8,8 @@ use strowger_core::ids::{CallId, NodeId};
 use strowger_core::pbx::transfer::Talk;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::{State, decode_row};
-use strowger_core::statistics::counted::OutcomeTally;
-use strowger_core::statistics::tally::{Fact, Subject, Tally, interval_key, quarter_of};
+use strowger_core::statistics::counted::OutcomeCounters;
+use strowger_core::statistics::tally::{Fact, StatsCounters, Subject, interval_key, quarter_of};
 
 use crate::harness::World;
 
@@ -110,7 +110,7 @@ fn figures_match_records(state: &State, cdrs: &[CdrRow]) {
 /// The facts noted in records and on live calls add up to the figures, to the digit. Those that no call has
 /// are left out: times of agents, and offers, since a callback that only rings at an agent leaves no record.
 fn facts_add_up(state: &State, cdrs: &[CdrRow]) {
-    let of_calls = |tally: &Tally| Tally {
+    let of_calls = |tally: &StatsCounters| StatsCounters {
         offers: 0,
         missed: 0,
         ring_ms: 0,
@@ -128,9 +128,9 @@ fn facts_add_up(state: &State, cdrs: &[CdrRow]) {
         let live = state.calls.values().filter(|call| !call.recorded);
         let live = live.flat_map(|call| &call.counted);
         let noted = cdrs.iter().flat_map(|cdr| &cdr.counted).chain(live);
-        let mut told = Tally::default();
-        let own = noted.filter(|one| one.is_of(subject));
-        own.for_each(|one| told.note(one.fact));
+        let mut told = StatsCounters::default();
+        let own = noted.filter(|one| one.has_subject(subject));
+        own.for_each(|one| told.record(one.fact));
         let entry = |cdr: &CdrRow| {
             cdr.menus
                 .first()
@@ -142,7 +142,7 @@ fn facts_add_up(state: &State, cdrs: &[CdrRow]) {
         let facts = entered.flat_map(|cdr| &cdr.counted).map(|one| one.fact);
         facts
             .filter(|fact| matches!(fact, Fact::Ivr { .. }))
-            .for_each(|fact| told.note(fact));
+            .for_each(|fact| told.record(fact));
         assert_eq!(of_calls(&told), of_calls(&figure.tally), "{subject}");
     }
 }
@@ -150,19 +150,19 @@ fn facts_add_up(state: &State, cdrs: &[CdrRow]) {
 /// Each call counts once with its outcome for an agent, and once for a queue if one has brought it there: in the quarter
 /// of an hour in which the call ended.
 fn outcomes_add_up(world: &World, cdrs: &[CdrRow]) {
-    let mut told: BTreeMap<Vec<u8>, OutcomeTally> = BTreeMap::new();
+    let mut told: BTreeMap<Vec<u8>, OutcomeCounters> = BTreeMap::new();
     for cdr in cdrs {
         for outcome in cdr.counted_outcomes() {
             for subject in outcome.subjects() {
                 let key = interval_key(&cdr.tenant, &subject, quarter_of(cdr.ended_at));
-                told.entry(key).or_default().change(&outcome.name, 1);
+                told.entry(key).or_default().adjust(&outcome.name, 1);
             }
         }
     }
     let rows = &world.copy.rows;
     let rows = rows.scan(Table::IntervalOutcome, &[], None, usize::MAX);
     let read = |(key, value): (Vec<u8>, Vec<u8>)| Some((key, decode_row(&value)?));
-    let counted: Option<BTreeMap<Vec<u8>, OutcomeTally>> = rows.into_iter().map(read).collect();
+    let counted: Option<BTreeMap<Vec<u8>, OutcomeCounters>> = rows.into_iter().map(read).collect();
     assert_eq!(counted, Some(told));
 }
 
@@ -177,7 +177,7 @@ fn taken_over(state: &State, cdrs: &[CdrRow]) -> u64 {
 
 /// The talks of a record, with the last one, which its own fields speak of.
 fn stays(cdr: &CdrRow) -> Vec<Talk> {
-    let mut talks: Vec<Talk> = cdr.talks().cloned().collect();
+    let mut talks: Vec<Talk> = cdr.transferred_talks().cloned().collect();
     let last = Talk {
         queue: cdr.queue.clone(),
         queued_at: cdr.queued_at,
@@ -198,7 +198,7 @@ fn quarters_add_up(world: &World, state: &State, taken_over: u64) {
     let (mut by_queues, mut by_agents) = (0, 0);
     for ((_, subject), row) in &state.figures {
         let live = &row.tally;
-        let mut sum = Tally::default();
+        let mut sum = StatsCounters::default();
         for (_, quarter) in world.quarters(subject) {
             sum.add(&quarter);
         }

@@ -7,27 +7,27 @@ use strowger_core::call::{Cause, Disposition};
 use strowger_core::crm::Interaction;
 use strowger_core::ids::{AgentId, BlobId, CallId, CustomerId, InteractionId, LegId, QueueName};
 use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::site::{AskSpec, AskedDigits, FlowSpec, FlowStep, Onward, Prompt, Target};
+use strowger_core::site::{CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, Prompt, Target};
 use strowger_core::state::command::Observation;
 
 use crate::harness::{World, site};
 use crate::transfer::{hangs_up, transfers};
 
 pub fn ask(into: &str) -> FlowStep {
-    FlowStep::Ask(AskSpec {
+    FlowStep::Ask(CollectSpec {
         prompt: Prompt {
             sound: BlobId([30; 32]),
             file: String::new(),
             text: None,
         },
-        digits: AskedDigits::Any {
+        digits: DigitRule::Any {
             least: 1,
             most: 1,
             into: into.to_string(),
         },
         wait_ms: 5_000,
         tries: 1,
-        otherwise: Onward::HangUp,
+        otherwise: IvrTarget::HangUp,
     })
 }
 
@@ -40,10 +40,10 @@ fn world() -> World {
         FlowStep::When {
             name: "score".to_string(),
             is: "1".to_string(),
-            go: Onward::To(Target::Queue(QueueName::from("sales"))),
+            go: IvrTarget::To(Target::Queue(QueueName::from("sales"))),
         },
         ask("settled"),
-        FlowStep::Go(Onward::HangUp),
+        FlowStep::Go(IvrTarget::HangUp),
     ];
     site.flows.insert("satisfaction".into(), FlowSpec { steps });
     for queue in site.queues.values_mut() {
@@ -69,7 +69,7 @@ fn types(world: &mut World, call: CallId, digit: &str) {
     let row = world.row(call);
     let answered = Observation::MenuAnswered {
         leg: row.caller().expect("there is a caller").id,
-        prompt: row.guided().expect("the caller is asked").run.prompt,
+        prompt: row.ivr().expect("the caller is asked").run.prompt,
         answer: MenuAnswer::Digits(digit.to_string()),
     };
     world.observe(call, vec![answered]);
@@ -95,7 +95,7 @@ fn callers_are_asked_once_the_agent_has_hung_up() {
     assert_eq!(cdr.agent.as_ref().map(AgentId::as_str), Some("amy"));
     assert_eq!(cdr.talk_ms, 60_000);
     cdr.customer = Some(CustomerId::from("c1"));
-    let contact = Interaction::of_call(InteractionId(1), &cdr).expect("with a customer");
+    let contact = Interaction::from_cdr(InteractionId(1), &cdr).expect("with a customer");
     let answers = [("score", "4"), ("settled", "9")];
     let answers = answers.map(|(name, digit)| (name.to_string(), digit.to_string()));
     assert_eq!(contact.survey, BTreeMap::from(answers));

@@ -2,8 +2,8 @@
 
 use strowger_core::ids::CallId;
 use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::site::{FlowSpec, FlowStep, Onward, Script, Site, Target, endless_way};
-use strowger_core::state::command::{Command, Observation, Refusal, Reply};
+use strowger_core::site::{FlowSpec, FlowStep, IvrTarget, Script, Site, Target, find_routing_loop};
+use strowger_core::state::command::{Command, Observation, Rejection, Reply};
 use strowger_core::statistics::tally::{Fact, Formula};
 use strowger_core::targets::canary::{CanaryRow, CanarySpec};
 use strowger_core::targets::metric::{Measurement, Metric, Sample};
@@ -18,7 +18,7 @@ fn flow(name: &str) -> Script {
 }
 
 fn go(name: &str) -> FlowStep {
-    FlowStep::Go(Onward::To(Target::Script(flow(name))))
+    FlowStep::Go(IvrTarget::To(Target::Script(flow(name))))
 }
 
 fn goal() -> Goal {
@@ -33,7 +33,7 @@ fn goal() -> Goal {
 /// 4008 leads to `old`, 4077 through `front`. `new` falls back to `old`.
 fn canary_site(percent: u64, is_sticky: bool) -> Site {
     let mut site = site();
-    let queue = FlowStep::Go(Onward::To(Target::Queue("support".into())));
+    let queue = FlowStep::Go(IvrTarget::To(Target::Queue("support".into())));
     for (name, next) in [("old", queue), ("new", go("old")), ("front", go("old"))] {
         site.flows.insert(
             name.into(),
@@ -77,7 +77,7 @@ fn canary(world: &World) -> CanaryRow {
 fn script(world: &World, call: CallId) -> Script {
     world
         .row(call)
-        .guided()
+        .ivr()
         .expect("in the IVR")
         .run
         .script
@@ -85,7 +85,7 @@ fn script(world: &World, call: CallId) -> Script {
 }
 
 fn press(world: &mut World, call: CallId) {
-    let prompt = world.row(call).guided().expect("in the IVR").run.prompt;
+    let prompt = world.row(call).ivr().expect("in the IVR").run.prompt;
     let (leg, answer) = (world.caller_leg(call), MenuAnswer::Digits("1".into()));
     world.observe(
         call,
@@ -241,7 +241,11 @@ fn a_loop_through_the_candidate_is_found() {
                 steps: vec![go(next)],
             },
         );
-        assert_eq!(endless_way(&site).is_some(), loops, "{name} to {next}");
+        assert_eq!(
+            find_routing_loop(&site).is_some(),
+            loops,
+            "{name} to {next}"
+        );
     }
 }
 
@@ -286,7 +290,7 @@ fn each_day_counts_once_and_a_quiet_day_keeps_the_breach() {
     let outdated = TargetChange::Checked(Goal::default(), check(5, 900, 50));
     assert_eq!(
         change(&mut world, "abandons", outdated),
-        Reply::Refused(Refusal::Stale)
+        Reply::Refused(Rejection::Stale)
     );
 }
 
@@ -336,7 +340,7 @@ fn a_manual_rollback_stops_the_candidate() {
     let mut world = World::with_site(canary_site(100, false));
     assert_eq!(
         change(&mut world, "trial", TargetChange::RollbackMailed),
-        Reply::Refused(Refusal::Stale)
+        Reply::Refused(Rejection::Stale)
     );
     change(&mut world, "trial", TargetChange::RollBack);
     assert!(!visit(&mut world, "+4930555", true));

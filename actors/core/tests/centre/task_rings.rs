@@ -8,7 +8,7 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::security::access::{Author, Role, TokenSpec};
 use strowger_core::site::DiallingMode;
 use strowger_core::state::command::{
-    Action, Command, CrmChange, Given, Reply, TaskChange, TaskReply,
+    Action, AuthoredCommand, Command, CrmChange, Reply, TaskChange, TaskReply,
 };
 
 use crate::crm::{LEE, profile, put};
@@ -52,7 +52,7 @@ fn preview_without_confirmation_only_suppresses_auto_answer() {
         }),
     });
     let call = world.row(call_of(&reply));
-    assert!(call.is_prompting() && !call.asks_to_answer() && !call.is_preview());
+    assert!(call.is_originating() && !call.requests_auto_answer() && !call.is_preview());
 }
 
 #[test]
@@ -77,14 +77,14 @@ fn only_the_agent_who_asks_need_not_pick_up() {
         let Reply::Token { token, .. } = made else {
             panic!("no token: {made:?}");
         };
-        let reply = world.propose(Command::Given(Given {
+        let reply = world.propose(Command::Given(AuthoredCommand {
             author: Author::Token(token),
             what: "task next".to_owned(),
             on: String::new(),
             command: Box::new(next(false)),
         }));
         let call = world.row(call_of(&reply));
-        assert_eq!(call.asks_to_answer(), answers, "{role:?}");
+        assert_eq!(call.requests_auto_answer(), answers, "{role:?}");
     }
 }
 

@@ -8,14 +8,14 @@ use strowger_core::acd::agent::AgentState;
 use strowger_core::call::{Cause, Disposition, LegRole};
 use strowger_core::ids::{AgentId, CallId, CampaignName, CaseId, HoursName, LegId, TaskId};
 use strowger_core::number::E164;
-use strowger_core::outbound::campaign::{Round, TaskCounts};
+use strowger_core::outbound::campaign::{ListScan, TaskCounts};
 use strowger_core::outbound::rules::dialer::next_task_due;
 use strowger_core::outbound::task::{NewTask, Task, TaskState, keys, read_opt_out, read_task};
 use strowger_core::pbx::business_hours::{HoursSpec, OpenTimes};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{CampaignSpec, ClientSpec, DiallingMode, RateSpec, Retry, Site};
 use strowger_core::state::command::{
-    Action, Command, CrmChange, NewOptOut, Refusal, Reply, SiteApply, TaskBatch, TaskChange,
+    Action, Command, CrmChange, NewOptOut, Rejection, Reply, SiteApply, TaskBatch, TaskChange,
     TaskReply,
 };
 use strowger_core::state::decode_row;
@@ -267,7 +267,7 @@ fn a_customer_who_does_not_answer_is_called_so_often() {
         assert_eq!(task(&world, id).attempts.len(), attempt);
         let reply = next(&mut world, "amy");
         assert!(
-            matches!(refusal(&reply), Refusal::NobodyDue(_)),
+            matches!(refusal(&reply), Rejection::NobodyDue(_)),
             "{reply:?}"
         );
         world.register("1001", "desk", 3_600);
@@ -275,7 +275,7 @@ fn a_customer_who_does_not_answer_is_called_so_often() {
         world.register("1001", "desk", 3_600);
     }
     assert_eq!(word(&world, id), "done");
-    assert_eq!(check_counts(&world).left(), 0);
+    assert_eq!(check_counts(&world).remaining(), 0);
 }
 
 #[test]
@@ -306,7 +306,7 @@ fn a_dead_node_neither_loses_a_task_nor_dials_twice() {
                 assert_eq!(word(&world, id), "again");
                 let reply = next(&mut world, "amy");
                 assert!(
-                    matches!(refusal(&reply), Refusal::NobodyDue(_)),
+                    matches!(refusal(&reply), Rejection::NobodyDue(_)),
                     "{reply:?}"
                 );
             }
@@ -348,7 +348,7 @@ fn nobody_is_dialled_after_an_opt_out() {
     assert!(!world.is_live(call), "the customer's phone stops ringing");
     assert_eq!(word(&world, id), "never");
     let reply = change(&mut world, TaskChange::Add(wish(LEE)));
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
     let number = LEE.parse().expect("a number");
     assert_eq!(
         change(&mut world, TaskChange::OptIn { number }),
@@ -369,7 +369,7 @@ fn callers_who_wait_come_before_tasks() {
     world.agent_answers(first);
     world.call("anonymous", "4008");
     let reply = next(&mut world, "amy");
-    assert_eq!(refusal(&reply), &Refusal::CallersWait(1));
+    assert_eq!(refusal(&reply), &Rejection::CallersWait(1));
 }
 
 #[test]
@@ -398,7 +398,7 @@ fn a_promised_call_waits_for_its_agent_first() {
     };
     change(&mut world, TaskChange::Add(promised));
     let reply = next(&mut world, "bob");
-    assert!(matches!(refusal(&reply), Refusal::NobodyDue(_)));
+    assert!(matches!(refusal(&reply), Rejection::NobodyDue(_)));
     world.advance(HOUR);
     world.register("1002", "desk", 3_600);
     begun(&mut world, "bob");
@@ -423,7 +423,7 @@ fn free_agents_get_the_calls_of_a_progressive_campaign() {
     // The same order comes again from a node that has not seen the first one.
     assert!(matches!(
         refusal(&change(&mut world, given("amy"))),
-        Refusal::Conflict(_)
+        Rejection::Conflict(_)
     ));
     assert_eq!(word(&world, id), "dialling");
     assert_eq!(free(&world), Vec::<String>::new());
@@ -499,7 +499,7 @@ fn a_case_of_a_talk_gets_a_call_after_it() {
     // Nobody else calls the customer meanwhile.
     assert!(matches!(
         refusal(&next(&mut world, "bob")),
-        Refusal::NobodyDue(_)
+        Rejection::NobodyDue(_)
     ));
 }
 
@@ -514,10 +514,10 @@ fn a_rule_puts_a_customer_on_the_list_once() {
             number: None,
             ..wish(LEE)
         };
-        let round = Round {
+        let round = ListScan {
             begun_at: TimeMs(BEGIN),
             looked_at,
-            ..Round::default()
+            ..ListScan::default()
         };
         let batch = TaskBatch {
             campaign: CampaignName::from("check"),
@@ -547,7 +547,7 @@ fn a_rule_puts_a_customer_on_the_list_once() {
         customer: "lee".into(),
     };
     while crm(&mut world, delete()) == Reply::More {}
-    assert_eq!(counted(&world).all(), 0);
+    assert_eq!(counted(&world).total(), 0);
 }
 
 #[test]
@@ -588,7 +588,10 @@ fn a_client_at_its_limit_holds_up_no_other_campaign() {
     });
     add(&mut world, LEE);
     let reply = next(&mut world, "amy");
-    assert!(matches!(refusal(&reply), Refusal::Conflict(_)), "{reply:?}");
+    assert!(
+        matches!(refusal(&reply), Rejection::Conflict(_)),
+        "{reply:?}"
+    );
     let other = NewTask {
         campaign: CampaignName::from("other"),
         ..wish("+861062345679")
@@ -607,10 +610,10 @@ fn old_tasks_go_and_their_figures_stay() {
     change(&mut world, TaskChange::Drop { task: old, why });
     world.now += 179 * DAY;
     world.propose(Command::Tick);
-    assert_eq!(counted(&world).all(), 2, "nothing goes early");
+    assert_eq!(counted(&world).total(), 2, "nothing goes early");
     world.now += 2 * DAY;
     world.propose(Command::Tick);
-    assert_eq!(counted(&world).all(), 1);
+    assert_eq!(counted(&world).total(), 1);
     let key = (tenant(), CampaignName::from("check"));
     let counts = world.state(|state| state.campaigns[&key].counts);
     assert_eq!((counts.due, counts.done), (1, 1));

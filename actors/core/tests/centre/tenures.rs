@@ -46,7 +46,7 @@ fn labels(world: &World) -> Vec<String> {
         tokens
             .chain(
                 state
-                    .messages_in(&mailbox)
+                    .voicemails_in(&mailbox)
                     .map(|row| row.from.number.clone()),
             )
             .collect()

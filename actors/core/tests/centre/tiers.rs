@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use strowger_core::ids::{AgentId, BlobId, CallId};
 use strowger_core::site::{Site, TierSpec};
-use strowger_core::statistics::tally::{Subject, Tally};
+use strowger_core::statistics::tally::{StatsCounters, Subject};
 
 use crate::crm::{LEE, profile, put};
 use crate::effort::cases;
@@ -77,7 +77,7 @@ fn a_tier_with_a_goal_has_a_service_level_of_its_own() {
         ..TierSpec::default()
     };
     let mut world = World::with_site(with("vip", spec));
-    let figures = |world: &World, tier: &str| -> Option<Tally> {
+    let figures = |world: &World, tier: &str| -> Option<StatsCounters> {
         let key = (tenant(), Subject::Tier(tier.to_owned()));
         world.state(|state| state.figures.get(&key).map(|row| row.tally.clone()))
     };

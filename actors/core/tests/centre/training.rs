@@ -3,7 +3,7 @@
 use strowger_core::acd::agent::AgentState;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{BlobId, CallId, LegId};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::site::ScenarioSpec;
 use strowger_core::state::command::{Command, Observation, Reply};
 use strowger_core::training::TrainingRow;
@@ -48,7 +48,7 @@ fn the_script_takes_turns_and_counts_nowhere() {
     );
     refer(&mut world, call, leg, "4008");
     assert!(world.row(call).visit.is_none());
-    let key = Key::parse('#').expect("a key");
+    let key = DtmfDigit::parse('#').expect("a key");
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     assert_eq!(hears(&world, call, leg), Audio::MenuPrompt(PROMPT, 0));

@@ -4,8 +4,8 @@ use strowger_core::ids::{QueueName, RecordingId};
 use strowger_core::limits::DAY_MS;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{RecordRule, TranscriptionSpec};
-use strowger_core::state::command::{Command, Refusal, Reply};
-use strowger_core::transcript::text::{Phrase, Words, mask_digits};
+use strowger_core::state::command::{Command, Rejection, Reply};
+use strowger_core::transcript::text::{Phrase, TranscriptTokens, mask_digits};
 use strowger_core::transcript::{KeywordHits, Speaker, TranscriptChange, TranscriptRow, Utterance};
 
 use crate::erasure::{begins, begun, goes_on};
@@ -73,7 +73,7 @@ fn transcripts_and_jobs_go_with_their_recordings() {
     finish(&mut world, other, "Ring her on 139 1234 5678");
     assert_eq!(
         finish(&mut world, other, "late"),
-        Reply::Refused(Refusal::Stale)
+        Reply::Refused(Rejection::Stale)
     );
     let erasure = begun(begins(&mut world, None, Some("+8613912345678")));
     goes_on(&mut world, erasure);
@@ -89,7 +89,7 @@ fn transcripts_and_jobs_go_with_their_recordings() {
 #[test]
 fn phrases_match_words_and_chinese_characters() {
     let said = dialogue("Cancellation! I'll call my|Sorry|LAWYER.|您的ＶＩＰ退 款到了");
-    let words = Words::spoken(&said, None);
+    let words = TranscriptTokens::from_utterances(&said, None);
     for (query, turn) in [
         ("cancel", None),
         ("cancel*", Some(0)),

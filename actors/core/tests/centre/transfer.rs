@@ -84,7 +84,7 @@ fn either_party_passes_the_other_one_on() {
         assert!(matches!(hears(&world, call, stays), Audio::Music(_)));
         let third = world.leg_at(call, "sip:1003@desk");
         let role = LegRole::Extension(Extension::from("1003"));
-        let shown = world.state(|state| state.shown_caller(&state.calls[&call], &role));
+        let shown = world.state(|state| state.presented_caller_id(&state.calls[&call], &role));
         assert_eq!(shown.number, number, "the colleague sees who is coming");
         world.advance(5_000);
         world.answers(call, third);
@@ -458,7 +458,10 @@ fn caller_is_passed_on_to_a_queue() {
     );
     assert_eq!(cdr.agent.as_ref().map(|agent| agent.as_str()), Some("dan"));
     assert_eq!((cdr.wait_ms(), cdr.talk_ms), (Some(3_000), 15_000));
-    let first = cdr.talks().next().expect("the first talk is kept");
+    let first = cdr
+        .transferred_talks()
+        .next()
+        .expect("the first talk is kept");
     assert_eq!(first.talk_ms, 10_000);
     assert_eq!(world.figure("support").talk_ms, 10_000);
     assert_eq!(world.figure("sales").talk_ms, 5_000);
@@ -499,15 +502,15 @@ fn transfer_outside_is_a_call_of_the_party_that_asks() {
             continue;
         }
         let owner = (tenant(), Extension::from("1002"));
-        assert_eq!(world.state(|state| state.calls_out(&owner)), 1);
+        assert_eq!(world.state(|state| state.outbound_call_count(&owner)), 1);
         let outside = world.leg_at(call, "sip:5550@127.0.0.80:5080");
         world.answers(call, outside);
         world.advance(limits::TRANSFER_LEFT_MS);
         assert_eq!(hears(&world, call, caller), Audio::Bridge(outside));
         // Beyond the trunk nobody may ask.
-        let may = world.state(|state| state.may_transfer(&state.calls[&call], outside));
+        let may = world.state(|state| state.can_transfer(&state.calls[&call], outside));
         assert!(!may);
-        let may = world.state(|state| state.may_transfer(&state.calls[&call], caller));
+        let may = world.state(|state| state.can_transfer(&state.calls[&call], caller));
         assert!(may);
     }
 }
@@ -525,12 +528,12 @@ fn each_party_outside_counts_when_two_are_connected() {
     hangs_up(&mut world, call, caller);
     assert_eq!(hears(&world, call, first), Audio::Bridge(second));
     let payer = (tenant(), Extension::from("1001"));
-    assert_eq!(world.state(|state| state.calls_out(&payer)), 2);
+    assert_eq!(world.state(|state| state.outbound_call_count(&payer)), 2);
     world.call("1001", "05552");
     let fourth = world.invite_at(2, "1001", "05553");
     assert_eq!(fourth, Reply::CallRefused(Cause::CALLS_OUT));
     hangs_up(&mut world, call, first);
-    assert_eq!(world.state(|state| state.calls_out(&payer)), 1);
+    assert_eq!(world.state(|state| state.outbound_call_count(&payer)), 1);
 }
 
 #[test]

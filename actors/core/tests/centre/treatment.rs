@@ -1,18 +1,18 @@
 //! Waiting callers: what they are told, their keys, and the ways out of a queue.
 
-use strowger_core::acd::rules::treatment::overflow_loop;
+use strowger_core::acd::rules::treatment::find_overflow_loop;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{Cause, Disposition, ExitCause};
 use strowger_core::ids::{BlobId, CallId, Extension, QueueName};
-use strowger_core::ivr::speech::{Announcement, Key, Language};
+use strowger_core::ivr::speech::{Announcement, DtmfDigit, Language};
 use strowger_core::site::{RingGroupSpec, Site, Target, Treatment};
 use strowger_core::state::command::Observation;
 
 use crate::harness::World;
 use crate::site::site;
 
-fn key(c: char) -> Key {
-    Key::parse(c).expect("a key")
+fn key(c: char) -> DtmfDigit {
+    DtmfDigit::parse(c).expect("a key")
 }
 
 fn queue(name: &str) -> Target {
@@ -120,7 +120,7 @@ fn callers_of_queues_that_share_agents_count_in_the_estimate() {
     let restarted = crate::rows::Copy::restored(&world.copy.rows);
     let told = |state: &strowger_core::state::State| {
         let order = u64::MAX;
-        state.expected_ms(&crate::site::queue_key("support"), order, 2)
+        state.estimated_wait_ms(&crate::site::queue_key("support"), order, 2)
     };
     let known = world.state(told);
     assert!(known.is_some());
@@ -146,11 +146,11 @@ fn the_advert_is_played_on_request_and_costs_no_place() {
         1,
         "other keys mean nothing"
     );
-    let place = |call| world.state(|state| state.position(&state.calls[&call]));
+    let place = |call| world.state(|state| state.queue_position(&state.calls[&call]));
     assert_eq!((place(first), place(second)), (Some(1), Some(2)));
     let heard = world.state(|state| {
         use strowger_core::call::reconcile::{
-            CallObserved, Effect, LegObserved, Phase, reconcile_plan,
+            CallObserved, Effect, LegObserved, LegPhase, reconcile_plan,
         };
         let row = &state.calls[&second];
         let leg = row.legs[0].id;
@@ -164,7 +164,7 @@ fn the_advert_is_played_on_request_and_costs_no_place() {
         };
         let up = LegObserved {
             known: false,
-            phase: Phase::Up,
+            phase: LegPhase::Up,
             audio: Audio::Silence,
             told: None,
             announced: false,
@@ -195,11 +195,11 @@ fn a_key_leads_to_another_queue_and_keeps_the_place_by_arrival() {
         exits(&world, first),
         [("support".to_owned(), ExitCause::Key)]
     );
-    let place = |call| world.state(|state| state.position(&state.calls[&call]));
+    let place = |call| world.state(|state| state.queue_position(&state.calls[&call]));
     assert_eq!((place(first), place(other)), (Some(1), Some(2)));
     let (support, sales) = (world.figure("support"), world.figure("sales"));
     assert_eq!((support.entered, support.overflowed), (1, 1));
-    assert_eq!((sales.entered, sales.left()), (2, 0));
+    assert_eq!((sales.entered, sales.departures()), (2, 0));
     world.leaves(first);
     let cdr = world.cdr(first);
     assert_eq!(cdr.disposition, Disposition::Abandoned);
@@ -229,7 +229,10 @@ fn the_longest_wait_ends_even_while_a_caller_is_offered() {
         0,
         "nothing is held against bob"
     );
-    assert_eq!(world.state(|state| state.check()), Vec::<String>::new());
+    assert_eq!(
+        world.state(|state| state.check_invariants()),
+        Vec::<String>::new()
+    );
 }
 
 #[test]
@@ -293,11 +296,15 @@ fn a_caller_may_leave_the_queue_for_an_extension() {
 #[test]
 fn queues_that_send_callers_in_circles_are_found() {
     let mut site = site_with(|treatment| treatment.max_wait = Some((1, queue("sales"))));
-    assert_eq!(overflow_loop(&site), None);
+    assert_eq!(find_overflow_loop(&site), None);
     let sales = site.queues.get_mut(&QueueName::from("sales"));
     let sales = sales.expect("the site has it");
     sales.treatment.exit = Some((key('0'), queue("support")));
-    assert_eq!(overflow_loop(&site), None, "a key is pressed on purpose");
+    assert_eq!(
+        find_overflow_loop(&site),
+        None,
+        "a key is pressed on purpose"
+    );
     let sales = site.queues.get_mut(&QueueName::from("sales"));
     let sales = sales.expect("the site has it");
     sales.treatment.unstaffed = Some(queue("support"));
@@ -306,17 +313,20 @@ fn queues_that_send_callers_in_circles_are_found() {
         names.join(" ")
     };
     assert_eq!(
-        overflow_loop(&site).map(names).as_deref(),
+        find_overflow_loop(&site).map(names).as_deref(),
         Some("sales support sales")
     );
     let sales = site.queues.get_mut(&QueueName::from("sales"));
     let sales = sales.expect("the site has it");
     sales.treatment.unstaffed = Some(Target::Group("office".into()));
-    assert_eq!(overflow_loop(&site), None);
+    assert_eq!(find_overflow_loop(&site), None);
     let office = RingGroupSpec {
         otherwise: Some(queue("support")),
         ..RingGroupSpec::default()
     };
     site.ring_groups.insert("office".into(), office);
-    assert!(overflow_loop(&site).is_some(), "nobody answers the group");
+    assert!(
+        find_overflow_loop(&site).is_some(),
+        "nobody answers the group"
+    );
 }

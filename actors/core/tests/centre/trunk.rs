@@ -1,12 +1,14 @@
 //! Trunks: channels, calls per second, failover, and the channels of a lost node.
 
 use proptest::prelude::*;
-use strowger_core::call::cdr::Course;
-use strowger_core::call::reconcile::Phase;
-use strowger_core::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow, Observed};
+use strowger_core::call::cdr::CdrDirection;
+use strowger_core::call::reconcile::LegPhase;
+use strowger_core::call::{
+    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
+};
 use strowger_core::ids::{CallId, Extension, LegId, NodeId, TrunkName};
 use strowger_core::limits;
-use strowger_core::site::{CallerId, Choice, RouteSpec, Site, TrunkSpec};
+use strowger_core::site::{CallerId, RouteSpec, Site, TrunkSpec, WeightedEntry};
 use strowger_core::state::State;
 use strowger_core::state::command::{Action, Command, Reply};
 
@@ -19,7 +21,7 @@ pub const A2: &str = "sip:5550@127.0.0.82:5060";
 pub const B1: &str = "sip:5550@127.0.0.83:5060";
 
 fn trunk(hosts: &[&str], channels: u32) -> TrunkSpec {
-    let uri = |host: &&str| Choice::plain(format!("sip:{host}:5060"));
+    let uri = |host: &&str| WeightedEntry::unweighted(format!("sip:{host}:5060"));
     TrunkSpec {
         destinations: hosts.iter().map(uri).collect(),
         sources: Vec::new(),
@@ -47,7 +49,7 @@ pub fn two_trunks(channels: u32) -> Site {
         strip: 1,
         trunks: trunks
             .iter()
-            .map(|name| Choice::plain(TrunkName::from(*name)))
+            .map(|name| WeightedEntry::unweighted(TrunkName::from(*name)))
             .collect(),
     };
     site.routes = vec![rule("9", &["a", "b"]), rule("8", &["a"])];
@@ -89,8 +91,11 @@ fn record_leaves_out_the_digit_for_an_outside_line() {
     let call = world.call("1001", "85550");
     world.leaves(call);
     let cdr = world.cdr(call);
-    assert_eq!((cdr.ends(), cdr.course()), (("1001", "5550"), Course::Out));
-    assert!(!cdr.has_given_up(), "nobody outside has");
+    assert_eq!(
+        (cdr.calling_and_called(), cdr.direction()),
+        (("1001", "5550"), CdrDirection::Out)
+    );
+    assert!(!cdr.is_abandoned(), "nobody outside has");
 }
 
 #[test]
@@ -102,7 +107,7 @@ fn record_of_a_refused_call_leaves_that_digit_out_too() {
     let refused = refused_with(&world.invite_at(1, "1001", "85550"));
     assert_eq!(refused, Cause::CALLS_OUT);
     let cdr = world.cdrs().pop().expect("it left a record");
-    assert_eq!(cdr.ends(), ("1001", "5550"));
+    assert_eq!(cdr.calling_and_called(), ("1001", "5550"));
     assert_eq!(cdr.to, "85550", "it can be found as it was dialled");
 }
 
@@ -291,7 +296,7 @@ fn attempt_that_made_room_for_the_next_does_not_count() {
     let live = world.row(call).leg(silent).is_some_and(LegRow::is_live);
     assert!(live, "it is still being ended");
     let payer = (tenant(), "1001".into());
-    assert_eq!(world.state(|state| state.calls_out(&payer)), 1);
+    assert_eq!(world.state(|state| state.outbound_call_count(&payer)), 1);
 }
 
 #[test]
@@ -304,7 +309,7 @@ fn a_silent_last_destination_goes_on() {
     }
     let last = world.leg(call, is_out);
     assert_eq!(last.target.map(|to| to.uri).as_deref(), Some(A2));
-    assert_eq!(last.want, Desired::Alert);
+    assert_eq!(last.want, DesiredLegState::Alert);
     assert_eq!(world.row(call).legs.len(), 3);
 }
 
@@ -340,7 +345,7 @@ fn the_far_end_sees_the_number_the_trunk_says() {
     let call = world.call("1001", "85550");
     let shown = |world: &World, call: &CallRow| {
         let legs = call.legs.iter();
-        legs.map(|leg| world.state(|state| state.shown_caller(call, &leg.role).number))
+        legs.map(|leg| world.state(|state| state.presented_caller_id(call, &leg.role).number))
             .collect::<Vec<_>>()
     };
     let live = world.row(call);
@@ -396,7 +401,13 @@ fn channels_of_a_dead_node_become_free_again() {
     let outward = world.state(|state| {
         let rows = state.orphaned_legs.values();
         rows.filter(|row| row.trunk.is_some())
-            .map(|row| (row.leg, row.checkpoint.clone(), state.teller(row)))
+            .map(|row| {
+                (
+                    row.leg,
+                    row.checkpoint.clone(),
+                    state.orphaned_leg_owner(row),
+                )
+            })
             .collect::<Vec<_>>()
     });
     assert_eq!(outward.len(), 2);
@@ -511,7 +522,7 @@ pub fn play(world: &mut World, step: &Step) {
             world.invite_at(at, if trunk { "via-a" } else { "via-b" }, "4008");
         }
         Step::Answer { call } => each_far(world, pick(&calls, call), |world, call, leg| {
-            world.set_phase(call, leg, Phase::Proposed);
+            world.set_phase(call, leg, LegPhase::Proposed);
             world.observe(call, vec![answered(leg)]);
         }),
         Step::Silent { call } => each_far(world, pick(&calls, call), |world, call, leg| {
@@ -523,7 +534,7 @@ pub fn play(world: &mut World, step: &Step) {
             };
             let legs: Vec<LegId> = world.row(call).legs.iter().map(|leg| leg.id).collect();
             if let Some(leg) = pick(&legs, leg) {
-                world.set_phase(call, leg, Phase::Gone);
+                world.set_phase(call, leg, LegPhase::Gone);
                 world.observe(call, vec![ended(leg, Cause::from_status(status))]);
             }
         }
@@ -564,7 +575,7 @@ fn each_far(world: &mut World, call: Option<CallId>, act: impl Fn(&mut World, Ca
     let fresh = legs
         .iter()
         .rev()
-        .find(|leg| is_out(&leg.role) && leg.seen == Observed::Fresh);
+        .find(|leg| is_out(&leg.role) && leg.seen == ObservedLegState::Fresh);
     if let Some(leg) = fresh {
         act(world, call, leg.id);
     }
@@ -581,7 +592,7 @@ fn check(state: &State, channels: usize) {
                     LegRole::Trunk(at, _) => *at == trunk.1,
                     LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => false,
                 };
-                holds && leg.seen != Observed::Ended
+                holds && leg.seen != ObservedLegState::Ended
             })
         });
         let left = state.orphaned_legs.values();

@@ -1,7 +1,7 @@
 //! An agent whose call nobody answers is told why.
 
 use strowger_core::call::Cause;
-use strowger_core::desktop::session::Unanswered;
+use strowger_core::desktop::session::UnansweredCall;
 use strowger_core::ids::{CallId, Extension};
 use strowger_core::limits;
 use strowger_core::state::command::{Action, Command, Dial, Reply};
@@ -32,7 +32,7 @@ fn calls(world: &mut World, to: &str) -> CallId {
     call
 }
 
-fn told(world: &World) -> Option<Unanswered> {
+fn told(world: &World) -> Option<UnansweredCall> {
     let amy = agent_key("amy");
     world.state(|state| state.agents[&amy].workplace.unanswered.clone())
 }

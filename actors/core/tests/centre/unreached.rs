@@ -1,11 +1,11 @@
 //! Callers who gave up: one row for each, until somebody has talked with the caller.
 
-use strowger_core::acd::rules::queue_order::Delay;
+use strowger_core::acd::rules::queue_order::LiveWaitReason;
 use strowger_core::call::LegRole;
 use strowger_core::ids::{CallId, ClientName, QueueName};
 use strowger_core::limits;
 use strowger_core::site::ClientSpec;
-use strowger_core::state::command::{Action, Refusal, Reply};
+use strowger_core::state::command::{Action, Rejection, Reply};
 
 use crate::harness::{World, refusal};
 use crate::rows::Copy;
@@ -106,7 +106,7 @@ fn caller_who_gave_up_is_put_among_the_callbacks_once() {
     assert_eq!(world.act(wish.clone()), Reply::Done);
     let queue = world.state(|state| state.callbacks[&caller].queue.clone());
     assert_eq!(queue, QueueName::from("support"));
-    assert!(matches!(refusal(&world.act(wish)), Refusal::Conflict(_)));
+    assert!(matches!(refusal(&world.act(wish)), Rejection::Conflict(_)));
     assert_eq!(listed(&world).len(), 1, "nobody has talked yet");
 
     let elsewhere = gives_up(&mut world, "1006", "4009");
@@ -155,8 +155,8 @@ fn supervisors_are_told_why_each_caller_waits() {
     let second = world.call("1006", "4008");
     let told = |world: &World, call: CallId| {
         world.state(|state| {
-            let delay = state.delay_of(&state.calls[&call]);
-            delay.as_ref().map(Delay::as_str)
+            let delay = state.live_wait_reason(&state.calls[&call]);
+            delay.as_ref().map(LiveWaitReason::as_str)
         })
     };
     assert_eq!(told(&world, first), Some("nobody_at_work"));
@@ -165,7 +165,7 @@ fn supervisors_are_told_why_each_caller_waits() {
         weight: 1_000,
     });
     let order = world.state(|state| {
-        let next = state.next_served(&queue_key("support")).into_iter();
+        let next = state.callers_in_order(&queue_key("support")).into_iter();
         next.map(|call| call.id).collect::<Vec<_>>()
     });
     assert_eq!(order, [second, first]);

@@ -1,18 +1,18 @@
 //! Users: sessions, replay protection, rollback and hot desking.
 
 use strowger_core::call::stage::Stage;
-use strowger_core::pbx::registration::{ContactWish, Register};
+use strowger_core::pbx::registration::{ContactRequest, Register};
 use strowger_core::security::access::{Role, TokenSpec};
 use strowger_core::security::user::{
     Credential, INVITATION_MS, NewUser, PIN_FAILURES_MAX, PIN_LOCKOUT_MS, PinHash, SESSION_MS,
     SESSIONS_MAX, UserChange, UserRow,
 };
-use strowger_core::state::command::{Command, Observation, Refusal, Reply};
+use strowger_core::state::command::{Command, Observation, Rejection, Reply};
 
 use crate::harness::{World, agent_key, flow, site, tenant};
 use crate::removed::roll_back;
 
-const STALE: Reply = Reply::Refused(Refusal::Stale);
+const STALE: Reply = Reply::Refused(Rejection::Stale);
 
 fn world() -> World {
     let mut world = World::with_site(site());
@@ -184,11 +184,11 @@ fn register_both(world: &mut World) -> Command {
     let Reply::Token { token, .. } = change(world, login(None, None)) else {
         panic!("the login is refused");
     };
-    let contact = ContactWish {
+    let contact = ContactRequest {
         contact: "sip:1001@browser".to_owned(),
         expires_s: 60,
         token: Some(token),
-        ..ContactWish::default()
+        ..ContactRequest::default()
     };
     let register = Command::Register(Register {
         tenant: tenant(),
@@ -229,7 +229,7 @@ fn a_softphone_registration_ends_with_its_session() {
         change(&mut world, end);
         assert_eq!(
             world.propose(in_flight),
-            Reply::Refused(Refusal::Unauthorized)
+            Reply::Refused(Rejection::Unauthorized)
         );
         assert_eq!(contacts(&world), ["sip:1001@desk"]);
     }

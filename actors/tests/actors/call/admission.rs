@@ -22,7 +22,10 @@ async fn take_over(bench: &mut Bench) -> (CallId, LegId) {
     });
     let (call, caller) = bench.arrive("1090");
     bench.commit(&Command::NodeDown { node, incarnation });
-    bench.call_registry.open(call, bench.limiter.enter()).await;
+    bench
+        .call_registry
+        .ensure_actor(call, bench.limiter.try_acquire())
+        .await;
     bench.expect(&[&format!("resume {}", caller.n())]).await;
     (call, caller)
 }
@@ -45,7 +48,9 @@ async fn an_unconfirmed_call_fails_without_ringing() {
         assert!(!request.starts_with("invite"), "{request}");
     }
     if let Some(far) = far {
-        bench.call_registry.leg(call, far, ended(Cause::CANCELLED));
+        bench
+            .call_registry
+            .send_leg_event(call, far, ended(Cause::CANCELLED));
     }
     bench.over(call).await;
     assert_eq!(bench.exchange.records()[0].disposition, Disposition::Failed);
@@ -91,7 +96,10 @@ async fn an_unconfirmed_call_fails_after_a_restart_however_young_it_seems() {
     let mut bench = receiving(300).await;
     let (call, caller) = bench.arrive("1090");
     bench.begin_life(2);
-    bench.call_registry.open(call, bench.limiter.enter()).await;
+    bench
+        .call_registry
+        .ensure_actor(call, bench.limiter.try_acquire())
+        .await;
     bench.expect(&[&format!("resume {}", caller.n())]).await;
     bench.expect(&[&format!("end {} 503", caller.n())]).await;
 }

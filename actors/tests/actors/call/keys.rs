@@ -6,8 +6,8 @@ use strowger_actors::limits::{CODE_AWAITED, DIALLING_PAUSE, RETRY, SECRET_REST};
 use strowger_actors::ports::LegEvent;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{CallId, LegId};
-use strowger_core::ivr::speech::{Announcement, Key, Language};
-use strowger_core::site::{RoomSpec, SecretCheck, SecretSpec};
+use strowger_core::ivr::speech::{Announcement, DtmfDigit, Language};
+use strowger_core::site::{RoomSpec, SecureDtmfCheck, SecureDtmfSpec};
 use strowger_core::state::Wake;
 use strowger_core::state::command::{Action, Command};
 use tokio::time::{Instant, sleep};
@@ -16,7 +16,7 @@ use super::{Bench, answer, site};
 
 fn press(bench: &Bench, (call, leg): (CallId, LegId), keys: &str) {
     for key in keys.chars() {
-        let key = Key::parse(key).expect("a key");
+        let key = DtmfDigit::parse(key).expect("a key");
         bench.event(call, leg, LegEvent::Key(key));
     }
 }
@@ -59,14 +59,14 @@ fn act(bench: &Bench, call: CallId, action: Action) {
 #[tokio::test(start_paused = true)]
 async fn nobody_hears_the_rest_of_secret_digits() {
     let mut site = site::site();
-    let card = SecretSpec {
-        check: SecretCheck {
+    let card = SecureDtmfSpec {
+        check: SecureDtmfCheck {
             least: 12,
             most: 19,
             has_check_digit: true,
             look_up: None,
         },
-        ..SecretSpec::default()
+        ..SecureDtmfSpec::default()
     };
     site.workplace.secrets.insert(String::from("card"), card);
     let mut bench = Bench::with(site).await;

@@ -5,11 +5,11 @@ use std::time::Duration;
 use strowger_actors::ports::LegEvent;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{BlobId, CallId, Extension, FlowName};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{
-    AskSpec, AskedDigits, FlowSpec, FlowStep, LookUpStep, MenuSpec, NumberSpec, Onward, Prompt,
-    Script, SecretCheck, SecretLookUp, Site, Target,
+    CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupStep, MenuSpec, NumberSpec,
+    Prompt, Script, SecureDtmfCheck, SecureDtmfLookup, Site, Target,
 };
 
 use super::told::{HANGS, PIN};
@@ -28,25 +28,25 @@ fn prompt(sound: BlobId) -> Prompt {
 /// A flow at 5001 that asks for up to four digits, and goes on to a menu.
 pub fn flow() -> Site {
     let mut site = site::site();
-    let ask = AskSpec {
+    let ask = CollectSpec {
         prompt: prompt(BlobId([20; 32])),
-        digits: AskedDigits::Any {
+        digits: DigitRule::Any {
             least: 1,
             most: 4,
             into: String::from("order"),
         },
         wait_ms: 5_000,
         tries: 2,
-        otherwise: Onward::HangUp,
+        otherwise: IvrTarget::HangUp,
     };
     let menu = Target::Script(Script::Menu("main".into()));
-    let steps = vec![FlowStep::Ask(ask), FlowStep::Go(Onward::To(menu))];
+    let steps = vec![FlowStep::Ask(ask), FlowStep::Go(IvrTarget::To(menu))];
     site.flows.insert("order".into(), FlowSpec { steps });
     let device = Target::Extension(Extension::from("1090"));
-    let key = Key::parse('1').expect("a key");
+    let key = DtmfDigit::parse('1').expect("a key");
     let menu = MenuSpec {
         prompt: prompt(MENU),
-        keys: [(key, Onward::To(device))].into(),
+        keys: [(key, IvrTarget::To(device))].into(),
         ..MenuSpec::default()
     };
     site.menus.insert("main".into(), menu);
@@ -62,7 +62,7 @@ pub fn flow() -> Site {
 }
 
 fn pressed(key: char) -> LegEvent {
-    LegEvent::Key(Key::parse(key).expect("a key"))
+    LegEvent::Key(DtmfDigit::parse(key).expect("a key"))
 }
 
 /// The answers of the caller that are committed.
@@ -77,7 +77,7 @@ fn chosen(bench: &Bench, call: CallId) -> Vec<String> {
 fn asked(bench: &Bench, call: CallId) -> (u32, String) {
     let state = bench.exchange.state();
     let state = state.read();
-    let guided = state.calls[&call].guided();
+    let guided = state.calls[&call].ivr();
     let guided = guided.expect("the caller is in a menu or flow");
     (guided.run.prompt, guided.typed.clone())
 }
@@ -119,10 +119,7 @@ async fn answers_are_complete_by_keys_and_pauses() {
     bench.event(call, caller, LegEvent::Played(menu));
     bench.expect(&[&stops, &plays]).await;
     bench.event(call, caller, pressed('1'));
-    while bench.exchange.state().read().calls[&call]
-        .guided()
-        .is_some()
-    {
+    while bench.exchange.state().read().calls[&call].ivr().is_some() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     assert_eq!(chosen(&bench, call), ["42", "1"]);
@@ -135,7 +132,7 @@ async fn machine_that_types_without_end_does_not_fill_the_log() {
     let again = Target::Script(Script::Flow(order.clone()));
     let steps = vec![
         site.flows[&order].steps[0].clone(),
-        FlowStep::Go(Onward::To(again)),
+        FlowStep::Go(IvrTarget::To(again)),
     ];
     site.flows.insert(order, FlowSpec { steps });
     let mut bench = Bench::with(site).await;
@@ -165,11 +162,11 @@ async fn secret_digits_are_checked_and_never_committed() {
     let Some(FlowStep::Ask(ask)) = step else {
         panic!("it asks for digits");
     };
-    ask.digits = AskedDigits::Checked(SecretCheck {
+    ask.digits = DigitRule::Checked(SecureDtmfCheck {
         least: 4,
         most: 4,
         has_check_digit: false,
-        look_up: Some(SecretLookUp {
+        look_up: Some(SecureDtmfLookup {
             look_up: "pins".into(),
             key: String::from("{digits}"),
             timeout_ms: 800,
@@ -206,18 +203,18 @@ async fn secret_digits_are_checked_and_never_committed() {
 async fn look_up_that_hangs_delays_the_call_no_longer_than_allowed() {
     let mut site = flow();
     let look_up = |key: &str| {
-        FlowStep::LookUp(LookUpStep {
+        FlowStep::LookUp(LookupStep {
             look_up: "orders".into(),
             key: key.to_owned(),
             timeout_ms: 800,
-            otherwise: Onward::To(Target::Script(Script::Menu("main".into()))),
+            otherwise: IvrTarget::To(Target::Script(Script::Menu("main".into()))),
             unknown: None,
         })
     };
     let steps = vec![
         look_up("{caller}"),
         look_up(HANGS),
-        FlowStep::Go(Onward::HangUp),
+        FlowStep::Go(IvrTarget::HangUp),
     ];
     site.flows.insert("order".into(), FlowSpec { steps });
     let mut bench = Bench::with(site).await;

@@ -13,12 +13,12 @@ async fn agent_is_rung_as_soon_as_a_stranger_is_heard() {
     bench.sign_in("eve");
     let somebody = Caller {
         extension: None,
-        ..Caller::at_extension(Extension::from("somebody"))
+        ..Caller::from_extension(Extension::from("somebody"))
     };
     let (call, caller) = bench.arrive_from(somebody, "4008");
     let legs = || bench.exchange.state().read().calls[&call].legs.len();
     assert_eq!(legs(), 1, "nobody is rung for a silent stranger");
-    let permit = bench.limiter.enter().expect("there is room");
+    let permit = bench.limiter.try_acquire().expect("there is room");
     bench.call_registry.admit(call, caller, permit).await;
     bench.event(call, caller, answer());
     // The legs of this test say of each far end that it is heard.

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use strowger_actors::ports::{KeysFor, Legs, LookingUp};
+use strowger_actors::ports::{DtmfRecipient, Legs, LookupFuture};
 use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{CallRow, Cause};
 use strowger_core::ids::{BlobId, CallId, LegId, TenantId};
 use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::ivr::flow::lookup::Question;
-use strowger_core::ivr::flow::secure_dtmf::SecretQuestion;
+use strowger_core::ivr::flow::lookup::LookupRequest;
+use strowger_core::ivr::flow::secure_dtmf::SecretCheckRequest;
 use strowger_core::pbx::transfer::TransferReport;
 use strowger_core::time::TimeMs;
 use tokio::sync::mpsc;
@@ -60,13 +60,13 @@ impl Legs for Told {
     fn answer(&self, leg: LegId) {
         self.say(format!("answer {}", leg.n()));
     }
-    fn confirm(&self, leg: LegId) {
+    fn send_ack(&self, leg: LegId) {
         self.say(format!("confirm {}", leg.n()));
     }
-    fn agree(&self, leg: LegId, yes: bool) {
+    fn answer_reinvite(&self, leg: LegId, yes: bool) {
         self.say(format!("agree {} {yes}", leg.n()));
     }
-    fn report(&self, leg: LegId, report: TransferReport) {
+    fn notify_transfer(&self, leg: LegId, report: TransferReport) {
         self.say(format!("report {} {}", leg.n(), report.status));
     }
     fn end(&self, leg: LegId, cause: Cause) {
@@ -75,13 +75,13 @@ impl Legs for Told {
     fn wall_clock(&self) -> TimeMs {
         NOW
     }
-    fn may_signal(&self) -> bool {
+    fn can_signal(&self) -> bool {
         true
     }
-    fn lasts(&self, _sound: BlobId) -> Duration {
+    fn audio_duration(&self, _sound: BlobId) -> Duration {
         Duration::ZERO
     }
-    fn hear(&self, _call: CallId, leg: LegId, audio: Audio) {
+    fn set_audio(&self, _call: CallId, leg: LegId, audio: Audio) {
         let what = match audio {
             Audio::Silence => "silence",
             Audio::Bridge(_) => "bridge",
@@ -104,17 +104,21 @@ impl Legs for Told {
         };
         self.say(format!("hear {} {what}", leg.n()));
     }
-    fn keys_are_for(&self, leg: LegId, keys: &str, party: KeysFor) {
+    fn route_dtmf(&self, leg: LegId, keys: &str, party: DtmfRecipient) {
         self.say(format!("{KEYS} {} {keys} {party:?}", leg.n()));
     }
-    fn look_up(&self, _tenant: &TenantId, question: &Question) -> LookingUp {
+    fn lookup(&self, _tenant: &TenantId, question: &LookupRequest) -> LookupFuture {
         self.say(format!("look up {}", question.key));
         if question.key == HANGS {
             return Box::pin(std::future::pending::<MenuAnswer>());
         }
         Box::pin(std::future::ready(MenuAnswer::Found(BTreeMap::new())))
     }
-    fn check(&self, _tenant: &TenantId, question: &SecretQuestion) -> LookingUp {
+    fn verify_secure_dtmf(
+        &self,
+        _tenant: &TenantId,
+        question: &SecretCheckRequest,
+    ) -> LookupFuture {
         self.say(format!("check {}", question.look_up));
         let is_right = question.key.reveal() == PIN;
         Box::pin(std::future::ready(if is_right {
@@ -123,13 +127,13 @@ impl Legs for Told {
             MenuAnswer::Unknown
         }))
     }
-    fn let_go(&self, leg: LegId) {
-        self.forget(leg);
+    fn relinquish(&self, leg: LegId) {
+        self.discard(leg);
     }
-    fn end_is_known(&self, leg: LegId) {
+    fn end_committed(&self, leg: LegId) {
         self.say(format!("{KNOWN} {}", leg.n()));
     }
-    fn forget(&self, leg: LegId) {
+    fn discard(&self, leg: LegId) {
         self.say(format!("forget {}", leg.n()));
     }
 }

@@ -3,7 +3,7 @@
 
 use strowger_api::KindField;
 
-use super::super::keys::Act;
+use super::super::keys::AgentKeyAction;
 use super::{App, Mode};
 
 impl App {
@@ -26,8 +26,8 @@ impl App {
         let case = self.talk.case.as_ref();
         let written = case.and_then(|case| case.fields.get(&name)?.clone());
         self.mode = match self.case_choices().is_empty() {
-            true => Mode::Typing(Act::CaseField, written.unwrap_or_default()),
-            false => Mode::Choice(Act::CaseField),
+            true => Mode::Typing(AgentKeyAction::CaseField, written.unwrap_or_default()),
+            false => Mode::Choice(AgentKeyAction::CaseField),
         };
     }
 
@@ -55,7 +55,7 @@ impl App {
     /// Writes the field down, and goes on with the next one. An empty text leaves it out.
     pub(super) fn write_case_field(&mut self, text: String, now: i64) {
         if let Some(name) = self.case_field().map(|field| field.name.clone()) {
-            self.talk.fill(name, text, now);
+            self.talk.set_case_field(name, text, now);
         }
         self.begin_case_field(self.talk.place + 1);
     }

@@ -4,26 +4,26 @@
 
 use strowger_api::{Action, DeskLead, DeskProduct, DueLead, Faq};
 
-use super::super::keys::Act;
+use super::super::keys::AgentKeyAction;
 use super::super::words::Text;
 use super::{App, Effect, Mode};
 use crate::error::{self, Failure};
 
 /// The command that saves a part of a lead.
-fn part(call: String, act: Act, text: String) -> Action {
-    let own = |part: Act| (act == part).then(|| text.clone());
+fn part(call: String, act: AgentKeyAction, text: String) -> Action {
+    let own = |part: AgentKeyAction| (act == part).then(|| text.clone());
     Action::Lead {
         call,
-        interest: own(Act::Lead),
-        product: own(Act::LeadProduct),
-        note: own(Act::LeadNote),
-        next: own(Act::LeadNext),
+        interest: own(AgentKeyAction::Lead),
+        product: own(AgentKeyAction::LeadProduct),
+        note: own(AgentKeyAction::LeadNote),
+        next: own(AgentKeyAction::LeadNext),
         owner: None,
     }
 }
 
 /// A lead on the agent's list in a few words.
-pub fn due_lead(lead: &DueLead) -> String {
+pub fn lead_summary(lead: &DueLead) -> String {
     let parts = [&lead.name, &lead.interest, &lead.product, &lead.note];
     let parts: Vec<&str> = parts.into_iter().flatten().map(String::as_str).collect();
     parts.join("   ")
@@ -32,33 +32,39 @@ pub fn due_lead(lead: &DueLead) -> String {
 impl App {
     /// Begins a lead, or goes on with it.
     pub(super) fn begin_lead(&mut self) {
-        let is_asked = !self.interests().is_empty();
+        let is_asked = !self.interest_levels().is_empty();
         self.mode = match is_asked {
-            true => Mode::Choice(Act::Lead),
-            false => Mode::Typing(Act::LeadProduct, String::new()),
+            true => Mode::Choice(AgentKeyAction::Lead),
+            false => Mode::Typing(AgentKeyAction::LeadProduct, String::new()),
         };
     }
 
     /// The words for how serious a lead is; none once one was chosen.
-    pub(super) fn interests(&self) -> Vec<String> {
+    pub(super) fn interest_levels(&self) -> Vec<String> {
         let lead = self.desk.call.as_ref().and_then(|call| call.lead.as_ref());
         let lead = lead.filter(|lead| lead.interest.is_none());
         lead.map_or_else(Vec::new, |lead| lead.interests.clone())
     }
 
     /// Saves something that was chosen or typed for the lead. The call may be over by now.
-    pub(super) fn write_lead(&mut self, act: Act, text: String) -> Vec<Effect> {
+    pub(super) fn write_lead(&mut self, act: AgentKeyAction, text: String) -> Vec<Effect> {
         match act {
-            Act::Lead => self.mode = Mode::Typing(Act::LeadProduct, String::new()),
-            Act::LeadProduct => self.begin_text(Act::LeadNote, |lead| lead.note.clone()),
-            Act::LeadNote => self.begin_text(Act::LeadNext, |lead| lead.next.clone()),
+            AgentKeyAction::Lead => {
+                self.mode = Mode::Typing(AgentKeyAction::LeadProduct, String::new())
+            }
+            AgentKeyAction::LeadProduct => {
+                self.begin_text(AgentKeyAction::LeadNote, |lead| lead.note.clone())
+            }
+            AgentKeyAction::LeadNote => {
+                self.begin_text(AgentKeyAction::LeadNext, |lead| lead.next.clone())
+            }
             _ => {}
         }
         vec![Effect::Give(vec![part(self.note.call.clone(), act, text)])]
     }
 
     /// Goes on with another text of the lead, as it is so far.
-    fn begin_text(&mut self, act: Act, text_of: fn(&DeskLead) -> Option<String>) {
+    fn begin_text(&mut self, act: AgentKeyAction, text_of: fn(&DeskLead) -> Option<String>) {
         let lead = self.desk.call.as_ref().and_then(|call| call.lead.as_ref());
         let text = lead.and_then(text_of);
         self.mode = Mode::Typing(act, text.unwrap_or_default());
@@ -66,18 +72,22 @@ impl App {
 
     /// Enter was pressed and nothing was typed. A lead goes on without a product, and without a note, and a case without
     /// the field.
-    pub(super) fn typed_nothing(&mut self, act: Act, now: i64) -> Vec<Effect> {
+    pub(super) fn submit_empty(&mut self, act: AgentKeyAction, now: i64) -> Vec<Effect> {
         match act {
-            Act::CaseField => self.write_case_field(String::new(), now),
-            Act::LeadProduct => self.begin_text(Act::LeadNote, |lead| lead.note.clone()),
-            Act::LeadNote => self.begin_text(Act::LeadNext, |lead| lead.next.clone()),
+            AgentKeyAction::CaseField => self.write_case_field(String::new(), now),
+            AgentKeyAction::LeadProduct => {
+                self.begin_text(AgentKeyAction::LeadNote, |lead| lead.note.clone())
+            }
+            AgentKeyAction::LeadNote => {
+                self.begin_text(AgentKeyAction::LeadNext, |lead| lead.next.clone())
+            }
             _ => {}
         }
         Vec::new()
     }
 
     /// Products were found for these words.
-    pub(super) fn take_products(
+    pub(super) fn products_loaded(
         &mut self,
         (call, words): (String, String),
         found: Result<Vec<DeskProduct>, Failure>,
@@ -90,51 +100,58 @@ impl App {
         }
         let why = match found {
             Ok(found) => match found.as_slice() {
-                [only] => return self.write_lead(Act::LeadProduct, only.id.clone()),
+                [only] => return self.write_lead(AgentKeyAction::LeadProduct, only.id.clone()),
                 [] => self.say(Text::NothingFound).to_owned(),
                 _ => {
                     self.talk.products = found;
-                    self.mode = Mode::Choice(Act::LeadProduct);
+                    self.mode = Mode::Choice(AgentKeyAction::LeadProduct);
                     return Vec::new();
                 }
             },
-            Err(failure) => error::sentence(&failure.problem()),
+            Err(failure) => error::format_problem_short(&failure.problem()),
         };
         self.tell(why, true, now);
-        self.mode = Mode::Typing(Act::LeadProduct, words);
+        self.mode = Mode::Typing(AgentKeyAction::LeadProduct, words);
         Vec::new()
     }
 
     /// Another call is there, or the phone rings: what follows does not belong to the lead any more. A note that is being
     /// typed is saved as it is.
     pub(super) fn leave_lead(&mut self, now: i64) {
-        if let Mode::Typing(Act::LeadNote, text) = &self.mode {
-            let lead = part(self.note.call.clone(), Act::LeadNote, text.clone());
+        if let Mode::Typing(AgentKeyAction::LeadNote, text) = &self.mode {
+            let lead = part(
+                self.note.call.clone(),
+                AgentKeyAction::LeadNote,
+                text.clone(),
+            );
             self.late.push((now, lead));
         }
         if let Mode::Typing(act, _) | Mode::Choice(act) = &self.mode
             && matches!(
                 act,
-                Act::Lead | Act::LeadProduct | Act::LeadNote | Act::LeadNext
+                AgentKeyAction::Lead
+                    | AgentKeyAction::LeadProduct
+                    | AgentKeyAction::LeadNote
+                    | AgentKeyAction::LeadNext
             )
         {
-            self.cut_short();
+            self.cancel_input();
         }
     }
 
     /// A lead was not taken. It is sent again if no node has answered; a note or a day that was refused can be corrected.
-    pub(super) fn keep_lead(&mut self, actions: &[Action], is_silence: bool, again: i64) {
+    pub(super) fn lead_failed(&mut self, actions: &[Action], is_silence: bool, again: i64) {
         let [lead @ Action::Lead { note, next, .. }] = actions else {
             return;
         };
         let is_free = match &self.mode {
             Mode::Keys => true,
-            Mode::Typing(Act::LeadNext, typed) => typed.is_empty(),
+            Mode::Typing(AgentKeyAction::LeadNext, typed) => typed.is_empty(),
             _ => false,
         };
         let typed = match (note, next) {
-            (Some(note), _) => Some((Act::LeadNote, note)),
-            (None, Some(next)) => Some((Act::LeadNext, next)),
+            (Some(note), _) => Some((AgentKeyAction::LeadNote, note)),
+            (None, Some(next)) => Some((AgentKeyAction::LeadNext, next)),
             (None, None) => None,
         };
         match typed {
@@ -145,15 +162,11 @@ impl App {
     }
 
     /// Answers to a question were found. The best one stands there whole, and counts as read.
-    pub(super) fn take_answers(
-        &mut self,
-        found: Result<Vec<Faq>, Failure>,
-        now: i64,
-    ) -> Vec<Effect> {
+    pub(super) fn faq_loaded(&mut self, found: Result<Vec<Faq>, Failure>, now: i64) -> Vec<Effect> {
         let found = match found {
             Ok(found) => found,
             Err(failure) => {
-                self.tell(error::sentence(&failure.problem()), true, now);
+                self.tell(error::format_problem_short(&failure.problem()), true, now);
                 return Vec::new();
             }
         };

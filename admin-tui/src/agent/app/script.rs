@@ -2,7 +2,7 @@
 
 use strowger_api::Action;
 
-use super::super::desk::{Followed, answers_in, step_of};
+use super::super::desk::{ScriptProgress, current_step, script_answers};
 use super::{App, Effect, NOTE_AGAIN_MS};
 
 /// Answers of a script that the exchange keeps.
@@ -10,16 +10,16 @@ const ANSWERS_MAX: usize = 30;
 
 impl App {
     /// Goes on in the script, and sends all answers so far.
-    pub(super) fn follow(&mut self, place: usize) -> Vec<Effect> {
+    pub(super) fn advance_script(&mut self, place: usize) -> Vec<Effect> {
         let desk = &self.desk;
-        let step = step_of(desk, &self.followed);
+        let step = current_step(desk, &self.followed);
         let choice = step.and_then(|step| step.choices.get(place));
         let (Some(choice), Some(call), Some(script)) = (choice, &desk.call, &desk.script) else {
             return Vec::new();
         };
-        let mut answers = answers_in(desk, &self.followed).to_vec();
+        let mut answers = script_answers(desk, &self.followed).to_vec();
         answers.push(choice.label.clone());
-        self.followed = Followed {
+        self.followed = ScriptProgress {
             call: call.id.clone(),
             script: script.name.clone(),
             answers,
@@ -30,7 +30,7 @@ impl App {
 
     /// The command with all answers so far.
     fn way(&self) -> Action {
-        let Followed {
+        let ScriptProgress {
             call,
             script,
             mut answers,
@@ -45,7 +45,13 @@ impl App {
 
     /// Takes in what came of a command. One with fewer answers may have overtaken the last one, and a command can be
     /// lost with its node. Then all answers are sent once more.
-    pub(super) fn way_given(&mut self, given: &Action, is_taken: bool, is_silence: bool, now: i64) {
+    pub(super) fn script_path_sent(
+        &mut self,
+        given: &Action,
+        is_taken: bool,
+        is_silence: bool,
+        now: i64,
+    ) {
         if !matches!(given, Action::Script { call, .. } if *call == self.followed.call) {
             return;
         }
@@ -57,7 +63,7 @@ impl App {
     }
 
     /// The answers that are to be sent once more by now.
-    pub(super) fn late_way(&mut self, now: i64) -> Option<Effect> {
+    pub(super) fn retry_script_path(&mut self, now: i64) -> Option<Effect> {
         let due = self.way_due.take_if(|due| *due <= now);
         due.map(|_| Effect::Give(vec![self.way()]))
     }

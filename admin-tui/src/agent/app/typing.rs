@@ -1,8 +1,8 @@
 //! Letters: they are keys, or belong to a text. A letter that may belong to a text presses no key, also when the text has
 //! just lost its place because the call is over or the next one rings.
 
-use super::super::desk::{DeskStage, outcomes_below, step_of};
-use super::super::keys::{self, Act};
+use super::super::desk::{DeskStage, child_outcomes, current_step};
+use super::super::keys::{self, AgentKeyAction};
 use super::super::talk;
 use super::super::words::Text;
 use super::{
@@ -12,25 +12,29 @@ use super::{
 
 impl App {
     /// The agent has ended a text, or given it up: the next letter is a key.
-    pub(super) fn end_text(&mut self, now: i64) {
+    pub(super) fn end_input(&mut self, now: i64) {
         self.mode = Mode::Keys;
         self.typed_at = now - TYPING_MS;
     }
 
     /// The call of a text is over. Its last words are on their way, and what the agent still types presses no key.
-    pub(super) fn text_over(&mut self) {
+    pub(super) fn expire_input(&mut self) {
         match self.mode {
             Mode::Case | Mode::Missing => self.mode = Mode::Over,
             Mode::Typing(
-                Act::CaseField | Act::CallAgain | Act::Transfer | Act::Consult | Act::Add,
+                AgentKeyAction::CaseField
+                | AgentKeyAction::CallAgain
+                | AgentKeyAction::Transfer
+                | AgentKeyAction::Consult
+                | AgentKeyAction::Add,
                 _,
-            ) => self.cut_short(),
+            ) => self.cancel_input(),
             _ => {}
         }
     }
 
     /// Gives up a choice or a text. If the text was begun, its rest presses no key.
-    pub(super) fn cut_short(&mut self) {
+    pub(super) fn cancel_input(&mut self) {
         self.mode = match &self.mode {
             Mode::Keys | Mode::Choice(_) => Mode::Keys,
             Mode::Typing(_, typed) if typed.is_empty() => Mode::Keys,
@@ -39,17 +43,18 @@ impl App {
     }
 
     /// The phone begins to ring. The next key is to answer the call, unless the agent is in the middle of a text.
-    pub(super) fn make_way(&mut self) {
+    pub(super) fn yield_to_ringing(&mut self) {
         match &self.mode {
             Mode::Note => {}
             // These do not depend on a call.
-            Mode::Typing(Act::CaseNote | Act::Search, typed) if !typed.is_empty() => {}
-            _ => self.cut_short(),
+            Mode::Typing(AgentKeyAction::CaseNote | AgentKeyAction::Search, typed)
+                if !typed.is_empty() => {}
+            _ => self.cancel_input(),
         }
     }
 
     /// True while the agent types the note of a call that has made room for another one.
-    pub fn is_note_earlier(&self) -> bool {
+    pub fn is_editing_previous_note(&self) -> bool {
         let call = self.desk.call.as_ref();
         call.is_some_and(|call| call.id != self.note.call)
     }
@@ -58,13 +63,13 @@ impl App {
     /// being typed stays with its call until the agent ends it.
     pub(super) fn begin_note(&mut self) -> Option<Effect> {
         let Some(call) = self.desk.call.clone() else {
-            self.text_over();
+            self.expire_input();
             return None;
         };
         if call.id == self.note.call || self.mode == Mode::Note {
             return None;
         }
-        self.text_over();
+        self.expire_input();
         let last = self.send_note();
         self.note = Note {
             call: call.id,
@@ -76,13 +81,13 @@ impl App {
 
     /// The agent leaves the note. It is sent, and the next one is about the call that is there now.
     pub(super) fn end_note(&mut self, now: i64) -> Vec<Effect> {
-        self.end_text(now);
+        self.end_input(now);
         let last = self.send_note();
         last.into_iter().chain(self.begin_note()).collect()
     }
 
     /// A key that does something by itself, unless it belongs to a text.
-    pub(super) fn press_alone(&mut self, letter: char, now: i64) -> Vec<Effect> {
+    pub(super) fn press_shortcut(&mut self, letter: char, now: i64) -> Vec<Effect> {
         if letter == '?' {
             let words = self.say(Text::KeysAbove).to_owned();
             self.tell(words, false, now);
@@ -115,7 +120,7 @@ impl App {
             return false;
         }
         (self.doubted, self.typed_at) = (first.or(Some((letter, now))), now);
-        let question = match (letter, DeskStage::of(&self.desk)) {
+        let question = match (letter, DeskStage::from_desk(&self.desk)) {
             (' ', DeskStage::Rings) => Text::TypedAnswer,
             ('d', DeskStage::Rings) => Text::TypedNotNow,
             ('q', _) => Text::TypedQuit,
@@ -128,7 +133,8 @@ impl App {
 
     /// True for a letter that does something by itself now.
     fn is_key(&self, letter: char, now: i64) -> bool {
-        let is_there = |wanted: char| keys::present(&self.desk).any(|key| key.letter == wanted);
+        let is_there =
+            |wanted: char| keys::available_keys(&self.desk).any(|key| key.letter == wanted);
         match (letter, place(letter)) {
             (_, Some(place)) => self.has_choice(place),
             ('m', _) if self.message(now).is_some() => true,
@@ -139,18 +145,18 @@ impl App {
     /// True if a digit chooses something: an outcome, a case, or an answer in the script.
     fn has_choice(&self, place: usize) -> bool {
         let desk = &self.desk;
-        if DeskStage::of(desk) == DeskStage::WrapUp {
-            return outcomes_below(desk, &self.chosen).get(place).is_some();
+        if DeskStage::from_desk(desk) == DeskStage::WrapUp {
+            return child_outcomes(desk, &self.chosen).get(place).is_some();
         }
         if desk.call.is_none() {
             return desk.cases.get(place).is_some();
         }
-        let step = step_of(desk, &self.followed);
+        let step = current_step(desk, &self.followed);
         step.is_some_and(|step| step.choices.get(place).is_some())
     }
 
     /// Adds a letter to the text that is being typed.
-    pub(super) fn type_letter(&mut self, letter: char, now: i64) {
+    pub(super) fn type_char(&mut self, letter: char, now: i64) {
         (self.typed_at, self.doubted) = (now, None);
         match &mut self.mode {
             Mode::Note if !letter.is_control() => {
@@ -159,10 +165,14 @@ impl App {
                     self.note.due = Some(now + NOTE_PAUSE_MS);
                 }
             }
-            Mode::Case => self.talk.write(|text| talk::add(text, letter), now),
-            Mode::Missing => self.talk.answer(|text| talk::add(text, letter), now),
-            Mode::Typing(act, typed) if act.takes_words() => talk::add(typed, letter),
-            Mode::Typing(Act::Search, typed) => {
+            Mode::Case => self
+                .talk
+                .edit_case_text(|text| talk::push_char(text, letter), now),
+            Mode::Missing => self
+                .talk
+                .edit_answer(|text| talk::push_char(text, letter), now),
+            Mode::Typing(act, typed) if act.takes_text() => talk::push_char(typed, letter),
+            Mode::Typing(AgentKeyAction::Search, typed) => {
                 if !letter.is_control() && typed.chars().count() < QUESTION_LETTERS {
                     typed.push(letter);
                 }

@@ -1,23 +1,23 @@
 //! The part of the screen that is about the customer: what to offer, the question for a missing field, open cases and
 //! purchases; and between calls the agent's own cases and leads, and why there is no next call for a campaign.
 
-use strowger_api::{Case, Desk, DeskRecord, DeskTask, GivenValue};
+use strowger_api::{Case, ComputedValue, Desk, DeskRecord, DeskTask};
 
-use super::super::app::{App, Mode, due_lead};
-use super::super::cases::{due_at, is_late};
+use super::super::app::{App, Mode, lead_summary};
+use super::super::cases::{due_at, is_overdue};
 use super::super::desk::DeskStage;
-use super::super::keys::{self, Act};
-use super::super::talk::{name_of, open_cases};
+use super::super::keys::{self, AgentKeyAction};
+use super::super::talk::{case_label, open_cases};
 use super::super::words::Text;
-use super::{Look, Row, moment, rule};
-use crate::text::clean;
+use super::{AgentTheme, Row, moment, rule};
+use crate::text::sanitise;
 
 /// Cases that digits can choose.
 const DIGITS: usize = 9;
 
 /// The keys among these that are there now, with their words.
-fn keys_of(desk: &Desk, app: &App, acts: &[Act]) -> Vec<(char, String)> {
-    let keys = keys::present(desk).filter(|key| acts.contains(&key.act));
+fn keys_of(desk: &Desk, app: &App, acts: &[AgentKeyAction]) -> Vec<(char, String)> {
+    let keys = keys::available_keys(desk).filter(|key| acts.contains(&key.act));
     let keys = keys.map(|key| {
         let word = key.word.say(app.language);
         (key.letter, format!("[{} {word}]", key.letter))
@@ -26,7 +26,7 @@ fn keys_of(desk: &Desk, app: &App, acts: &[Act]) -> Vec<(char, String)> {
 }
 
 /// Everything about the customer that has to be seen before the last contacts.
-pub(super) fn rows(app: &App, columns: usize, look: Look) -> Vec<Row> {
+pub(super) fn rows(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     let desk = &app.desk;
     if desk.call.is_none() {
         return at_rest(app, columns, look);
@@ -44,17 +44,25 @@ pub(super) fn rows(app: &App, columns: usize, look: Look) -> Vec<Row> {
             _ => format!(" ({})", Text::Declined.say(app.language)),
         });
         let text = format!(" ➜ {}{}", offer.text, given.unwrap_or_default());
-        let keys = keys_of(desk, app, &[Act::Taken, Act::Declined]);
+        let keys = keys_of(
+            desk,
+            app,
+            &[AgentKeyAction::Taken, AgentKeyAction::Declined],
+        );
         rows.extend(told(text, keys, columns));
     }
     let missing = standing.and_then(|standing| standing.missing.first());
-    let is_asking = matches!(app.mode, Mode::Missing | Mode::Choice(Act::Fill));
+    let is_asking = matches!(app.mode, Mode::Missing | Mode::Choice(AgentKeyAction::Fill));
     if let Some(missing) = missing.filter(|_| !is_asking) {
         let text = match missing.ask.as_str() {
             "" => format!(" ? {}", missing.title),
             ask => format!(" ? {ask}"),
         };
-        rows.extend(told(text, keys_of(desk, app, &[Act::Fill]), columns));
+        rows.extend(told(
+            text,
+            keys_of(desk, app, &[AgentKeyAction::Fill]),
+            columns,
+        ));
     }
     let known = standing.and_then(|standing| standing.unconfirmed.first());
     if let Some(known) = known.filter(|_| !is_asking) {
@@ -66,8 +74,8 @@ pub(super) fn rows(app: &App, columns: usize, look: Look) -> Vec<Row> {
         );
         // With a missing field above it, the key for answers belongs to that.
         let acts = match missing {
-            Some(_) => &[Act::Confirm][..],
-            None => &[Act::Confirm, Act::Fill][..],
+            Some(_) => &[AgentKeyAction::Confirm][..],
+            None => &[AgentKeyAction::Confirm, AgentKeyAction::Fill][..],
         };
         rows.extend(told(text, keys_of(desk, app, acts), columns));
     }
@@ -116,7 +124,7 @@ fn lead(app: &App) -> Option<Row> {
 
 /// A text with its keys: behind it if there is room, else in the next line.
 fn told(text: String, keys: Vec<(char, String)>, columns: usize) -> Vec<Row> {
-    let wide = |text: &str| crate::text::width(&clean(text));
+    let wide = |text: &str| crate::text::width(&sanitise(text));
     let used = keys.iter().map(|(_, word)| wide(word) + 2).sum::<usize>();
     if keys.is_empty() || wide(&text) + used <= columns {
         return vec![Row::Told(text, keys)];
@@ -125,7 +133,7 @@ fn told(text: String, keys: Vec<(char, String)>, columns: usize) -> Vec<Row> {
 }
 
 /// A value that tells something.
-fn worth(value: &GivenValue) -> Option<String> {
+fn worth(value: &ComputedValue) -> Option<String> {
     let is_seen = !matches!(value.value.as_str(), "" | "0" | "no");
     is_seen.then(|| format!("{}: {}", value.title, value.value))
 }
@@ -155,7 +163,7 @@ fn will_be_called(app: &App, at: &str) -> String {
 /// A case in a line: late or not, what, for whom or by whom, the step, and the next date.
 fn case_line(app: &App, case: &Case) -> String {
     let language = app.language;
-    let late = is_late(case, &app.desk.at);
+    let late = is_overdue(case, &app.desk.at);
     let late = late.then(|| format!("! {}", Text::Overdue.say(language)));
     let due = due_at(case).and_then(|at| moment(app, at));
     let due = due.map(|at| format!("{} {at}", Text::Due.say(language)));
@@ -165,7 +173,7 @@ fn case_line(app: &App, case: &Case) -> String {
         Some(_) => Some(owner.to_owned()),
         None => case.name.clone().or_else(|| case.number.clone()),
     };
-    let parts = [late, Some(name_of(case)), who, case.step.clone(), due];
+    let parts = [late, Some(case_label(case)), who, case.step.clone(), due];
     let parts = parts.into_iter().flatten().filter(|part| !part.is_empty());
     parts.collect::<Vec<_>>().join("   ")
 }
@@ -178,9 +186,9 @@ fn unfinished(app: &App) -> Option<Row> {
         let mut known = app.desk.case_kinds.iter();
         let title = known.find(|one| one.name == *kind).map(|one| &one.title);
         let new = Text::New.say(app.language);
-        format!("{new} {}: {}", title.unwrap_or(kind), talk.text())
+        format!("{new} {}: {}", title.unwrap_or(kind), talk.case_text())
     });
-    let closes = talk.closes();
+    let closes = talk.closes_case();
     let closes = closes.then(|| Text::Closes.say(app.language).to_owned());
     let at = talk.next.as_ref().map(|next| &next.at);
     let at = at.or_else(|| talk.case.as_ref()?.call_back.as_ref());
@@ -190,7 +198,7 @@ fn unfinished(app: &App) -> Option<Row> {
 }
 
 /// The question that is being answered.
-pub(super) fn question(app: &App, look: Look) -> Row {
+pub(super) fn question(app: &App, look: AgentTheme) -> Row {
     let Some(asked) = &app.talk.asked else {
         return Row::Line(String::new(), look.strong());
     };
@@ -208,7 +216,7 @@ pub(super) fn question(app: &App, look: Look) -> Row {
 }
 
 /// The field of a new case that is being filled in.
-pub(super) fn case_field(app: &App, typed: &str, look: Look) -> Row {
+pub(super) fn case_field(app: &App, typed: &str, look: AgentTheme) -> Row {
     let title = app.case_field().map_or("", |field| field.title.as_str());
     let help = Text::Skips.say(app.language);
     let line = format!(" {title}: {}▏  ({help})", super::end(typed));
@@ -236,7 +244,7 @@ pub(super) fn records(app: &App, columns: usize) -> Vec<Row> {
     for record in records {
         // The key stands at the first one.
         let keys = match rows.is_empty() {
-            true => keys_of(&app.desk, app, &[Act::Records]),
+            true => keys_of(&app.desk, app, &[AgentKeyAction::Records]),
             false => Vec::new(),
         };
         rows.extend(told(line(record), keys, columns));
@@ -245,10 +253,10 @@ pub(super) fn records(app: &App, columns: usize) -> Vec<Row> {
 }
 
 /// Between calls: calls for campaigns, and the agent's own cases.
-fn at_rest(app: &App, columns: usize, look: Look) -> Vec<Row> {
+fn at_rest(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     let (desk, language) = (&app.desk, app.language);
-    let stage = DeskStage::of(desk);
-    if !app.is_known() || stage == DeskStage::SignedOut {
+    let stage = DeskStage::from_desk(desk);
+    if !app.is_loaded() || stage == DeskStage::SignedOut {
         return Vec::new();
     }
     let mut rows = Vec::new();
@@ -268,14 +276,14 @@ fn at_rest(app: &App, columns: usize, look: Look) -> Vec<Row> {
     }
     if !desk.leads.is_empty() && stage != DeskStage::WrapUp {
         rows.push(rule(Text::YourLeads.say(language), columns, look));
-        let leads = desk.leads.iter().map(due_lead);
+        let leads = desk.leads.iter().map(lead_summary);
         rows.extend(leads.map(|lead| Row::Line(format!("   {lead}"), look.strong())));
     }
     if desk.cases.is_empty() || stage == DeskStage::WrapUp {
         return rows;
     }
     rows.push(rule(Text::YourCases.say(language), columns, look));
-    let at_hand = app.cases.at_hand(desk).map(|case| &case.id);
+    let at_hand = app.cases.selected(desk).map(|case| &case.id);
     for (digit, case) in ('1'..='9').zip(desk.cases.iter().take(DIGITS)) {
         let mark = match at_hand == Some(&case.id) {
             true => '▸',

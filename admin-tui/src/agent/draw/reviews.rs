@@ -5,10 +5,10 @@ use strowger_api::Recording;
 
 use super::super::app::App;
 use super::super::words::Text;
-use super::{Look, Row, folded, moment, rule};
+use super::{AgentTheme, Row, folded, moment, rule};
 
 /// The marks, the latest one first.
-pub(super) fn rows(app: &App, columns: usize, look: Look) -> Vec<Row> {
+pub(super) fn rows(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     let desk = &app.desk;
     let unread = desk.unread_reviews.filter(|count| *count > 0);
     if desk.call.is_some() || (desk.reviews.is_empty() && unread.is_none()) {

@@ -2,7 +2,7 @@
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use serde_json::{Value, json};
-use strowger_api::{Action, Case, CaseWish, DeskProduct, NextCall, Problem};
+use strowger_api::{Action, Case, CaseRequest, DeskProduct, NextCall, Problem};
 
 use super::super::app::{Effect, Msg};
 use super::super::words::Language;
@@ -41,15 +41,15 @@ fn known(mut desk: Value) -> Value {
 }
 
 /// The wish for a new complaint.
-fn complaint(subject: &str) -> CaseWish {
-    CaseWish {
+fn complaint(subject: &str) -> CaseRequest {
+    CaseRequest {
         kind: Some("complaint".to_owned()),
         subject: Some(subject.to_owned()),
-        ..CaseWish::default()
+        ..CaseRequest::default()
     }
 }
 
-fn draft(case: Option<CaseWish>, next: Option<NextCall>) -> Action {
+fn draft(case: Option<CaseRequest>, next: Option<NextCall>) -> Action {
     Action::EndTalk {
         call: "call_1".to_owned(),
         outcome: None,
@@ -172,7 +172,7 @@ fn fields_of_a_new_case_follow_its_subject() {
     station.now += 1_000;
     let fields = [("product", "WM-7"), ("serial", "A7")];
     let fields = fields.map(|(name, text)| (name.to_owned(), Some(text.to_owned())));
-    let case = CaseWish {
+    let case = CaseRequest {
         fields: fields.into(),
         ..complaint("It leaks")
     };
@@ -182,7 +182,7 @@ fn fields_of_a_new_case_follow_its_subject() {
 #[test]
 fn time_for_a_call_follows_the_case_without_delay() {
     let mut station = Station::at(known(wrap_up()));
-    let promised = CaseWish {
+    let promised = CaseRequest {
         call_back: Some("2026-12-24T07:32:07Z".to_owned()),
         ..complaint("It leaks")
     };
@@ -217,10 +217,10 @@ fn outcome_closes_the_open_case_as_well() {
     let mut desk = known(wrap_up());
     desk["call"]["cases"] = json!([case("case_1", "It leaks", "2026-12-24T06:00:00.000Z")]);
     let mut station = Station::at(desk);
-    let closed = CaseWish {
+    let closed = CaseRequest {
         case: Some("case_1".to_owned()),
         state: Some("closed".to_owned()),
-        ..CaseWish::default()
+        ..CaseRequest::default()
     };
     assert_eq!(station.keys("c"), [draft(Some(closed.clone()), None)]);
     assert_eq!(station.keys("1"), [ended("order", Some(closed))]);
@@ -393,10 +393,10 @@ fn own_cases_stand_with_the_most_urgent_first() {
 
     let press = |letter| Msg::Key(KeyEvent::new(KeyCode::Char(letter), KeyModifiers::NONE));
     let step = station.app.handle(press('s'), NOW);
-    let wish = CaseWish {
+    let wish = CaseRequest {
         step: Some(String::new()),
         version: Some(3),
-        ..CaseWish::default()
+        ..CaseRequest::default()
     };
     let change = Effect::Change("case_2".to_owned(), Box::new(wish));
     assert!(step.contains(&change), "{step:?}");
@@ -422,9 +422,9 @@ fn note_goes_to_the_case_for_which_it_was_begun() {
     station.read("127.0.0.1", desk);
     let enter = Msg::Key(KeyEvent::new(KeyCode::Enter, KeyModifiers::NONE));
     let effects = station.app.handle(enter, NOW);
-    let wish = CaseWish {
+    let wish = CaseRequest {
         note: Some("called".to_owned()),
-        ..CaseWish::default()
+        ..CaseRequest::default()
     };
     let change = Effect::Change("case_1".to_owned(), Box::new(wish));
     assert!(effects.contains(&change), "{effects:?}");

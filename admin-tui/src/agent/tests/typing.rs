@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use strowger_api::Action;
 
 use super::super::app::{Mode, Msg};
-use super::super::draw::{self, Look};
+use super::super::draw::{self, AgentTheme};
 use super::{CAN, Station, at_rest, in_call, ringing, wrap_up};
 
 /// The agent has called somebody, whose phone rings.
@@ -204,7 +204,7 @@ fn keys_are_bold_and_their_words_are_not() {
     let mut terminal = Terminal::new(TestBackend::new(80, 24)).expect("a test screen");
     let (app, now) = (&station.app, station.now);
     let draws = |frame: &mut ratatui::Frame<'_>| {
-        draw::draw(frame, app, Look { has_color: false }, now);
+        draw::draw(frame, app, AgentTheme { has_color: false }, now);
     };
     terminal.draw(draws).expect("drawing into memory");
     let buffer = terminal.backend().buffer();

@@ -2,21 +2,21 @@
 
 use clap::Subcommand;
 use serde_json::Value;
-use strowger_api::named::{Known, Meant, choices};
+use strowger_api::named::{NameCandidate, NameMatch, format_candidates};
 use strowger_api::{Action, ops};
 
 use crate::cli::Session;
-use crate::cli::listing::{self, AgentList};
+use crate::cli::listing::{self, AgentListArgs};
 use crate::cli::site::edit::ObjectVerb;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// Verbs of agents.
 #[derive(Debug, Subcommand)]
 pub enum AgentVerb {
     /// List entries
-    List(AgentList),
+    List(AgentListArgs),
     /// Show details
     Show {
         /// Agent ID or name
@@ -77,7 +77,7 @@ pub enum AgentVerb {
 
 /// How much of a name is enough.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fits {
+pub(crate) enum NameMatchMode {
     /// The beginning, if only one agent fits: nothing is changed.
     Beginning,
     /// The whole name.
@@ -88,12 +88,12 @@ pub(crate) enum Fits {
 pub fn run(session: &Session, verb: AgentVerb) -> Result<Exit, Failure> {
     let act = |id: String, action: &dyn Fn(String) -> Action| {
         let run = |agent: &str| session.act(action(agent.to_owned()));
-        by_name(session, &id, Fits::Name, run)
+        run_for_agent(session, &id, NameMatchMode::Name, run)
     };
     match verb {
         AgentVerb::List(asked) => listing::agents(session, &asked),
         AgentVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "agent", verb),
-        AgentVerb::Show { id } => by_name(session, &id, Fits::Beginning, |agent| {
+        AgentVerb::Show { id } => run_for_agent(session, &id, NameMatchMode::Beginning, |agent| {
             session.show(ops::agent_show(agent), &shape::AGENT)
         }),
         AgentVerb::SignIn { id, extension } => act(id, &|agent| Action::AgentSignIn {
@@ -118,10 +118,10 @@ pub fn run(session: &Session, verb: AgentVerb) -> Result<Exit, Failure> {
 }
 
 /// Runs a command for the agent with this id. If the exchange knows none, the word is taken for a name.
-pub(crate) fn by_name(
+pub(crate) fn run_for_agent(
     session: &Session,
     wanted: &str,
-    fits: Fits,
+    fits: NameMatchMode,
     run: impl Fn(&str) -> Result<Exit, Failure>,
 ) -> Result<Exit, Failure> {
     match run(wanted) {
@@ -140,8 +140,8 @@ pub(crate) fn by_name(
     }
 }
 
-fn known(agents: &[Value]) -> impl Iterator<Item = Known<'_>> {
-    agents.iter().map(|agent| Known {
+fn known(agents: &[Value]) -> impl Iterator<Item = NameCandidate<'_>> {
+    agents.iter().map(|agent| NameCandidate {
         id: agent["id"].as_str().unwrap_or_default(),
         name: agent["name"].as_str().filter(|name| !name.is_empty()),
     })
@@ -149,10 +149,10 @@ fn known(agents: &[Value]) -> impl Iterator<Item = Known<'_>> {
 
 /// Adds the agents whom a part of a name fits to the answer that there is no such agent.
 fn with_fitting(mut failure: Failure, agents: &[Value], wanted: &str) -> Failure {
-    let fitting = match Meant::by(wanted, known(agents)) {
-        Meant::One(id) if id != wanted => known(agents).filter(|one| one.id == id).collect(),
-        Meant::Several(fitting) => fitting,
-        Meant::One(_) | Meant::Nothing => return failure,
+    let fitting = match NameMatch::resolve(wanted, known(agents)) {
+        NameMatch::One(id) if id != wanted => known(agents).filter(|one| one.id == id).collect(),
+        NameMatch::Several(fitting) => fitting,
+        NameMatch::One(_) | NameMatch::Nothing => return failure,
     };
     if let Failure::Answered {
         exit: Exit::NotFound,
@@ -162,7 +162,7 @@ fn with_fitting(mut failure: Failure, agents: &[Value], wanted: &str) -> Failure
     {
         problem.next = Some(format!(
             "use the full name or the ID: {}",
-            clean(&choices(&fitting))
+            sanitise(&format_candidates(&fitting))
         ));
     }
     failure
@@ -172,18 +172,18 @@ fn with_fitting(mut failure: Failure, agents: &[Value], wanted: &str) -> Failure
 ///
 /// # Errors
 /// Several agents fit.
-fn named(agents: &[Value], wanted: &str, fits: Fits) -> Result<Option<String>, Failure> {
+fn named(agents: &[Value], wanted: &str, fits: NameMatchMode) -> Result<Option<String>, Failure> {
     let known = known(agents);
     let found = match fits {
-        Fits::Beginning => Meant::by(wanted, known),
-        Fits::Name => Meant::by_whole(wanted, known),
+        NameMatchMode::Beginning => NameMatch::resolve(wanted, known),
+        NameMatchMode::Name => NameMatch::resolve_exact(wanted, known),
     };
     match found {
-        Meant::One(id) => Ok(Some(id.to_owned()).filter(|id| id != wanted)),
-        Meant::Nothing => Ok(None),
-        Meant::Several(fitting) => Err(Failure::Usage {
-            what: format!("{} agents match \"{}\"", fitting.len(), clean(wanted)),
-            next: format!("specify an ID: {}", clean(&choices(&fitting))),
+        NameMatch::One(id) => Ok(Some(id.to_owned()).filter(|id| id != wanted)),
+        NameMatch::Nothing => Ok(None),
+        NameMatch::Several(fitting) => Err(Failure::Usage {
+            what: format!("{} agents match \"{}\"", fitting.len(), sanitise(wanted)),
+            next: format!("specify an ID: {}", sanitise(&format_candidates(&fitting))),
         }),
     }
 }
@@ -210,12 +210,12 @@ mod tests {
             ("Bob", None),
             ("刘", None),
         ] {
-            let found = named(&agents, wanted, Fits::Name).expect("no doubt");
+            let found = named(&agents, wanted, NameMatchMode::Name).expect("no doubt");
             assert_eq!(found.as_deref(), id, "{wanted}");
         }
-        let found = named(&agents, "刘", Fits::Beginning).expect("no doubt");
+        let found = named(&agents, "刘", NameMatchMode::Beginning).expect("no doubt");
         assert_eq!(found.as_deref(), Some("a1"));
-        let Err(Failure::Usage { next, .. }) = named(&agents, "Anna", Fits::Name) else {
+        let Err(Failure::Usage { next, .. }) = named(&agents, "Anna", NameMatchMode::Name) else {
             panic!("two have this name");
         };
         assert!(next.ends_with("Anna (a2), anna (a3)"), "{next}");

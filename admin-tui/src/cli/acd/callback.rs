@@ -4,7 +4,7 @@ use clap::Subcommand;
 use strowger_api::{Action, ops};
 
 use crate::cli::Session;
-use crate::cli::listing::{self, AnyList};
+use crate::cli::listing::{self, GenericListArgs};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -12,7 +12,7 @@ use crate::render::shape;
 #[derive(Debug, Subcommand)]
 pub enum CallbackVerb {
     /// List entries
-    List(AnyList),
+    List(GenericListArgs),
     /// Cancel a callback, even while it is being dialled
     Cancel {
         /// Callback ID
@@ -20,7 +20,7 @@ pub enum CallbackVerb {
     },
     /// List callers who abandoned in a queue and have not been reached since
     #[command(visible_alias = "abandoned")]
-    Unreached(AnyList),
+    Unreached(GenericListArgs),
     /// Queue a callback for an abandoned call
     #[command(visible_alias = "add")]
     Take {
@@ -33,10 +33,10 @@ pub enum CallbackVerb {
 pub fn callback(session: &Session, verb: CallbackVerb) -> Result<Exit, Failure> {
     match verb {
         CallbackVerb::List(asked) => {
-            listing::any(session, (ops::callback_list(), &shape::CALLBACK), &asked)
+            listing::list_generic(session, (ops::callback_list(), &shape::CALLBACK), &asked)
         }
         CallbackVerb::Cancel { id } => session.act(Action::CallbackCancel { callback: id }),
-        CallbackVerb::Unreached(asked) => listing::any(
+        CallbackVerb::Unreached(asked) => listing::list_generic(
             session,
             (ops::callback_unreached(), &shape::UNREACHED),
             &asked,

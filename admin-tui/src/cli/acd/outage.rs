@@ -10,7 +10,7 @@ use clap::Subcommand;
 use strowger_api::{NewOutage, OUTAGE_FILE_BYTES_MAX, OutageFile, ops};
 
 use crate::cli::Session;
-use crate::cli::listing::{self, AnyList};
+use crate::cli::listing::{self, GenericListArgs};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -20,7 +20,7 @@ pub enum OutageVerb {
     /// Start outage mode, or update the outage with the same filters
     Start(StartArgs),
     /// List active outages with their calls and callbacks
-    List(AnyList),
+    List(GenericListArgs),
     /// End outage mode; requested callbacks remain
     #[command(visible_alias = "stop")]
     End {
@@ -62,7 +62,7 @@ pub struct StartArgs {
 pub fn run(session: &Session, verb: OutageVerb) -> Result<Exit, Failure> {
     let outage = match verb {
         OutageVerb::List(asked) => {
-            return listing::any(session, (ops::outage_list(), &shape::OUTAGE), &asked);
+            return listing::list_generic(session, (ops::outage_list(), &shape::OUTAGE), &asked);
         }
         OutageVerb::Start(args) => {
             let new = NewOutage {

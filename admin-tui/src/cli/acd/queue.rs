@@ -3,9 +3,9 @@
 use serde_json::Value;
 use strowger_api::ops;
 
-use super::agent::{Fits, by_name};
+use super::agent::{NameMatchMode, run_for_agent};
 use crate::cli::Session;
-use crate::cli::listing::{Order, list};
+use crate::cli::listing::{ListDisplayArgs, list};
 use crate::cli::site::edit;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
@@ -20,7 +20,7 @@ pub enum QueueVerb {
         waiting: bool,
         /// Order and time.
         #[command(flatten)]
-        order: Order,
+        order: ListDisplayArgs,
     },
     /// Show a queue
     Show {
@@ -74,12 +74,14 @@ pub fn queue(session: &Session, verb: QueueVerb) -> Result<Exit, Failure> {
             queue,
             agent,
             for_s,
-        } => by_name(session, &agent, Fits::Name, |agent| {
+        } => run_for_agent(session, &agent, NameMatchMode::Name, |agent| {
             edit::add_agent(session, &queue, agent, for_s)
         }),
-        QueueVerb::RemoveAgent { queue, agent } => by_name(session, &agent, Fits::Name, |agent| {
-            edit::remove_agent(session, &queue, agent)
-        }),
+        QueueVerb::RemoveAgent { queue, agent } => {
+            run_for_agent(session, &agent, NameMatchMode::Name, |agent| {
+                edit::remove_agent(session, &queue, agent)
+            })
+        }
         QueueVerb::Log { from, to } => {
             let request = ops::queue_log().param("from", from).params(&[("to", to)]);
             session

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use strowger_api::ops;
 
 use crate::cli::Session;
-use crate::cli::listing::{Order, shown};
+use crate::cli::listing::{ListDisplayArgs, print_or_watch};
 use crate::client::Client;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, Shape, shape};
@@ -37,7 +37,7 @@ pub enum CdrVerb {
 
 /// Conditions that the records must meet.
 #[derive(Clone, Debug, Default, clap::Args)]
-pub struct Selection {
+pub struct CdrFilterArgs {
     /// Only the latest N calls, newest first
     #[arg(long, value_name = "N")]
     pub last: Option<usize>,
@@ -104,7 +104,7 @@ pub struct Selection {
 pub struct ListArgs {
     /// The conditions.
     #[command(flatten)]
-    pub selection: Selection,
+    pub selection: CdrFilterArgs,
     /// Maximum rows (default 100)
     #[arg(long, value_name = "N", conflicts_with = "last")]
     pub limit: Option<usize>,
@@ -116,7 +116,7 @@ pub struct ListArgs {
     pub after: Option<String>,
     /// Order and time.
     #[command(flatten)]
-    pub order: Order,
+    pub order: ListDisplayArgs,
 }
 
 /// Selects records for a file.
@@ -126,7 +126,7 @@ pub struct ExportArgs {
     pub file: PathBuf,
     /// The conditions.
     #[command(flatten)]
-    pub selection: Selection,
+    pub selection: CdrFilterArgs,
     /// CSV delimiter; defaults to Excel's regional one, based on the site's time zone
     #[arg(long, value_enum)]
     pub separator: Option<Separator>,
@@ -161,9 +161,9 @@ struct Pages<'c> {
 }
 
 impl<'c> Pages<'c> {
-    fn new(client: &'c Client, selection: &Selection, newest_first: bool, from: &str) -> Self {
+    fn new(client: &'c Client, selection: &CdrFilterArgs, newest_first: bool, from: &str) -> Self {
         let now = jiff::Timestamp::now();
-        let time = |time: &Option<String>| time.as_deref().map(|time| moment(time, now));
+        let time = |time: &Option<String>| time.as_deref().map(|time| resolve_time(time, now));
         let conditions = vec![
             ("from", time(&selection.from)),
             ("to", time(&selection.to)),
@@ -222,7 +222,7 @@ impl<'c> Pages<'c> {
 pub fn list(session: &Session, asked: &ListArgs) -> Result<Exit, Failure> {
     asked.order.check(&shape::CDR)?;
     let mut more = None;
-    let exit = shown(&asked.order, || {
+    let exit = print_or_watch(&asked.order, || {
         let (text, next) = text_of(session, asked)?;
         more = next;
         Ok(text)
@@ -364,13 +364,13 @@ fn explain(record: &mut Value) {
     let words = match status {
         // The agent has hung up, or the customer has called meanwhile.
         487 if is_unreached => "487 cancelled by the PBX".to_owned(),
-        _ => told(record),
+        _ => status_text(record),
     };
     record["sip_status"] = words.into();
 }
 
 /// The SIP status of a record, with the trunk that caused it or its reason.
-pub(crate) fn told(record: &Value) -> String {
+pub(crate) fn status_text(record: &Value) -> String {
     let [status, q850] = ["sip_status", "q850"].map(|field| record[field].as_u64().unwrap_or(0));
     let failure = record["trunk_failure"].as_str().filter(|_| status >= 300);
     let told = format!("{status} {}", failure.unwrap_or(reason(status, q850)));
@@ -437,7 +437,12 @@ fn export(session: &Session, asked: &ExportArgs) -> Result<Exit, Failure> {
     // The first page tells the time zone.
     let mut page = pages.next(wanted)?;
     let mut sheet = if asked.selection.month.is_some() {
-        Sheet::of(&asked.file, asked.separator, &pages.zone, Layout::proof())?
+        Sheet::with_layout(
+            &asked.file,
+            asked.separator,
+            &pages.zone,
+            Layout::for_statement(),
+        )?
     } else {
         Sheet::create(&asked.file, asked.separator, &pages.zone)?
     };
@@ -461,7 +466,7 @@ fn export(session: &Session, asked: &ExportArgs) -> Result<Exit, Failure> {
     let file = asked.file.display().to_string();
     let zone = pages.zone.iana_name().unwrap_or("UTC");
     if session.output == Output::Table {
-        let file = text::clean(&file);
+        let file = text::sanitise(&file);
         return session.print(&format!(
             "exported {count} calls to {file} (time zone {zone})\n"
         ));
@@ -471,7 +476,7 @@ fn export(session: &Session, asked: &ExportArgs) -> Result<Exit, Failure> {
 }
 
 /// Converts a time for the exchange; `10m` means ten minutes ago.
-pub fn moment(text: &str, now: jiff::Timestamp) -> String {
+pub fn resolve_time(text: &str, now: jiff::Timestamp) -> String {
     let back = text::duration_s(text).ok();
     let back = back.and_then(|seconds| i64::try_from(seconds).ok());
     let then = back.and_then(|back| now.checked_sub(jiff::SignedDuration::from_secs(back)).ok());
@@ -587,7 +592,7 @@ mod tests {
             ("m", "m"),
             ("", ""),
         ] {
-            assert_eq!(moment(text, now), wanted, "{text}");
+            assert_eq!(resolve_time(text, now), wanted, "{text}");
         }
     }
 }

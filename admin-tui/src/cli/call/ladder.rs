@@ -59,7 +59,7 @@ pub fn show(
     }
     let ladder = session.client.call(request)?;
     for node in &ladder.silent_nodes {
-        let node = text::clean(node);
+        let node = text::sanitise(node);
         eprintln!("{node} is not responding; its SIP messages are missing");
     }
     if !ladder.steps.iter().any(|step| step.text.is_some()) {
@@ -114,7 +114,7 @@ fn drawn(steps: &[LadderStep], zone: &TimeZone, full: bool) -> String {
     for (line, step) in lines.zip(steps) {
         out.push_str(&format!("{line}\n"));
         for line in step.text.iter().flat_map(|text| text.lines()) {
-            out.push_str(format!("    {}", text::clean(line)).trim_end());
+            out.push_str(format!("    {}", text::sanitise(line)).trim_end());
             out.push('\n');
         }
     }
@@ -128,7 +128,7 @@ fn write(session: &Session, ladder: &SipTrace, file: &Path) -> Result<Exit, Fail
         why: why.to_string(),
         next: "choose a writable directory".to_owned(),
     })?;
-    session.print(&format!("{}\n", text::clean(&name)))
+    session.print(&format!("{}\n", text::sanitise(&name)))
 }
 
 /// The messages as a capture: <https://www.ietf.org/archive/id/draft-ietf-opsawg-pcap-05.html>. Those that

@@ -11,7 +11,7 @@ use strowger_api::{Action, ops};
 
 use self::ladder::LadderArgs;
 use super::Session;
-use super::listing::{self, CallList};
+use super::listing::{self, CallListArgs};
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 
@@ -19,7 +19,7 @@ use crate::render::{Output, shape};
 #[derive(Debug, Subcommand)]
 pub enum CallVerb {
     /// List active calls
-    List(CallList),
+    List(CallListArgs),
     /// Show a call and its legs
     Show {
         /// Call ID
@@ -85,13 +85,13 @@ pub enum CallVerb {
         by: Option<String>,
     },
     /// Silently monitor a call from your phone; repeat with another flag to switch mode
-    Listen(ListenArgs),
+    Listen(MonitorArgs),
     /// Coach the agent (same as `call listen --whisper`)
-    Whisper(ListenAt),
+    Whisper(MonitorTargetArgs),
     /// Barge in (same as `call listen --join`)
-    Barge(ListenAt),
+    Barge(MonitorTargetArgs),
     /// Take over from the agent (same as `call listen --take-over`)
-    TakeOver(ListenAt),
+    TakeOver(MonitorTargetArgs),
     /// Start secure DTMF capture from the other party; `call reconnect` cancels it
     #[command(visible_alias = "secure-dtmf")]
     Secret {
@@ -173,7 +173,7 @@ pub enum CallVerb {
 
 /// The talk that a supervisor wants to hear, and the phone for it.
 #[derive(Debug, clap::Args)]
-pub struct ListenAt {
+pub struct MonitorTargetArgs {
     /// Call ID
     pub id: String,
     /// Your extension, which will ring
@@ -183,10 +183,10 @@ pub struct ListenAt {
 
 /// How to take part in it.
 #[derive(Debug, clap::Args)]
-pub struct ListenArgs {
+pub struct MonitorArgs {
     /// The talk and the phone.
     #[command(flatten)]
-    pub to: ListenAt,
+    pub to: MonitorTargetArgs,
     /// Whisper: only the agent hears you
     #[arg(long, group = "how")]
     pub whisper: bool,
@@ -284,7 +284,7 @@ pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
 }
 
 /// How a supervisor wants to take part in a talk; `None` for listening alone.
-fn mode(args: &ListenArgs) -> Option<&'static str> {
+fn mode(args: &MonitorArgs) -> Option<&'static str> {
     match (args.whisper, args.join, args.take_over) {
         (true, _, _) => Some("whisper"),
         (_, true, _) => Some("join"),
@@ -293,7 +293,7 @@ fn mode(args: &ListenArgs) -> Option<&'static str> {
     }
 }
 
-fn listen(session: &Session, to: ListenAt, mode: Option<&str>) -> Result<Exit, Failure> {
+fn listen(session: &Session, to: MonitorTargetArgs, mode: Option<&str>) -> Result<Exit, Failure> {
     session.act(Action::CallListen {
         call: to.id,
         at: to.at,
@@ -316,7 +316,7 @@ fn park(
     // The party may have hung up meanwhile.
     let parked = session.client.call(request).ok();
     match parked.as_ref().and_then(|call| call.parked_at.as_deref()) {
-        Some(place) => session.print(&format!("parked at {}\n", crate::text::clean(place))),
+        Some(place) => session.print(&format!("parked at {}\n", crate::text::sanitise(place))),
         None => session.outcome(&outcome),
     }
 }

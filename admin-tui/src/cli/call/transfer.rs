@@ -8,12 +8,12 @@ use crate::cli::Session;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::Output;
-use crate::stream::{Delivery, EventStream};
-use crate::transfer::{Ending, Transfer};
+use crate::stream::{EventStream, StreamItem};
+use crate::transfer::{Transfer, TransferResult};
 
 /// The state of a transfer when the command ends.
 enum Known {
-    Ended(Ending),
+    Ended(TransferResult),
     Rings,
     /// The node has sent no events.
     Nothing,
@@ -21,7 +21,7 @@ enum Known {
 
 /// Sends the command, and waits for the end of its transfer: for a moment only, unless the user wants to `wait`.
 pub fn run(session: &Session, action: Action, wait: bool) -> Result<Exit, Failure> {
-    let Some(transfer) = Transfer::of(&action) else {
+    let Some(transfer) = Transfer::from_action(&action) else {
         return session.act(action);
     };
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -45,8 +45,8 @@ pub fn run(session: &Session, action: Action, wait: bool) -> Result<Exit, Failur
         Err(_) => Known::Nothing,
     };
     let (word, text) = match known {
-        Known::Ended(Ending::Failed(why)) => return Err(failed(why)),
-        Known::Ended(Ending::Taken) => ("taken", "done\n"),
+        Known::Ended(TransferResult::Failed(why)) => return Err(failed(why)),
+        Known::Ended(TransferResult::Taken) => ("taken", "done\n"),
         Known::Rings => ("rings", "transfer started: no answer yet\n"),
         Known::Nothing => (
             "unknown",
@@ -72,12 +72,12 @@ async fn follow(mut stream: EventStream, transfer: &Transfer, patience: Duration
     let until = tokio::time::Instant::now() + patience;
     loop {
         match tokio::time::timeout_at(until, stream.next()).await {
-            Ok(Delivery::Event(event, _)) => {
-                if let Some(ending) = transfer.ending(&event) {
+            Ok(StreamItem::Event(event, _)) => {
+                if let Some(ending) = transfer.result(&event) {
                     return Known::Ended(ending);
                 }
             }
-            Ok(Delivery::Ended(_) | Delivery::Refused(_)) => return Known::Nothing,
+            Ok(StreamItem::Ended(_) | StreamItem::Refused(_)) => return Known::Nothing,
             Err(_) => return Known::Rings,
         }
     }

@@ -17,11 +17,11 @@ pub fn run(session: &Session, call: &str) -> Result<Exit, Failure> {
     // Nodes of earlier versions have no such sentence.
     let first = found(session.client.call(ops::call_summary(call)))?;
     let mut parts: Vec<String> = Vec::new();
-    parts.extend(first.map(|one| format!("{}\n", text::clean(&one.sentence))));
+    parts.extend(first.map(|one| format!("{}\n", text::sanitise(&one.sentence))));
     let mut items = session.client.call(ops::call_why(call).json_items())?;
     if items.is_empty() && !call.starts_with("int_") {
         let words = without_offer(session, call)?;
-        parts.push(format!("{}\n", text::clean(&words)));
+        parts.push(format!("{}\n", text::sanitise(&words)));
         return session.print(&parts.concat());
     }
     session.localise(&shape::EXPLANATION, &mut items);
@@ -112,7 +112,7 @@ fn end(record: &Value, segments: &[Value]) -> String {
         return format!("it continued as {other}");
     }
     let number = |field: &str| record[field].as_u64().unwrap_or_default();
-    let status = cdr::told(record);
+    let status = cdr::status_text(record);
     let mut rung: Vec<&str> = Vec::new();
     for one in segments.iter().filter(|one| one["kind"] == "ring") {
         let party = one["party"].as_str().unwrap_or_default();

@@ -4,7 +4,7 @@ use clap::Subcommand;
 use strowger_api::ops;
 
 use crate::cli::Session;
-use crate::cli::listing::{self, AnyList};
+use crate::cli::listing::{self, GenericListArgs};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -12,7 +12,7 @@ use crate::render::shape;
 #[derive(Debug, Subcommand)]
 pub enum ActorVerb {
     /// List all actors with their node and restart count
-    List(AnyList),
+    List(GenericListArgs),
     /// Crash an actor to test its restart and alarm
     Crash {
         /// Actor type
@@ -27,7 +27,7 @@ pub enum ActorVerb {
 pub fn run(session: &Session, verb: ActorVerb) -> Result<Exit, Failure> {
     match verb {
         ActorVerb::List(options) => {
-            listing::any(session, (ops::actor_list(), &shape::ACTOR), &options)
+            listing::list_generic(session, (ops::actor_list(), &shape::ACTOR), &options)
         }
         ActorVerb::Crash { kind, id } => {
             let response = session.client.call(ops::actor_crash(&kind, &id))?;

@@ -7,7 +7,7 @@ use serde_json::Value;
 use strowger_api::{Action, ops};
 
 use crate::cli::Session;
-use crate::cli::listing::{self, AnyList};
+use crate::cli::listing::{self, GenericListArgs};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{Output, shape};
@@ -23,7 +23,7 @@ pub enum ClusterVerb {
 #[derive(Debug, Subcommand)]
 pub enum NodeVerb {
     /// List entries
-    List(AnyList),
+    List(GenericListArgs),
     /// Show details
     Show {
         /// Node ID, such as `2` or `node_2`
@@ -61,7 +61,9 @@ pub enum NodeVerb {
 /// Runs a verb of nodes.
 pub fn run(session: &Session, verb: NodeVerb) -> Result<Exit, Failure> {
     match verb {
-        NodeVerb::List(asked) => listing::any(session, (ops::node_list(), &shape::NODE), &asked),
+        NodeVerb::List(asked) => {
+            listing::list_generic(session, (ops::node_list(), &shape::NODE), &asked)
+        }
         NodeVerb::Show { id } => session.show(ops::node_show(&node_id(&id)), &shape::NODE),
         NodeVerb::Invite { ttl_s } => {
             let body = ops::Invite { ttl_s, node: None };
@@ -93,7 +95,11 @@ fn drain(session: &Session, id: &str, within: Duration) -> Result<Exit, Failure>
         // Scripts that ask for JSON expect one object or nothing on standard error.
         let changed = shown.replace(node.calls) != Some(node.calls);
         if changed && session.output == Output::Table {
-            eprintln!("{} has {} calls", crate::text::clean(&node.id), node.calls);
+            eprintln!(
+                "{} has {} calls",
+                crate::text::sanitise(&node.id),
+                node.calls
+            );
         }
         if node.calls == 0 {
             return session.outcome(&outcome);
@@ -127,7 +133,7 @@ fn table_token(invitation: &Value) -> String {
         .get("token")
         .and_then(Value::as_str)
         .unwrap_or_default();
-    format!("{}\n", crate::text::clean(token))
+    format!("{}\n", crate::text::sanitise(token))
 }
 
 /// Accepts `2` and `node_2` for the same node.

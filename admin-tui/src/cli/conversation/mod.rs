@@ -7,7 +7,7 @@ use strowger_api::{
     ConversationCommand, ConversationMessage, NewConversation, NewConversationMessage, ops,
 };
 
-use super::listing::{self, AnyList};
+use super::listing::{self, GenericListArgs};
 use super::{Session, command_id, confirm, recording};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
@@ -83,7 +83,7 @@ pub enum InteractionVerb {
         file: PathBuf,
     },
     /// List up to 1,000 messages that were set aside, failed, or have an unknown delivery status
-    Problems(AnyList),
+    Problems(GenericListArgs),
     /// Resend a failed or unknown message, or queue a set-aside one for an agent
     Retry {
         /// Interaction ID
@@ -171,11 +171,11 @@ pub struct Outbound {
 pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
     let (id, command) = match verb {
         InteractionVerb::List(filter) => {
-            let order = listing::Order {
+            let order = listing::ListDisplayArgs {
                 sort: None,
                 watch: filter.watch,
             };
-            return listing::shown(&order, || list(session, &filter));
+            return listing::print_or_watch(&order, || list(session, &filter));
         }
         InteractionVerb::Show { id } => return show(session, &id),
         InteractionVerb::Send(outbound) => return send(session, *outbound),
@@ -198,14 +198,14 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
             attachment,
             file,
         } => {
-            return recording::write_sound(
+            return recording::download_audio(
                 session,
                 ops::interaction_attachment(&id, &attachment).target(),
                 &file,
             );
         }
         InteractionVerb::Problems(options) => {
-            return listing::any(
+            return listing::list_generic(
                 session,
                 (
                     ops::interaction_problems().param("limit", 1000),
@@ -367,7 +367,7 @@ fn transcript_entry(message: &ConversationMessage, zone: &jiff::tz::TimeZone) ->
     }));
     lines
         .iter()
-        .map(|line| text::clean(line).into_owned() + "\n")
+        .map(|line| text::sanitise(line).into_owned() + "\n")
         .collect()
 }
 
@@ -392,8 +392,8 @@ fn send(session: &Session, outbound: Outbound) -> Result<Exit, Failure> {
 
 fn delete(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
     if yes
-        || (confirm::is_somebody_there()
-            && confirm::agreed(&format!("Permanently delete {}?", text::clean(id)))?)
+        || (confirm::is_interactive()
+            && confirm::prompt_yes_no(&format!("Permanently delete {}?", text::sanitise(id)))?)
     {
         return changed(
             session,

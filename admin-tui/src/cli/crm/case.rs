@@ -1,13 +1,13 @@
 //! `strowger case …`: complaints, repairs and other things for which customers wait.
 
 use serde_json::{Value, json};
-use strowger_api::{CaseKind, CaseWish, ops};
+use strowger_api::{CaseKind, CaseRequest, ops};
 
-use super::case_import::{self, CaseTable};
+use super::case_import::{self, CaseImportArgs};
 use super::export::{self, ExportArgs};
 use super::record::history;
-use crate::cli::call::cdr::moment;
-use crate::cli::listing::{Order, shown, tell_of_cut};
+use crate::cli::call::cdr::resolve_time;
+use crate::cli::listing::{ListDisplayArgs, print_or_watch, warn_truncated};
 use crate::cli::{Session, command_id};
 use crate::error::{Exit, Failure};
 use crate::limits;
@@ -46,7 +46,7 @@ pub enum CaseVerb {
         wanted: ListArgs,
         /// Order and time.
         #[command(flatten)]
-        order: Order,
+        order: ListDisplayArgs,
     },
     /// Show a case and its notes
     Show {
@@ -116,7 +116,7 @@ pub enum CaseVerb {
     Count(CountArgs),
     /// Import cases from a file with the columns `kind`, `subject`, `customer`, `number`, `client`, `owner`, `due`,
     /// `call_back`, `note` and any case type fields. Rejected rows go to a separate file and cause exit code 1
-    Import(CaseTable),
+    Import(CaseImportArgs),
     /// Export all matching cases to .xlsx or .csv; takes the same filters as `case list`
     Export {
         /// The file.
@@ -221,11 +221,11 @@ pub struct CountArgs {
 
 /// Runs a verb of cases.
 pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
-    let wish = || CaseWish {
+    let wish = || CaseRequest {
         command: Some(command_id()),
-        ..CaseWish::default()
+        ..CaseRequest::default()
     };
-    let change = |id: &str, wish: &CaseWish| {
+    let change = |id: &str, wish: &CaseRequest| {
         let case = session.client.send(ops::case_edit(id).json(), wish)?;
         one(session, case)
     };
@@ -235,16 +235,16 @@ pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
         CaseVerb::Open(asked) => open(session, *asked, wish()),
         CaseVerb::Assign { id, owner } => {
             let owner = Some(owner);
-            change(&id, &CaseWish { owner, ..wish() })
+            change(&id, &CaseRequest { owner, ..wish() })
         }
         CaseVerb::Step { id, title } => {
             // An empty title means the step that follows.
             let step = Some(title.unwrap_or_default());
-            change(&id, &CaseWish { step, ..wish() })
+            change(&id, &CaseRequest { step, ..wish() })
         }
         CaseVerb::Close { id, note } => {
             let state = Some("closed".to_owned());
-            let wish = CaseWish {
+            let wish = CaseRequest {
                 state,
                 note,
                 ..wish()
@@ -253,7 +253,7 @@ pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
         }
         CaseVerb::Reopen { id, note } => {
             let state = Some("open".to_owned());
-            let wish = CaseWish {
+            let wish = CaseRequest {
                 state,
                 note,
                 ..wish()
@@ -262,14 +262,14 @@ pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
         }
         CaseVerb::Note { id, text } => {
             let note = Some(text.join(" "));
-            change(&id, &CaseWish { note, ..wish() })
+            change(&id, &CaseRequest { note, ..wish() })
         }
         CaseVerb::Edit {
             id,
             version,
             changes,
         } => {
-            let wish = CaseWish { version, ..wish() };
+            let wish = CaseRequest { version, ..wish() };
             change(&id, &edited(wish, &changes)?)
         }
         CaseVerb::History { id, at } => history(session, ops::case_history(&id), at),
@@ -293,7 +293,7 @@ fn pair(change: &str) -> Result<(&str, &str), Failure> {
     })
 }
 
-fn edited(mut wish: CaseWish, changes: &[String]) -> Result<CaseWish, Failure> {
+fn edited(mut wish: CaseRequest, changes: &[String]) -> Result<CaseRequest, Failure> {
     for change in changes {
         let (key, text) = pair(change)?;
         let own = match key {
@@ -314,8 +314,8 @@ fn edited(mut wish: CaseWish, changes: &[String]) -> Result<CaseWish, Failure> {
     Ok(wish)
 }
 
-fn open(session: &Session, asked: OpenArgs, wish: CaseWish) -> Result<Exit, Failure> {
-    let mut wish = CaseWish {
+fn open(session: &Session, asked: OpenArgs, wish: CaseRequest) -> Result<Exit, Failure> {
+    let mut wish = CaseRequest {
         kind: Some(asked.kind),
         subject: Some(asked.subject.join(" ")),
         customer: asked.customer,
@@ -394,9 +394,9 @@ fn each(
     Ok(after)
 }
 
-fn list(session: &Session, asked: &ListArgs, order: &Order) -> Result<Exit, Failure> {
+fn list(session: &Session, asked: &ListArgs, order: &ListDisplayArgs) -> Result<Exit, Failure> {
     order.check(&shape::CASE)?;
-    shown(order, || {
+    print_or_watch(order, || {
         let mut cases: Vec<Value> = Vec::new();
         let after = each(session, asked, asked.limit.unwrap_or(LISTED), |case| {
             cases.push(case);
@@ -408,7 +408,7 @@ fn list(session: &Session, asked: &ListArgs, order: &Order) -> Result<Exit, Fail
         if after.is_some() && session.output == Output::Table {
             text.push_str("more results available: use --limit\n");
         } else if after.is_some() {
-            tell_of_cut(session.output, asked.limit, "use --limit N for more");
+            warn_truncated(session.output, asked.limit, "use --limit N for more");
         }
         Ok(text)
     })
@@ -418,7 +418,7 @@ fn list(session: &Session, asked: &ListArgs, order: &Order) -> Result<Exit, Fail
 fn export(session: &Session, asked: &ExportArgs, wanted: &ListArgs) -> Result<Exit, Failure> {
     let kinds = session.client.call(ops::case_kinds())?;
     let zone = session.zone();
-    let mut sheet = Sheet::of(&asked.file, asked.separator, &zone, layout(&kinds))?;
+    let mut sheet = Sheet::with_layout(&asked.file, asked.separator, &zone, layout(&kinds))?;
     let mut count: u64 = 0;
     let most = wanted.limit.unwrap_or(usize::MAX);
     each(session, wanted, most, |case| {
@@ -426,7 +426,7 @@ fn export(session: &Session, asked: &ExportArgs, wanted: &ListArgs) -> Result<Ex
         sheet.add(&flat(case))
     })?;
     sheet.finish()?;
-    export::told(session, asked, count, &zone)
+    export::print_summary(session, asked, count, &zone)
 }
 
 /// The columns of a file of cases: those of every case, then the fields of the kinds. Several kinds may have the same
@@ -475,7 +475,7 @@ fn flat(mut case: Value) -> Value {
 }
 
 fn count(session: &Session, asked: CountArgs) -> Result<Exit, Failure> {
-    let time = |text: Option<String>| text.map(|text| moment(&text, jiff::Timestamp::now()));
+    let time = |text: Option<String>| text.map(|text| resolve_time(&text, jiff::Timestamp::now()));
     let query = [
         ("by", Some(asked.by)),
         ("from", time(asked.from)),
@@ -539,11 +539,11 @@ mod tests {
     fn changes_are_parts_of_a_case_or_fields_of_its_kind() {
         let changes = ["due=3 days", "product=WM-7", "serial=", "call_back="];
         let changes = changes.map(str::to_owned);
-        let wish = edited(CaseWish::default(), &changes).expect("they are changes");
+        let wish = edited(CaseRequest::default(), &changes).expect("they are changes");
         assert_eq!(wish.due.as_deref(), Some("3 days"));
         assert_eq!(wish.call_back.as_deref(), Some(""));
         assert_eq!(wish.fields["product"].as_deref(), Some("WM-7"));
         assert_eq!(wish.fields["serial"], None, "it is taken away");
-        assert!(edited(CaseWish::default(), &["due".to_owned()]).is_err());
+        assert!(edited(CaseRequest::default(), &["due".to_owned()]).is_err());
     }
 }

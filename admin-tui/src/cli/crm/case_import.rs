@@ -4,8 +4,8 @@
 //! case is opened twice.
 
 use serde_json::json;
-use strowger_api::{CaseKind, CaseWish, ImportCheck, ops};
-use strowger_table::{Field, Form, Row, Schema, Table, crm};
+use strowger_api::{CaseKind, CaseRequest, ImportCheck, ops};
+use strowger_table::{CellFormat, Field, Row, Schema, Table, crm};
 
 use crate::cli::reject_file::Rejects;
 use crate::cli::table::{self, NotationArgs, TableArgs};
@@ -15,7 +15,7 @@ use crate::render::shape;
 
 /// A table of cases.
 #[derive(Debug, clap::Args)]
-pub struct CaseTable {
+pub struct CaseImportArgs {
     #[command(flatten)]
     table: TableArgs,
     #[command(flatten)]
@@ -26,7 +26,7 @@ pub struct CaseTable {
 }
 
 /// Opens a case for each row of a table.
-pub fn run(session: &Session, args: &CaseTable) -> Result<Exit, Failure> {
+pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
     let kinds = session.client.call(ops::case_kinds())?;
     let file = &args.table;
     let table = file.open(&schema(&kinds), &file.options(session, &args.notation)?)?;
@@ -91,18 +91,18 @@ fn schema(kinds: &[CaseKind]) -> Schema {
         Field::new("number", "phone phonenumber telephone telefon"),
         Field::new("client", ""),
         Field::new("owner", "assignee"),
-        Field::new("due", "duedate").of_form(Form::Date),
-        Field::new("call_back", "").of_form(Form::Date),
+        Field::new("due", "duedate").with_format(CellFormat::Date),
+        Field::new("call_back", "").with_format(CellFormat::Date),
         Field::new("note", "notes description"),
     ];
     crm::schema_with(built_in, kinds.iter().flat_map(|kind| &kind.fields))
 }
 
 /// The case that a row wishes for.
-fn wish(table: &Table, row: &Row, kinds: &[CaseKind]) -> CaseWish {
-    let mut wish = CaseWish {
+fn wish(table: &Table, row: &Row, kinds: &[CaseKind]) -> CaseRequest {
+    let mut wish = CaseRequest {
         command: Some(command_id()),
-        ..CaseWish::default()
+        ..CaseRequest::default()
     };
     let filled = table
         .columns
@@ -142,13 +142,13 @@ fn wish(table: &Table, row: &Row, kinds: &[CaseKind]) -> CaseWish {
 }
 
 /// Opens a case. It is sent again for a while if it was certainly not taken, because no node could.
-fn send(session: &Session, wish: &CaseWish) -> Result<(), Failure> {
+fn send(session: &Session, wish: &CaseRequest) -> Result<(), Failure> {
     let mut retry = crate::cli::table::Retry::default();
     loop {
         match session.client.send(ops::case_open().json(), wish) {
             Ok(_) => return Ok(()),
             Err(failure @ Failure::NoAnswer { .. }) => return Err(failure),
-            Err(failure) if retry.after(&failure) => {}
+            Err(failure) if retry.wait_if_retryable(&failure) => {}
             Err(failure) => return Err(failure),
         }
     }

@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde_json::Value;
-use strowger_api::named::{Known, Meant, choices};
+use strowger_api::named::{NameCandidate, NameMatch, format_candidates};
 use strowger_api::{CustomerPatch, CustomerProfile, DeskRecord, ops};
 
 use super::export::{self, ExportArgs};
 use super::gdpr;
 use super::import::{self, ImportArgs};
 use super::merge::{self, MergeArgs};
-use super::record::{history, kind_named};
-use super::segments::{standing, steps};
-use crate::cli::listing::{Paged, paged};
+use super::record::{fetch_kind, history};
+use super::segments::{format_profile, print_funnel};
+use crate::cli::listing::{PagedList, print_paged};
 use crate::cli::{Session, command_id};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// The name under which the exchange has the fields of customers, among those of the kinds of record.
 pub const CUSTOMER: &str = "customer";
@@ -159,7 +159,7 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
             after,
             limit,
         } => {
-            let list = Paged {
+            let list = PagedList {
                 request: ops::customer_list()
                     .params(&[("number", number), ("name", name), ("segment", segment)])
                     .json_items(),
@@ -167,9 +167,9 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
                 after,
                 limit,
             };
-            paged(session, list, &shape::CUSTOMER)
+            print_paged(session, list, &shape::CUSTOMER)
         }
-        CustomerVerb::Steps { client } => steps(session, client),
+        CustomerVerb::Steps { client } => print_funnel(session, client),
         CustomerVerb::Fetch { number, crm } => fetch(session, number, crm),
         CustomerVerb::Show { id } => by_name(session, &id, |id| show(session, id)),
         CustomerVerb::Edit {
@@ -181,15 +181,15 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
         CustomerVerb::Remove { id, yes } => super::customer_remove::run(session, &id, yes),
         CustomerVerb::Merge(asked) => merge::run(session, &asked),
         CustomerVerb::Import(asked) => {
-            import::run(session, &kind_named(session, CUSTOMER)?, &asked)
+            import::run(session, &fetch_kind(session, CUSTOMER)?, &asked)
         }
         CustomerVerb::Export(asked) => {
-            export::run(session, &kind_named(session, CUSTOMER)?, &asked)
+            export::run(session, &fetch_kind(session, CUSTOMER)?, &asked)
         }
         CustomerVerb::History { id, at } => by_name(session, &id, |id| {
             history(session, ops::customer_history(id), at.clone())
         }),
-        CustomerVerb::Data { person, file } => gdpr::data(session, person, &file),
+        CustomerVerb::Data { person, file } => gdpr::export_data(session, person, &file),
         CustomerVerb::Erase {
             person,
             dry_run: true,
@@ -204,13 +204,13 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
         }
         CustomerVerb::Refused { name, after } => {
             let import = format!("copy:{name}");
-            let list = Paged {
+            let list = PagedList {
                 request: ops::import_rejects(&import).json_items(),
                 cursor: "line",
                 after: after.map(|row| row.to_string()),
                 limit: Some(usize::MAX),
             };
-            paged(session, list, &shape::REFUSED)
+            print_paged(session, list, &shape::REFUSED)
         }
     }
 }
@@ -264,18 +264,18 @@ fn by_name(
 /// # Errors
 /// Several customers fit.
 fn named(customers: &[Value], wanted: &str) -> Result<Option<String>, Failure> {
-    let known = customers.iter().map(|customer| Known {
+    let known = customers.iter().map(|customer| NameCandidate {
         id: customer["id"].as_str().unwrap_or_default(),
         name: customer["name"].as_str().filter(|name| !name.is_empty()),
     });
-    match Meant::by(wanted, known) {
-        Meant::One(id) => Ok(Some(id.to_owned())),
-        Meant::Nothing => Ok(None),
-        Meant::Several(fitting) => Err(Failure::Usage {
-            what: format!("{} customers match \"{}\"", fitting.len(), clean(wanted)),
+    match NameMatch::resolve(wanted, known) {
+        NameMatch::One(id) => Ok(Some(id.to_owned())),
+        NameMatch::Nothing => Ok(None),
+        NameMatch::Several(fitting) => Err(Failure::Usage {
+            what: format!("{} customers match \"{}\"", fitting.len(), sanitise(wanted)),
             next: format!(
                 "specify an ID: {}; `strowger customer list --name` lists all matches",
-                clean(&choices(&fitting))
+                sanitise(&format_candidates(&fitting))
             ),
         }),
     }
@@ -299,7 +299,7 @@ fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
     let records = card.as_object_mut().and_then(|card| card.remove("records"));
     let mut text = render::one(Output::Table, &shape::CUSTOMER, &card);
     if let Some(Ok(worked_out)) = worked_out.map(serde_json::from_value) {
-        text.push_str(&format!("\n{}", standing(&worked_out)));
+        text.push_str(&format!("\n{}", format_profile(&worked_out)));
     }
     if let Some(Ok(records)) = records.map(serde_json::from_value::<Vec<DeskRecord>>) {
         text.push_str(&things(&records));

@@ -3,16 +3,16 @@
 use strowger_api::ops;
 
 use crate::cli::Session;
-use crate::cli::confirm::{agreed, is_somebody_there, people};
+use crate::cli::confirm::{describe_customers, is_interactive, prompt_yes_no};
 use crate::error::{Exit, Failure};
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// Removes a customer. Without a terminal nobody can be asked, so deleted open cases are reported afterwards.
 pub fn run(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
     let mut warning = None;
     if !yes {
         // First, because the case filter would take an unknown ID for a name.
-        let person = people(session, Some(id), None)?;
+        let person = describe_customers(session, Some(id), None)?;
         let cases = open_cases(session, id)?;
         let question = match &cases {
             Some(cases) => format!(
@@ -22,9 +22,9 @@ pub fn run(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
                 format!("{person}\nDelete this customer and all their records and conversations?")
             }
         };
-        if !is_somebody_there() {
+        if !is_interactive() {
             warning = cases;
-        } else if !agreed(&question)? {
+        } else if !prompt_yes_no(&question)? {
             session.print("nothing was removed\n")?;
             return Ok(Exit::Refused);
         }
@@ -44,9 +44,9 @@ fn open_cases(session: &Session, id: &str) -> Result<Option<String>, Failure> {
     let lines = page.cases.iter().map(|case| {
         format!(
             "  {} ({}) {}",
-            clean(&case.id),
-            clean(&case.kind),
-            clean(&case.subject)
+            sanitise(&case.id),
+            sanitise(&case.kind),
+            sanitise(&case.subject)
         )
     });
     let lines: Vec<String> = lines

@@ -36,18 +36,18 @@ pub struct ExportArgs {
 pub fn run(session: &Session, kind: &Kind, asked: &ExportArgs) -> Result<Exit, Failure> {
     let zone = session.zone();
     let layout = layout(kind, &further(session, kind)?);
-    let mut sheet = Sheet::of(&asked.file, asked.separator, &zone, layout)?;
+    let mut sheet = Sheet::with_layout(&asked.file, asked.separator, &zone, layout)?;
     let mut count: u64 = 0;
     each(session, kind, |item| {
         count += 1;
         sheet.add(&flat(item))
     })?;
     sheet.finish()?;
-    told(session, asked, count, &zone)
+    print_summary(session, asked, count, &zone)
 }
 
 /// Says what was written.
-pub fn told(
+pub fn print_summary(
     session: &Session,
     asked: &ExportArgs,
     count: u64,
@@ -57,7 +57,7 @@ pub fn told(
     if session.output == Output::Table {
         return session.print(&format!(
             "exported {count} rows to {}\n",
-            text::clean(&file)
+            text::sanitise(&file)
         ));
     }
     let zone = zone.iana_name().unwrap_or("UTC");

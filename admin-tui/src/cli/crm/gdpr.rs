@@ -3,15 +3,15 @@
 use std::path::Path;
 
 use serde_json::Value;
-use strowger_api::{ErasedTable, Erasure, ErasureWish, ops};
+use strowger_api::{ErasedTable, Erasure, ErasureRequest, ops};
 
-use crate::cli::confirm::{agreed, is_somebody_there, people};
-use crate::cli::listing::tell_of_cut;
+use crate::cli::confirm::{describe_customers, is_interactive, prompt_yes_no};
+use crate::cli::listing::warn_truncated;
 use crate::cli::{Session, recording};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Output, shape};
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// The data subject.
 #[derive(Clone, Debug, clap::Args)]
@@ -42,15 +42,15 @@ impl PersonArgs {
 }
 
 /// Writes all data of a person into a file.
-pub fn data(session: &Session, person: PersonArgs, file: &Path) -> Result<Exit, Failure> {
+pub fn export_data(session: &Session, person: PersonArgs, file: &Path) -> Result<Exit, Failure> {
     let query = person.query();
-    recording::write_sound(session, ops::customer_data().params(&query).target(), file)
+    recording::download_audio(session, ops::customer_data().params(&query).target(), file)
 }
 
 /// Erases a person, and says what follows from that. Unless somebody is sure, it shows who that is and asks.
 pub fn erase(session: &Session, person: PersonArgs, sure: bool) -> Result<Exit, Failure> {
     if !sure {
-        if !is_somebody_there() {
+        if !is_interactive() {
             return Err(Failure::Usage {
                 what: "erasure is irreversible and cannot be confirmed without a terminal"
                     .to_owned(),
@@ -60,23 +60,30 @@ pub fn erase(session: &Session, person: PersonArgs, sure: bool) -> Result<Exit, 
         let people = match &person.number {
             Some(address) if person.unlinked => {
                 let clients = person.client.as_deref().unwrap_or("all clients");
-                format!("{}: unlinked rows of {}", clean(address), clean(clients))
+                format!(
+                    "{}: unlinked rows of {}",
+                    sanitise(address),
+                    sanitise(clients)
+                )
             }
-            Some(address) if address.contains('@') => clean(address).to_string(),
-            _ => people(session, person.id.as_deref(), person.number.as_deref())?,
+            Some(address) if address.contains('@') => sanitise(address).to_string(),
+            _ => describe_customers(session, person.id.as_deref(), person.number.as_deref())?,
         };
         let question = format!("{people}\nPermanently erase this person? This cannot be undone.");
-        if !agreed(&question)? {
+        if !prompt_yes_no(&question)? {
             session.print("nothing was erased\n")?;
             return Ok(Exit::Refused);
         }
     }
     if person.client.is_some() {
         // A node of the last release would ignore the client and erase in all. It has no preview, so this fails first.
-        let client = session.client.clone().patient(limits::FULL_SCAN_TIMEOUT);
+        let client = session
+            .client
+            .clone()
+            .with_read_timeout(limits::FULL_SCAN_TIMEOUT);
         client.call(ops::customer_erasure_preview().params(&person.clone().query()))?;
     }
-    let wish = ErasureWish {
+    let wish = ErasureRequest {
         customer: person.id,
         number: person.number,
         unlinked: person.unlinked.then_some(true),
@@ -90,7 +97,10 @@ pub fn erase(session: &Session, person: PersonArgs, sure: bool) -> Result<Exit, 
 /// Shows what an erasure would do.
 pub fn preview(session: &Session, person: PersonArgs) -> Result<Exit, Failure> {
     let query = person.query();
-    let client = session.client.clone().patient(limits::FULL_SCAN_TIMEOUT);
+    let client = session
+        .client
+        .clone()
+        .with_read_timeout(limits::FULL_SCAN_TIMEOUT);
     let request = ops::customer_erasure_preview().params(&query);
     if session.output != Output::Table {
         let preview: Value = client.call(request.json())?;
@@ -148,7 +158,7 @@ pub fn erasures(session: &Session) -> Result<Exit, Failure> {
     let rows = session.client.call(ops::customer_erasures().json_items())?;
     if rows.len() >= limits::RECORDS_USUAL {
         let next = "older, fully confirmed erasures are not listed";
-        tell_of_cut(session.output, None, next);
+        warn_truncated(session.output, None, next);
     }
     if session.output == Output::Table {
         return show(session, rows);
@@ -175,7 +185,7 @@ fn show(session: &Session, mut all: Vec<Value>) -> Result<Exit, Failure> {
 /// The text without signs that a terminal would obey. Folders of backups may have any names.
 fn clean_lines(text: &str) -> String {
     text.lines()
-        .map(|line| format!("{}\n", clean(line)))
+        .map(|line| format!("{}\n", sanitise(line)))
         .collect()
 }
 

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use strowger_api::ops::{self, Request};
 use strowger_api::{CustomerImport, CustomerLine, CustomerReject, Kind};
 use strowger_table::crm::{self, CustomerColumns};
-use strowger_table::{Error, Form, Row, Schema, Source, Table, cell};
+use strowger_table::{CellFormat, Error, Row, Schema, Source, Table, cell};
 
 use super::customer::CUSTOMER;
 use crate::cli::Session;
@@ -21,7 +21,7 @@ use crate::cli::table::{self, NotationArgs, TableArgs};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::shape;
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// A file to import.
 #[derive(Debug, clap::Args)]
@@ -56,7 +56,7 @@ pub fn run(session: &Session, kind: &Kind, args: &ImportArgs) -> Result<Exit, Fa
             "no id column: IDs are derived from each row; choose a column with --map COLUMN=id"
         );
     }
-    let columns = CustomerColumns::of_table(&table, &options.locale);
+    let columns = CustomerColumns::from_table(&table, &options.locale);
     let subject = format!("{}{}", kind.name, file.sheet.as_deref().unwrap_or_default());
     let id = identity(&source, &file.file, &subject).map_err(failed)?;
     let import = Import {
@@ -81,12 +81,12 @@ fn schema(kind: &Kind) -> Schema {
         return crm::customer_schema(kind);
     }
     let mut schema = crm::record_schema(kind);
-    if kind.name == Kind::of_contacts().name {
+    if kind.name == Kind::for_contacts().name {
         let dates = schema
             .fields
             .iter_mut()
             .filter(|field| field.name == "date");
-        dates.for_each(|field| field.form = Form::Date);
+        dates.for_each(|field| field.form = CellFormat::Date);
     }
     schema
 }
@@ -182,7 +182,10 @@ impl Import<'_> {
         }
         table::print_result(session, self.table, &shape::IMPORT, json!(progress))?;
         if let Some(run) = &progress.run {
-            eprintln!("to undo this import: strowger import undo {}", clean(run));
+            eprintln!(
+                "to undo this import: strowger import undo {}",
+                sanitise(run)
+            );
         }
         let exit = self.rejects.finish()?;
         Ok(if progress.rejected > 0 {
@@ -262,7 +265,7 @@ impl Import<'_> {
     fn warn(&mut self, line: u64, warning: &str) {
         self.warnings += 1;
         if self.warnings <= limits::DOUBTS_TOLD {
-            eprintln!("warning, line {line}: {}", clean(warning));
+            eprintln!("warning, line {line}: {}", sanitise(warning));
         }
     }
 

@@ -6,12 +6,12 @@ use serde_json::json;
 use strowger_api::{ImportRun, ops};
 
 use crate::cli::Session;
-use crate::cli::confirm::{agreed, is_somebody_there};
-use crate::cli::listing::{Paged, paged};
+use crate::cli::confirm::{is_interactive, prompt_yes_no};
+use crate::cli::listing::{PagedList, print_paged};
 use crate::cli::table::{self, Retry};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
-use crate::text::clean;
+use crate::text::sanitise;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
@@ -45,13 +45,13 @@ pub enum ImportVerb {
 /// Runs a verb of past imports.
 pub fn run(session: &Session, verb: ImportVerb) -> Result<Exit, Failure> {
     let list = |request, cursor, shape| {
-        let all = Paged {
+        let all = PagedList {
             request,
             cursor,
             after: None,
             limit: Some(usize::MAX),
         };
-        paged(session, all, shape)
+        print_paged(session, all, shape)
     };
     match verb {
         ImportVerb::List => list(ops::import_list().json_items(), "id", &shape::IMPORT_RUN),
@@ -71,7 +71,7 @@ fn undo(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
         "{} by {} created {} rows, overwrote {} and added {} DNC entries. Undo it?",
         run.import, run.by, run.created, run.updated, run.dnc_added
     );
-    if !yes && is_somebody_there() && !agreed(&clean(&question))? {
+    if !yes && is_interactive() && !prompt_yes_no(&sanitise(&question))? {
         session.print("nothing was undone\n")?;
         return Ok(Exit::Refused);
     }
@@ -103,7 +103,7 @@ fn undo(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
     if run.spared > shown {
         eprintln!(
             "to list all spared rows: strowger import spared {}",
-            clean(&run.id)
+            sanitise(&run.id)
         );
     }
     Ok(Exit::Done)
@@ -116,7 +116,7 @@ fn await_end(session: &Session, mut run: ImportRun) -> Result<ImportRun, Failure
         std::thread::sleep(POLL_INTERVAL);
         match session.client.call(ops::import_show(&run.id)) {
             Ok(current) => (run, retry) = (current, Retry::default()),
-            Err(failure) if retry.after(&failure) => continue,
+            Err(failure) if retry.wait_if_retryable(&failure) => continue,
             Err(failure) => return Err(failure),
         }
         if reported.0.elapsed() >= PROGRESS_INTERVAL {

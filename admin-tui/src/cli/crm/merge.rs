@@ -1,9 +1,9 @@
 //! `strowger customer merge`: makes one customer of two who are the same person.
 
 use serde_json::{Value, json};
-use strowger_api::{CustomerMerge, LeftOutText, MergeWish, ops};
+use strowger_api::{CustomerMerge, MergeConflict, MergeRequest, ops};
 
-use crate::cli::confirm::{agreed, is_somebody_there, people};
+use crate::cli::confirm::{describe_customers, is_interactive, prompt_yes_no};
 use crate::cli::{Session, command_id};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
@@ -30,27 +30,27 @@ pub fn run(session: &Session, asked: &MergeArgs) -> Result<Exit, Failure> {
         let preview = merge(session, asked, true)?;
         return session.one(&shape::MERGE, &row(&preview));
     }
-    if !asked.yes && is_somebody_there() {
+    if !asked.yes && is_interactive() {
         let preview = merge(session, asked, true)?;
-        let from = people(session, Some(&preview.customer), None)?;
-        let into = people(session, Some(&preview.into), None)?;
+        let from = describe_customers(session, Some(&preview.customer), None)?;
+        let into = describe_customers(session, Some(&preview.into), None)?;
         let all = render::one(Output::Table, &shape::MERGE, &row(&preview));
         let question = format!("{from}\n{into}\n\n{all}\nMerge these customers?");
-        if !agreed(&question)? {
+        if !prompt_yes_no(&question)? {
             session.print("nothing was merged\n")?;
             return Ok(Exit::Refused);
         }
     }
     let done = merge(session, asked, false)?;
     if session.output == Output::Table {
-        let [from, into] = [&done.customer, &done.into].map(|id| text::clean(id));
+        let [from, into] = [&done.customer, &done.into].map(|id| text::sanitise(id));
         return session.print(&format!("merged {from} into {into}\n"));
     }
     session.one(&shape::MERGE, &row(&done))
 }
 
 fn merge(session: &Session, asked: &MergeArgs, dry_run: bool) -> Result<CustomerMerge, Failure> {
-    let wish = MergeWish {
+    let wish = MergeRequest {
         command: (!dry_run).then(command_id),
         into: asked.into.clone(),
         dry_run,
@@ -62,8 +62,8 @@ fn merge(session: &Session, asked: &MergeArgs, dry_run: bool) -> Result<Customer
 fn row(merge: &CustomerMerge) -> Value {
     let mut row = json!(merge);
     let left = merge.left_out.iter();
-    let told = |one: &LeftOutText| {
-        let LeftOutText { name, stays, goes } = one;
+    let told = |one: &MergeConflict| {
+        let MergeConflict { name, stays, goes } = one;
         format!("{name}: discard {goes}, keep {stays}")
     };
     let left: Vec<String> = left.map(told).collect();
@@ -80,7 +80,7 @@ mod tests {
     #[test]
     fn texts_that_go_are_told_beside_those_that_stay() {
         let merge = CustomerMerge {
-            left_out: vec![LeftOutText {
+            left_out: vec![MergeConflict {
                 name: "city".to_owned(),
                 stays: "Berlin".to_owned(),
                 goes: "Bonn".to_owned(),

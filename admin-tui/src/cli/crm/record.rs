@@ -3,17 +3,19 @@
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use strowger_api::ops::{self, Request};
-use strowger_api::{Kind, PastChange, PastVersion, Record, RecordPatch, RecordWish, record_doubt};
+use strowger_api::{
+    Kind, PastChange, PastVersion, Record, RecordPatch, RecordRequest, record_warning,
+};
 
 use super::customer::CUSTOMER;
 use super::export::{self, ExportArgs};
 use super::import::{self, ImportArgs};
-use crate::cli::call::cdr::moment;
-use crate::cli::listing::{Paged, paged};
+use crate::cli::call::cdr::resolve_time;
+use crate::cli::listing::{PagedList, print_paged};
 use crate::cli::{Session, command_id};
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// Verbs of records.
 #[derive(Debug, clap::Subcommand)]
@@ -102,7 +104,7 @@ pub fn run(session: &Session, verb: RecordVerb) -> Result<Exit, Failure> {
             after,
             limit,
         } => {
-            let list = Paged {
+            let list = PagedList {
                 request: ops::record_list(&kind)
                     .params(&[("customer", customer)])
                     .json_items(),
@@ -110,7 +112,7 @@ pub fn run(session: &Session, verb: RecordVerb) -> Result<Exit, Failure> {
                 after,
                 limit,
             };
-            paged(session, list, &shape::RECORD)
+            print_paged(session, list, &shape::RECORD)
         }
         RecordVerb::Show { kind, id } => session.show(ops::record_show(&kind, &id), &shape::RECORD),
         RecordVerb::Set {
@@ -137,14 +139,14 @@ pub fn run(session: &Session, verb: RecordVerb) -> Result<Exit, Failure> {
 
 /// A kind of record, or the contacts, which are imported and exported in the same way.
 fn kind_of_file(session: &Session, name: &str) -> Result<Kind, Failure> {
-    match Kind::of_contacts() {
+    match Kind::for_contacts() {
         contacts if contacts.name == name => Ok(contacts),
-        _ => kind_named(session, name),
+        _ => fetch_kind(session, name),
     }
 }
 
 /// A kind of record, or [`CUSTOMER`], with its fields.
-pub fn kind_named(session: &Session, name: &str) -> Result<Kind, Failure> {
+pub fn fetch_kind(session: &Session, name: &str) -> Result<Kind, Failure> {
     let kinds = session.client.call(ops::record_kinds())?;
     if let Some(kind) = kinds.into_iter().find(|kind| kind.name == name) {
         return Ok(kind);
@@ -239,15 +241,15 @@ fn tell_doubt(session: &Session, record: &Record) {
         false => TimeZone::UTC,
     };
     let today = jiff::Timestamp::now().to_zoned(zone).date().to_string();
-    if let Some(doubt) = record_doubt(kind, customer.as_deref(), fields, &today) {
-        eprintln!("saved with a warning: {}", clean(&doubt));
+    if let Some(doubt) = record_warning(kind, customer.as_deref(), fields, &today) {
+        eprintln!("saved with a warning: {}", sanitise(&doubt));
     }
 }
 
 /// A new record, made from the given changes only.
-fn made(patch: RecordPatch) -> RecordWish {
+fn made(patch: RecordPatch) -> RecordRequest {
     let fields = patch.fields.into_iter();
-    RecordWish {
+    RecordRequest {
         command: patch.command,
         customer: patch.customer,
         client: patch.client,
@@ -264,7 +266,7 @@ pub fn history(
     request: Request<Vec<PastVersion>>,
     at: Option<String>,
 ) -> Result<Exit, Failure> {
-    let at = at.map(|at| moment(&at, jiff::Timestamp::now()));
+    let at = at.map(|at| resolve_time(&at, jiff::Timestamp::now()));
     let is_one = at.is_some();
     let versions = session.client.call(request.params(&[("at", at)]))?;
     if session.output == Output::Json {

@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal};
 
 use clap::Subcommand;
 use serde_json::json;
-use strowger_api::{CustomerStanding, SegmentTry, Sorting, ops};
+use strowger_api::{ComputedProfile, SegmentPreview, SegmentationRun, ops};
 
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
@@ -83,7 +83,7 @@ fn list(session: &Session) -> Result<Exit, Failure> {
 }
 
 /// How far the last look at all customers has come, such as `sorted 3,400,000 of 10,000,000`.
-fn progress(sorting: &Sorting, customers: u64) -> String {
+fn progress(sorting: &SegmentationRun, customers: u64) -> String {
     let (looked, changed) = (grouped(sorting.looked), grouped(sorting.changed));
     match sorting.state.as_str() {
         "running" => format!("segmented {looked} of {}", grouped(customers)),
@@ -116,7 +116,7 @@ fn try_out(
     let known = session.client.call(ops::segment_list())?;
     let is_name = known.segments.iter().any(|one| one.name == what);
     let key = if is_name { "name" } else { "when" };
-    let mut sum = SegmentTry::default();
+    let mut sum = SegmentPreview::default();
     loop {
         let left = show.saturating_sub(sum.customers.len());
         let query = [
@@ -145,17 +145,17 @@ fn try_out(
 }
 
 /// The result of a trial: how many, then the first ones with the reason.
-fn tried(sum: &SegmentTry) -> String {
+fn tried(sum: &SegmentPreview) -> String {
     let (found, looked) = (grouped(sum.found), grouped(sum.looked));
     let mut out = format!("{found} of {looked} customers\n");
     for one in &sum.customers {
         out.push_str(&format!(
             "\n{}  {}\n",
-            text::clean(&one.id),
-            text::clean(&one.name)
+            text::sanitise(&one.id),
+            text::sanitise(&one.name)
         ));
         for line in &one.why {
-            out.push_str(&format!("  {}\n", text::clean(line)));
+            out.push_str(&format!("  {}\n", text::sanitise(line)));
         }
     }
     let shown = u64::try_from(sum.customers.len()).unwrap_or(u64::MAX);
@@ -167,7 +167,7 @@ fn tried(sum: &SegmentTry) -> String {
 }
 
 /// Shows the steps from a name to a sale.
-pub fn steps(session: &Session, client: Option<String>) -> Result<Exit, Failure> {
+pub fn print_funnel(session: &Session, client: Option<String>) -> Result<Exit, Failure> {
     let request = ops::customer_steps().params(&[("client", client)]);
     let steps = session.client.call(request)?;
     if session.output != Output::Table {
@@ -199,7 +199,7 @@ pub fn steps(session: &Session, client: Option<String>) -> Result<Exit, Failure>
 }
 
 /// The standing of a customer, for people.
-pub fn standing(standing: &CustomerStanding) -> String {
+pub fn format_profile(standing: &ComputedProfile) -> String {
     let titles = standing.segments.iter().map(|one| one.title.clone());
     let titles: Vec<String> = titles.collect();
     let values = standing.values.iter();
@@ -231,7 +231,7 @@ pub fn standing(standing: &CustomerStanding) -> String {
 
 #[cfg(test)]
 mod tests {
-    use strowger_api::Picked;
+    use strowger_api::SegmentMatch;
 
     use super::*;
 
@@ -241,11 +241,11 @@ mod tests {
             ("running", "segmented 3,400,000 of 10,000,000"),
             ("ended", "segmented all 3,400,000 customers, 12 changed"),
         ] {
-            let sorting = Sorting {
+            let sorting = SegmentationRun {
                 state: state.to_owned(),
                 looked: 3_400_000,
                 changed: 12,
-                ..Sorting::default()
+                ..SegmentationRun::default()
             };
             assert_eq!(progress(&sorting, 10_000_000), wanted);
         }
@@ -255,10 +255,10 @@ mod tests {
 
     #[test]
     fn a_trial_says_how_many_and_why() {
-        let sum = SegmentTry {
+        let sum = SegmentPreview {
             looked: 2_000,
             found: 1,
-            customers: vec![Picked {
+            customers: vec![SegmentMatch {
                 id: "C1".to_owned(),
                 name: "Ann".to_owned(),
                 why: vec!["money 998 > 500: yes".to_owned()],
@@ -267,7 +267,7 @@ mod tests {
         };
         let text = "1 of 2,000 customers\n\nC1  Ann\n  money 998 > 500: yes\n";
         assert_eq!(tried(&sum), text);
-        let many = SegmentTry { found: 28, ..sum };
+        let many = SegmentPreview { found: 28, ..sum };
         assert!(tried(&many).ends_with("\n27 more: use --show\n"));
     }
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use strowger_api::{Faq, ops};
 
 use crate::cli::Session;
-use crate::cli::crm::export::{ExportArgs, told};
+use crate::cli::crm::export::{ExportArgs, print_summary};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, shape};
@@ -102,7 +102,7 @@ fn export(session: &Session, file: PathBuf, client: Option<&String>) -> Result<E
         name: "Questions".to_owned(),
         columns: columns.into(),
     };
-    let mut sheet = Sheet::of(&file, None, &zone, layout)?;
+    let mut sheet = Sheet::with_layout(&file, None, &zone, layout)?;
     for one in &all {
         sheet.add(&row(one))?;
     }
@@ -112,7 +112,7 @@ fn export(session: &Session, file: PathBuf, client: Option<&String>) -> Result<E
         file,
         separator: None,
     };
-    told(session, &asked, count, &zone)
+    print_summary(session, &asked, count, &zone)
 }
 
 /// Refuses a workbook: the site reads a text.

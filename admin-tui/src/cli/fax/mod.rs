@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::Subcommand;
 use strowger_api::{FAX_FILE_BYTES_MAX, Fax, ops};
 
-use super::listing::{self, Paged};
+use super::listing::{self, PagedList};
 use super::{Session, recording};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
@@ -66,7 +66,7 @@ pub fn run(session: &Session, verb: FaxVerb) -> Result<Exit, Failure> {
             wait,
         } => {
             let request = ops::fax_send().params(&[("to", Some(number)), ("line", line)]);
-            let uploader = session.client.beside(UPLOAD_TIMEOUT)?;
+            let uploader = session.client.fork(UPLOAD_TIMEOUT)?;
             let mut json = uploader.upload(request.json(), &read(&file)?)?;
             let mut fax: Fax = uploader.decode(&json)?;
             while wait && (fax.state == "queued" || fax.state == "sending") {
@@ -80,9 +80,9 @@ pub fn run(session: &Session, verb: FaxVerb) -> Result<Exit, Failure> {
                 printed
             })
         }
-        FaxVerb::List { after, limit } => listing::paged(
+        FaxVerb::List { after, limit } => listing::print_paged(
             session,
-            Paged {
+            PagedList {
                 request: ops::fax_list().json_items(),
                 cursor: "id",
                 after,
@@ -93,7 +93,7 @@ pub fn run(session: &Session, verb: FaxVerb) -> Result<Exit, Failure> {
         FaxVerb::Show { id } => session.show(ops::fax_show(&id), &shape::FAX),
         FaxVerb::Save { id, file } => {
             let fax = session.client.call(ops::fax_show(&id))?;
-            recording::write_sound(session, &fax.pdf, &file)
+            recording::download_audio(session, &fax.pdf, &file)
         }
     }
 }

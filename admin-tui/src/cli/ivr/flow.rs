@@ -40,7 +40,7 @@ pub enum FlowVerb {
 
 /// Verbs of places where flows look something up.
 #[derive(Debug, Subcommand)]
-pub enum LookUpVerb {
+pub enum LookupVerb {
     /// Run a lookup and show the result an IVR flow would receive
     Test {
         /// Lookup name
@@ -78,8 +78,8 @@ pub fn flow(session: &Session, verb: FlowVerb) -> Result<Exit, Failure> {
 }
 
 /// Looks a key up. The exit code says what came of it, for scripts.
-pub fn look_up(session: &Session, verb: &LookUpVerb) -> Result<Exit, Failure> {
-    let LookUpVerb::Test { name, key } = verb;
+pub fn run_lookup(session: &Session, verb: &LookupVerb) -> Result<Exit, Failure> {
+    let LookupVerb::Test { name, key } = verb;
     let request = ops::lookup_test().param("name", name).param("key", key);
     let (test, tested) = session.client.call_with_json(request)?;
     session.one(&shape::LOOK_UP_TEST, &tested)?;

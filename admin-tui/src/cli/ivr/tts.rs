@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use strowger_api::{SayWish, ops};
+use strowger_api::{TtsPreviewRequest, ops};
 
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
@@ -45,7 +45,7 @@ pub fn run(session: &Session, wanted: SayArgs) -> Result<Exit, Failure> {
     if let Some(at) = at {
         session
             .client
-            .send(ops::tts_play(), &SayWish { text, voice, at })?;
+            .send(ops::tts_play(), &TtsPreviewRequest { text, voice, at })?;
         session.print("done\n")?;
     }
     Ok(Exit::Done)

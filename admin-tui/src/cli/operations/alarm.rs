@@ -4,7 +4,7 @@ use clap::Subcommand;
 use strowger_api::ops;
 
 use crate::cli::Session;
-use crate::cli::listing::{self, AnyList};
+use crate::cli::listing::{self, GenericListArgs};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -12,7 +12,7 @@ use crate::render::shape;
 #[derive(Debug, Subcommand)]
 pub enum AlarmVerb {
     /// List active alarms, most severe first
-    List(AnyList),
+    List(GenericListArgs),
     /// Acknowledge active alarms by code, until they clear, spread or change severity
     #[command(visible_alias = "ack")]
     Acknowledge {
@@ -24,7 +24,9 @@ pub enum AlarmVerb {
 /// Runs a verb of alarms.
 pub fn run(session: &Session, verb: &AlarmVerb) -> Result<Exit, Failure> {
     match verb {
-        AlarmVerb::List(asked) => listing::any(session, (ops::alarm_list(), &shape::ALARM), asked),
+        AlarmVerb::List(asked) => {
+            listing::list_generic(session, (ops::alarm_list(), &shape::ALARM), asked)
+        }
         AlarmVerb::Acknowledge { code } => {
             session.client.call(ops::alarm_acknowledge(code))?;
             session.print("done\n")

@@ -4,7 +4,7 @@ use clap::Subcommand;
 use strowger_api::ops;
 
 use crate::cli::Session;
-use crate::cli::listing::{self, AnyList};
+use crate::cli::listing::{self, GenericListArgs};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -12,7 +12,7 @@ use crate::render::shape;
 #[derive(Debug, Subcommand)]
 pub enum DeadLetterVerb {
     /// List dead letters with the receiver's response, oldest first
-    List(AnyList),
+    List(GenericListArgs),
     /// Resend dead letters; any rejected again return to the list
     Resend {
         /// Dead letter ID, or webhook or CRM name
@@ -29,7 +29,7 @@ pub enum DeadLetterVerb {
 pub fn run(session: &Session, verb: DeadLetterVerb) -> Result<Exit, Failure> {
     let (response, done) = match verb {
         DeadLetterVerb::List(asked) => {
-            return listing::any(
+            return listing::list_generic(
                 session,
                 (ops::dead_letter_list(), &shape::DEAD_LETTER),
                 &asked,

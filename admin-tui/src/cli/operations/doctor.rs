@@ -12,7 +12,9 @@ use jiff::tz::TimeZone;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use strowger_api::ops::{self, Request};
-use strowger_api::{Alarm, CallSound, Cluster, ExtensionInfo, Figures, Node, Overview, Trunk};
+use strowger_api::{
+    Alarm, CallAudioQuality, CallStats, Cluster, ExtensionInfo, Node, Overview, Trunk,
+};
 
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
@@ -80,7 +82,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
     let mut nodes = session.client.call(ops::node_list())?;
     let figures = session.client.call(ops::statistics_live())?;
     let overview = session.client.call(ops::overview())?;
-    let calls = visible::<CallSound>(session, ops::call_list().cast())?.unwrap_or_default();
+    let calls = visible::<CallAudioQuality>(session, ops::call_list().cast())?.unwrap_or_default();
     let mut checks = vec![
         urls_answer(session),
         nodes_answer(&nodes),
@@ -94,13 +96,13 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         addresses_are_held(&cluster, &nodes).needs_quorum(&overview.alarms),
         figures_add_up(&figures),
         invariants_hold(&overview),
-        reachability::phones_stay(&overview.alarms).needs_quorum(&overview.alarms),
-        reachability::talks_have_sound(&overview.alarms, &calls).needs_quorum(&overview.alarms),
-        reachability::callers_get_in(&overview.alarms),
+        reachability::check_registrations(&overview.alarms).needs_quorum(&overview.alarms),
+        reachability::check_call_audio(&overview.alarms, &calls).needs_quorum(&overview.alarms),
+        reachability::check_inbound_calls(&overview.alarms),
         recordings_are_doubled(cluster.nodes, &overview.alarms)
             .needs_quorum(&overview.alarms)
             .needs_all(&nodes),
-        audio::recordings_have_sound(&cluster)
+        audio::check_recording_audio(&cluster)
             .needs_quorum(&overview.alarms)
             .needs_all(&nodes),
         scrub::last_completed(&nodes, &overview.alarms, jiff::Timestamp::now(), &zone),
@@ -197,7 +199,7 @@ fn check(name: &'static str, wrong: &[String], fine: String) -> Check {
         } else {
             Outcome::Wrong
         },
-        detail: text::clean(&detail).into_owned(),
+        detail: text::sanitise(&detail).into_owned(),
     }
 }
 
@@ -448,7 +450,7 @@ fn phones_log_in(extensions: &[ExtensionInfo], alarms: &[Alarm]) -> Check {
     check("phones log in", &refused, fine).counts_as(Outcome::Warning)
 }
 
-fn figures_add_up(figures: &[Figures]) -> Check {
+fn figures_add_up(figures: &[CallStats]) -> Check {
     let wrong: Vec<String> = figures
         .iter()
         .filter_map(|f| {

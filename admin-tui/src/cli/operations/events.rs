@@ -8,7 +8,7 @@ use strowger_api::Event;
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
-use crate::stream::{Delivery, EventStream};
+use crate::stream::{EventStream, StreamItem};
 use crate::{limits, text};
 
 /// Prints events until `limit` is reached, the user interrupts, or no node answers.
@@ -46,13 +46,13 @@ async fn follow(
         let before = left;
         while left > 0 {
             match stream.next().await {
-                Delivery::Event(event, value) => {
+                StreamItem::Event(event, value) => {
                     cursor.clone_from(&event.cursor);
                     session.print(&line(session.output, zone, &event, &value))?;
                     left -= 1;
                 }
-                Delivery::Refused(failure) => return Err(failure),
-                Delivery::Ended(_) => break,
+                StreamItem::Refused(failure) => return Err(failure),
+                StreamItem::Ended(_) => break,
             }
         }
         if left == before {
@@ -101,8 +101,8 @@ fn line(output: Output, zone: &TimeZone, event: &Event, value: &Value) -> String
         Output::Table => {
             let time = text::local(&event.at, zone);
             render::localise(&mut further, zone);
-            let kind = text::fit(&text::clean(&event.kind), 20);
-            let entity = text::clean(&event.entity);
+            let kind = text::fit(&text::sanitise(&event.kind), 20);
+            let entity = text::sanitise(&event.entity);
             let fields = fields(&further);
             format!("{time}  {kind}  {entity}  {fields}")
                 .trim_end()
@@ -131,7 +131,7 @@ fn fields(further: &Value) -> String {
     };
     let fields = further.as_object().into_iter().flatten();
     let pairs = fields.map(|(name, value)| format!("{name}={}", word(value)));
-    text::clean(&pairs.collect::<Vec<_>>().join(" ")).into_owned()
+    text::sanitise(&pairs.collect::<Vec<_>>().join(" ")).into_owned()
 }
 
 #[cfg(test)]

@@ -2,10 +2,10 @@
 
 use clap::Subcommand;
 use serde_json::{Value, json};
-use strowger_api::{CampaignPerson, CampaignTrial, ops};
+use strowger_api::{CampaignDryRun, CampaignPerson, ops};
 
 use crate::cli::Session;
-use crate::cli::listing::{self, AnyList};
+use crate::cli::listing::{self, GenericListArgs};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 
@@ -16,7 +16,7 @@ const NAMED: usize = 20;
 #[derive(Debug, Subcommand)]
 pub enum CampaignVerb {
     /// List campaigns with their statistics
-    List(AnyList),
+    List(GenericListArgs),
     /// Show a campaign
     Show {
         /// Campaign name
@@ -60,7 +60,7 @@ pub enum CampaignVerb {
 pub fn run(session: &Session, verb: CampaignVerb) -> Result<Exit, Failure> {
     match verb {
         CampaignVerb::List(asked) => {
-            listing::any(session, (ops::campaign_list(), &shape::CAMPAIGN), &asked)
+            listing::list_generic(session, (ops::campaign_list(), &shape::CAMPAIGN), &asked)
         }
         CampaignVerb::Show { name } => {
             let campaign = session.client.call(ops::campaign_show(&name).json())?;
@@ -111,7 +111,7 @@ fn show(session: &Session, mut campaign: Value) -> Result<Exit, Failure> {
 
 /// Goes through all customers, however many requests that takes. The first people are named.
 fn trial(session: &Session, name: &str, limit: usize) -> Result<Exit, Failure> {
-    let mut all = CampaignTrial::default();
+    let mut all = CampaignDryRun::default();
     loop {
         let wanted = limit.saturating_sub(all.people.len()).to_string();
         let query = [("after", all.next.take()), ("limit", Some(wanted))];

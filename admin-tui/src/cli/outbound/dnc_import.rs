@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use strowger_api::ops::Request;
-use strowger_api::{CustomerReject, ImportCheck, OptOutWish};
+use strowger_api::{CustomerReject, ImportCheck, OptOutRequest};
 use strowger_table::{Field, Locale, Row, Schema, Table, cell, crm, fold};
 
 use crate::cli::Session;
@@ -31,7 +31,7 @@ const PHONE_HINTS: [&str; 8] = [
 pub fn run(
     session: &Session,
     args: &TableArgs,
-    request: &Request<Value, OptOutWish>,
+    request: &Request<Value, OptOutRequest>,
     why: Option<&str>,
 ) -> Result<Exit, Failure> {
     let options = args.options(session, &NotationArgs::default())?;
@@ -51,7 +51,7 @@ pub fn run(
             .titles
             .iter()
             .chain(&table.header)
-            .filter(|row| row.filled().any(cell::contains_phone))
+            .filter(|row| row.non_empty_cells().any(cell::contains_phone))
         {
             rejects.add(title, "this title or header row may contain a phone number");
         }
@@ -95,7 +95,7 @@ pub fn run(
 fn store(
     session: &Session,
     found: &[(u64, String)],
-    request: &Request<Value, OptOutWish>,
+    request: &Request<Value, OptOutRequest>,
     why: Option<&str>,
     is_dry_run: bool,
     failed: &mut Vec<CustomerReject>,
@@ -128,7 +128,7 @@ fn store(
         table::send(
             session,
             request,
-            &OptOutWish {
+            &OptOutRequest {
                 numbers,
                 why: why.map(str::to_owned),
             },
@@ -164,7 +164,8 @@ fn find_numbers(table: &mut Table) {
         let matching = cells.clone().filter(|text| fits(text)).count();
         matching > 0 && 2 * matching >= cells.count()
     };
-    let is_bare = |length| move |text: &str| text.len() == length && cell::digits(text) == length;
+    let is_bare =
+        |length| move |text: &str| text.len() == length && cell::count_digits(text) == length;
     let is_unknown = !table.has("number");
     // The US National Do Not Call Registry writes `202,5550101`.
     if is_unknown && mostly(0, &is_bare(3)) && mostly(1, &is_bare(7)) && !table.columns[0].is_mapped
@@ -202,7 +203,7 @@ fn numbers(table: &Table, row: &Row, locale: &Locale) -> (Vec<String>, Option<St
         // In a row that is too wide, cells may have shifted.
         if column.field.as_deref() == Some("number") && !is_too_wide {
             numbers.extend(
-                cell::phones(text)
+                cell::split_phones(text)
                     .iter()
                     .map(|number| crm::with_prefixes(number, country, area, locale)),
             );

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-use strowger_api::{Action, Campaign, OptOutWish, Task, TaskConversion, TaskWish, ops};
+use strowger_api::{Action, Campaign, CreateTaskRequest, OptOutRequest, Task, TaskConversion, ops};
 
 use super::{dnc_import, task_import};
 use crate::cli::Session;
-use crate::cli::listing::{Paged, paged, tell_of_cut};
+use crate::cli::listing::{PagedList, print_paged, warn_truncated};
 use crate::cli::table::{NotationArgs, TableArgs};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
@@ -21,7 +21,7 @@ use crate::{limits, text};
 #[derive(Debug, Subcommand)]
 pub enum TaskVerb {
     /// List tasks, newest first
-    List(Selection),
+    List(TaskFilterArgs),
     /// Dial an agent's next task: ring the agent, then call the customer
     Next {
         /// Agent ID
@@ -74,13 +74,13 @@ pub enum TaskVerb {
         file: PathBuf,
         /// The tasks.
         #[command(flatten)]
-        wanted: Selection,
+        wanted: TaskFilterArgs,
     },
 }
 
 /// Selects tasks.
 #[derive(Clone, Debug, clap::Args)]
-pub struct Selection {
+pub struct TaskFilterArgs {
     /// Filter by campaign
     #[arg(required_unless_present_any = ["customer", "number"])]
     pub campaign: Option<String>,
@@ -188,7 +188,7 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
             session.localise(&shape::TASK, &mut tasks);
             let exit = session.print(&render::list(session.output, &shape::TASK, &tasks));
             if has_more {
-                tell_of_cut(session.output, wanted.limit, "use --limit N for more");
+                warn_truncated(session.output, wanted.limit, "use --limit N for more");
             }
             exit
         }
@@ -203,7 +203,7 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
         }),
         TaskVerb::Show { id } => show(session, &id),
         TaskVerb::Add(asked) => {
-            let wish = TaskWish {
+            let wish = CreateTaskRequest {
                 campaign: asked.campaign,
                 customer: asked.customer,
                 number: asked.number,
@@ -268,7 +268,7 @@ pub fn opt_out(
             after,
             limit,
         } => {
-            let list = Paged {
+            let list = PagedList {
                 request: ops::dnc_list()
                     .params(&[("number", number), ("client", client)])
                     .json_items(),
@@ -276,10 +276,10 @@ pub fn opt_out(
                 after,
                 limit,
             };
-            paged(session, list, &shape::OPT_OUT)
+            print_paged(session, list, &shape::OPT_OUT)
         }
         OptOutVerb::Add { numbers, why } => {
-            session.client.send(add, &OptOutWish { numbers, why })?;
+            session.client.send(add, &OptOutRequest { numbers, why })?;
             session.print("done\n")
         }
         OptOutVerb::Remove { number } => {
@@ -295,7 +295,7 @@ pub fn opt_out(
 /// Reads the selected tasks, a page at a time. True if there may be more.
 fn each(
     session: &Session,
-    wanted: &Selection,
+    wanted: &TaskFilterArgs,
     most: usize,
     mut take: impl FnMut(Task) -> Result<(), Failure>,
 ) -> Result<bool, Failure> {
@@ -340,7 +340,7 @@ const COLUMNS: [(&str, u8, &str, Form); 15] = [
 ];
 
 /// Writes a row for each call, and one for each task without a call.
-fn export(session: &Session, file: &Path, wanted: &Selection) -> Result<Exit, Failure> {
+fn export(session: &Session, file: &Path, wanted: &TaskFilterArgs) -> Result<Exit, Failure> {
     let zone: TimeZone = session.zone();
     let columns = COLUMNS
         .into_iter()
@@ -354,7 +354,7 @@ fn export(session: &Session, file: &Path, wanted: &Selection) -> Result<Exit, Fa
         name: "Calls".to_owned(),
         columns: columns.chain(response_columns(session, wanted)?).collect(),
     };
-    let mut sheet = Sheet::of(file, None, &zone, layout)?;
+    let mut sheet = Sheet::with_layout(file, None, &zone, layout)?;
     let is_proof = wanted.number.is_some() || wanted.customer.is_some();
     let mut count = 0u64;
     each(
@@ -379,7 +379,7 @@ fn export(session: &Session, file: &Path, wanted: &Selection) -> Result<Exit, Fa
     if session.output == Output::Table {
         return session.print(&format!(
             "exported {count} rows to {}\n",
-            text::clean(&name)
+            text::sanitise(&name)
         ));
     }
     let zone = zone.iana_name().unwrap_or("UTC");
@@ -388,7 +388,7 @@ fn export(session: &Session, file: &Path, wanted: &Selection) -> Result<Exit, Fa
 }
 
 /// The columns that the selected campaign adds: variant, conversion, variables and survey answers.
-fn response_columns(session: &Session, wanted: &Selection) -> Result<Vec<Column>, Failure> {
+fn response_columns(session: &Session, wanted: &TaskFilterArgs) -> Result<Vec<Column>, Failure> {
     let Some(name) = &wanted.campaign else {
         return Ok(Vec::new());
     };

@@ -1,8 +1,10 @@
 //! `strowger task import`: a campaign's call list. A column is dialled only if it certainly holds phone numbers.
 
 use serde_json::json;
-use strowger_api::{Campaign, CustomerReject, ImportCheck, TaskLine, TaskUpload, TasksTaken, ops};
-use strowger_table::{Error, Field, Form, Locale, Row, Schema, Table, cell, crm};
+use strowger_api::{
+    Campaign, CustomerReject, ImportCheck, TaskLine, TaskUpload, TasksImported, ops,
+};
+use strowger_table::{CellFormat, Error, Field, Locale, Row, Schema, Table, cell, crm};
 
 use crate::cli::Session;
 use crate::cli::reject_file::Rejects;
@@ -23,11 +25,17 @@ pub fn run(
     find_numbers(&mut table).map_err(|error| args.failure(error))?;
     table::report(&table);
     let (mut total, mut rejects, mut with_spare) =
-        (TasksTaken::default(), Rejects::new(args, &table), 0);
+        (TasksImported::default(), Rejects::new(args, &table), 0);
     args.each_batch(&table, |rows| {
         let (mut tasks, mut failed) = (Vec::new(), Vec::new());
         for row in rows {
-            with_spare += u64::from(table.values(row, "number").flat_map(cell::phones).count() > 1);
+            with_spare += u64::from(
+                table
+                    .values(row, "number")
+                    .flat_map(cell::split_phones)
+                    .count()
+                    > 1,
+            );
             match task(&table, row, &options.locale, &fields) {
                 Ok(task) => tasks.push(task),
                 Err(reason) => failed.push(CustomerReject {
@@ -46,7 +54,7 @@ pub fn run(
                 },
             )?);
         } else {
-            let taken: TasksTaken = table::send(
+            let taken: TasksImported = table::send(
                 session,
                 &ops::task_import(campaign),
                 &TaskUpload { rows: tasks },
@@ -85,14 +93,16 @@ fn schema(variables: &[String]) -> Schema {
     let variables = variables.iter().map(|name| match name.as_str() {
         "name" => Field::new(name, "fullname customername 姓名"),
         "email" => Field::new(name, "mail emailaddress emailadresse 邮箱 电子邮件"),
-        "appointment" => Field::new(name, "appointmenttime termin 预约时间").of_form(Form::Date),
+        "appointment" => {
+            Field::new(name, "appointmenttime termin 预约时间").with_format(CellFormat::Date)
+        }
         _ => Field::new(name, ""),
     });
     let fields = [
         crm::phone_field(),
         Field::new("customer", crm::CUSTOMER_ID),
         Field::new("id", "nr 编号"),
-        Field::new("due", "duedate termin").of_form(Form::Date),
+        Field::new("due", "duedate termin").with_format(CellFormat::Date),
         Field::new("agent", ""),
         Field::new("why", "reason comments comment notes note"),
         Field::new("do_not_call", crm::DO_NOT_CALL).repeated(),
@@ -147,7 +157,10 @@ fn task(
     {
         return Err("the row is marked do-not-call".to_owned());
     }
-    let number = table.values(row, "number").flat_map(cell::phones).next();
+    let number = table
+        .values(row, "number")
+        .flat_map(cell::split_phones)
+        .next();
     let owned = |field| value(field).map(str::to_owned);
     Ok(TaskLine {
         line: row.line,

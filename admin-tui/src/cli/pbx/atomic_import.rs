@@ -12,7 +12,7 @@ use crate::cli::site::{invalid, read_limited};
 use crate::cli::table::{self, NotationArgs, TableArgs};
 use crate::error::Failure;
 use crate::limits;
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// One kind of import.
 pub(crate) struct AtomicImport {
@@ -84,11 +84,14 @@ impl AtomicImport {
             .flatten()
             .filter_map(Value::as_str)
         {
-            eprintln!("warning: {}", clean(warning));
+            eprintln!("warning: {}", sanitise(warning));
         }
         // The import is committed, and generated passwords must still be printed.
         if let Err(failure) = rejects.finish() {
-            eprintln!("warning: {}", crate::error::line(&failure.problem()));
+            eprintln!(
+                "warning: {}",
+                crate::error::format_problem(&failure.problem())
+            );
         }
         Ok(answer)
     }
@@ -105,7 +108,7 @@ impl AtomicImport {
             let reason = reasons.get(&row.line);
             rejects.add_quietly(row, reason.map_or("valid", String::as_str));
             if let Some(reason) = reason {
-                eprintln!("line {} rejected: {}", row.line, clean(reason));
+                eprintln!("line {} rejected: {}", row.line, sanitise(reason));
             }
         }
         let file = rejects.file().map_or_else(

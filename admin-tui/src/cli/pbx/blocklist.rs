@@ -4,7 +4,7 @@ use clap::Subcommand;
 use strowger_api::{NewBlock, ops};
 
 use crate::cli::Session;
-use crate::cli::listing::{self, AnyList};
+use crate::cli::listing::{self, GenericListArgs};
 use crate::error::{Exit, Failure};
 use crate::render::{self, shape};
 
@@ -12,7 +12,7 @@ use crate::render::{self, shape};
 #[derive(Debug, Subcommand)]
 pub enum BlocklistVerb {
     /// List blocked callers and how often they called
-    List(AnyList),
+    List(GenericListArgs),
     /// Block callers; emergency callbacks are never blocked
     Add {
         /// Number, prefix such as '+49900*', or anonymous
@@ -32,7 +32,7 @@ pub enum BlocklistVerb {
 /// Runs a verb of the blocklist.
 pub fn run(session: &Session, verb: BlocklistVerb) -> Result<Exit, Failure> {
     match verb {
-        BlocklistVerb::List(asked) => listing::any(
+        BlocklistVerb::List(asked) => listing::list_generic(
             session,
             (ops::blocklist_list(), &shape::BLOCKED_CALLER),
             &asked,

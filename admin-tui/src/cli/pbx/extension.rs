@@ -6,25 +6,25 @@ use strowger_table::pbx;
 
 use super::atomic_import::AtomicImport;
 use crate::cli::Session;
-use crate::cli::listing::{self, AnyList};
+use crate::cli::listing::{self, GenericListArgs};
 use crate::cli::site::edit::ObjectVerb;
 use crate::cli::table::TableArgs;
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// Verbs of a family that can only be listed.
 #[derive(Debug, Subcommand)]
 pub enum ListVerb {
     /// List entries
-    List(AnyList),
+    List(GenericListArgs),
 }
 
 /// Verbs of extensions.
 #[derive(Debug, Subcommand)]
 pub enum ExtensionVerb {
     /// List entries
-    List(AnyList),
+    List(GenericListArgs),
     /// Show details
     Show {
         /// Extension number
@@ -59,7 +59,7 @@ pub enum ExtensionVerb {
         /// Extension number
         name: String,
         /// DND state
-        state: Switch,
+        state: OnOff,
     },
     #[command(flatten)]
     Edit(ObjectVerb),
@@ -92,7 +92,7 @@ pub struct ForwardArgs {
 
 /// On or off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub enum Switch {
+pub enum OnOff {
     /// Enable
     On,
     /// Disable
@@ -103,7 +103,7 @@ pub enum Switch {
 pub fn run(session: &Session, verb: ExtensionVerb) -> Result<Exit, Failure> {
     match verb {
         ExtensionVerb::List(asked) => {
-            listing::any(session, (ops::extension_list(), &shape::EXTENSION), &asked)
+            listing::list_generic(session, (ops::extension_list(), &shape::EXTENSION), &asked)
         }
         ExtensionVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "extension", verb),
         ExtensionVerb::Show { name } => session.show(ops::extension_show(&name), &shape::EXTENSION),
@@ -118,7 +118,7 @@ pub fn run(session: &Session, verb: ExtensionVerb) -> Result<Exit, Failure> {
             match session.output {
                 Output::Table => session.print(&format!(
                     "{}\n",
-                    clean(secret["password"].as_str().unwrap_or_default())
+                    sanitise(secret["password"].as_str().unwrap_or_default())
                 )),
                 Output::Json | Output::Csv => session.one(&shape::SIP_PASSWORD, &secret),
             }
@@ -126,7 +126,7 @@ pub fn run(session: &Session, verb: ExtensionVerb) -> Result<Exit, Failure> {
         ExtensionVerb::Forward(wish) => forward(session, wish),
         ExtensionVerb::Dnd { name, state } => session.act(Action::ExtensionDnd {
             extension: name,
-            on: state == Switch::On,
+            on: state == OnOff::On,
         }),
     }
 }
@@ -163,8 +163,8 @@ fn import(session: &Session, args: &TableArgs, replace: bool) -> Result<Exit, Fa
     let passwords = result.generated.iter().map(|one| {
         format!(
             "generated password for {}: {}\n",
-            clean(&one.extension),
-            clean(&one.password)
+            sanitise(&one.extension),
+            sanitise(&one.password)
         )
     });
     let passwords: String = passwords.collect();
@@ -192,5 +192,5 @@ fn text(result: &ExtensionsImported) -> String {
 pub fn registrations(session: &Session, verb: &ListVerb) -> Result<Exit, Failure> {
     let ListVerb::List(asked) = verb;
     let list_at = (ops::registration_list(), &shape::REGISTRATION);
-    listing::any(session, list_at, asked)
+    listing::list_generic(session, list_at, asked)
 }

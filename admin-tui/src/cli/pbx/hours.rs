@@ -4,7 +4,7 @@ use clap::Subcommand;
 use strowger_api::{Action, ops};
 
 use crate::cli::Session;
-use crate::cli::listing::{self, AnyList};
+use crate::cli::listing::{self, GenericListArgs};
 use crate::cli::site::edit::ObjectVerb;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
@@ -14,7 +14,7 @@ use crate::text;
 #[derive(Debug, Subcommand)]
 pub enum HoursVerb {
     /// List schedules with their current state and next change
-    List(AnyList),
+    List(GenericListArgs),
     /// Show details
     Show {
         /// Name in the site configuration
@@ -55,7 +55,9 @@ pub fn run(session: &Session, verb: HoursVerb) -> Result<Exit, Failure> {
         session.act(Action::HoursOverride { hours, open, for_s })
     };
     match verb {
-        HoursVerb::List(asked) => listing::any(session, (ops::hours_list(), &shape::HOURS), &asked),
+        HoursVerb::List(asked) => {
+            listing::list_generic(session, (ops::hours_list(), &shape::HOURS), &asked)
+        }
         HoursVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "hours", verb),
         HoursVerb::Show { name, date: None } => session.show(ops::hours_show(&name), &shape::HOURS),
         HoursVerb::Show {

@@ -2,16 +2,16 @@
 
 use clap::Subcommand;
 use serde_json::Value;
-use strowger_api::{PhoneWish, ops};
+use strowger_api::{PhoneRequest, ops};
 use strowger_table::pbx;
 
 use super::atomic_import::AtomicImport;
 use crate::cli::Session;
-use crate::cli::listing::{self, AnyList};
+use crate::cli::listing::{self, GenericListArgs};
 use crate::cli::table::TableArgs;
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// Verbs of phones that set themselves up.
 #[derive(Debug, Subcommand)]
@@ -40,7 +40,7 @@ pub enum PhoneVerb {
     /// Add or update phones from a table (mac, extension, model); any error aborts the whole import
     Import(crate::cli::table::TableArgs),
     /// List entries
-    List(AnyList),
+    List(GenericListArgs),
     /// Show details
     Show {
         /// MAC address
@@ -69,7 +69,7 @@ pub fn run(session: &Session, verb: PhoneVerb) -> Result<Exit, Failure> {
             lamps,
             auto_answer,
         } => {
-            let wish = PhoneWish {
+            let wish = PhoneRequest {
                 mac,
                 extensions,
                 model,
@@ -84,7 +84,9 @@ pub fn run(session: &Session, verb: PhoneVerb) -> Result<Exit, Failure> {
             }
         }
         PhoneVerb::Import(args) => import(session, &args),
-        PhoneVerb::List(asked) => listing::any(session, (ops::phone_list(), &shape::PHONE), &asked),
+        PhoneVerb::List(asked) => {
+            listing::list_generic(session, (ops::phone_list(), &shape::PHONE), &asked)
+        }
         PhoneVerb::Show { mac } => session.show(ops::phone_show(&mac), &shape::PHONE),
         PhoneVerb::Renew { mac } => {
             let phone = session.client.call(ops::phone_renew(&mac).json())?;
@@ -128,7 +130,7 @@ fn import(session: &Session, args: &TableArgs) -> Result<Exit, Failure> {
 /// The address from which phones fetch their settings, or why there is none yet.
 fn to_enter(where_to: &str, answer: &Value) -> String {
     match answer.get("url").and_then(Value::as_str) {
-        Some(url) => format!("provisioning URL for {where_to}: {}\n", clean(url)),
+        Some(url) => format!("provisioning URL for {where_to}: {}\n", sanitise(url)),
         None => "provisioning is disabled: add the phones' networks under [provisioning] in the site file\n"
             .to_owned(),
     }

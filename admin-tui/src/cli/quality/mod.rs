@@ -11,7 +11,7 @@ use strowger_api::{
 };
 
 use super::Session;
-use super::listing::{self, Paged};
+use super::listing::{self, PagedList};
 use crate::client::Client;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
@@ -76,13 +76,13 @@ pub enum ReviewVerb {
             value_parser = ["agent", "team", "queue", "client", "channel", "scorecard", "criterion", "reviewer", "day", "total"])]
         by: String,
         #[command(flatten)]
-        selection: Selection,
+        selection: ReviewFilterArgs,
     },
 }
 
 /// Filters of reviews and scores.
 #[derive(Debug, Args)]
-pub struct Selection {
+pub struct ReviewFilterArgs {
     /// Only this agent
     #[arg(long)]
     agent: Option<String>,
@@ -110,7 +110,7 @@ pub struct ListArgs {
     #[arg(long, value_name = "ID")]
     contact: Option<String>,
     #[command(flatten)]
-    selection: Selection,
+    selection: ReviewFilterArgs,
     /// Continue after this review
     #[arg(long, value_name = "ID")]
     after: Option<String>,
@@ -148,7 +148,7 @@ pub struct ScoreArgs {
     revise: bool,
 }
 
-impl Selection {
+impl ReviewFilterArgs {
     fn query(self) -> Vec<(&'static str, Option<String>)> {
         vec![
             ("agent", self.agent),
@@ -230,15 +230,15 @@ pub(super) fn run(session: &Session, verb: ReviewVerb) -> Result<Exit, Failure> 
 
 /// The URL of a review's page.
 pub fn page_url(client: &Client, id: &str) -> String {
-    super::recording::reached_by_others(client).url(&format!("/review/{}", ops::percent_encode(id)))
+    super::recording::external_endpoint(client).url(&format!("/review/{}", ops::percent_encode(id)))
 }
 
 fn list(session: &Session, args: ListArgs) -> Result<Exit, Failure> {
     let mut query = args.selection.query();
     query.extend([("state", args.state), ("contact", args.contact)]);
-    listing::paged(
+    listing::print_paged(
         session,
-        Paged {
+        PagedList {
             request: ops::review_list().params(&query).json_items(),
             cursor: "id",
             after: args.after,
@@ -324,12 +324,13 @@ fn show(session: &Session, value: &Value) -> Result<Exit, Failure> {
         line(format!(
             "{} scored {}{deviation}  {}",
             one.by,
-            text::share(one.score_permille),
+            text::format_percent(one.score_permille),
             one.feedback
         ));
     }
     if let Some(result) = &review.calibration {
-        let [median, spread] = [result.median_permille, result.spread_permille].map(text::share);
+        let [median, spread] =
+            [result.median_permille, result.spread_permille].map(text::format_percent);
         line(format!(
             "median {median}, spread {spread}, disagreements: {}",
             render::cell("", &json!(result.disagreements))

@@ -6,16 +6,16 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use serde_json::json;
 use strowger_api::ops::{self, Request};
-use strowger_api::{HoldWish, ReviewWish};
+use strowger_api::{LegalHoldRequest, RecordingReviewRequest};
 
 use super::Session;
-use super::listing::{self, Order};
+use super::listing::{self, ListDisplayArgs};
 use crate::client::Client;
 use crate::endpoint::Endpoint;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Output, shape};
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// Verbs of recordings.
 #[derive(Debug, Subcommand)]
@@ -45,7 +45,7 @@ pub enum RecordingVerb {
         number: Option<String>,
         /// Order and time.
         #[command(flatten)]
-        order: Order,
+        order: ListDisplayArgs,
     },
     /// Show a recording's duration, gaps and review
     Show {
@@ -115,7 +115,7 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
             number,
             order,
         } => {
-            let time = |text: String| super::call::cdr::moment(&text, jiff::Timestamp::now());
+            let time = |text: String| super::call::cdr::resolve_time(&text, jiff::Timestamp::now());
             let query = [
                 ("last", last.map(|last| last.to_string())),
                 ("before", before),
@@ -126,15 +126,15 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
                 ("number", number),
             ];
             order.check(&shape::RECORDING)?;
-            listing::shown(&order, || {
+            listing::print_or_watch(&order, || {
                 let mut rows = client.call(ops::recording_list().params(&query).json_items())?;
                 let most = last
                     .unwrap_or(limits::RECORDS_USUAL)
                     .min(limits::RECORDS_PAGE);
                 let oldest = rows.last().filter(|_| rows.len() >= most && !order.watch);
                 if let Some(cursor) = oldest.and_then(|row| row["cursor"].as_str()) {
-                    let next = format!("for older recordings, use --before {}", clean(cursor));
-                    listing::tell_of_cut(session.output, last.map(|_| most), &next);
+                    let next = format!("for older recordings, use --before {}", sanitise(cursor));
+                    listing::warn_truncated(session.output, last.map(|_| most), &next);
                 }
                 order.apply(&shape::RECORDING, &mut rows);
                 session.localise(&shape::RECORDING, &mut rows);
@@ -147,12 +147,12 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
             export(session, &id, &file)
         }
         RecordingVerb::Play { id, at } => {
-            client.send(ops::recording_play(&id), &ops::PlayAt { at })?;
+            client.send(ops::recording_play(&id), &ops::PlaybackTarget { at })?;
             session.print("done\n")
         }
         RecordingVerb::Link { id } => link(session, &id),
         RecordingVerb::Mark { id, mark, text } => {
-            let wish = ReviewWish { mark, text };
+            let wish = RecordingReviewRequest { mark, text };
             client.send(ops::recording_mark(&id), &wish)?;
             session.print("done\n")
         }
@@ -166,7 +166,7 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
 }
 
 fn hold(session: &Session, id: &str, on: bool) -> Result<Exit, Failure> {
-    let wish = HoldWish { on };
+    let wish = LegalHoldRequest { on };
     let held = session.client.send(ops::recording_hold(id), &wish);
     held.and_then(|_| session.print("done\n"))
 }
@@ -181,12 +181,16 @@ fn audio_request(id: &str, file: &Path) -> Request<ops::FileBody> {
 }
 
 fn export(session: &Session, id: &str, file: &Path) -> Result<Exit, Failure> {
-    write_sound(session, audio_request(id, file).target(), file)
+    download_audio(session, audio_request(id, file).target(), file)
 }
 
 /// Writes the sound at a path of the interface into a file. It gets its name when all has come, so that a
 /// refusal costs no file that was there.
-pub(super) fn write_sound(session: &Session, wanted: &str, file: &Path) -> Result<Exit, Failure> {
+pub(super) fn download_audio(
+    session: &Session,
+    wanted: &str,
+    file: &Path,
+) -> Result<Exit, Failure> {
     let unwritten = |error: std::io::Error| Failure::Unwritten {
         what: file.display().to_string(),
         why: error.to_string(),
@@ -216,16 +220,16 @@ pub(super) fn write_sound(session: &Session, wanted: &str, file: &Path) -> Resul
 }
 
 /// Makes a link to a recording, or to that of a call, as others reach it. Returns it with the time when it ends.
-pub fn link_to_recording(client: &Client, id: &str) -> Result<(String, String), Failure> {
+pub fn create_recording_link(client: &Client, id: &str) -> Result<(String, String), Failure> {
     let made = client.call(ops::recording_link(id))?;
-    Ok((reached_by_others(client).url(&made.path), made.expires_at))
+    Ok((external_endpoint(client).url(&made.path), made.expires_at))
 }
 
 fn link(session: &Session, id: &str) -> Result<Exit, Failure> {
-    let (url, expires_at) = link_to_recording(&session.client, id)?;
+    let (url, expires_at) = create_recording_link(&session.client, id)?;
     match session.output {
         // Only the link, so that it can be copied.
-        Output::Table => session.print(&format!("{}\n", crate::text::clean(&url))),
+        Output::Table => session.print(&format!("{}\n", crate::text::sanitise(&url))),
         Output::Json | Output::Csv => {
             let link = json!({ "url": url, "expires_at": expires_at });
             session.one(&shape::RECORDING_LINK, &link)
@@ -235,7 +239,7 @@ fn link(session: &Session, id: &str) -> Result<Exit, Failure> {
 
 /// A node as people at other machines reach it. On a machine of the exchange this program talks to 127.0.0.1,
 /// which is of no use to them. A link works at every node.
-pub(super) fn reached_by_others(client: &Client) -> Endpoint {
+pub(super) fn external_endpoint(client: &Client) -> Endpoint {
     let own = client.endpoint(client.attached());
     if !own.is_loopback() {
         return own;

@@ -4,7 +4,7 @@ use clap::Subcommand;
 use strowger_api::{NewBan, ops};
 
 use crate::cli::Session;
-use crate::cli::listing::{self, AnyList};
+use crate::cli::listing::{self, GenericListArgs};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 use crate::text;
@@ -13,7 +13,7 @@ use crate::text;
 #[derive(Debug, Subcommand)]
 pub enum LimitVerb {
     /// List configured and active limits with current usage
-    List(AnyList),
+    List(GenericListArgs),
     /// Show the limits of an extension, client or trunk, and the calls they rejected or ended
     Show {
         /// Extension, client:NAME or trunk:NAME
@@ -25,7 +25,7 @@ pub enum LimitVerb {
 #[derive(Debug, Subcommand)]
 pub enum BanVerb {
     /// List bans with their reason and expiry
-    List(AnyList),
+    List(GenericListArgs),
     /// Temporarily ban an IP address or network; phones already registered from it are exempt
     Add {
         /// IP address or network, such as 198.51.100.0/24
@@ -48,7 +48,9 @@ pub enum BanVerb {
 /// Runs a verb of limits.
 pub fn run(session: &Session, verb: LimitVerb) -> Result<Exit, Failure> {
     match verb {
-        LimitVerb::List(asked) => listing::any(session, (ops::limit_list(), &shape::LIMIT), &asked),
+        LimitVerb::List(asked) => {
+            listing::list_generic(session, (ops::limit_list(), &shape::LIMIT), &asked)
+        }
         LimitVerb::Show { name } => {
             let mut report = session.client.call(ops::limit_show(&name).json())?;
             // Only its parts have times.
@@ -62,7 +64,9 @@ pub fn run(session: &Session, verb: LimitVerb) -> Result<Exit, Failure> {
 /// Runs a verb of sources that are held back.
 pub fn ban(session: &Session, verb: BanVerb) -> Result<Exit, Failure> {
     match verb {
-        BanVerb::List(asked) => listing::any(session, (ops::ban_list(), &shape::BAN), &asked),
+        BanVerb::List(asked) => {
+            listing::list_generic(session, (ops::ban_list(), &shape::BAN), &asked)
+        }
         BanVerb::Add {
             source,
             for_s,

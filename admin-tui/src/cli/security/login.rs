@@ -18,7 +18,7 @@ use crate::cli::Session;
 use crate::client::Client;
 use crate::endpoint::{self, Access, Endpoint, Token};
 use crate::error::{Exit, Failure};
-use crate::files::{self, Files};
+use crate::files::{self, CredentialFiles};
 use crate::render::{self, Output};
 use crate::{limits, nodes, text, tls};
 
@@ -39,7 +39,7 @@ pub struct LoginArgs {
 const TOTP_REQUIRED: &str = "SW0751";
 
 /// Asks for what the command line does not say, checks it and stores it. `given` are the files that it names.
-pub fn run(output: Output, given: &Files, login: &LoginArgs) -> Result<Exit, Failure> {
+pub fn run(output: Output, given: &CredentialFiles, login: &LoginArgs) -> Result<Exit, Failure> {
     let endpoint = Endpoint::parse(&login.url)?;
     let roots = match &given.ca {
         _ if !endpoint.tls => Vec::new(),
@@ -67,9 +67,9 @@ pub fn run(output: Output, given: &Files, login: &LoginArgs) -> Result<Exit, Fai
     };
     let client = connect(Some(token.clone()))?;
     // The given one comes first, and the others are for when it is down.
-    let nodes = nodes::found(&client, limits::ANSWER_TIMEOUT)?;
+    let nodes = nodes::find_reachable(&client, limits::ANSWER_TIMEOUT)?;
     let urls: Vec<String> = nodes.iter().map(ToString::to_string).collect();
-    let folder = files::store(&urls, &token, user.as_deref(), &roots)?;
+    let folder = files::save_login(&urls, &token, user.as_deref(), &roots)?;
     if user.is_some() && given.token.is_some() {
         eprintln!("note: --token-file and STROWGER_TOKEN_FILE take precedence over this login");
     }
@@ -80,7 +80,7 @@ pub fn run(output: Output, given: &Files, login: &LoginArgs) -> Result<Exit, Fai
                 "logged in to {}; credentials saved in {folder}",
                 urls.join(", ")
             );
-            format!("{}\n", text::clean(&line))
+            format!("{}\n", text::sanitise(&line))
         }
         Output::Json | Output::Csv => {
             render::json(&json!({ "api": urls, "folder": folder.to_string() }))
@@ -102,7 +102,7 @@ pub fn logout(session: &Session) -> Result<Exit, Failure> {
         }) => {}
         Err(failure) => return Err(failure),
     }
-    files::forget(session.client.access().token_file.as_deref())?;
+    files::delete_login(session.client.access().token_file.as_deref())?;
     super::user::print_done(session, &json!({}))
 }
 
@@ -145,7 +145,7 @@ fn read_line() -> Result<String, Failure> {
 
 /// The certificate of the CA that a node presents, once its fingerprint was compared.
 fn trusted(endpoint: &Endpoint, known: Option<&str>) -> Result<CertificateDer<'static>, Failure> {
-    let authority = tls::authority_of(endpoint)?;
+    let authority = tls::fetch_ca(endpoint)?;
     let found = fingerprint(&authority);
     let is_right = match known {
         Some(known) => digits(known) == digits(&found),

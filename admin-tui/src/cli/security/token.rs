@@ -6,10 +6,10 @@ use std::path::Path;
 
 use clap::Subcommand;
 use serde_json::Value;
-use strowger_api::{TokenWish, ops};
+use strowger_api::{TokenRequest, ops};
 
 use crate::cli::Session;
-use crate::cli::call::cdr::moment;
+use crate::cli::call::cdr::resolve_time;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Output, shape};
@@ -84,7 +84,7 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
             client,
             days,
         } => {
-            let wish = TokenWish {
+            let wish = TokenRequest {
                 role,
                 name: name.unwrap_or_default(),
                 agent,
@@ -95,7 +95,7 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
             let made = session.client.send(ops::token_create().json(), &wish)?;
             match session.output {
                 // Print only the token, so that it can be sent into a file.
-                Output::Table => session.print(&format!("{}\n", word(&made, "token"))),
+                Output::Table => session.print(&format!("{}\n", text_field(&made, "token"))),
                 Output::Json | Output::Csv => session.one(&shape::NEW_TOKEN, &made),
             }
         }
@@ -109,9 +109,9 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
 }
 
 /// A text field, made safe for the terminal.
-pub(crate) fn word(item: &Value, field: &str) -> String {
+pub(crate) fn text_field(item: &Value, field: &str) -> String {
     let word = item.get(field).and_then(Value::as_str).unwrap_or_default();
-    crate::text::clean(word).into_owned()
+    crate::text::sanitise(word).into_owned()
 }
 
 /// Replaces the admin token, also in the file that this command read the old one from.
@@ -131,9 +131,9 @@ fn renew(session: &Session) -> Result<Exit, Failure> {
             let file = file.display().to_string();
             eprintln!(
                 "cannot write {} ({error}); save this token there manually:",
-                crate::text::clean(&file)
+                crate::text::sanitise(&file)
             );
-            session.print(&format!("{}\n", crate::text::clean(&new.token)))
+            session.print(&format!("{}\n", crate::text::sanitise(&new.token)))
         }
     }
 }
@@ -157,7 +157,7 @@ pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
         return session.list(ops::audit_findings(), &shape::AUDIT_FINDING);
     }
     let now = jiff::Timestamp::now();
-    let time = |text: &Option<String>| text.as_deref().map(|text| moment(text, now));
+    let time = |text: &Option<String>| text.as_deref().map(|text| resolve_time(text, now));
     let wanted = asked.last.unwrap_or(limits::RECORDS_USUAL);
     let mut entries: Vec<Value> = Vec::new();
     let mut before = None;
@@ -175,7 +175,7 @@ pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
             .client
             .call(ops::audit().params(&query).json_items())?;
         more = found.len() == page;
-        before = found.last().map(|last| word(last, "cursor"));
+        before = found.last().map(|last| text_field(last, "cursor"));
         entries.extend(found);
     }
     session.localise(&shape::AUDIT, &mut entries);
@@ -183,7 +183,7 @@ pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
     if more && asked.last.is_none() {
         match session.output {
             Output::Json => {
-                crate::cli::listing::tell_of_cut(Output::Json, None, "use --last N for more")
+                crate::cli::listing::warn_truncated(Output::Json, None, "use --last N for more")
             }
             Output::Table | Output::Csv => {
                 eprintln!("showing the latest {wanted}; use --last N for more")

@@ -4,7 +4,7 @@ use clap::Subcommand;
 use serde_json::Value;
 use strowger_api::{AgentPin, NewUser, ops};
 
-use super::token::word;
+use super::token::text_field;
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
@@ -95,7 +95,7 @@ pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
         UserVerb::Pin { name } => {
             let answer = client.send(ops::user_pin(&name).json(), &AgentPin { pin: None })?;
             return match session.output {
-                Output::Table => session.print(&format!("{}\n", word(&answer, "pin"))),
+                Output::Table => session.print(&format!("{}\n", text_field(&answer, "pin"))),
                 Output::Json | Output::Csv => session.one(&shape::AGENT_PIN, &answer),
             };
         }
@@ -121,10 +121,10 @@ fn print_invitation(session: &Session, invitation: &Value) -> Result<Exit, Failu
         return session.one(&shape::USER_INVITATION, invitation);
     }
     let [user, expiry, number] =
-        ["user", "expires_at", "agent_number"].map(|field| word(invitation, field));
+        ["user", "expires_at", "agent_number"].map(|field| text_field(invitation, field));
     if !number.is_empty() {
         eprintln!("Agent number for hot desking: {number}");
     }
     eprintln!("Send this single-use link to {user}; it expires on {expiry:.10}:");
-    session.print(&format!("{}\n", word(invitation, "link")))
+    session.print(&format!("{}\n", text_field(invitation, "link")))
 }

@@ -243,7 +243,7 @@ fn send(
     mut options: ChangeOptions,
 ) -> Result<Exit, Failure> {
     options.yes |= edits.iter().all(|edit| edit.op != EditOp::Delete);
-    let client = session.client.beside(limits::APPLY_TIMEOUT)?;
+    let client = session.client.fork(limits::APPLY_TIMEOUT)?;
     let mut request = edit_request(edits)?;
     super::change(session, options, |dry_run, base| {
         (request.dry_run, request.base) = (dry_run, base);
@@ -297,7 +297,7 @@ pub fn setting_text(value: &Value) -> String {
     };
     match value {
         Value::Null => String::new(),
-        Value::String(value) => text::clean(value).into_owned(),
+        Value::String(value) => text::sanitise(value).into_owned(),
         Value::Array(items) => items.iter().map(nested).collect::<Vec<_>>().join(", "),
         Value::Object(table) => table
             .iter()

@@ -11,7 +11,7 @@ use std::path::{Component, Path};
 use base64::Engine;
 use strowger_api::ops;
 
-use super::{Named, files_of, prompt_sets};
+use super::{ReferencedFile, prompt_sets, referenced_files};
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
 use crate::text;
@@ -23,10 +23,10 @@ const ELSEWHERE: &str = "elsewhere";
 pub(crate) fn write(session: &Session, folder: &Path) -> Result<Exit, Failure> {
     let shown = session.client.call(ops::site_show())?;
     let site = shown.text.unwrap_or_default();
-    let mut named = files_of(&site);
+    let mut named = referenced_files(&site);
     named.retain(|one| shown.files.contains(&one.path) || !strowger_api::is_sentence(&one.path));
     let mut places = places(&named);
-    let words = prompt_sets::kept(&site, &shown.files).into_iter();
+    let words = prompt_sets::stored_files(&site, &shown.files).into_iter();
     places.extend(
         words
             .filter(|file| is_inside(file))
@@ -60,10 +60,10 @@ pub(crate) fn write(session: &Session, folder: &Path) -> Result<Exit, Failure> {
     let file = folder.join("site.toml");
     put(&file, moved(&site, &named, &places).as_bytes()).map_err(unwritten)?;
     for path in &missing {
-        let path = text::clean(path);
+        let path = text::sanitise(path);
         eprintln!("{path} is not stored in the cluster: copy it into the directory manually");
     }
-    if crate::cli::confirm::is_somebody_there() {
+    if crate::cli::confirm::is_interactive() {
         eprintln!(
             "apply it with --base {} to protect changes made in the meantime",
             shown.version
@@ -81,7 +81,7 @@ fn put(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
 }
 
 /// The places in the folder of the files without secrets, by the paths that the site has for them.
-fn places(named: &[Named]) -> BTreeMap<String, String> {
+fn places(named: &[ReferencedFile]) -> BTreeMap<String, String> {
     let mut places = BTreeMap::new();
     let mut taken: BTreeSet<String> = BTreeSet::from(["site.toml".to_owned()]);
     let files: BTreeSet<&String> = named
@@ -113,9 +113,9 @@ fn is_inside(path: &str) -> bool {
 }
 
 /// The text of the site with the new places of its files.
-fn moved(site: &str, named: &[Named], places: &BTreeMap<String, String>) -> String {
+fn moved(site: &str, named: &[ReferencedFile], places: &BTreeMap<String, String>) -> String {
     let mut text = site.to_owned();
-    let mut others: Vec<(&Named, &String)> = named
+    let mut others: Vec<(&ReferencedFile, &String)> = named
         .iter()
         .filter_map(|one| Some((one, places.get(&one.path)?)))
         .filter(|(one, place)| !one.is_secret && one.path != **place)
@@ -138,7 +138,7 @@ mod tests {
     fn files_from_elsewhere_get_a_place_in_the_folder() {
         let site = "[tenant]\nmusic = \"/srv/hold.wav\"\n[[extension]]\nfile = 'lists/people.csv'\n\
             [[queue]]\nmusic = \"../hold.wav\"\n[[trunk]]\npassword_file = \"/etc/telco.secret\"\n";
-        let named = files_of(site);
+        let named = referenced_files(site);
         let places = places(&named);
         let told: Vec<(&str, &str)> = places
             .iter()

@@ -24,13 +24,13 @@ use strowger_table::{Locale, Options};
 
 use self::carrier::Carrier;
 use self::countries::Country;
-use self::extensions::People;
+use self::extensions::ExtensionRoster;
 use self::service_level::ServiceLevel;
 use self::template::Template;
 use crate::cli::{Session, print};
 use crate::error::{self, Exit, Failure};
 use crate::render::{self, Output, shape};
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// Facts for a new site file.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -55,7 +55,7 @@ pub struct NewSite {
     #[arg(long, value_name = "FILE", conflicts_with = "extensions")]
     pub extensions_file: Option<PathBuf>,
     /// Read a column of that file, given by heading or number, as this field; `COLUMN=-` ignores it. Repeatable
-    #[arg(long, value_name = "COLUMN=FIELD", value_parser = crate::cli::table::mapping)]
+    #[arg(long, value_name = "COLUMN=FIELD", value_parser = crate::cli::table::parse_mapping)]
     pub map: Vec<(String, String)>,
     /// Sheet of that workbook; by default the visible one with matching columns
     #[arg(long, value_name = "NAME")]
@@ -101,7 +101,7 @@ struct Plan {
     country: Option<Country>,
     /// That of the country, or else of the site in force.
     timezone: Option<String>,
-    people: People,
+    people: ExtensionRoster,
     number: String,
     queue: String,
     service_level: ServiceLevel,
@@ -145,7 +145,7 @@ pub fn run(output: Output, wanted: &NewSite, session: Option<&Session>) -> Resul
         eprintln!("using the name {name}: only letters, digits and . - _ + * # are allowed");
     }
     for line in plan.people.report() {
-        eprintln!("{}", clean(&line));
+        eprintln!("{}", sanitise(&line));
     }
     let table = plan.people.table()?;
     let table = table.map(|text| (beside(&wanted.file, &plan.people_file()), text));
@@ -158,7 +158,7 @@ pub fn run(output: Output, wanted: &NewSite, session: Option<&Session>) -> Resul
     if let Some((path, text)) = &table {
         write(path, text, wanted.force, 0o600)?;
     }
-    write(&wanted.file, &text::of(&plan), wanted.force, 0o644)?;
+    write(&wanted.file, &text::render_site(&plan), wanted.force, 0o644)?;
     let file = wanted.file.display().to_string();
     if output != Output::Table {
         let table = table.map(|(path, _)| path.display().to_string());
@@ -166,13 +166,13 @@ pub fn run(output: Output, wanted: &NewSite, session: Option<&Session>) -> Resul
         return print(&render::one(output, &shape::SITE_FILE, &done));
     }
     if let Some(serving) = known.tenant("name").filter(|name| *name != plan.name) {
-        let serving = clean(serving);
+        let serving = sanitise(serving);
         eprintln!("this cluster serves {serving} and rejects a site file with another tenant name");
     }
-    let file = clean(&file);
-    for (name, carrier) in carrier::named(&plan.trunks) {
+    let file = sanitise(&file);
+    for (name, carrier) in carrier::with_trunk_names(&plan.trunks) {
         if let Some(account) = &carrier.account {
-            let (account, secret) = (clean(account), carrier::secret(&name));
+            let (account, secret) = (sanitise(account), carrier::secret_file(&name));
             eprintln!(
                 "save the password for {account} as the only content of {secret}, next to the site file"
             );
@@ -268,7 +268,7 @@ impl NewSite {
     }
 
     fn table_options(&self) -> Result<Options, Failure> {
-        let country = self.country.as_deref().map(Country::of).transpose()?;
+        let country = self.country.as_deref().map(Country::parse).transpose()?;
         Ok(Options {
             locale: Locale {
                 country: country.map(|country| country.code).unwrap_or_default(),
@@ -291,13 +291,13 @@ impl NewSite {
         self.name = Some(name);
         self.domain = Some(terminal.ask("SIP domain", &domain, checked_domain)?);
         let question = "Country, such as DE, CN or 49";
-        self.country = terminal.ask_for_one(question, Country::of)?;
+        self.country = terminal.ask_for_one(question, Country::parse)?;
         let question = "Extensions, or a CSV file with the columns extension, name, secret";
         let options = self.table_options()?;
         let extensions = terminal.ask(question, USUAL_EXTENSIONS, |answer| {
-            People::of(answer, &options)
+            ExtensionRoster::parse(answer, &options)
         })?;
-        let people = People::of(&extensions, &options)?;
+        let people = ExtensionRoster::parse(&extensions, &options)?;
         self.extensions = parts(&extensions);
         let question = "Main DID, in the format the carrier sends";
         self.number = terminal.ask_for_one(question, |answer| number(Some(answer), &people))?;
@@ -309,10 +309,10 @@ impl NewSite {
         );
         let question = "Service level formula";
         let usual = ServiceLevel::default().as_str();
-        let level = terminal.ask(question, usual, ServiceLevel::of)?;
-        self.service_level = Some(ServiceLevel::of(&level)?);
+        let level = terminal.ask(question, usual, ServiceLevel::parse)?;
+        self.service_level = Some(ServiceLevel::parse(&level)?);
         let question = "Carrier's SIP server (USER@SERVER if it requires registration)";
-        let trunks = terminal.ask_for_one(question, |answer| Carrier::all(&parts(answer)))?;
+        let trunks = terminal.ask_for_one(question, |answer| Carrier::parse_all(&parts(answer)))?;
         self.trunk = trunks.map_or_else(Vec::new, |hosts| parts(&hosts));
         let usual = known.place().addresses.join(",");
         let question = "Service addresses (floating IPs)";
@@ -338,7 +338,7 @@ impl Questions<'_> {
         check: impl Fn(&str) -> Result<T, Failure>,
     ) -> Result<String, Failure> {
         loop {
-            eprint!("{question} [{}]: ", clean(usual));
+            eprint!("{question} [{}]: ", sanitise(usual));
             let mut answer = String::new();
             let read = self.input.read_line(&mut answer);
             if !matches!(read, Ok(length) if length > 0) {
@@ -351,7 +351,7 @@ impl Questions<'_> {
             let answer = if answer.is_empty() { usual } else { answer };
             match check(answer) {
                 Ok(_) => return Ok(answer.to_owned()),
-                Err(failure) => eprintln!("{}", error::line(&failure.problem())),
+                Err(failure) => eprintln!("{}", error::format_problem(&failure.problem())),
             }
         }
     }
@@ -402,18 +402,20 @@ impl Plan {
         checked_domain(&domain)?;
         let options = wanted.table_options()?;
         let mut people = match &wanted.extensions_file {
-            Some(table) => People::read(table, &options)?,
-            None if wanted.extensions.is_empty() => People::of(USUAL_EXTENSIONS, &options)?,
-            None => People::of(&wanted.extensions.join(","), &options)?,
+            Some(table) => ExtensionRoster::read(table, &options)?,
+            None if wanted.extensions.is_empty() => {
+                ExtensionRoster::parse(USUAL_EXTENSIONS, &options)?
+            }
+            None => ExtensionRoster::parse(&wanted.extensions.join(","), &options)?,
         };
         let number = number(wanted.number.as_deref(), &people)?;
         people.assign_dids(&number);
-        let country = wanted.country.as_deref().map(Country::of).transpose()?;
+        let country = wanted.country.as_deref().map(Country::parse).transpose()?;
         let zone = country.as_ref().and_then(|country| country.zone);
         let zone = zone.or_else(|| known.tenant("timezone"));
         Ok(Self {
             file: file_name(&wanted.file),
-            company: clean(company.trim()).into_owned(),
+            company: sanitise(company.trim()).into_owned(),
             name,
             domain,
             timezone: zone.map(str::to_owned),
@@ -422,7 +424,7 @@ impl Plan {
             queue: named("queue", wanted.queue.as_deref().unwrap_or(USUAL_QUEUE))?,
             service_level: wanted.service_level.unwrap_or_default(),
             template: wanted.template,
-            trunks: Carrier::all(&wanted.trunk)?,
+            trunks: Carrier::parse_all(&wanted.trunk)?,
             place: place(&wanted.address, known)?,
             people,
         })
@@ -478,7 +480,10 @@ fn usual_domain(name: &str) -> String {
 
 fn file_name(path: &Path) -> String {
     let name = path.file_name().map(|name| name.to_string_lossy());
-    name.map_or_else(|| "site.toml".to_owned(), |name| clean(&name).into_owned())
+    name.map_or_else(
+        || "site.toml".to_owned(),
+        |name| sanitise(&name).into_owned(),
+    )
 }
 
 fn beside(path: &Path, name: &str) -> PathBuf {
@@ -486,9 +491,11 @@ fn beside(path: &Path, name: &str) -> PathBuf {
 }
 
 /// The company's number without the signs between its digits.
-fn number(wanted: Option<&str>, people: &People) -> Result<String, Failure> {
+fn number(wanted: Option<&str>, people: &ExtensionRoster) -> Result<String, Failure> {
     let Some(wanted) = wanted else {
-        let mut free = USUAL_NUMBERS.iter().filter(|number| !people.has(number));
+        let mut free = USUAL_NUMBERS
+            .iter()
+            .filter(|number| !people.contains(number));
         let free = free.next().copied();
         return free.map(str::to_owned).ok_or_else(|| {
             misused(
@@ -507,7 +514,7 @@ fn number(wanted: Option<&str>, people: &People) -> Result<String, Failure> {
         let what = format!("invalid number \"{wanted}\"");
         return Err(misused(what, "use a number such as +4930123450"));
     }
-    if people.has(&number) {
+    if people.contains(&number) {
         let what = format!("{number} is already an extension");
         return Err(misused(what, "choose another number or other extensions"));
     }

@@ -117,11 +117,11 @@ pub(super) fn change(
     let mut send = |dry_run: bool, base: Option<u64>| {
         until_spoken(
             || post(dry_run, base),
-            |left| eprintln!("{}", text::clean(left)),
+            |left| eprintln!("{}", text::sanitise(left)),
         )
         .map_err(invalid)
     };
-    if !options.dry_run && !options.yes && confirm::is_somebody_there() {
+    if !options.dry_run && !options.yes && confirm::is_interactive() {
         let preview: SiteChange = session.client.decode(&send(true, options.base)?)?;
         options.base = Some(preview.version);
         if preview.diff.iter().any(|line| is_removal(line)) {
@@ -130,13 +130,13 @@ pub(super) fn change(
                 .iter()
                 .map(|warning| format!("warning: {warning}"));
             for line in fold(&preview.diff).into_iter().chain(warnings) {
-                eprintln!("{}", text::clean(&line));
+                eprintln!("{}", text::sanitise(&line));
             }
             let question = format!(
                 "This removes configuration; {} calls, {} agents affected. Apply?",
                 preview.calls_affected, preview.agents_affected
             );
-            if !confirm::agreed(&question)? {
+            if !confirm::prompt_yes_no(&question)? {
                 eprintln!("cancelled, nothing changed");
                 return Ok(Exit::Refused);
             }
@@ -208,7 +208,7 @@ pub(super) fn invalid(failure: Failure) -> Failure {
 
 fn clean_line(line: &str) -> String {
     line.split('\t')
-        .map(text::clean)
+        .map(text::sanitise)
         .collect::<Vec<_>>()
         .join("\t")
 }
@@ -226,7 +226,7 @@ fn check(session: &Session, file: &Path) -> Result<Exit, Failure> {
         session.print(&report_text(&report))?;
     } else {
         for mistake in &report.mistakes {
-            eprintln!("{}", error::line(mistake));
+            eprintln!("{}", error::format_problem(mistake));
         }
     }
     Ok(if is_valid {
@@ -250,9 +250,9 @@ fn report_text(report: &SiteReport) -> String {
     }
     let mut text = String::new();
     for (title, lines) in parts {
-        text.push_str(&format!("{}\n", text::clean(title)));
+        text.push_str(&format!("{}\n", text::sanitise(title)));
         for line in lines {
-            text.push_str(&format!("  {}\n", text::clean(line)));
+            text.push_str(&format!("  {}\n", text::sanitise(line)));
         }
     }
     text
@@ -278,7 +278,7 @@ fn read(path: &Path, dry_run: bool, missing: Missing) -> Result<SiteUpload, Fail
         })?;
     let mut named = named_files(&file, &text)?;
     let folder = path.parent().unwrap_or(Path::new(""));
-    for (words, line) in prompt_sets::folders(&text) {
+    for (words, line) in prompt_sets::prompt_dirs(&text) {
         let files = prompt_sets::files(folder, &words).into_iter();
         let is_secret = false;
         named.extend(files.map(|name| (name, Written { line, is_secret })));
@@ -342,7 +342,7 @@ fn check_sizes(
 }
 
 /// A file that a site names.
-pub(super) struct Named {
+pub(super) struct ReferencedFile {
     /// Its path, as it is written there.
     pub(super) path: String,
     /// The place of that path in the text, with its quotes.
@@ -359,7 +359,7 @@ struct Written {
 }
 
 /// The files named in the text of a site that the exchange has accepted.
-pub(super) fn files_of(text: &str) -> Vec<Named> {
+pub(super) fn referenced_files(text: &str) -> Vec<ReferencedFile> {
     let mut found = Vec::new();
     if let Ok(table) = DeTable::parse(text) {
         collect(table.get_ref(), &mut found);
@@ -377,7 +377,11 @@ fn named_files(file: &str, text: &str) -> Result<BTreeMap<String, Written>, Fail
             + 1
     };
     let table = DeTable::parse(text).map_err(|error| Failure::Site {
-        what: misread::told(text, error.span().map(|span| span.start), error.message()),
+        what: misread::explain_toml_error(
+            text,
+            error.span().map(|span| span.start),
+            error.message(),
+        ),
         place: match error.span() {
             Some(span) => format!("{file}:{}", line_at(span.start)),
             None => file.to_owned(),
@@ -385,7 +389,7 @@ fn named_files(file: &str, text: &str) -> Result<BTreeMap<String, Written>, Fail
     })?;
     let mut spans = Vec::new();
     collect(table.get_ref(), &mut spans);
-    let place = |one: Named| {
+    let place = |one: ReferencedFile| {
         let line = line_at(one.span.start);
         let is_secret = one.is_secret;
         (one.path, Written { line, is_secret })
@@ -393,14 +397,14 @@ fn named_files(file: &str, text: &str) -> Result<BTreeMap<String, Written>, Fail
     Ok(spans.into_iter().map(place).collect())
 }
 
-fn collect(table: &DeTable<'_>, found: &mut Vec<Named>) {
+fn collect(table: &DeTable<'_>, found: &mut Vec<ReferencedFile>) {
     for (key, value) in table {
         let key: &str = key.get_ref().as_ref();
         match value.get_ref() {
             DeValue::String(name)
                 if SITE_FILE_KEYS.contains(&key) && !name.starts_with(SITE_SPOKEN) =>
             {
-                found.push(Named {
+                found.push(ReferencedFile {
                     path: name.to_string(),
                     span: value.span(),
                     is_secret: SITE_SECRET_KEYS.contains(&key),
@@ -425,11 +429,11 @@ fn collect(table: &DeTable<'_>, found: &mut Vec<Named>) {
 
 /// Reads a file of at most `limit` bytes.
 pub(super) fn read_limited(path: &Path, limit: u64) -> Result<Vec<u8>, String> {
-    let file = File::open(path).map_err(|error| error::unread(&error))?;
+    let file = File::open(path).map_err(|error| error::describe_read_error(&error))?;
     let mut bytes = Vec::new();
     file.take(limit + 1)
         .read_to_end(&mut bytes)
-        .map_err(|error| error::unread(&error))?;
+        .map_err(|error| error::describe_read_error(&error))?;
     if bytes.len() as u64 > limit {
         return Err(format!("file exceeds {limit} bytes"));
     }
@@ -455,7 +459,7 @@ fn print_change(session: &Session, change: &Value) -> Result<Exit, Failure> {
 fn change_text(change: &SiteChange) -> String {
     let mut out: String = fold(&change.diff)
         .iter()
-        .map(|line| format!("{}\n", text::clean(line)))
+        .map(|line| format!("{}\n", text::sanitise(line)))
         .collect();
     let what = match (change.dry_run, change.diff.is_empty()) {
         (true, true) => "no changes; active:",
@@ -477,7 +481,7 @@ fn change_text(change: &SiteChange) -> String {
         out.push_str(&render::list(Output::Table, &shape::SECRET, &secrets));
     }
     for warning in &change.warnings {
-        out.push_str(&format!("warning: {}\n", text::clean(warning)));
+        out.push_str(&format!("warning: {}\n", text::sanitise(warning)));
     }
     out
 }

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use strowger_api::{SITE_LANGUAGES, SITE_WORD_TEXTS, is_word_file};
+use strowger_api::{SITE_LANGUAGES, SITE_WORD_TEXTS, is_prompt_set_file};
 use toml::de::{DeTable, DeValue};
 
 /// The folders that the text of a site names, each with its line. There are none if the text cannot be read.
-pub(crate) fn folders(text: &str) -> Vec<(String, usize)> {
+pub(crate) fn prompt_dirs(text: &str) -> Vec<(String, usize)> {
     let Ok(table) = DeTable::parse(text) else {
         return Vec::new();
     };
@@ -38,13 +38,13 @@ pub(crate) fn files(site_folder: &Path, folder: &str) -> BTreeSet<String> {
         .iter()
         .take(2)
         .map(|name| (*name).to_owned());
-    let names = names.filter(|name| is_word_file(name)).chain(needed);
+    let names = names.filter(|name| is_prompt_set_file(name)).chain(needed);
     names.map(|name| format!("{folder}/{name}")).collect()
 }
 
 /// Those of the files that the exchange keeps for a site which belong to its folders of words.
-pub(crate) fn kept<'f>(site: &str, files: &'f [String]) -> Vec<&'f String> {
-    let folders = folders(site);
+pub(crate) fn stored_files<'f>(site: &str, files: &'f [String]) -> Vec<&'f String> {
+    let folders = prompt_dirs(site);
     let is_word = |file: &&String| {
         folders.iter().any(|(folder, _)| {
             let name = file.strip_prefix(folder.as_str());
@@ -61,7 +61,7 @@ mod tests {
     #[test]
     fn files_of_a_language_are_found_and_come_back() {
         let site = "[tenant]\nname = \"t\"\n[[language]]\nname = \"fr\"\nwords = \"french\"\n";
-        assert_eq!(folders(site), [("french".to_owned(), 5)]);
+        assert_eq!(prompt_dirs(site), [("french".to_owned(), 5)]);
         let beside = tempfile::tempdir().expect("a temporary folder");
         let folder = beside.path().join("french");
         std::fs::create_dir(&folder).expect("a temporary folder");
@@ -71,6 +71,6 @@ mod tests {
         let files: Vec<String> = files(beside.path(), "french").into_iter().collect();
         assert_eq!(files, ["french/rules", "french/un.wav", "french/words"]);
         let all = ["frenchman.wav", "french/un.wav", "hold.wav"].map(str::to_owned);
-        assert_eq!(kept(site, &all), ["french/un.wav"]);
+        assert_eq!(stored_files(site, &all), ["french/un.wav"]);
     }
 }

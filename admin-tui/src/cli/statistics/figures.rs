@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 use strowger_api::{MEANINGS, OutcomeCount, ops};
 
-use crate::cli::call::cdr::{self, ListArgs, Selection, moment};
-use crate::cli::listing::Order;
+use crate::cli::call::cdr::{self, CdrFilterArgs, ListArgs, resolve_time};
+use crate::cli::listing::ListDisplayArgs;
 use crate::cli::{Session, recording};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, Shape, shape};
@@ -15,7 +15,7 @@ use crate::{limits, text};
 
 /// Selects the subject and the time of figures.
 #[derive(Debug, clap::Args)]
-pub struct FiguresArgs {
+pub struct StatsArgs {
     /// Statistics for all queues (the default), or one by name or prefix
     #[arg(long, value_name = "NAME", num_args = 0..=1, group = "of")]
     pub queue: Option<Option<String>>,
@@ -59,7 +59,7 @@ pub struct FiguresArgs {
     pub to: Option<String>,
     /// Break down by interval
     #[arg(long, value_enum, value_name = "INTERVAL")]
-    pub by: Option<By>,
+    pub by: Option<IntervalArg>,
     /// List the calls counted in a statistic, such as `abandoned` or `answered_late`
     #[arg(long, value_name = "STATISTIC", conflicts_with = "by")]
     pub calls: Option<String>,
@@ -79,7 +79,7 @@ pub struct FiguresArgs {
 
 /// Length of intervals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub enum By {
+pub enum IntervalArg {
     /// 15 minutes
     Quarter,
     /// One hour
@@ -104,7 +104,7 @@ impl Subject<'_> {
     }
 }
 
-impl FiguresArgs {
+impl StatsArgs {
     fn subject(&self) -> Subject<'_> {
         let all = [
             ("agent", &self.agent),
@@ -127,13 +127,15 @@ impl FiguresArgs {
     fn times(&self, now: jiff::Timestamp) -> Option<[(&'static str, Option<String>); 3]> {
         let by = match self.by {
             None => "whole",
-            Some(By::Quarter) => "quarter",
-            Some(By::Hour) => "hour",
-            Some(By::Day) => "day",
-            Some(By::Month) => "month",
+            Some(IntervalArg::Quarter) => "quarter",
+            Some(IntervalArg::Hour) => "hour",
+            Some(IntervalArg::Day) => "day",
+            Some(IntervalArg::Month) => "month",
         };
-        let last = self.last.map(|seconds| moment(&format!("{seconds}s"), now));
-        let from = last.or_else(|| self.from.as_deref().map(|from| moment(from, now)));
+        let last = self
+            .last
+            .map(|seconds| resolve_time(&format!("{seconds}s"), now));
+        let from = last.or_else(|| self.from.as_deref().map(|from| resolve_time(from, now)));
         let from = from.or_else(|| self.yesterday.then(|| "yesterday".to_owned()));
         let is_past = self.by.is_some() || from.is_some() || self.to.is_some();
         let has_outcomes = self.outcomes || self.outcome.is_some();
@@ -145,14 +147,14 @@ impl FiguresArgs {
             None if self.today || !is_past => Some("today".to_owned()),
             from => from,
         };
-        let to = self.to.as_deref().map(|to| moment(to, now));
+        let to = self.to.as_deref().map(|to| resolve_time(to, now));
         let to = to.or_else(|| self.yesterday.then(|| "today".to_owned()));
         Some([("by", Some(by.to_owned())), ("from", from), ("to", to)])
     }
 }
 
 /// Shows figures, the calls behind one of them, or writes them into a file.
-pub fn run(session: &Session, asked: &FiguresArgs) -> Result<Exit, Failure> {
+pub fn run(session: &Session, asked: &StatsArgs) -> Result<Exit, Failure> {
     if let Some(channel) = &asked.channel {
         return channels(session, asked, channel.as_deref());
     }
@@ -205,11 +207,7 @@ pub fn run(session: &Session, asked: &FiguresArgs) -> Result<Exit, Failure> {
 }
 
 /// Statistics of digital channels.
-fn channels(
-    session: &Session,
-    asked: &FiguresArgs,
-    channel: Option<&str>,
-) -> Result<Exit, Failure> {
+fn channels(session: &Session, asked: &StatsArgs, channel: Option<&str>) -> Result<Exit, Failure> {
     let subject = asked.subject();
     let (of, shape) = if subject.has_callers() {
         ("channel", &shape::CHANNEL)
@@ -352,7 +350,7 @@ fn in_words(one: &Value, has_callers: bool) -> String {
     let name = render::cell("name", &one["name"]);
     let time = match (&one["from_at"], &one["to_at"]) {
         (Value::String(from), Value::String(to)) => {
-            let [from, to] = [from, to].map(|time| text::moment(time));
+            let [from, to] = [from, to].map(|time| text::format_timestamp(time));
             format!("{from} to {to}")
         }
         _ => "since cluster creation".to_owned(),
@@ -370,7 +368,7 @@ fn with_legend(shape: &Shape, items: &[Value], has_callers: bool) -> String {
         let (Some(formula), Some(words)) = (formula, words) else {
             continue;
         };
-        let line = format!("{}: {}\n", text::clean(formula), text::clean(words));
+        let line = format!("{}: {}\n", text::sanitise(formula), text::sanitise(words));
         if !words.is_empty() && !known.contains(&line) {
             known.push(line);
         }
@@ -388,10 +386,10 @@ fn calls(
     (figure, outcome): (&str, Option<&String>),
     items: &[Value],
 ) -> Result<Exit, Failure> {
-    let mut selection = Selection {
+    let mut selection = CdrFilterArgs {
         counted: Some(figure.to_owned()),
         outcome: outcome.cloned(),
-        ..Selection::default()
+        ..CdrFilterArgs::default()
     };
     let name = subject.name.map(str::to_owned);
     match subject.of {
@@ -418,7 +416,7 @@ fn calls(
         limit: Some(limits::FIGURE_CALLS_MAX),
         before: None,
         after: None,
-        order: Order::default(),
+        order: ListDisplayArgs::default(),
     };
     cdr::list(session, &wanted)
 }
@@ -438,7 +436,7 @@ fn write(
     let request = ops::statistics_export()
         .params(query)
         .param("format", format);
-    recording::write_sound(session, request.target(), file)
+    recording::download_audio(session, request.target(), file)
 }
 
 #[cfg(test)]
@@ -450,7 +448,7 @@ mod tests {
     #[derive(Parser)]
     struct Line {
         #[command(flatten)]
-        figures: FiguresArgs,
+        figures: StatsArgs,
     }
 
     #[test]

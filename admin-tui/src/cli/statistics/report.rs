@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use strowger_api::ops;
 
-use crate::cli::listing::{self, AnyList};
+use crate::cli::listing::{self, GenericListArgs};
 use crate::cli::{Session, recording};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
@@ -13,7 +13,7 @@ use crate::render::shape;
 #[derive(Debug, clap::Subcommand)]
 pub enum ReportVerb {
     /// List scheduled reports
-    List(AnyList),
+    List(GenericListArgs),
     /// Write a self-contained HTML report with charts
     Html(HtmlArgs),
 }
@@ -45,7 +45,7 @@ pub struct HtmlArgs {
 pub fn run(session: &Session, verb: ReportVerb) -> Result<Exit, Failure> {
     match verb {
         ReportVerb::List(list) => {
-            listing::any(session, (ops::report_list(), &shape::REPORT), &list)
+            listing::list_generic(session, (ops::report_list(), &shape::REPORT), &list)
         }
         ReportVerb::Html(args) => {
             let query = [
@@ -55,7 +55,7 @@ pub fn run(session: &Session, verb: ReportVerb) -> Result<Exit, Failure> {
                 ("client", args.client),
                 ("language", args.language),
             ];
-            recording::write_sound(
+            recording::download_audio(
                 session,
                 ops::report_html().params(&query).target(),
                 &args.file,

@@ -7,8 +7,8 @@ use clap::Subcommand;
 use serde_json::{Value, json};
 use strowger_api::{Statement, StatementCharge, StatementFigure, ops};
 
-use crate::cli::call::cdr::{self, ListArgs, Selection};
-use crate::cli::listing::Order;
+use crate::cli::call::cdr::{self, CdrFilterArgs, ListArgs};
+use crate::cli::listing::ListDisplayArgs;
 use crate::cli::{Session, recording};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
@@ -86,19 +86,19 @@ fn show(session: &Session, asked: &ShowArgs) -> Result<Exit, Failure> {
 /// Lists the calls that a figure counts, or those with an outcome.
 fn calls(session: &Session, asked: &ShowArgs) -> Result<Exit, Failure> {
     let figure = asked.calls.clone();
-    let selection = Selection {
+    let selection = CdrFilterArgs {
         client: Some(asked.client.clone()),
         month: Some(asked.month.clone()),
         statement: Some(figure.unwrap_or_else(|| "contacts".to_owned())),
         outcome: asked.outcome.clone(),
-        ..Selection::default()
+        ..CdrFilterArgs::default()
     };
     let wanted = ListArgs {
         selection,
         limit: Some(limits::FIGURE_CALLS_MAX),
         before: None,
         after: None,
-        order: Order::default(),
+        order: ListDisplayArgs::default(),
     };
     cdr::list(session, &wanted)
 }
@@ -109,7 +109,7 @@ fn export(session: &Session, asked: &ExportArgs) -> Result<Exit, Failure> {
         .param("format", format)
         .param("costs", asked.costs)
         .params(&[("language", asked.language.clone())]);
-    recording::write_sound(session, request.target(), &asked.file)
+    recording::download_audio(session, request.target(), &asked.file)
 }
 
 fn format_of(file: &Path) -> Result<&'static str, Failure> {
@@ -127,7 +127,7 @@ fn told(figure: &StatementFigure) -> String {
     match (figure.value, figure.unit.as_str()) {
         (None, _) => "-".to_owned(),
         (Some(ms), "ms") => text::duration(ms),
-        (Some(share), "permille") => text::share(share),
+        (Some(share), "permille") => text::format_percent(share),
         (Some(count), _) => count.to_string(),
     }
 }
@@ -176,7 +176,7 @@ fn in_words(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
     let house = "internal cost";
     text.push_str(&money(statement, house, &statement.costs, [spent, each[1]]));
     if !statement.prices.is_empty() || !statement.costs.is_empty() {
-        text.push_str(&format!("{}\n", text::clean(&statement.rounding)));
+        text.push_str(&format!("{}\n", text::sanitise(&statement.rounding)));
     }
     if !statement.changes.is_empty() {
         let changes: Vec<Value> = statement.changes.iter().map(|one| json!(one)).collect();
@@ -189,7 +189,7 @@ fn in_words(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
 
 /// The company, the month, and when the numbers were made.
 fn heading(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
-    let mut text = format!("{}, {}", text::clean(&statement.title), statement.month);
+    let mut text = format!("{}, {}", text::sanitise(&statement.title), statement.month);
     if !statement.is_over {
         text.push_str(", month to date");
     }
@@ -221,7 +221,7 @@ fn money(
     };
     let lines: Vec<Value> = charges.iter().map(|line| json!(line)).collect();
     let table = render::list(Output::Table, &shape::STATEMENT_CHARGE, &lines);
-    let total = format!("{total} {}", text::clean(&statement.currency));
+    let total = format!("{total} {}", text::sanitise(&statement.currency));
     let each = each.as_deref().unwrap_or("-");
     format!(
         "\n{title}\n{table}total {}, per contact {each}\n",

@@ -5,8 +5,8 @@ use serde_json::Value;
 use strowger_api::ops;
 
 use super::Session;
-use super::call::cdr::{self, ListArgs, Selection};
-use super::listing::{self, AnyList, Order};
+use super::call::cdr::{self, CdrFilterArgs, ListArgs};
+use super::listing::{self, GenericListArgs, ListDisplayArgs};
 use super::site::edit;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
@@ -16,7 +16,7 @@ use crate::text;
 #[derive(Debug, Subcommand)]
 pub enum TargetVerb {
     /// List targets with their last daily check and today's value
-    List(AnyList),
+    List(GenericListArgs),
     /// Show one target
     Show {
         /// Target name
@@ -41,7 +41,7 @@ pub enum TargetVerb {
 #[derive(Debug, Subcommand)]
 pub enum CanaryVerb {
     /// List canaries
-    List(AnyList),
+    List(GenericListArgs),
     /// Compare a canary's candidate with its baseline
     Show {
         /// Canary name
@@ -87,7 +87,7 @@ pub struct CallsArgs {
 pub fn run(session: &Session, verb: TargetVerb) -> Result<Exit, Failure> {
     match verb {
         TargetVerb::List(asked) => {
-            listing::any(session, (ops::target_list(), &shape::TARGET), &asked)
+            listing::list_generic(session, (ops::target_list(), &shape::TARGET), &asked)
         }
         TargetVerb::Show { name } => session.show(ops::target_show(&name), &shape::TARGET),
         TargetVerb::History { name, period } => history(session, &name, &period),
@@ -100,7 +100,7 @@ pub fn run(session: &Session, verb: TargetVerb) -> Result<Exit, Failure> {
 pub fn canary(session: &Session, verb: CanaryVerb) -> Result<Exit, Failure> {
     let mut canary: Value = match verb {
         CanaryVerb::List(asked) => {
-            return listing::any(session, (ops::canary_list(), &shape::CANARY), &asked);
+            return listing::list_generic(session, (ops::canary_list(), &shape::CANARY), &asked);
         }
         CanaryVerb::Calls(asked) => {
             return calls(session, asked, |selection| &mut selection.canary);
@@ -148,13 +148,13 @@ fn history(session: &Session, name: &str, period: &str) -> Result<Exit, Failure>
 fn calls(
     session: &Session,
     asked: CallsArgs,
-    field: fn(&mut Selection) -> &mut Option<String>,
+    field: fn(&mut CdrFilterArgs) -> &mut Option<String>,
 ) -> Result<Exit, Failure> {
-    let mut selection = Selection {
+    let mut selection = CdrFilterArgs {
         from: asked.from,
         to: asked.to,
         last: asked.last,
-        ..Selection::default()
+        ..CdrFilterArgs::default()
     };
     *field(&mut selection) = Some(asked.name);
     cdr::list(
@@ -164,7 +164,7 @@ fn calls(
             limit: None,
             before: asked.before,
             after: None,
-            order: Order::default(),
+            order: ListDisplayArgs::default(),
         },
     )
 }

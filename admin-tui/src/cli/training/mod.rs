@@ -39,7 +39,7 @@ pub struct AgentPeriod {
 
 impl AgentPeriod {
     pub(super) fn query(self) -> Vec<(&'static str, Option<String>)> {
-        let time = |text: String| super::call::cdr::moment(&text, jiff::Timestamp::now());
+        let time = |text: String| super::call::cdr::resolve_time(&text, jiff::Timestamp::now());
         vec![
             ("agent", self.agent),
             ("from", self.from.map(time)),

@@ -9,7 +9,7 @@ use super::{Session, listing};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Output, shape};
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// Verbs of transcripts.
 #[derive(Debug, Subcommand)]
@@ -101,7 +101,7 @@ fn show(session: &Session, transcript: &Transcript) -> Result<Exit, Failure> {
             let lines = status
                 .into_iter()
                 .chain(transcript.segments.iter().map(line));
-            let lines: Vec<String> = lines.map(|line| format!("{}\n", clean(&line))).collect();
+            let lines: Vec<String> = lines.map(|line| format!("{}\n", sanitise(&line))).collect();
             session.print(&lines.concat())
         }
     }
@@ -146,7 +146,7 @@ fn search(session: &Session, search: Search) -> Result<Exit, Failure> {
         }
     }
     if before.is_some() {
-        listing::tell_of_cut(
+        listing::warn_truncated(
             session.output,
             search.last,
             "for older transcripts, raise --last or use --to",

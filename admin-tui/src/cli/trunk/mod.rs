@@ -4,7 +4,7 @@ use clap::Subcommand;
 use strowger_api::{Action, ops};
 
 use super::Session;
-use super::listing::{self, AnyList};
+use super::listing::{self, GenericListArgs};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -12,7 +12,7 @@ use crate::render::shape;
 #[derive(Debug, Subcommand)]
 pub enum TrunkVerb {
     /// List entries
-    List(AnyList),
+    List(GenericListArgs),
     /// Show details
     Show {
         /// Name in the site configuration
@@ -43,7 +43,9 @@ pub enum TrunkVerb {
 /// Runs a verb of trunks.
 pub fn trunk(session: &Session, verb: TrunkVerb) -> Result<Exit, Failure> {
     match verb {
-        TrunkVerb::List(asked) => listing::any(session, (ops::trunk_list(), &shape::TRUNK), &asked),
+        TrunkVerb::List(asked) => {
+            listing::list_generic(session, (ops::trunk_list(), &shape::TRUNK), &asked)
+        }
         TrunkVerb::Show { name } => session.show(ops::trunk_show(&name), &shape::TRUNK),
         TrunkVerb::Trace { name, form } => {
             super::call::ladder::show(session, ops::trunk_trace(&name), &form)

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use strowger_api::{ForwardMessage, ops};
+use strowger_api::{ForwardVoicemail, ops};
 
 use super::Session;
-use super::listing::{self, AnyList};
-use super::recording::write_sound;
+use super::listing::{self, GenericListArgs};
+use super::recording::download_audio;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -15,7 +15,7 @@ use crate::render::shape;
 #[derive(Debug, Subcommand)]
 pub enum MailboxVerb {
     /// List voicemail boxes with message counts
-    List(AnyList),
+    List(GenericListArgs),
     /// List the messages in a voicemail box, oldest first
     Show {
         /// Extension or queue that owns the voicemail box
@@ -55,19 +55,19 @@ pub fn run(session: &Session, verb: MailboxVerb) -> Result<Exit, Failure> {
     let client = &session.client;
     match verb {
         MailboxVerb::List(asked) => {
-            listing::any(session, (ops::mailbox_list(), &shape::MAILBOX), &asked)
+            listing::list_generic(session, (ops::mailbox_list(), &shape::MAILBOX), &asked)
         }
         MailboxVerb::Show { name } => session.list(ops::mailbox_show(&name), &shape::MESSAGE),
         MailboxVerb::Play { id, at } => {
-            client.send(ops::mailbox_play(&id), &ops::PlayAt { at })?;
+            client.send(ops::mailbox_play(&id), &ops::PlaybackTarget { at })?;
             session.print("done\n")
         }
         MailboxVerb::Export { id, file } => {
             let file = file.unwrap_or_else(|| PathBuf::from(format!("{id}.wav")));
-            write_sound(session, ops::mailbox_export(&id).target(), &file)
+            download_audio(session, ops::mailbox_export(&id).target(), &file)
         }
         MailboxVerb::Forward { id, to } => {
-            client.send(ops::mailbox_forward(&id), &ForwardMessage { to })?;
+            client.send(ops::mailbox_forward(&id), &ForwardVoicemail { to })?;
             session.print("done\n")
         }
         MailboxVerb::Delete { id } => {

@@ -2,20 +2,20 @@
 
 use strowger_api::Action;
 
-use super::{Deed, Plan, deed, item};
+use super::{Plan, UserAction, deed, item};
 use crate::console::app::App;
-use crate::console::ask::{Freedom, Item, Question, Then};
+use crate::console::ask::{InputPrompt, PromptChoice, PromptInputMode, PromptPurpose};
 use crate::console::keys::Verb;
-use crate::console::target::{Kind, Target};
-use crate::console::views::thing_name;
+use crate::console::target::{Target, TargetKind};
+use crate::console::views::target_name;
 use crate::console::words::english;
 
 impl App {
     /// Plans a deed for an agent.
     pub(super) fn plan_for_agent(&self, verb: Verb, target: &Target) -> Plan {
-        let words = self.words();
+        let words = self.translations();
         let agent = target.id.clone();
-        let who = thing_name(&self.model, target);
+        let who = target_name(&self.model, target);
         let known = self.model.agent(&agent);
         let reason = known.and_then(|one| {
             let is_paused = one.state == "paused";
@@ -26,16 +26,16 @@ impl App {
         match verb {
             Verb::Pause => {
                 let reasons = self.model.board.pause_reasons.iter();
-                let items: Vec<Item> = reasons.map(|reason| item(reason, reason)).collect();
+                let items: Vec<PromptChoice> = reasons.map(|reason| item(reason, reason)).collect();
                 if items.is_empty() {
                     return Plan::Sure(self.pause(&agent, "supervisor"));
                 }
-                let text = words.fill("Not ready reason for {who}", &[("who", who.as_str())]);
-                Plan::Ask(Question::new(
+                let text = words.format("Not ready reason for {who}", &[("who", who.as_str())]);
+                Plan::Ask(InputPrompt::new(
                     text,
-                    Then::Pause(agent),
+                    PromptPurpose::Pause(agent),
                     items,
-                    Freedom::None,
+                    PromptInputMode::None,
                 ))
             }
             Verb::Ready => {
@@ -43,11 +43,11 @@ impl App {
                     agent: agent.clone(),
                     reason,
                 });
-                let what = words.fill("set {who} to Ready", &[("who", who.as_str())]);
+                let what = words.format("set {who} to Ready", &[("who", who.as_str())]);
                 Plan::Now(deed(what, Action::AgentReady { agent }, back))
             }
             Verb::SignIn => {
-                let what = words.fill("sign {who} in", &[("who", who.as_str())]);
+                let what = words.format("sign {who} in", &[("who", who.as_str())]);
                 let back = Action::AgentSignOut {
                     agent: agent.clone(),
                 };
@@ -58,7 +58,7 @@ impl App {
                 Plan::Now(deed(what, action, Some(back)))
             }
             Verb::SignOut => {
-                let what = words.fill("sign {who} out", &[("who", who.as_str())]);
+                let what = words.format("sign {who} out", &[("who", who.as_str())]);
                 let back = Action::AgentSignIn {
                     agent: agent.clone(),
                     extension: known.and_then(|one| one.extension.clone()),
@@ -66,12 +66,17 @@ impl App {
                 Plan::Sure(deed(what, Action::AgentSignOut { agent }, Some(back)))
             }
             Verb::Message => {
-                let text = words.fill("message to {who}", &[("who", who.as_str())]);
-                let then = Then::Message(agent);
-                Plan::Ask(Question::new(text, then, Vec::new(), Freedom::Text))
+                let text = words.format("message to {who}", &[("who", who.as_str())]);
+                let then = PromptPurpose::Message(agent);
+                Plan::Ask(InputPrompt::new(
+                    text,
+                    then,
+                    Vec::new(),
+                    PromptInputMode::Text,
+                ))
             }
             Verb::HelpSeen => {
-                let what = words.fill(
+                let what = words.format(
                     "acknowledge help request from {who}",
                     &[("who", who.as_str())],
                 );
@@ -81,9 +86,9 @@ impl App {
                 let noticed = self.model.board.notices.iter().find(|one| one.id == agent);
                 let call = known.and_then(|one| one.call.clone());
                 match call.or_else(|| noticed.and_then(|one| one.call.clone())) {
-                    Some(call) => self.plan_for_call(verb, &Target::new(Kind::Call, &call)),
+                    Some(call) => self.plan_for_call(verb, &Target::new(TargetKind::Call, &call)),
                     None => {
-                        Plan::No(words.fill("{who} is not on a call", &[("who", who.as_str())]))
+                        Plan::No(words.format("{who} is not on a call", &[("who", who.as_str())]))
                     }
                 }
             }
@@ -91,10 +96,10 @@ impl App {
     }
 
     /// The deed that pauses an agent, now or after the call.
-    pub(super) fn pause(&self, agent: &str, reason: &str) -> Deed {
-        let words = self.words();
-        let target = Target::new(Kind::Agent, agent);
-        let who = thing_name(&self.model, &target);
+    pub(super) fn pause(&self, agent: &str, reason: &str) -> UserAction {
+        let words = self.translations();
+        let target = Target::new(TargetKind::Agent, agent);
+        let who = target_name(&self.model, &target);
         let known = self.model.agent(agent);
         let is_busy = known
             .is_some_and(|one| matches!(&*one.state, "offered" | "talking" | "held" | "wrap_up"));
@@ -103,7 +108,7 @@ impl App {
         } else {
             english("set {who} to Not ready ({reason})")
         };
-        let what = words.fill(text, &[("who", who.as_str()), ("reason", reason)]);
+        let what = words.format(text, &[("who", who.as_str()), ("reason", reason)]);
         let (agent, reason) = (agent.to_owned(), reason.to_owned());
         let back = Action::AgentReady {
             agent: agent.clone(),

@@ -7,7 +7,7 @@ use crate::console::words::english;
 
 impl App {
     /// Why a caller cannot be put among the callbacks; `None` if that is possible.
-    pub(super) fn no_callback(&self, caller: &str, who: &str) -> Option<Plan> {
+    pub(super) fn check_callback(&self, caller: &str, who: &str) -> Option<Plan> {
         let known = self.model.unreached.iter().find(|one| one.id == caller)?;
         let text = match (known.no_callback.as_deref()?, &known.dial) {
             ("queue", Some(_)) => {
@@ -17,13 +17,14 @@ impl App {
             _ => english("no outbound route for a callback to {who}"),
         };
         let values = [("queue", known.queue.as_str()), ("who", who)];
-        Some(Plan::No(self.words().fill(text, &values)))
+        Some(Plan::No(self.translations().format(text, &values)))
     }
 
     /// Says why no phone of the house can call somebody.
-    pub(super) fn no_way_to(&self, who: &str, is_customer: bool) -> Plan {
+    pub(super) fn plan_no_route(&self, who: &str, is_customer: bool) -> Plan {
         // Somebody who leads some queues only is not told which trunks there are.
-        let knows_trunks = self.model.books.has(Topic::Trunks) && !self.is_refused(Topic::Trunks);
+        let knows_trunks =
+            self.model.books.is_loaded(Topic::Trunks) && !self.is_rejected(Topic::Trunks);
         let text = if is_customer {
             english("{who} has no phone number")
         } else if knows_trunks && self.model.trunks.is_empty() {
@@ -31,6 +32,6 @@ impl App {
         } else {
             english("cannot call {who}: no outbound route matches")
         };
-        Plan::No(self.words().fill(text, &[("who", who)]))
+        Plan::No(self.translations().format(text, &[("who", who)]))
     }
 }

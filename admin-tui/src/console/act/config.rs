@@ -6,17 +6,17 @@ use crossterm::event::KeyCode;
 use serde_json::{Value, json};
 use strowger_api::{Agent, SiteObjects, ops};
 
-use super::{Deed, Order, Plan, item};
+use super::{Plan, UserAction, WriteRequest, item};
 use crate::cli::setting_text;
 use crate::console::app::{App, Effect, Mode};
-use crate::console::ask::{Freedom, Item, Question, Then};
+use crate::console::ask::{InputPrompt, PromptChoice, PromptInputMode, PromptPurpose};
 use crate::console::form::job::{Job, Outcome};
 use crate::console::form::layout::{self, Layout};
 use crate::console::form::{Form, REMOVE};
 use crate::console::keys::Verb;
-use crate::console::target::{Kind, Target};
+use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
-use crate::console::views::{agent_label, thing_name};
+use crate::console::views::{agent_label, target_name};
 use crate::error::{self, Failure};
 use crate::text;
 
@@ -51,22 +51,22 @@ impl App {
     }
 
     pub(super) fn plan_sections(&self, choice: Choice) -> Plan {
-        let words = self.words();
+        let words = self.translations();
         let items = layout::ALL
             .iter()
-            .map(|layout| item(layout.section, words.say(layout.title)));
+            .map(|layout| item(layout.section, words.translate(layout.title)));
         let text = if choice == Choice::NewIn {
-            words.say("create what?")
+            words.translate("create what?")
         } else {
-            words.say("settings")
+            words.translate("settings")
         };
         ask(text.to_owned(), choice, items.collect())
     }
 
     pub(super) fn plan_config(&self, verb: Verb, target: &Target) -> Plan {
-        let (words, id) = (self.words(), target.id.clone());
+        let (words, id) = (self.translations(), target.id.clone());
         match (verb, target.kind) {
-            (Verb::Lend, Kind::Queue) => Plan::Form(Job::Lend(id)),
+            (Verb::Lend, TargetKind::Queue) => Plan::Form(Job::Lend(id)),
             (Verb::Lend, _) => {
                 let board = &self.model.board;
                 let shown = board
@@ -77,28 +77,30 @@ impl App {
                 queue.map_or_else(|| self.no_plan(), |queue| Plan::Form(Job::Lend(queue)))
             }
             (Verb::Invite, _) => {
-                let who = thing_name(&self.model, target);
-                let text = words.fill(
+                let who = target_name(&self.model, target);
+                let text = words.format(
                     "invite {who}? This resets an existing login",
                     &[("who", &who)],
                 );
                 ask(
                     text,
                     Choice::Invite(id),
-                    vec![item("yes", words.say("yes"))],
+                    vec![item("yes", words.translate("yes"))],
                 )
             }
-            (_, Kind::Agent) => self.plan_form("agent", Some(id)),
-            (_, Kind::Queue) => self.plan_form("queue", Some(id)),
-            (_, Kind::Hours) => self.plan_form("hours", Some(id)),
-            (_, Kind::Mailbox) => self.plan_form("mailbox", Some(id)),
-            (_, Kind::Phone) => self.plan_form("extension", Some(thing_name(&self.model, target))),
+            (_, TargetKind::Agent) => self.plan_form("agent", Some(id)),
+            (_, TargetKind::Queue) => self.plan_form("queue", Some(id)),
+            (_, TargetKind::Hours) => self.plan_form("hours", Some(id)),
+            (_, TargetKind::Mailbox) => self.plan_form("mailbox", Some(id)),
+            (_, TargetKind::Phone) => {
+                self.plan_form("extension", Some(target_name(&self.model, target)))
+            }
             _ => self.no_plan(),
         }
     }
 
     fn plan_form(&self, section: &str, name: Option<String>) -> Plan {
-        layout::of(section).map_or_else(
+        layout::for_section(section).map_or_else(
             || self.no_plan(),
             |layout| Plan::Form(Job::Open(layout, name)),
         )
@@ -119,17 +121,17 @@ impl App {
         let items = agents.iter().map(|agent| {
             let who = text::fit(&agent_label(agent.name.as_deref(), &agent.id), 24);
             let state = if agent.state == "ready" {
-                self.words().say("ready")
+                self.translations().translate("ready")
             } else {
-                self.words().say("unavailable")
+                self.translations().translate("unavailable")
             };
             item(
                 &agent.id,
                 &format!("{who} {} {}", text::fit(state, 12), agent.queues.join(", ")),
             )
         });
-        let items: Vec<Item> = items.collect();
-        let with = |text: &str| self.words().fill(text, &[("queue", &queue)]);
+        let items: Vec<PromptChoice> = items.collect();
+        let with = |text: &str| self.translations().format(text, &[("queue", &queue)]);
         if items.is_empty() {
             return Plan::No(with("no signed-in agent to lend to {queue}"));
         }
@@ -139,7 +141,7 @@ impl App {
 
     pub(super) fn plan_choice(&self, choice: Choice, answer: String) -> Plan {
         match choice {
-            Choice::Section => layout::of(&answer)
+            Choice::Section => layout::for_section(&answer)
                 .map_or_else(|| self.no_plan(), |layout| Plan::Form(Job::List(layout))),
             Choice::NewIn => self.plan_form(&answer, None),
             Choice::Object(layout) => Plan::Form(Job::Open(
@@ -148,17 +150,17 @@ impl App {
             )),
             Choice::Invite(agent) => Plan::Form(Job::Invite(agent)),
             Choice::Loan(queue) => {
-                let who = thing_name(&self.model, &Target::new(Kind::Agent, &answer));
-                Plan::Now(Deed {
-                    what: self.words().fill(
+                let who = target_name(&self.model, &Target::new(TargetKind::Agent, &answer));
+                Plan::Now(UserAction {
+                    what: self.translations().format(
                         "lend {who} to {queue} for one hour",
                         &[("who", &who), ("queue", &queue)],
                     ),
-                    order: Order::send(
+                    order: WriteRequest::send(
                         ops::queue_add_agent(),
                         json!({ "queue": queue, "agent": answer, "for_s": LOAN_S }),
                     ),
-                    back: Some(Order::call(ops::queue_remove_agent(&queue, &answer))),
+                    back: Some(WriteRequest::call(ops::queue_remove_agent(&queue, &answer))),
                 })
             }
         }
@@ -179,8 +181,8 @@ impl App {
                 form.focus = 0;
                 form.error = Some(
                     self.languages
-                        .words()
-                        .say("this field is required")
+                        .current()
+                        .translate("this field is required")
                         .to_owned(),
                 );
             }
@@ -191,15 +193,15 @@ impl App {
             (Mode::Form(form), _) if code == REMOVE && form.object.is_some() => {
                 let form = form.clone();
                 let request = ops::site_remove(form.layout.section, &form.name());
-                return self.follow(Plan::Sure(Deed {
+                return self.follow(Plan::Sure(UserAction {
                     what: self
-                        .words()
-                        .fill("remove {object}", &[("object", &self.form_title(&form))]),
-                    order: Order::call(request.param("base", form.version)),
+                        .translations()
+                        .format("remove {object}", &[("object", &self.form_title(&form))]),
+                    order: WriteRequest::call(request.param("base", form.version)),
                     back: Some(rollback(form.version + 1)),
                 }));
             }
-            (Mode::Form(form), _) => form.key(code),
+            (Mode::Form(form), _) => form.handle_key(code),
             _ => {}
         }
         Vec::new()
@@ -207,7 +209,11 @@ impl App {
 
     /// The kind and name of a form's object.
     pub(in crate::console) fn form_title(&self, form: &Form) -> String {
-        format!("{} {}", self.words().say(form.layout.title), form.name())
+        format!(
+            "{} {}",
+            self.translations().translate(form.layout.title),
+            form.name()
+        )
     }
 
     /// Handles the outcome of a [`Job`].
@@ -226,22 +232,22 @@ impl App {
             (Ok(Outcome::Opened(form)), Mode::Browse) => self.mode = Mode::Form(form),
             (Ok(Outcome::Conflict(latest)), Mode::Form(form)) => {
                 form.rebase(&latest);
-                form.error = Some(self.languages.words().say("not saved: someone else changed this. Review the values and save again").to_owned());
+                form.error = Some(self.languages.current().translate("not saved: someone else changed this. Review the values and save again").to_owned());
             }
             (Ok(Outcome::Saved(change, invitation)), Mode::Form(form)) => {
                 let form = form.clone();
                 let version = change["version"]
                     .as_u64()
                     .filter(|_| change["dry_run"] == false);
-                let deed = Deed {
+                let deed = UserAction {
                     what: self
-                        .words()
-                        .fill("save {object}", &[("object", &self.form_title(&form))]),
-                    order: Order::send(ops::site_edit(), json!({ "edits": [form.edit()] })),
+                        .translations()
+                        .format("save {object}", &[("object", &self.form_title(&form))]),
+                    order: WriteRequest::send(ops::site_edit(), json!({ "edits": [form.edit()] })),
                     back: version.map(rollback),
                 };
-                self.notify(deed, Ok(()), now);
-                self.model.books.changed(&[]);
+                self.show_result(deed, Ok(()), now);
+                self.model.books.invalidate(&[]);
                 return self.show_credentials(&change, invitation);
             }
             (Ok(Outcome::Invited(link)), _) => {
@@ -256,13 +262,15 @@ impl App {
                     .position(|field| place == format!("{}.{}", form.layout.section, field.key));
                 form.focus = field.unwrap_or(form.focus);
                 form.fields.iter_mut().for_each(|field| field.cursor = None);
-                let text = self
-                    .languages
-                    .words()
-                    .fill("not saved: {why}", &[("why", &error::sentence(&problem))]);
+                let text = self.languages.current().format(
+                    "not saved: {why}",
+                    &[("why", &error::format_problem_short(&problem))],
+                );
                 (form.is_saving, form.error) = (false, Some(text));
             }
-            (Err(failure), _) => return self.follow(Plan::No(error::sentence(&failure.problem()))),
+            (Err(failure), _) => {
+                return self.follow(Plan::No(error::format_problem_short(&failure.problem())));
+            }
             // The user has moved on.
             (Ok(_), _) => {}
         }
@@ -281,9 +289,9 @@ impl App {
                 ),
             )
         });
-        let items = objects.chain([item("", self.words().say("+ new"))]);
+        let items = objects.chain([item("", self.translations().translate("+ new"))]);
         ask(
-            self.words().say(layout.title).to_owned(),
+            self.translations().translate(layout.title).to_owned(),
             Choice::Object(layout),
             items.collect(),
         )
@@ -294,33 +302,33 @@ impl App {
         change: &Value,
         invitation: Option<Result<String, Failure>>,
     ) -> Vec<Effect> {
-        let words = self.words();
+        let words = self.translations();
         let (mut lines, mut effects) = (Vec::new(), Vec::new());
         match invitation {
             Some(Ok(link)) => {
                 lines.push(
                     words
-                        .say("Send this invitation link to the agent:")
+                        .translate("Send this invitation link to the agent:")
                         .to_owned(),
                 );
                 lines.push(link.clone());
                 lines.push(
                     words
-                        .say("Copied to the clipboard, if your terminal allows it.")
+                        .translate("Copied to the clipboard, if your terminal allows it.")
                         .to_owned(),
                 );
                 effects.push(Effect::Copy(link));
             }
-            Some(Err(failure)) => lines.push(words.fill(
+            Some(Err(failure)) => lines.push(words.format(
                 "Agent saved, but not invited: {why}. Press I on the agent to retry.",
-                &[("why", &error::sentence(&failure.problem()))],
+                &[("why", &error::format_problem_short(&failure.problem()))],
             )),
             None => {}
         }
         for secret in change["generated"].as_array().into_iter().flatten() {
             let values = ["extension", "password"]
                 .map(|key| (key, secret[key].as_str().unwrap_or_default()));
-            lines.push(words.fill(
+            lines.push(words.format(
                 "SIP password of {extension}, shown only once: {password}",
                 &values,
             ));
@@ -341,16 +349,16 @@ impl App {
     }
 }
 
-fn ask(text: String, choice: Choice, items: Vec<Item>) -> Plan {
-    Plan::Ask(Question::new(
+fn ask(text: String, choice: Choice, items: Vec<PromptChoice>) -> Plan {
+    Plan::Ask(InputPrompt::new(
         text,
-        Then::Config(choice),
+        PromptPurpose::Config(choice),
         items,
-        Freedom::None,
+        PromptInputMode::None,
     ))
 }
 
 /// Reverts `version`, unless a later change would be lost with it.
-fn rollback(version: u64) -> Order {
-    Order::send(ops::site_rollback(), json!({ "base": version }))
+fn rollback(version: u64) -> WriteRequest {
+    WriteRequest::send(ops::site_rollback(), json!({ "base": version }))
 }

@@ -3,27 +3,27 @@
 use serde_json::json;
 use strowger_api::{ConversationCommand, ops};
 
-use super::{Deed, Order, Plan, item};
+use super::{Plan, UserAction, WriteRequest, item};
 use crate::console::app::App;
-use crate::console::ask::{Freedom, Question, Then};
+use crate::console::ask::{InputPrompt, PromptInputMode, PromptPurpose};
 use crate::console::keys::Verb;
-use crate::console::target::{Kind, Target};
-use crate::console::views::thing_name;
+use crate::console::target::{Target, TargetKind};
+use crate::console::views::target_name;
 use crate::console::words::english;
 use crate::text;
 
-fn deed(what: &str, id: &str, command: &ConversationCommand) -> Deed {
-    Deed {
-        what: text::clean(what).into_owned(),
-        order: Order::send(ops::interaction_command(id), json!(command)),
+fn deed(what: &str, id: &str, command: &ConversationCommand) -> UserAction {
+    UserAction {
+        what: text::sanitise(what).into_owned(),
+        order: WriteRequest::send(ops::interaction_command(id), json!(command)),
         back: None,
     }
 }
 
 impl App {
     pub(super) fn plan_for_conversation(&self, verb: Verb, target: &Target) -> Plan {
-        let who = thing_name(&self.model, target);
-        let fill = |text: &str| self.words().fill(text, &[("who", who.as_str())]);
+        let who = target_name(&self.model, target);
+        let fill = |text: &str| self.translations().format(text, &[("who", who.as_str())]);
         let (id, seq) = target.id.split_once('.').unwrap_or((&target.id, ""));
         let (text, command) = match (verb, seq.parse::<u32>()) {
             (Verb::Retry, Ok(seq)) => (
@@ -49,7 +49,7 @@ impl App {
                 for agent in &mut items {
                     agent.value.insert_str(0, "agent:");
                 }
-                let kind = self.words().say("queue");
+                let kind = self.translations().translate("queue");
                 items.extend(self.model.board.queues.iter().map(|queue| {
                     item(
                         &format!("queue:{}", queue.name),
@@ -57,11 +57,11 @@ impl App {
                     )
                 }));
                 let text = fill(english("transfer {who} to which agent or queue?"));
-                return Plan::Ask(Question::new(
+                return Plan::Ask(InputPrompt::new(
                     text,
-                    Then::TransferConversation(id.to_owned()),
+                    PromptPurpose::TransferConversation(id.to_owned()),
                     items,
-                    Freedom::None,
+                    PromptInputMode::None,
                 ));
             }
             _ => return self.no_plan(),
@@ -70,11 +70,11 @@ impl App {
     }
 
     pub(super) fn transfer_conversation(&self, id: &str, destination: &str) -> Plan {
-        let who = thing_name(&self.model, &Target::new(Kind::Conversation, id));
+        let who = target_name(&self.model, &Target::new(TargetKind::Conversation, id));
         let (kind, to) = destination.split_once(':').unwrap_or_default();
         let [queue, agent] =
             ["queue", "agent"].map(|wanted| (kind == wanted).then(|| to.to_owned()));
-        let what = self.words().fill(
+        let what = self.translations().format(
             "transfer {call} to {to}",
             &[("call", who.as_str()), ("to", to)],
         );

@@ -5,66 +5,91 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 use strowger_api::{Case, ops};
 
-use super::{Deed, Order, Plan, item};
+use super::{Plan, UserAction, WriteRequest, item};
 use crate::console::app::App;
-use crate::console::ask::{Freedom, Item, Question, Service, Then};
+use crate::console::ask::{
+    CustomerAction, InputPrompt, PromptChoice, PromptInputMode, PromptPurpose,
+};
 use crate::console::keys::Verb;
 use crate::console::model::Topic;
-use crate::console::target::{Kind, Target};
-use crate::console::views::{agent_label, owner_label, thing_name};
+use crate::console::target::{Target, TargetKind};
+use crate::console::views::{agent_label, owner_label, target_name};
 use crate::text;
 
-fn request(what: &str, order: Order, back: Option<Order>) -> Deed {
-    let what = text::clean(what).into_owned();
-    Deed { what, order, back }
+fn request(what: &str, order: WriteRequest, back: Option<WriteRequest>) -> UserAction {
+    let what = text::sanitise(what).into_owned();
+    UserAction { what, order, back }
 }
 
 /// The deed that changes a case.
-fn change(what: &str, id: &str, wish: Value, back: Option<Value>) -> Deed {
-    let back = back.map(|wish| Order::send(ops::case_edit(id), wish));
-    request(what, Order::send(ops::case_edit(id), wish), back)
+fn change(what: &str, id: &str, wish: Value, back: Option<Value>) -> UserAction {
+    let back = back.map(|wish| WriteRequest::send(ops::case_edit(id), wish));
+    request(what, WriteRequest::send(ops::case_edit(id), wish), back)
 }
 
 impl App {
     /// Plans a deed for a case.
     pub(super) fn plan_for_case(&self, verb: Verb, target: &Target) -> Plan {
-        let words = self.words();
-        let who = thing_name(&self.model, target);
-        let with = |text: &str| words.fill(text, &[("case", who.as_str())]);
+        let words = self.translations();
+        let who = target_name(&self.model, target);
+        let with = |text: &str| words.format(text, &[("case", who.as_str())]);
         let Some(case) = self.model.find_case(&target.id) else {
             return self.plan_to_know(target);
         };
         let id = target.id.clone();
         let is_closed = case.state == "closed";
-        let ask = |text: String, service: Service, items: Vec<Item>, freedom: Freedom| {
-            Plan::Ask(Question::new(text, Then::Serve(service), items, freedom))
+        let ask = |text: String,
+                   service: CustomerAction,
+                   items: Vec<PromptChoice>,
+                   freedom: PromptInputMode| {
+            Plan::Ask(InputPrompt::new(
+                text,
+                PromptPurpose::Serve(service),
+                items,
+                freedom,
+            ))
         };
         match verb {
             Verb::Dial => self.plan_to_dial(&who, case.call_back_to.clone(), None),
-            Verb::List => self.plan_for_list(target),
+            Verb::List => self.plan_add_to_campaign(target),
             Verb::Assign => {
                 let text = with("assign {case} to whom?");
-                ask(text, Service::Assign(id), self.owners(), Freedom::None)
+                ask(
+                    text,
+                    CustomerAction::Assign(id),
+                    self.owners(),
+                    PromptInputMode::None,
+                )
             }
             Verb::Note => {
                 let text = with("note for {case}");
-                ask(text, Service::Note(id), Vec::new(), Freedom::Text)
+                ask(
+                    text,
+                    CustomerAction::Note(id),
+                    Vec::new(),
+                    PromptInputMode::Text,
+                )
             }
             Verb::Advance => self.plan_to_advance(case, &who),
             Verb::Date if case.call_back_at.is_some() && !is_closed => {
                 let items = [
-                    item("call", words.say("callback time")),
-                    item("close", words.say("case due date")),
+                    item("call", words.translate("callback time")),
+                    item("close", words.translate("case due date")),
                 ];
                 let text = with("reschedule which date of {case}?");
-                let which = Service::WhichDate(id);
-                ask(text, which, items.to_vec(), Freedom::None)
+                let which = CustomerAction::WhichDate(id);
+                ask(text, which, items.to_vec(), PromptInputMode::None)
             }
             Verb::Date => self.plan_to_close_until(&id, &who),
             Verb::Settle if is_closed => Plan::No(with("{case} is already closed")),
             Verb::Settle => {
                 let text = with("resolution note for {case} (Enter closes the case)");
-                ask(text, Service::Settle(id), Vec::new(), Freedom::Text)
+                ask(
+                    text,
+                    CustomerAction::Settle(id),
+                    Vec::new(),
+                    PromptInputMode::Text,
+                )
             }
             Verb::Reopen if !is_closed => Plan::No(with("{case} is already open")),
             Verb::Reopen => {
@@ -78,33 +103,43 @@ impl App {
 
     /// Asks until when a case is to be closed.
     fn plan_to_close_until(&self, id: &str, who: &str) -> Plan {
-        let text = self.words().fill(
+        let text = self.translations().format(
             "new due date for {case}, e.g. 3 days or 2026-11-27",
             &[("case", who)],
         );
-        let then = Then::Serve(Service::Date(id.to_owned()));
-        Plan::Ask(Question::new(text, then, Vec::new(), Freedom::Text))
+        let then = PromptPurpose::Serve(CustomerAction::Date(id.to_owned()));
+        Plan::Ask(InputPrompt::new(
+            text,
+            then,
+            Vec::new(),
+            PromptInputMode::Text,
+        ))
     }
 
     /// Asks when the call of a task, or the one that was promised for a case, is to be made.
-    pub(super) fn plan_to_call_at(&self, target: &Target, then: Service) -> Plan {
-        let who = thing_name(&self.model, target);
-        let text = self.words().fill(
+    pub(super) fn plan_reschedule(&self, target: &Target, then: CustomerAction) -> Plan {
+        let who = target_name(&self.model, target);
+        let text = self.translations().format(
             "when to call {who}? E.g. now or 2026-11-27 10:00",
             &[("who", who.as_str())],
         );
-        let then = Then::Serve(then);
-        Plan::Ask(Question::new(text, then, Vec::new(), Freedom::Text))
+        let then = PromptPurpose::Serve(then);
+        Plan::Ask(InputPrompt::new(
+            text,
+            then,
+            Vec::new(),
+            PromptInputMode::Text,
+        ))
     }
 
     /// Asks for the step to which a case goes on; the one that follows is the first to choose.
     fn plan_to_advance(&self, case: &Case, who: &str) -> Plan {
-        let words = self.words();
-        let with = |text: &str| words.fill(text, &[("case", who)]);
+        let words = self.translations();
+        let with = |text: &str| words.format(text, &[("case", who)]);
         let mut kinds = self.model.case_kinds.iter();
         let kind = kinds.find(|kind| kind.name == case.kind);
-        if kind.is_none() && !self.model.books.has(Topic::CaseKinds) {
-            return self.plan_to_know(&Target::new(Kind::Case, &case.id));
+        if kind.is_none() && !self.model.books.is_loaded(Topic::CaseKinds) {
+            return self.plan_to_know(&Target::new(TargetKind::Case, &case.id));
         }
         let steps = kind.map_or(&[][..], |kind| &kind.steps[..]);
         let place = steps
@@ -118,13 +153,13 @@ impl App {
         let before = before.split_last().map_or(&[][..], |(_, before)| before);
         let steps = after.iter().chain(before);
         let items = steps.map(|step| item(&step.title, &step.title)).collect();
-        let then = Then::Serve(Service::Advance(case.id.clone()));
+        let then = PromptPurpose::Serve(CustomerAction::Advance(case.id.clone()));
         let text = with("next step for {case}");
-        Plan::Ask(Question::new(text, then, items, Freedom::None))
+        Plan::Ask(InputPrompt::new(text, then, items, PromptInputMode::None))
     }
 
     /// Agents, teams and queues as owners of a case.
-    fn owners(&self) -> Vec<Item> {
+    fn owners(&self) -> Vec<PromptChoice> {
         let model = &self.model;
         let agents = model.agents.iter().map(|agent| {
             let label = agent_label(agent.name.as_deref(), &agent.id);
@@ -135,18 +170,18 @@ impl App {
         let queues = model.board.queues.iter();
         let queues = queues.map(|queue| format!("queue:{}", queue.name));
         let others = teams.into_iter().chain(queues).map(|owner| {
-            let label = owner_label(model, self.words(), &owner);
+            let label = owner_label(model, self.translations(), &owner);
             item(&owner, &label)
         });
         agents.chain(others).collect()
     }
 
     /// Asks for the campaign on whose list a customer comes, or that of a case.
-    pub(super) fn plan_for_list(&self, target: &Target) -> Plan {
-        let (words, books) = (self.words(), &self.model.books);
+    pub(super) fn plan_add_to_campaign(&self, target: &Target) -> Plan {
+        let (words, books) = (self.translations(), &self.model.books);
         // The kind of a case may have a campaign of its own.
-        let is_known = target.kind != Kind::Case || books.has(Topic::CaseKinds);
-        if !is_known || !books.has(Topic::Campaigns) {
+        let is_known = target.kind != TargetKind::Case || books.is_loaded(Topic::CaseKinds);
+        if !is_known || !books.is_loaded(Topic::Campaigns) {
             return self.plan_to_know(target);
         }
         let campaigns = self.model.campaigns.iter();
@@ -158,80 +193,80 @@ impl App {
             };
             item(&campaign.name, label)
         });
-        let items: Vec<Item> = items.collect();
+        let items: Vec<PromptChoice> = items.collect();
         if items.is_empty() {
-            return Plan::No(words.say("no active campaign").to_owned());
+            return Plan::No(words.translate("no active campaign").to_owned());
         }
-        let who = thing_name(&self.model, target);
-        let text = words.fill("add {who} to which campaign?", &[("who", who.as_str())]);
-        let then = Then::Serve(Service::List(target.clone()));
-        Plan::Ask(Question::new(text, then, items, Freedom::None))
+        let who = target_name(&self.model, target);
+        let text = words.format("add {who} to which campaign?", &[("who", who.as_str())]);
+        let then = PromptPurpose::Serve(CustomerAction::List(target.clone()));
+        Plan::Ask(InputPrompt::new(text, then, items, PromptInputMode::None))
     }
 
     /// Plans what is done for a customer after an answer.
-    pub(super) fn serve(&self, service: Service, answer: &str) -> Plan {
+    pub(super) fn plan_customer_action(&self, service: CustomerAction, answer: &str) -> Plan {
         let answer = answer.trim();
         let id = match &service {
-            Service::List(target) => return self.put_on_list(target, answer),
-            Service::TaskTime(id) => return self.call_task_at(id, answer),
-            Service::Assign(id)
-            | Service::Note(id)
-            | Service::Advance(id)
-            | Service::Date(id)
-            | Service::WhichDate(id)
-            | Service::CallTime(id)
-            | Service::Settle(id) => id.as_str(),
+            CustomerAction::List(target) => return self.put_on_list(target, answer),
+            CustomerAction::TaskTime(id) => return self.call_task_at(id, answer),
+            CustomerAction::Assign(id)
+            | CustomerAction::Note(id)
+            | CustomerAction::Advance(id)
+            | CustomerAction::Date(id)
+            | CustomerAction::WhichDate(id)
+            | CustomerAction::CallTime(id)
+            | CustomerAction::Settle(id) => id.as_str(),
         };
-        let (words, model) = (self.words(), &self.model);
-        let who = thing_name(model, &Target::new(Kind::Case, id));
-        let with = |text: &str, to: &str| words.fill(text, &[("case", who.as_str()), ("to", to)]);
+        let (words, model) = (self.translations(), &self.model);
+        let who = target_name(model, &Target::new(TargetKind::Case, id));
+        let with = |text: &str, to: &str| words.format(text, &[("case", who.as_str()), ("to", to)]);
         let before = model.find_case(id);
-        let is_ahead = |time: &&String| model.is_ahead(time);
+        let is_ahead = |time: &&String| model.is_future(time);
         let deed = match &service {
-            Service::Assign(_) => {
+            CustomerAction::Assign(_) => {
                 let to = owner_label(model, words, answer);
                 let owner = before.and_then(|case| case.owner.as_ref());
                 let back = owner.map(|owner| json!({"owner": owner}));
                 let what = with("assign {case} to {to}", &to);
                 change(&what, id, json!({"owner": answer}), back)
             }
-            Service::Note(_) if answer.is_empty() => {
-                return Plan::No(words.say("no text entered").to_owned());
+            CustomerAction::Note(_) if answer.is_empty() => {
+                return Plan::No(words.translate("no text entered").to_owned());
             }
-            Service::Note(_) => {
+            CustomerAction::Note(_) => {
                 let what = with("add note to {case}", "");
                 change(&what, id, json!({"note": answer}), None)
             }
-            Service::Advance(_) => {
+            CustomerAction::Advance(_) => {
                 let step = before.and_then(|case| case.step.as_ref());
                 let back = step.map(|step| json!({"step": step}));
                 let what = with("move {case} to step {to}", answer);
                 change(&what, id, json!({"step": answer}), back)
             }
-            Service::WhichDate(_) if answer == "close" => {
+            CustomerAction::WhichDate(_) if answer == "close" => {
                 return self.plan_to_close_until(id, &who);
             }
-            Service::WhichDate(_) => {
-                let case = Target::new(Kind::Case, id);
-                return self.plan_to_call_at(&case, Service::CallTime(id.to_owned()));
+            CustomerAction::WhichDate(_) => {
+                let case = Target::new(TargetKind::Case, id);
+                return self.plan_reschedule(&case, CustomerAction::CallTime(id.to_owned()));
             }
-            Service::Date(_) | Service::CallTime(_) if answer.is_empty() => {
-                return Plan::No(words.say("no text entered").to_owned());
+            CustomerAction::Date(_) | CustomerAction::CallTime(_) if answer.is_empty() => {
+                return Plan::No(words.translate("no text entered").to_owned());
             }
-            Service::CallTime(_) => {
+            CustomerAction::CallTime(_) => {
                 let time = before.and_then(|case| case.call_back_at.as_ref());
                 let back = time.filter(is_ahead).map(|time| json!({"call_back": time}));
                 let what = with("schedule callback for {case}: {to}", answer);
                 change(&what, id, json!({"call_back": answer}), back)
             }
-            Service::Date(_) => {
+            CustomerAction::Date(_) => {
                 // A date that has passed cannot be set again.
                 let due = before.and_then(|case| case.due_at.as_ref());
                 let back = due.filter(is_ahead).map(|due| json!({"due": due}));
                 let what = with("set due date of {case} to {to}", answer);
                 change(&what, id, json!({"due": answer}), back)
             }
-            Service::Settle(_) => {
+            CustomerAction::Settle(_) => {
                 let back = before.map(|case| {
                     let mut back = json!({"state": case.state});
                     if let Some(time) = case.call_back_at.as_ref().filter(is_ahead) {
@@ -245,7 +280,7 @@ impl App {
                 }
                 change(&with("close {case}", ""), id, wish, back)
             }
-            Service::List(_) | Service::TaskTime(_) => return self.no_plan(),
+            CustomerAction::List(_) | CustomerAction::TaskTime(_) => return self.no_plan(),
         };
         Plan::Now(deed)
     }
@@ -253,26 +288,28 @@ impl App {
     /// Plans another time for the call of a task.
     fn call_task_at(&self, id: &str, answer: &str) -> Plan {
         if answer.is_empty() {
-            return Plan::No(self.words().say("no text entered").to_owned());
+            return Plan::No(self.translations().translate("no text entered").to_owned());
         }
-        let who = thing_name(&self.model, &Target::new(Kind::Task, id));
+        let who = target_name(&self.model, &Target::new(TargetKind::Task, id));
         let values = [("who", who.as_str()), ("to", answer)];
-        let what = self.words().fill("schedule call to {who}: {to}", &values);
-        let edit = |due: &str| Order::send(ops::task_edit(id), json!({"due": due}));
+        let what = self
+            .translations()
+            .format("schedule call to {who}: {to}", &values);
+        let edit = |due: &str| WriteRequest::send(ops::task_edit(id), json!({"due": due}));
         // A time that has passed cannot be set again.
         let before = self.model.find_task(id).map(|task| &task.due_at);
-        let back = before.filter(|due| self.model.is_ahead(due));
+        let back = before.filter(|due| self.model.is_future(due));
         Plan::Now(request(&what, edit(answer), back.map(|due| edit(due))))
     }
 
     fn put_on_list(&self, target: &Target, campaign: &str) -> Plan {
-        let who = thing_name(&self.model, target);
+        let who = target_name(&self.model, target);
         let values = [("who", who.as_str()), ("campaign", campaign)];
         let what = self
-            .words()
-            .fill("add {who} to campaign {campaign}", &values);
+            .translations()
+            .format("add {who} to campaign {campaign}", &values);
         let case = self.model.find_case(&target.id);
-        let case = case.filter(|_| target.kind == Kind::Case);
+        let case = case.filter(|_| target.kind == TargetKind::Case);
         let mut kinds = self.model.case_kinds.iter();
         let kind = kinds.find(|kind| case.is_some_and(|case| case.kind == kind.name));
         if kind.is_some_and(|kind| kind.campaign.as_deref() == Some(campaign)) {
@@ -280,7 +317,7 @@ impl App {
             let wish = json!({"call_back": "now"});
             // Another time may have been promised before.
             let before = case.and_then(|case| case.call_back_at.as_deref());
-            let before = before.filter(|time| self.model.is_ahead(time));
+            let before = before.filter(|time| self.model.is_future(time));
             let back = json!({"call_back": before.unwrap_or_default()});
             return Plan::Now(change(&what, &target.id, wish, Some(back)));
         }
@@ -299,17 +336,17 @@ impl App {
                     "why": why})
             }
         };
-        let order = Order::send(ops::task_add(), wish);
+        let order = WriteRequest::send(ops::task_add(), wish);
         Plan::Now(request(&what, order, None))
     }
 
     /// Plans a deed for a campaign.
     pub(super) fn plan_for_campaign(&self, verb: Verb, target: &Target) -> Plan {
-        let words = self.words();
-        let who = thing_name(&self.model, target);
-        let pause = Order::call(ops::campaign_pause(&target.id));
-        let resume = Order::call(ops::campaign_resume(&target.id));
-        let with = |text: &str| words.fill(text, &[("campaign", who.as_str())]);
+        let words = self.translations();
+        let who = target_name(&self.model, target);
+        let pause = WriteRequest::call(ops::campaign_pause(&target.id));
+        let resume = WriteRequest::call(ops::campaign_resume(&target.id));
+        let with = |text: &str| words.format(text, &[("campaign", who.as_str())]);
         match verb {
             Verb::Halt => {
                 let what = with("pause campaign {campaign}");
@@ -319,20 +356,20 @@ impl App {
                 let what = with("resume campaign {campaign}");
                 Plan::Now(request(&what, resume, Some(pause)))
             }
-            Verb::DryRun => Plan::Show(Target::new(Kind::Trial, &target.id)),
+            Verb::DryRun => Plan::Show(Target::new(TargetKind::Trial, &target.id)),
             _ => self.no_plan(),
         }
     }
 
     /// Plans to take a task off its list: nobody calls any more.
-    pub(super) fn plan_to_drop(&self, target: &Target) -> Plan {
-        let who = thing_name(&self.model, target);
+    pub(super) fn plan_drop_task(&self, target: &Target) -> Plan {
+        let who = target_name(&self.model, target);
         let what = self
-            .words()
-            .fill("remove {who} from the call list", &[("who", who.as_str())]);
+            .translations()
+            .format("remove {who} from the call list", &[("who", who.as_str())]);
         Plan::Sure(request(
             &what,
-            Order::call(ops::task_drop(&target.id)),
+            WriteRequest::call(ops::task_drop(&target.id)),
             None,
         ))
     }

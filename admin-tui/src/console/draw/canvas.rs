@@ -6,7 +6,7 @@ use ratatui::style::Style;
 use ratatui::widgets::{Clear, Widget};
 
 use super::Theme;
-use crate::console::mouse::{Hit, Spot};
+use crate::console::mouse::{ClickAction, HitArea};
 use crate::text;
 
 /// The screen while it is drawn.
@@ -15,7 +15,7 @@ pub struct Canvas<'b> {
     /// Colours and styles.
     pub theme: Theme,
     /// Places that can be clicked, the topmost last.
-    pub spots: Vec<Spot>,
+    pub spots: Vec<HitArea>,
 }
 
 /// A line of an area.
@@ -70,12 +70,12 @@ impl<'b> Canvas<'b> {
     }
 
     /// The same for text that can be clicked.
-    pub fn put_spot(
+    pub fn put_clickable(
         &mut self,
         area: Rect,
         (x, y): (u16, u16),
         (text, style): (&str, Style),
-        hit: Hit,
+        hit: ClickAction,
     ) -> u16 {
         let after = self.put(area, (x, y), text, style);
         let width = after.saturating_sub(x);
@@ -84,14 +84,14 @@ impl<'b> Canvas<'b> {
             width,
             ..line(area, y)
         };
-        self.spot(spot, hit);
+        self.add_hit_area(spot, hit);
         after
     }
 
     /// Makes a place that can be clicked.
-    pub fn spot(&mut self, area: Rect, hit: Hit) {
+    pub fn add_hit_area(&mut self, area: Rect, hit: ClickAction) {
         if !area.is_empty() {
-            self.spots.push(Spot { area, hit });
+            self.spots.push(HitArea { area, hit });
         }
     }
 

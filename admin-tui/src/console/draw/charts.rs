@@ -6,7 +6,7 @@ use strowger_api::BoardQueue;
 use super::canvas::{Canvas, below};
 use super::first::rule;
 use crate::console::grid::Tone;
-use crate::console::views::{Look, gauges, percent};
+use crate::console::views::{ViewContext, gauges, percent};
 use crate::text;
 
 /// Samples of a trend, one per minute.
@@ -30,7 +30,7 @@ struct Trend {
 }
 
 /// The last 30 minutes of the queue whose callers are shown.
-pub fn trend(canvas: &mut Canvas<'_>, area: Rect, look: &Look<'_>) {
+pub fn trend(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
     let (board, theme) = (&look.model.board, canvas.theme);
     let Some(queue) = board
         .queues
@@ -41,8 +41,8 @@ pub fn trend(canvas: &mut Canvas<'_>, area: Rect, look: &Look<'_>) {
     };
     let title = format!(
         "{}: {}",
-        look.say("last 30 minutes"),
-        text::clean(&queue.name)
+        look.translate("last 30 minutes"),
+        text::sanitise(&queue.name)
     );
     rule(canvas, area, &title, false);
     let area = below(area, 1);
@@ -93,7 +93,7 @@ pub fn trend(canvas: &mut Canvas<'_>, area: Rect, look: &Look<'_>) {
     }
 }
 
-fn trends(look: &Look<'_>, queue: &BoardQueue) -> [Trend; 3] {
+fn trends(look: &ViewContext<'_>, queue: &BoardQueue) -> [Trend; 3] {
     let (samples, words) = (&look.model.board.trend, look.words);
     let peak = |values: &[u64]| values.iter().max().copied().unwrap_or(0);
     let counts = |name: &str, summary, values: &[u64], tone| Trend {
@@ -110,22 +110,22 @@ fn trends(look: &Look<'_>, queue: &BoardQueue) -> [Trend; 3] {
         queue.waiting.to_string(),
         peak(&samples.waiting).max(queue.waiting).to_string(),
     );
-    let waiting = words.fill(
+    let waiting = words.format(
         "now {now}, peak {peak}",
         &[("now", now.as_str()), ("peak", most.as_str())],
     );
-    let mut ready = words.fill("now {now}", &[("now", queue.free.to_string().as_str())]);
+    let mut ready = words.format("now {now}", &[("now", queue.free.to_string().as_str())]);
     if let Some(missing) = queue.missing_agents {
-        ready += &words.fill("; {n} more needed", &[("n", missing.to_string().as_str())]);
+        ready += &words.format("; {n} more needed", &[("n", missing.to_string().as_str())]);
     } else if let Some(needed) = queue.needed_next_hour {
-        ready += &words.fill("; next hr needs {n}", &[("n", needed.to_string().as_str())]);
+        ready += &words.format("; next hr needs {n}", &[("n", needed.to_string().as_str())]);
     }
     let level = queue.half_hour.as_ref().and_then(|one| one.sl_permille);
     let [level, goal] =
         [level, queue.sl_goal_permille].map(|share| share.map_or_else(|| "-".to_owned(), percent));
     let service = Trend {
-        name: look.say("SL").to_owned(),
-        summary: words.fill(
+        name: look.translate("SL").to_owned(),
+        summary: words.format(
             "now {now}, goal {goal}",
             &[("now", level.as_str()), ("goal", goal.as_str())],
         ),
@@ -140,14 +140,19 @@ fn trends(look: &Look<'_>, queue: &BoardQueue) -> [Trend; 3] {
         goal: queue.sl_goal_permille.unwrap_or(0) / 10,
     };
     [
-        counts(look.say("waiting"), waiting, &samples.waiting, Tone::Warn),
+        counts(
+            look.translate("waiting"),
+            waiting,
+            &samples.waiting,
+            Tone::Warn,
+        ),
         service,
-        counts(look.say("ready"), ready, &samples.free, Tone::Plain),
+        counts(look.translate("ready"), ready, &samples.free, Tone::Plain),
     ]
 }
 
 /// A chart with a heading and axes.
-fn panel(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend, look: &Look<'_>) {
+fn panel(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend, look: &ViewContext<'_>) {
     let (theme, dim) = (canvas.theme, canvas.theme.tone(Tone::Dim));
     let x = canvas.put(area, (AXIS, 0), &trend.name, theme.strong());
     canvas.put(area, (x + 2, 0), &trend.summary, theme.tone(Tone::Plain));
@@ -170,10 +175,10 @@ fn panel(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend, look: &Look<'_>) {
     canvas.put(
         area,
         (AXIS, last),
-        &text::fit_right(look.say("now"), usize::from(plot.width)),
+        &text::fit_right(look.translate("now"), usize::from(plot.width)),
         dim,
     );
-    canvas.put(area, (AXIS, last), look.say("30 min ago"), dim);
+    canvas.put(area, (AXIS, last), look.translate("30 min ago"), dim);
 }
 
 /// Bars that fill an area, with the newest sample at its right edge.
@@ -213,7 +218,7 @@ fn bar(value: u64, top: u64, height: u16) -> impl Iterator<Item = &'static str> 
 }
 
 /// CPU, memory and disk of every node, if all fit.
-pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, look: &Look<'_>) {
+pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
     let (theme, nodes) = (canvas.theme, &look.model.nodes);
     let lines = (usize::from(area.height) / nodes.len().max(1)).min(4);
     if lines < 3 {
@@ -224,7 +229,7 @@ pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, look: &Look<'_>) {
         canvas.put(
             area,
             (1, top),
-            &text::fit(&text::clean(&node.id), 9),
+            &text::fit(&text::sanitise(&node.id), 9),
             theme.strong(),
         );
         for (y, gauge) in (top..).zip(gauges(look, node)) {

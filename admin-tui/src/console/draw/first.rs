@@ -12,9 +12,9 @@ use super::charts::{node_gauges, trend};
 use super::list::rows;
 use crate::console::app::App;
 use crate::console::grid::{Grid, Row, Tone};
-use crate::console::mouse::Hit;
-use crate::console::view::{Part, View};
-use crate::console::views::Look;
+use crate::console::mouse::ClickAction;
+use crate::console::view::{Pane, View};
+use crate::console::views::ViewContext;
 use crate::text;
 
 /// From this width on there are two columns.
@@ -25,7 +25,7 @@ const CHART_HEIGHT_MIN: u16 = 8;
 /// A section of the screen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Section {
-    List(Part),
+    List(Pane),
     Trend,
     Exchange,
 }
@@ -82,12 +82,12 @@ fn spread(left: &mut u16, wishes: &[Wish], shares: &mut [u16]) {
 }
 
 /// Draws the first screen. Returns the lists that have room.
-pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> Vec<Part> {
+pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> Vec<Pane> {
     let is_wide = area.width >= WIDE;
     let wish = |section: Section, is_core: bool| {
         let (least, most) = match section {
-            Section::List(Part::Alarms) => {
-                let grid = app.grid(Part::Alarms, now);
+            Section::List(Pane::Alarms) => {
+                let grid = app.grid(Pane::Alarms, now);
                 let lines = grid.rows.iter().enumerate();
                 let lines = lines.map(|(at, row)| problem(at, row, area.width).lines());
                 let lines = u16::try_from(lines.sum::<usize>()).unwrap_or(u16::MAX);
@@ -112,7 +112,7 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> Vec
             is_core,
         }
     };
-    use Part::{Agents, Alarms, Callers, Queues, Stuck};
+    use Pane::{Agents, Alarms, Callers, Queues, Stuck};
     let list = Section::List;
     if !is_wide {
         let core = [Alarms, Queues, Callers, Agents].map(|part| wish(list(part), true));
@@ -144,7 +144,7 @@ fn columns(
     app: &App,
     [left, right]: [[Wish; 3]; 2],
     now: Instant,
-) -> Vec<Part> {
+) -> Vec<Pane> {
     let needed = |wishes: &[Wish]| {
         wishes
             .iter()
@@ -157,7 +157,7 @@ fn columns(
         .max(area.height / 3 * 2);
     let mut left = &left[..];
     if area.height.saturating_sub(lists) >= CHART_HEIGHT_MIN {
-        trend(canvas, below(area, lists), &app.look(now));
+        trend(canvas, below(area, lists), &app.view_context(now));
         (area.height, left) = (lists, &left[..2]);
     }
     let width = area.width * 3 / 5;
@@ -178,7 +178,7 @@ fn column(
     app: &App,
     wishes: &[Wish],
     now: Instant,
-) -> Vec<Part> {
+) -> Vec<Pane> {
     let mut parts = Vec::new();
     let mut y = area.y;
     for (wish, height) in wishes.iter().zip(share(area.height, wishes)) {
@@ -200,40 +200,45 @@ fn column(
                     Arc::make_mut(&mut grid).has_heads = false;
                 }
                 heading(canvas, own, app, part);
-                if part == Part::Alarms {
+                if part == Pane::Alarms {
                     problems(canvas, inner, app, &grid);
                 } else {
                     rows(canvas, inner, app, (part, &grid));
                 }
             }
             // Each of these ends its column, and takes what is left of it.
-            Section::Trend => trend(canvas, below(area, own.y - area.y), &app.look(now)),
-            Section::Exchange => exchange(canvas, below(area, own.y - area.y), &app.look(now)),
+            Section::Trend => trend(canvas, below(area, own.y - area.y), &app.view_context(now)),
+            Section::Exchange => {
+                exchange(canvas, below(area, own.y - area.y), &app.view_context(now))
+            }
         }
     }
     parts
 }
 
 /// The rule above a list. A click on it shows the whole list.
-fn heading(canvas: &mut Canvas<'_>, area: Rect, app: &App, part: Part) {
-    let words = app.words();
+fn heading(canvas: &mut Canvas<'_>, area: Rect, app: &App, part: Pane) {
+    let words = app.translations();
     let queue = app.model.board.queue.as_deref().unwrap_or_default();
     let (title, view) = match part {
-        Part::Alarms => (words.say("needs attention").to_owned(), View::Alarms),
-        Part::Queues | Part::List(_) => (words.say("queues, worst first").to_owned(), View::Queues),
-        Part::Callers => {
+        Pane::Alarms => (words.translate("needs attention").to_owned(), View::Alarms),
+        Pane::Queues | Pane::List(_) => (
+            words.translate("queues, worst first").to_owned(),
+            View::Queues,
+        ),
+        Pane::Callers => {
             let values = [("queue", queue)];
-            let title = words.fill("next callers: {queue}", &values);
-            (text::clean(&title).into_owned(), View::Calls)
+            let title = words.format("next callers: {queue}", &values);
+            (text::sanitise(&title).into_owned(), View::Calls)
         }
-        Part::Agents => (
-            words.say("agents, exceptions first").to_owned(),
+        Pane::Agents => (
+            words.translate("agents, exceptions first").to_owned(),
             View::Agents,
         ),
-        Part::Stuck => (words.say("stuck calls").to_owned(), View::Calls),
+        Pane::Stuck => (words.translate("stuck calls").to_owned(), View::Calls),
     };
     rule(canvas, area, &title, app.focus() == part);
-    canvas.spot(line(area, 0), Hit::Show(view));
+    canvas.add_hit_area(line(area, 0), ClickAction::Show(view));
 }
 
 /// A titled rule in the first line of an area.
@@ -250,8 +255,8 @@ pub(super) fn rule(canvas: &mut Canvas<'_>, area: Rect, title: &str, is_focused:
 
 /// True for a list with names above its columns. On a narrow screen, those of people explain themselves, and each line
 /// shows one more.
-fn has_heads(part: Part, is_wide: bool) -> bool {
-    is_wide || part == Part::Queues
+fn has_heads(part: Pane, is_wide: bool) -> bool {
+    is_wide || part == Pane::Queues
 }
 
 /// Lines for the words of a problem; the rest is cut.
@@ -314,7 +319,7 @@ fn problems(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid) {
     } else {
         all
     };
-    let place = app.place(Part::Alarms, grid);
+    let place = app.selected_index(Pane::Alarms, grid);
     let first = place.map_or(0, |place| (place + 1).saturating_sub(shown));
     let mut spare = height.saturating_sub(shown + usize::from(all > shown));
     let mut y = 0;
@@ -343,36 +348,41 @@ fn problems(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid) {
             y += 1;
         }
         for y in top..y {
-            canvas.spot(line(area, y), Hit::Row(Part::Alarms, index));
+            canvas.add_hit_area(line(area, y), ClickAction::Row(Pane::Alarms, index));
         }
-        if place == Some(index) && app.focus() == Part::Alarms {
+        if place == Some(index) && app.focus() == Pane::Alarms {
             canvas.style(line(area, top), theme.selected());
         }
     }
     if all > shown {
         let hidden = (all - shown).to_string();
         let more = app
-            .words()
-            .fill("{n} more: press 7 for all", &[("n", hidden.as_str())]);
+            .translations()
+            .format("{n} more: press 7 for all", &[("n", hidden.as_str())]);
         let (place, last) = ((1, area.height.saturating_sub(1)), theme.key());
         if area.height > 1 {
-            canvas.put_spot(area, place, (more.as_str(), last), Hit::Show(View::Alarms));
+            canvas.put_clickable(
+                area,
+                place,
+                (more.as_str(), last),
+                ClickAction::Show(View::Alarms),
+            );
         }
     }
 }
 
 /// The line that stands there when nothing is wrong yet. A short wait is no problem, and not well either.
 fn calm(app: &App) -> (String, Tone) {
-    let (words, queues) = (app.words(), &app.model.board.queues);
+    let (words, queues) = (app.translations(), &app.model.board.queues);
     let starved = queues.iter().filter(|one| one.free == 0);
     let waiting: u64 = starved
         .map(|one| one.waiting.saturating_sub(one.ringing))
         .sum();
     if waiting == 0 {
-        return (words.say("no active alarms").to_owned(), Tone::Good);
+        return (words.translate("no active alarms").to_owned(), Tone::Good);
     }
     let waiting = waiting.to_string();
-    let text = words.fill(
+    let text = words.format(
         "{n} waiting, no agent available yet",
         &[("n", waiting.as_str())],
     );
@@ -380,22 +390,22 @@ fn calm(app: &App) -> (String, Tone) {
 }
 
 /// Nodes and trunks in a line each.
-fn exchange(canvas: &mut Canvas<'_>, area: Rect, look: &Look<'_>) {
+fn exchange(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
     let (model, theme) = (look.model, canvas.theme);
-    rule(canvas, area, look.say("cluster"), false);
+    rule(canvas, area, look.translate("cluster"), false);
     let mut x = 1;
     for node in &model.nodes {
         let is_up = node.state == "up";
         let word = if is_up && node.role == "leader" {
-            look.state(&node.role)
+            look.display_state(&node.role)
         } else {
-            look.state(&node.state)
+            look.display_state(&node.state)
         };
         let tone = if is_up { Tone::Plain } else { Tone::Bad };
-        let text = text::clean(&format!("{} {word}", node.id)).into_owned();
+        let text = text::sanitise(&format!("{} {word}", node.id)).into_owned();
         x = canvas.put(area, (x, 1), &text, theme.tone(tone)) + 3;
     }
-    canvas.spot(line(area, 1), Hit::Show(View::Nodes));
+    canvas.add_hit_area(line(area, 1), ClickAction::Show(View::Nodes));
     let mut x = 1;
     for trunk in &model.trunks {
         let (used, all) = (trunk.in_use.to_string(), trunk.channels.to_string());
@@ -404,15 +414,15 @@ fn exchange(canvas: &mut Canvas<'_>, area: Rect, look: &Look<'_>) {
             ("used", used.as_str()),
             ("all", all.as_str()),
         ];
-        let text = look.words.fill("trunk {trunk} {used} of {all}", &values);
-        let text = text::clean(&text).into_owned();
+        let text = look.words.format("trunk {trunk} {used} of {all}", &values);
+        let text = text::sanitise(&text).into_owned();
         let is_bad = trunk.state == "down" || trunk.off || trunk.in_use >= trunk.channels;
         let tone = if is_bad { Tone::Warn } else { Tone::Plain };
         x = canvas.put(area, (x, 2), &text, theme.tone(tone)) + 3;
     }
     node_gauges(canvas, below(area, 3), look);
     if area.height > 2 {
-        canvas.spot(line(area, 2), Hit::Show(View::Trunks));
+        canvas.add_hit_area(line(area, 2), ClickAction::Show(View::Trunks));
     }
 }
 

@@ -8,8 +8,8 @@ use super::popup::frame;
 use crate::console::app::App;
 use crate::console::form::{Field, Form};
 use crate::console::grid::Tone;
-use crate::console::mouse::Hit;
-use crate::console::words::Words;
+use crate::console::mouse::ClickAction;
+use crate::console::words::Translations;
 use crate::text;
 
 const WIDTH_MAX: u16 = 96;
@@ -19,7 +19,7 @@ const FOOTER_LINES: usize = 3;
 
 /// Draws a form, scrolled to its focused field.
 pub fn form(canvas: &mut Canvas<'_>, area: Rect, app: &App, form: &Form) {
-    let (words, theme) = (app.words(), canvas.theme);
+    let (words, theme) = (app.translations(), canvas.theme);
     let width = usize::from(area.width.saturating_sub(6).min(WIDTH_MAX));
     let room = usize::from(area.height)
         .saturating_sub(FOOTER_LINES + 4)
@@ -39,18 +39,21 @@ pub fn form(canvas: &mut Canvas<'_>, area: Rect, app: &App, form: &Form) {
     canvas.clear(inner);
     let mut title = match form.object {
         Some(_) => app.form_title(form),
-        None => words.fill("New: {kind}", &[("kind", words.say(form.layout.title))]),
+        None => words.format(
+            "New: {kind}",
+            &[("kind", words.translate(form.layout.title))],
+        ),
     };
     if shown < form.fields.len() {
         title = format!("{title}  ↕ {}/{}", form.focus + 1, form.fields.len());
     }
-    canvas.put(inner, (0, 0), &text::clean(&title), theme.heading());
+    canvas.put(inner, (0, 0), &text::sanitise(&title), theme.heading());
     for (y, (index, one)) in (1..).zip(form.fields.iter().enumerate().skip(first).take(shown)) {
         field(canvas, line(inner, y), words, one, index == form.focus);
-        canvas.spot(line(inner, y), Hit::Answer(index));
+        canvas.add_hit_area(line(inner, y), ClickAction::Answer(index));
     }
     let (footer, tone) = match (&form.error, form.fields.get(form.focus)) {
-        _ if form.is_saving => (words.say("saving…").to_owned(), Tone::Warn),
+        _ if form.is_saving => (words.translate("saving…").to_owned(), Tone::Warn),
         (Some(error), _) => (error.clone(), Tone::Bad),
         (None, field) => (
             field.map(|field| hint(words, field)).unwrap_or_default(),
@@ -58,13 +61,13 @@ pub fn form(canvas: &mut Canvas<'_>, area: Rect, app: &App, form: &Form) {
         ),
     };
     let top = u16::try_from(shown + 2).unwrap_or(0);
-    for (y, text) in (top..inner.height).zip(text::wrap(&text::clean(&footer), width)) {
+    for (y, text) in (top..inner.height).zip(text::wrap(&text::sanitise(&footer), width)) {
         canvas.put(inner, (0, y), &text, theme.tone(tone));
     }
 }
 
-fn hint(words: &Words, field: &Field) -> String {
-    let hint = words.say(field.hint);
+fn hint(words: &Translations, field: &Field) -> String {
+    let hint = words.translate(field.hint);
     if field.info.choices.is_empty() {
         return hint.to_owned();
     }
@@ -73,13 +76,19 @@ fn hint(words: &Words, field: &Field) -> String {
         .to_owned()
 }
 
-fn field(canvas: &mut Canvas<'_>, row: Rect, words: &Words, field: &Field, is_focused: bool) {
+fn field(
+    canvas: &mut Canvas<'_>,
+    row: Rect,
+    words: &Translations,
+    field: &Field,
+    is_focused: bool,
+) {
     let theme = canvas.theme;
     let entry = field.key.split_once('.').map_or("", |(_, entry)| entry);
     let marker = if is_focused { '>' } else { ' ' };
     let x = LABEL_WIDTH.min(row.width / 2);
     let label = text::fit(
-        &format!("{marker} {} {entry}", words.say(field.label)),
+        &format!("{marker} {} {entry}", words.translate(field.label)),
         usize::from(x),
     );
     canvas.put(
@@ -118,7 +127,7 @@ fn field(canvas: &mut Canvas<'_>, row: Rect, words: &Words, field: &Field, is_fo
         None if is_focused => (field.text.clone(), theme.selected()),
         None => (field.text.clone(), style),
     };
-    let x = canvas.put(row, (x, 0), &text::clean(&value), style);
+    let x = canvas.put(row, (x, 0), &text::sanitise(&value), style);
     if let Some(default) = field
         .info
         .default
@@ -128,7 +137,7 @@ fn field(canvas: &mut Canvas<'_>, row: Rect, words: &Words, field: &Field, is_fo
         canvas.put(
             row,
             (x, 0),
-            &format!("({})", words.say(default)),
+            &format!("({})", words.translate(default)),
             theme.tone(Tone::Dim),
         );
     }
@@ -138,7 +147,7 @@ fn field(canvas: &mut Canvas<'_>, row: Rect, words: &Words, field: &Field, is_fo
 pub fn credentials(canvas: &mut Canvas<'_>, area: Rect, paragraphs: &[String]) {
     canvas.clear(area);
     let lines = paragraphs.iter().flat_map(|paragraph| {
-        text::wrap(&text::clean(paragraph), usize::from(area.width))
+        text::wrap(&text::sanitise(paragraph), usize::from(area.width))
             .into_iter()
             .chain([String::new()])
     });

@@ -7,8 +7,8 @@ use ratatui::style::Style;
 
 use super::canvas::{Canvas, below};
 use crate::console::app::App;
-use crate::console::keys::{Act, BINDINGS, Binding};
-use crate::console::target::Kind;
+use crate::console::keys::{BINDINGS, Binding, ConsoleKeyAction};
+use crate::console::target::TargetKind;
 use crate::console::view::View;
 use crate::console::words::english;
 use crate::text;
@@ -26,34 +26,34 @@ enum Entry {
 
 /// The kind of a view's rows, and its description.
 #[rustfmt::skip]
-fn describe(view: View) -> (Option<Kind>, &'static str) {
+fn describe(view: View) -> (Option<TargetKind>, &'static str) {
     match view {
         View::Now => (None, english("What needs attention now. Tab selects the next panel, whose keys then appear here.")),
-        View::Queues => (Some(Kind::Queue), english("Live queue statistics. Open a queue for its callers, agents and outcomes.")),
-        View::Agents => (Some(Kind::Agent), english("Every agent's state and current call.")),
-        View::Calls => (Some(Kind::Call), english("Calls in progress. Press D for finished calls.")),
-        View::Phones => (Some(Kind::Phone), english("SIP registrations, one row per device.")),
-        View::Nodes => (Some(Kind::Node), english("LAG counts log entries behind the leader. CPU and memory are the daemon's share of its host.")),
-        View::Alarms => (Some(Kind::Alarm), english("Active alarms, worst first. An acknowledged alarm is marked ✓ and stays until it clears.")),
-        View::Trunks => (Some(Kind::Trunk), english("Trunk state and channels in use.")),
-        View::Unreached => (Some(Kind::Unreached), english("Callers who abandoned and have not been reached since.")),
-        View::Mailboxes => (Some(Kind::Message), english("Voicemail boxes. Open one for its messages.")),
-        View::Cases => (Some(Kind::Case), english("Open cases, by next deadline.")),
+        View::Queues => (Some(TargetKind::Queue), english("Live queue statistics. Open a queue for its callers, agents and outcomes.")),
+        View::Agents => (Some(TargetKind::Agent), english("Every agent's state and current call.")),
+        View::Calls => (Some(TargetKind::Call), english("Calls in progress. Press D for finished calls.")),
+        View::Phones => (Some(TargetKind::Phone), english("SIP registrations, one row per device.")),
+        View::Nodes => (Some(TargetKind::Node), english("LAG counts log entries behind the leader. CPU and memory are the daemon's share of its host.")),
+        View::Alarms => (Some(TargetKind::Alarm), english("Active alarms, worst first. An acknowledged alarm is marked ✓ and stays until it clears.")),
+        View::Trunks => (Some(TargetKind::Trunk), english("Trunk state and channels in use.")),
+        View::Unreached => (Some(TargetKind::Unreached), english("Callers who abandoned and have not been reached since.")),
+        View::Mailboxes => (Some(TargetKind::Message), english("Voicemail boxes. Open one for its messages.")),
+        View::Cases => (Some(TargetKind::Case), english("Open cases, by next deadline.")),
         View::Causes => (None, english("Cases of the last 30 days, by type and product.")),
-        View::Campaigns => (Some(Kind::Campaign), english("Outbound campaigns. Open one for its tasks.")),
+        View::Campaigns => (Some(TargetKind::Campaign), english("Outbound campaigns. Open one for its tasks.")),
         View::Steps => (None, english("Customer data coverage and segments.")),
-        View::Callbacks => (Some(Kind::Callback), english("Callbacks that callers requested in a queue.")),
-        View::Hours => (Some(Kind::Hours), english("Business hours and temporary overrides.")),
+        View::Callbacks => (Some(TargetKind::Callback), english("Callbacks that callers requested in a queue.")),
+        View::Hours => (Some(TargetKind::Hours), english("Business hours and temporary overrides.")),
         View::Reports => (None, english("Scheduled reports. For charts, open /reports on any node in a browser.")),
-        View::Unwritten => (Some(Kind::Talk), english("Calls not yet written back to the external CRM.")),
+        View::Unwritten => (Some(TargetKind::Talk), english("Calls not yet written back to the external CRM.")),
         View::Targets => (None, english("Daily results and IVR canaries. Open a row for the calls that missed.")),
-        View::Recordings => (Some(Kind::Talk), english("The latest recordings. Press D to search older calls.")),
-        View::History => (Some(Kind::Talk), english("Finished calls; ● marks a recording. Press / to search by number, customer, agent, queue, outcome or day (yesterday, 2026-11-22).")),
-        View::Conversations => (Some(Kind::Conversation), english("Messages that need attention, then open conversations, longest wait first.")),
+        View::Recordings => (Some(TargetKind::Talk), english("The latest recordings. Press D to search older calls.")),
+        View::History => (Some(TargetKind::Talk), english("Finished calls; ● marks a recording. Press / to search by number, customer, agent, queue, outcome or day (yesterday, 2026-11-22).")),
+        View::Conversations => (Some(TargetKind::Conversation), english("Messages that need attention, then open conversations, longest wait first.")),
         View::Channels => (None, english("Service level of each queue's digital channels.")),
-        View::Reviews => (Some(Kind::Review), english("Disputes, then the latest quality reviews. ! marks a failed one.")),
+        View::Reviews => (Some(TargetKind::Review), english("Disputes, then the latest quality reviews. ! marks a failed one.")),
         View::Actors => (None, english("Running actors, with their nodes and restarts.")),
-        View::Adherence => (Some(Kind::Agent), english("Agents against their shifts, now and today.")),
+        View::Adherence => (Some(TargetKind::Agent), english("Agents against their shifts, now and today.")),
         View::Anyone => (None, english("Searches agents, queues, customers, and live and finished calls.")),
     }
 }
@@ -64,11 +64,14 @@ fn entries(app: &App, width: usize, now: Instant) -> Vec<Entry> {
     let kinds = [usual, app.selected(now).map(|target| target.kind)];
     let group = |binding: &Binding| match binding.act {
         // Other views show these keys in their tabs.
-        Act::Show(_) => (app.view == View::Now).then_some(1),
+        ConsoleKeyAction::Show(_) => (app.view == View::Now).then_some(1),
         _ if binding.on.is_empty() => Some(2),
-        _ => kinds.iter().any(|kind| binding.is_for(*kind)).then_some(0),
+        _ => kinds
+            .iter()
+            .any(|kind| binding.applies_to(*kind))
+            .then_some(0),
     };
-    let mut entries: Vec<Entry> = text::wrap(app.words().say(about), width)
+    let mut entries: Vec<Entry> = text::wrap(app.translations().translate(about), width)
         .into_iter()
         .map(Entry::Text)
         .collect();
@@ -90,7 +93,7 @@ fn entries(app: &App, width: usize, now: Instant) -> Vec<Entry> {
 
 /// Draws the help from line `app.help_scroll`. Returns how far it can scroll.
 pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> usize {
-    let (theme, words, body) = (canvas.theme, app.words(), below(area, 1));
+    let (theme, words, body) = (canvas.theme, app.translations(), below(area, 1));
     let columns = (area.width / COLUMN_WIDTH).max(1);
     let (width, height) = (area.width / columns, usize::from(body.height));
     let entries = entries(app, usize::from(width - 2), now);
@@ -99,8 +102,8 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> usi
     let first = app.help_scroll.min(last);
     let (above, further) = (first.to_string(), (last - first).to_string());
     let heading = match last {
-        0 => words.say("Help: keys").to_owned(),
-        _ => words.fill(
+        0 => words.translate("Help: keys").to_owned(),
+        _ => words.format(
             "Help: keys, {above} more above, {below} below (j, k)",
             &[("above", above.as_str()), ("below", further.as_str())],
         ),
@@ -108,7 +111,7 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> usi
     canvas.put(
         area,
         (1, 0),
-        &format!("{} › {heading}", words.say(app.view.title())),
+        &format!("{} › {heading}", words.translate(app.view.title())),
         theme.heading(),
     );
     for (index, entries) in (0..columns).zip(entries.chunks(rows)) {
@@ -121,7 +124,7 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> usi
             match entry {
                 Entry::Text(text) => canvas.put(column, (1, y), text, Style::default()),
                 Entry::Heading(title) => {
-                    canvas.put(column, (1, y), words.say(title), theme.strong())
+                    canvas.put(column, (1, y), words.translate(title), theme.strong())
                 }
                 Entry::Key(binding) => {
                     let x = canvas.put(
@@ -130,7 +133,12 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> usi
                         &text::fit(binding.name, KEY_WIDTH),
                         theme.key(),
                     );
-                    canvas.put(column, (x, y), words.say(binding.help), Style::default())
+                    canvas.put(
+                        column,
+                        (x, y),
+                        words.translate(binding.help),
+                        Style::default(),
+                    )
                 }
             };
         }

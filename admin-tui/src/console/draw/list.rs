@@ -7,9 +7,9 @@ use ratatui::layout::Rect;
 use super::canvas::{Canvas, below, line};
 use crate::console::app::App;
 use crate::console::grid::{Grid, Tone};
-use crate::console::mouse::Hit;
-use crate::console::view::{Part, View};
-use crate::console::views::{Line, Shape};
+use crate::console::mouse::ClickAction;
+use crate::console::view::{Pane, View};
+use crate::console::views::{Line, LineStyle};
 use crate::render::Align;
 use crate::text;
 
@@ -24,25 +24,25 @@ pub fn view(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let part = app.focus();
     let grid = app.grid(part, now);
     let dim = canvas.theme.tone(Tone::Dim);
-    if let Some(why) = app.refusal().filter(|_| grid.rows.is_empty()) {
+    if let Some(why) = app.rejection().filter(|_| grid.rows.is_empty()) {
         for (y, text) in (1..).zip(text::wrap(why, usize::from(area.width - 2))) {
             canvas.put(area, (1, y), &text, canvas.theme.tone(Tone::Warn));
         }
-    } else if app.is_known(now) {
+    } else if app.is_loaded(now) {
         rows(canvas, area, app, (part, &grid));
         if app.view == View::Nodes {
             let used = u16::try_from(grid.rows.len().max(1) + 2).unwrap_or(u16::MAX);
-            super::charts::node_gauges(canvas, below(area, used), &app.look(now));
+            super::charts::node_gauges(canvas, below(area, used), &app.view_context(now));
         }
     } else {
-        canvas.put(area, (1, 1), app.words().say("loading…"), dim);
+        canvas.put(area, (1, 1), app.translations().translate("loading…"), dim);
     }
 }
 
 /// A list with its headings. It scrolls so that the selected row stays visible.
-pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Part, &Grid)) {
+pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Pane, &Grid)) {
     let theme = canvas.theme;
-    let (place, is_focused) = (app.place(part, grid), app.focus() == part);
+    let (place, is_focused) = (app.selected_index(part, grid), app.focus() == part);
     let widths = grid.widths(usize::from(area.width.saturating_sub(GUTTER + 1)));
     let top = u16::from(grid.has_heads);
     if grid.has_heads {
@@ -51,18 +51,22 @@ pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Part,
     if grid.rows.is_empty() {
         let all = grid.total.to_string();
         let among = [("n", all.as_str())];
-        let among = app.words().fill("no match in the first {n} rows", &among);
+        let among = app
+            .translations()
+            .format("no match in the first {n} rows", &among);
         let why = match (grid.total, app.view) {
             (0, View::Anyone) if app.filter().trim().is_empty() => {
-                app.words().say("type a name or number")
+                app.translations().translate("type a name or number")
             }
-            (0, View::Anyone) => app.words().say("no match for this name or number"),
+            (0, View::Anyone) => app
+                .translations()
+                .translate("no match for this name or number"),
             (0, View::History) if grid.has_more => app
-                .words()
-                .say("no recent match: add a day, such as yesterday or 2026-11-22"),
-            (0, _) => app.words().say("none"),
+                .translations()
+                .translate("no recent match: add a day, such as yesterday or 2026-11-22"),
+            (0, _) => app.translations().translate("none"),
             _ if grid.has_more => among.as_str(),
-            _ => app.words().say("nothing matches the filter"),
+            _ => app.translations().translate("nothing matches the filter"),
         };
         canvas.put(area, (GUTTER, top), why, theme.tone(Tone::Dim));
         return;
@@ -79,11 +83,12 @@ pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Part,
         let plus = if grid.has_more { "+" } else { "" };
         let below = format!("{below}{plus}");
         let more = if below == "0+" {
-            app.words()
-                .say("more rows available: press / to filter")
+            app.translations()
+                .translate("more rows available: press / to filter")
                 .to_owned()
         } else {
-            app.words().fill("{n} more below", &[("n", below.as_str())])
+            app.translations()
+                .format("{n} more below", &[("n", below.as_str())])
         };
         canvas.put(area, (GUTTER, area.height - 1), &more, theme.key());
     }
@@ -104,7 +109,7 @@ pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Part,
         if is_selected && is_focused {
             canvas.style(line(area, y), theme.selected());
         }
-        canvas.spot(line(area, y), Hit::Row(part, index));
+        canvas.add_hit_area(line(area, y), ClickAction::Row(part, index));
     }
 }
 
@@ -112,7 +117,7 @@ fn heads(
     canvas: &mut Canvas<'_>,
     area: Rect,
     app: &App,
-    (part, grid): (Part, &Grid),
+    (part, grid): (Pane, &Grid),
     widths: &[usize],
 ) {
     let (sort, style) = (app.sort(part), canvas.theme.heading());
@@ -120,8 +125,8 @@ fn heads(
     let mut x = GUTTER;
     for (index, ((column, head), width)) in columns.enumerate() {
         let text = align(column.align, head, *width);
-        let hit = Hit::Head(part, index);
-        x = canvas.put_spot(area, (x, 0), (text.as_str(), style), hit);
+        let hit = ClickAction::Head(part, index);
+        x = canvas.put_clickable(area, (x, 0), (text.as_str(), style), hit);
         let arrow = match sort.filter(|sort| sort.column == index) {
             Some(sort) if sort.is_down => "▼",
             Some(_) => "▲",
@@ -157,12 +162,14 @@ pub fn detail(canvas: &mut Canvas<'_>, area: Rect, app: &App, (lines, place): (&
         if index == place {
             canvas.style(line(area, y), theme.selected());
         }
-        canvas.spot(line(area, y), Hit::Row(app.focus(), index));
+        canvas.add_hit_area(line(area, y), ClickAction::Row(app.focus(), index));
     }
     let below = lines.len().saturating_sub(first + height);
     if below > 0 {
         let below = below.to_string();
-        let more = app.words().fill("{n} more below", &[("n", below.as_str())]);
+        let more = app
+            .translations()
+            .format("{n} more below", &[("n", below.as_str())]);
         canvas.put(area, (2, area.height - 1), &more, theme.key());
     }
 }
@@ -170,15 +177,15 @@ pub fn detail(canvas: &mut Canvas<'_>, area: Rect, app: &App, (lines, place): (&
 fn detail_line(canvas: &mut Canvas<'_>, area: Rect, y: u16, line: &Line) {
     let theme = canvas.theme;
     match &line.shape {
-        Shape::Heading(text) => {
+        LineStyle::Heading(text) => {
             canvas.put(area, (2, y), text, theme.heading());
         }
-        Shape::Field(name, cell) => {
+        LineStyle::Field(name, cell) => {
             let name = text::fit(name, FIELD_WIDTH);
             let x = canvas.put(area, (2, y), &name, theme.strong());
             canvas.put(area, (x + 1, y), &cell.text, theme.tone(cell.tone));
         }
-        Shape::Text(cell) => {
+        LineStyle::Text(cell) => {
             canvas.put(area, (2, y), &cell.text, theme.tone(cell.tone));
         }
     }

@@ -27,13 +27,13 @@ use ratatui::style::{Modifier, Style};
 use canvas::{Canvas, line};
 pub use theme::Theme;
 
-use super::app::{App, Drawn, Mode};
+use super::app::{App, LastFrame, Mode};
 use super::grid::Tone;
-use super::keys::{Act, BINDINGS, Binding, Verb};
+use super::keys::{BINDINGS, Binding, ConsoleKeyAction, Verb};
 use super::model::Topic;
-use super::mouse::Hit;
+use super::mouse::ClickAction;
 use super::need;
-use super::view::{Part, View};
+use super::view::{Pane, View};
 use super::views::{percent, problem_count};
 use crate::limits;
 use crate::text;
@@ -42,13 +42,13 @@ use crate::text;
 const FRAME_LINES: u16 = 6;
 
 /// Draws the whole screen. Returns what was drawn where.
-pub fn draw(frame: &mut Frame<'_>, app: &App, theme: Theme, now: Instant) -> Drawn {
+pub fn draw(frame: &mut Frame<'_>, app: &App, theme: Theme, now: Instant) -> LastFrame {
     let area = frame.area();
     let mut canvas = Canvas::new(frame.buffer_mut(), theme);
     let page = usize::from(area.height.saturating_sub(FRAME_LINES)).max(1);
-    let mut drawn = Drawn {
+    let mut drawn = LastFrame {
         page,
-        ..Drawn::default()
+        ..LastFrame::default()
     };
     if area.width < limits::TERMINAL_MIN.0 || area.height < limits::TERMINAL_MIN.1 {
         let (width, height) = limits::TERMINAL_MIN;
@@ -68,7 +68,7 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, theme: Theme, now: Instant) -> Dra
         height: middle.height - 1,
         ..middle
     };
-    let lines = app.lines(now);
+    let lines = app.detail_lines(now);
     if app.mode == Mode::Help {
         drawn.help_last = help::draw(&mut canvas, middle, app, now);
     } else if let Some((lines, place)) = &lines {
@@ -84,11 +84,11 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, theme: Theme, now: Instant) -> Dra
     key_bar(&mut canvas, line(area, area.height - 1), app, now);
     failure(&mut canvas, area, app, now);
     match &app.mode {
-        Mode::Confirm(deed) => popup::confirm(&mut canvas, area, deed, app.words()),
-        Mode::Ask(question) => popup::ask(&mut canvas, area, question, app.words()),
+        Mode::Confirm(deed) => popup::confirm(&mut canvas, area, deed, app.translations()),
+        Mode::Ask(question) => popup::input_prompt(&mut canvas, area, question, app.translations()),
         Mode::Form(open) => form::form(&mut canvas, middle, app, open),
         Mode::Credentials(lines) => form::credentials(&mut canvas, middle, lines),
-        Mode::Link(link) => popup::link(&mut canvas, area, link, app.words()),
+        Mode::Link(link) => popup::link(&mut canvas, area, link, app.translations()),
         Mode::Browse | Mode::Filter | Mode::Help => {}
     }
     drawn.spots = canvas.spots;
@@ -103,13 +103,13 @@ const SENTENCE_WIDTH: u16 = 80;
 
 /// Name, problems and nodes; at the right the clock of the site, and whether the data is fresh.
 fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
-    let (theme, words) = (canvas.theme, app.words());
+    let (theme, words) = (canvas.theme, app.translations());
     canvas.style(area, theme.title());
     let cluster = app.model.cluster.as_ref();
     let name = cluster.map_or("", |cluster| cluster.name.as_str());
     let name = format!(
         " {} ",
-        text::fit(&text::clean(name), text::width(name).min(16))
+        text::fit(&text::sanitise(name), text::width(name).min(16))
     );
     let mut x = canvas.put(area, (0, 0), &name, theme.title()) + 1;
     let alarms = &app.model.board.alarms;
@@ -120,8 +120,8 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let all = problems.to_string();
     let text = match problems {
         0 => String::new(),
-        1 => words.say(" 1 ALARM ").to_owned(),
-        _ => words.fill(" {n} ALARMS ", &[("n", all.as_str())]),
+        1 => words.translate(" 1 ALARM ").to_owned(),
+        _ => words.format(" {n} ALARMS ", &[("n", all.as_str())]),
     };
     let style = if is_critical {
         theme.alarm()
@@ -129,11 +129,11 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         theme.warning()
     };
     if problems > 0 {
-        x = canvas.put_spot(
+        x = canvas.put_clickable(
             area,
             (x, 0),
             (text.as_str(), style),
-            Hit::Show(View::Alarms),
+            ClickAction::Show(View::Alarms),
         ) + 1;
     }
     let nodes = &app.model.nodes;
@@ -143,27 +143,32 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         let (up, all) = (up.to_string(), nodes.len().to_string());
         let values = [("up", up.as_str()), ("all", all.as_str())];
         let text = match is_stale(app, now) {
-            true => words.say("nodes: unknown").to_owned(),
-            false => words.fill("nodes {up}/{all} up", &values),
+            true => words.translate("nodes: unknown").to_owned(),
+            false => words.format("nodes {up}/{all} up", &values),
         };
         let style = if up == all {
             theme.title()
         } else {
             theme.alarm()
         };
-        canvas.put_spot(area, (x, 0), (text.as_str(), style), Hit::Show(View::Nodes));
+        canvas.put_clickable(
+            area,
+            (x, 0),
+            (text.as_str(), style),
+            ClickAction::Show(View::Nodes),
+        );
     }
     let mut fresh = freshness(app, now);
     let is_cut_off = alarms.iter().any(|alarm| alarm.code == NO_MAJORITY);
     if is_cut_off && !is_stale(app, now) {
         let why = if area.width < SENTENCE_WIDTH {
-            words.say("NO NEW CALLS")
+            words.translate("NO NEW CALLS")
         } else {
-            words.say("NO NEW CALLS: quorum lost")
+            words.translate("NO NEW CALLS: quorum lost")
         };
         why.clone_into(&mut fresh);
     } else if app.is_read_only && !is_stale(app, now) {
-        words.say("READ ONLY").clone_into(&mut fresh);
+        words.translate("READ ONLY").clone_into(&mut fresh);
     }
     let text = format!("{} {fresh} ", clock(app, now));
     let start = usize::from(area.width).saturating_sub(text::width(&text));
@@ -192,21 +197,21 @@ fn is_stale(app: &App, now: Instant) -> bool {
 }
 
 fn freshness(app: &App, now: Instant) -> String {
-    let words = app.words();
+    let words = app.translations();
     match app.model.books.age(Topic::Board, now) {
-        None => words.say("NO DATA YET").to_owned(),
+        None => words.translate("NO DATA YET").to_owned(),
         Some(age) if age > limits::STALE_AFTER => {
             let seconds = age.as_secs().to_string();
-            words.fill("STALE {n} s", &[("n", seconds.as_str())])
+            words.format("STALE {n} s", &[("n", seconds.as_str())])
         }
-        Some(_) if app.link.stream => words.say("live").to_owned(),
-        Some(_) => words.say("polling").to_owned(),
+        Some(_) if app.link.stream => words.translate("live").to_owned(),
+        Some(_) => words.translate("polling").to_owned(),
     }
 }
 
 /// The figures that matter always. Those that do not fit are left out from the right.
 fn figures(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
-    let (theme, words) = (canvas.theme, app.words());
+    let (theme, words) = (canvas.theme, app.translations());
     let total = &app.model.board.total;
     let since = total.waiting_since_at.as_deref();
     let longest = since.and_then(|since| app.model.since_ms(since, now));
@@ -227,8 +232,8 @@ fn figures(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let is_below = |one: Option<u64>| one.zip(total.sl_goal_permille).is_some_and(|(a, b)| a < b);
     let seconds = total.sl_target_ms.map(|ms| (ms / 1_000).to_string());
     let in_time = match &seconds {
-        Some(seconds) => words.fill("SL {n} s", &[("n", seconds.as_str())]),
-        None => words.say("SL").to_owned(),
+        Some(seconds) => words.format("SL {n} s", &[("n", seconds.as_str())]),
+        None => words.translate("SL").to_owned(),
     };
     let sl_today = today.and_then(|one| one.sl_permille);
     let shown = level(sl_today);
@@ -238,33 +243,33 @@ fn figures(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let tone = |is_bad: bool| if is_bad { Tone::Warn } else { Tone::Plain };
     let parts = [
         (
-            words.say("WAITING").to_owned(),
+            words.translate("WAITING").to_owned(),
             total.waiting.to_string(),
             waits,
         ),
         (
-            words.say("LONGEST").to_owned(),
+            words.translate("LONGEST").to_owned(),
             longest.map_or_else(|| "-".to_owned(), text::duration),
             waits,
         ),
         ready(app, free),
         (
             in_time,
-            words.fill("{level} goal {goal}", &values),
+            words.format("{level} goal {goal}", &values),
             tone(is_below(sl_today)),
         ),
         (
-            words.say("ABANDONED").to_owned(),
+            words.translate("ABANDONED").to_owned(),
             format!("{gone} ({share})"),
             Tone::Plain,
         ),
         (
-            words.say("SL LAST 30 MIN").to_owned(),
+            words.translate("SL LAST 30 MIN").to_owned(),
             level(half_hour),
             tone(is_below(half_hour)),
         ),
         (
-            words.say("CALLS").to_owned(),
+            words.translate("CALLS").to_owned(),
             app.model.board.calls.to_string(),
             Tone::Plain,
         ),
@@ -288,30 +293,34 @@ fn figures(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
 
 /// Ready agents, or `ELIGIBLE 0/n` if some caller waits whom none of them can take.
 fn ready(app: &App, tone: Tone) -> (String, String, Tone) {
-    let (board, words) = (&app.model.board, app.words());
+    let (board, words) = (&app.model.board, app.translations());
     match (board.total.free, board.agents.get("ready").copied()) {
-        (0, Some(ready @ 1..)) => (words.say("ELIGIBLE").to_owned(), format!("0/{ready}"), tone),
-        (free, _) => (words.say("READY").to_owned(), free.to_string(), tone),
+        (0, Some(ready @ 1..)) => (
+            words.translate("ELIGIBLE").to_owned(),
+            format!("0/{ready}"),
+            tone,
+        ),
+        (free, _) => (words.translate("READY").to_owned(), free.to_string(), tone),
     }
 }
 
 /// The views by name; or, while a filter or an order is set, what the list shows.
 fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
-    let (theme, words) = (canvas.theme, app.words());
+    let (theme, words) = (canvas.theme, app.translations());
     let is_typing = app.mode == Mode::Filter;
-    let part = Part::List(app.view);
+    let part = Pane::List(app.view);
     if !app.filter().is_empty() || is_typing {
         let grid = app.grid(part, now);
-        let title = format!(" {} /", words.say(app.view.title()));
+        let title = format!(" {} /", words.translate(app.view.title()));
         let x = canvas.put(area, (0, 0), &title, theme.heading());
         let cursor = if is_typing { "▏" } else { "" };
-        let typed = format!("{}{cursor}", text::clean(app.filter()));
+        let typed = format!("{}{cursor}", text::sanitise(app.filter()));
         let x = canvas.put(area, (x, 0), &typed, theme.strong());
         // Of customers only those are known that were found.
         if !matches!(app.view, View::Anyone | View::History) {
             let (found, all) = (grid.rows.len().to_string(), grid.total.to_string());
             let values = [("found", found.as_str()), ("all", all.as_str())];
-            let found = words.fill("  {found} of {all}", &values);
+            let found = words.format("  {found} of {all}", &values);
             canvas.put(area, (x, 0), &found, Style::default());
         }
         return;
@@ -319,9 +328,11 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let tabs: Vec<(View, String)> = View::ALL
         .into_iter()
         .map(|view| {
-            let mut keys = BINDINGS.iter().filter(|one| one.act == Act::Show(view));
+            let mut keys = BINDINGS
+                .iter()
+                .filter(|one| one.act == ConsoleKeyAction::Show(view));
             let key = keys.next().map_or("", |one| one.name);
-            let tab = format!("{key} {}", words.say(view.title()));
+            let tab = format!("{key} {}", words.translate(view.title()));
             (view, tab.trim_start().to_owned())
         })
         .collect();
@@ -342,45 +353,57 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         } else {
             Style::default()
         };
-        x = canvas.put_spot(area, (x, 0), (tab.as_str(), style), Hit::Show(*view)) + 1;
+        x = canvas.put_clickable(
+            area,
+            (x, 0),
+            (tab.as_str(), style),
+            ClickAction::Show(*view),
+        ) + 1;
     }
 }
 
 /// The way to the thing that is open.
 fn path(canvas: &mut Canvas<'_>, area: Rect, app: &App) {
     let theme = canvas.theme;
-    let first = app.words().say(app.view.title());
-    let mut x = canvas.put_spot(area, (1, 0), (first, theme.strong()), Hit::Show(app.view));
+    let first = app.translations().translate(app.view.title());
+    let mut x = canvas.put_clickable(
+        area,
+        (1, 0),
+        (first, theme.strong()),
+        ClickAction::Show(app.view),
+    );
     for page in &app.opened {
-        let name = super::views::page_name(&app.model, app.words(), &page.target);
+        let name = super::views::breadcrumb(&app.model, app.translations(), &page.target);
         x = canvas.put(area, (x, 0), &format!(" › {name}"), theme.heading());
     }
 }
 
 /// The last deed and how to take it back; or a transfer that rings; or what went wrong; or the node that answers.
 fn status(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
-    let (theme, words) = (canvas.theme, app.words());
-    if let Some(last) = app.done(now) {
-        let text = words.fill("done: {deed}", &[("deed", last.what.as_str())]);
+    let (theme, words) = (canvas.theme, app.translations());
+    if let Some(last) = app.recent_action(now) {
+        let text = words.format("done: {deed}", &[("deed", last.what.as_str())]);
         let undo = if last.back.is_some() {
-            words.say("u undo")
+            words.translate("u undo")
         } else {
             ""
         };
         let room = usize::from(area.width).saturating_sub(text::width(undo) + 4);
         let text = text::fit(text.as_str(), room.min(text::width(&text)));
         let x = canvas.put(area, (1, 0), &text, theme.tone(Tone::Good)) + 3;
-        let hit = Hit::Key(KeyCode::Char('u'));
-        canvas.put_spot(area, (x, 0), (undo, theme.key()), hit);
+        let hit = ClickAction::Key(KeyCode::Char('u'));
+        canvas.put_clickable(area, (x, 0), (undo, theme.key()), hit);
     } else if let Some(deed) = app.passing.last() {
-        let text = words.fill("awaiting answer: {deed}", &[("deed", deed.what.as_str())]);
+        let text = words.format("awaiting answer: {deed}", &[("deed", deed.what.as_str())]);
         canvas.put(area, (1, 0), &text, theme.tone(Tone::Warn));
     } else if let Some(trouble) = app.link.trouble.as_ref().filter(|_| !is_stale(app, now)) {
         canvas.put(area, (1, 0), trouble, theme.tone(Tone::Warn));
     } else if let Some(node) = &app.link.node {
         let known = app.model.node_at(&node.host);
         let id = known.map_or("", |node| node.id.as_str());
-        let text = text::clean(&format!("{id} {node}")).trim_start().to_owned();
+        let text = text::sanitise(&format!("{id} {node}"))
+            .trim_start()
+            .to_owned();
         canvas.put(area, (1, 0), &text, theme.tone(Tone::Dim));
     }
 }
@@ -405,35 +428,41 @@ fn failure(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
 }
 
 fn key_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
-    let words = app.words();
+    let words = app.translations();
     let enter = ("Enter", KeyCode::Enter);
     let esc = ("Esc", KeyCode::Esc);
     let keys = match app.mode {
         Mode::Filter => vec![
-            (enter, words.say("apply")),
-            (esc, words.say("clear filter")),
+            (enter, words.translate("apply")),
+            (esc, words.translate("clear filter")),
         ],
-        Mode::Ask(_) => vec![(enter, words.say("confirm")), (esc, words.say("cancel"))],
+        Mode::Ask(_) => vec![
+            (enter, words.translate("confirm")),
+            (esc, words.translate("cancel")),
+        ],
         Mode::Confirm(_) => vec![
-            (("y", KeyCode::Char('y')), words.say("yes")),
-            (("n", KeyCode::Char('n')), words.say("no")),
+            (("y", KeyCode::Char('y')), words.translate("yes")),
+            (("n", KeyCode::Char('n')), words.translate("no")),
         ],
         Mode::Form(ref form) => {
             let mut keys = vec![
-                (enter, words.say("save")),
-                (esc, words.say("cancel")),
-                (("Tab", KeyCode::Tab), words.say("next field")),
+                (enter, words.translate("save")),
+                (esc, words.translate("cancel")),
+                (("Tab", KeyCode::Tab), words.translate("next field")),
             ];
             if form.object.is_some() {
-                keys.push((("F8", super::form::REMOVE), words.say("delete")));
+                keys.push((("F8", super::form::REMOVE), words.translate("delete")));
             }
             keys
         }
-        Mode::Credentials(_) => vec![(esc, words.say("back"))],
+        Mode::Credentials(_) => vec![(esc, words.translate("back"))],
         Mode::Link(_) if app.has_browser => {
-            vec![(enter, words.say("open")), (esc, words.say("back"))]
+            vec![
+                (enter, words.translate("open")),
+                (esc, words.translate("back")),
+            ]
         }
-        Mode::Help | Mode::Link(_) => vec![(esc, words.say("back"))],
+        Mode::Help | Mode::Link(_) => vec![(esc, words.translate("back"))],
         Mode::Browse => return commands(canvas, area, app, now),
     };
     let mut x = 1;
@@ -445,22 +474,28 @@ fn key_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
 /// The commands that make sense for the selected thing, those that are needed most first, as many as fit. Help
 /// and `:` always keep their space.
 fn commands(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
-    let words = app.words();
+    let words = app.translations();
     let all = app.bindings(now).filter(|one| !one.word.is_empty());
     let (always, mut others): (Vec<&Binding>, Vec<&Binding>) =
-        all.partition(|one| matches!(one.act, Act::Help | Act::Command));
+        all.partition(|one| matches!(one.act, ConsoleKeyAction::Help | ConsoleKeyAction::Command));
     let is_first = app.opened.is_empty() && app.view == View::Now;
     // The line above offers to undo what can be undone.
-    others.retain(|one| one.act != Act::Undo && !(one.act == Act::Back && is_first));
+    others.retain(|one| {
+        one.act != ConsoleKeyAction::Undo && !(one.act == ConsoleKeyAction::Back && is_first)
+    });
     let target = app.selected(now);
     // Commands for the selected thing come first, and those for everything last.
     let place = |one: &Binding| match (one.act, &target) {
-        (Act::Open | Act::Back, _) => Some((0, 0)),
-        (Act::Find, _) if app.view == View::History => Some((0, 1)),
-        (Act::Do(verb @ Verb::Acknowledge), Some(target)) if app.view == View::Alarms => {
-            need::place(&app.model, verb, target).map(|_| (0, 1))
+        (ConsoleKeyAction::Open | ConsoleKeyAction::Back, _) => Some((0, 0)),
+        (ConsoleKeyAction::Find, _) if app.view == View::History => Some((0, 1)),
+        (ConsoleKeyAction::Do(verb @ Verb::Acknowledge), Some(target))
+            if app.view == View::Alarms =>
+        {
+            need::key_priority(&app.model, verb, target).map(|_| (0, 1))
         }
-        (Act::Do(verb), Some(target)) => Some((1, need::place(&app.model, verb, target)?)),
+        (ConsoleKeyAction::Do(verb), Some(target)) => {
+            Some((1, need::key_priority(&app.model, verb, target)?))
+        }
         _ => Some((2, 0)),
     };
     let mut others: Vec<((u8, u8), &Binding)> = others
@@ -469,17 +504,18 @@ fn commands(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         .collect();
     others.sort_by_key(|(place, _)| *place);
     let others = others.into_iter().map(|(_, one)| one);
-    let columns = |one: &Binding| text::width(one.name) + text::width(words.say(one.word)) + 3;
+    let columns =
+        |one: &Binding| text::width(one.name) + text::width(words.translate(one.word)) + 3;
     let reserved: usize = always.iter().map(|one| columns(one)).sum();
     let space = usize::from(area.width).saturating_sub(reserved);
     let mut x = 1;
     for one in others.chain(always) {
-        let is_always = matches!(one.act, Act::Help | Act::Command);
+        let is_always = matches!(one.act, ConsoleKeyAction::Help | ConsoleKeyAction::Command);
         let Some(code) = one.keys.first().copied() else {
             continue;
         };
         if is_always || usize::from(x) + columns(one) <= space + 2 {
-            x = key_word(canvas, area, x, (one.name, words.say(one.word)), code);
+            x = key_word(canvas, area, x, (one.name, words.translate(one.word)), code);
         }
     }
 }
@@ -492,12 +528,12 @@ fn key_word(
     code: KeyCode,
 ) -> u16 {
     let style = canvas.theme.key();
-    let after = canvas.put_spot(area, (x, 0), (key, style), Hit::Key(code));
+    let after = canvas.put_clickable(area, (x, 0), (key, style), ClickAction::Key(code));
     let word = format!(" {word}");
-    canvas.put_spot(
+    canvas.put_clickable(
         area,
         (after, 0),
         (word.as_str(), Style::default()),
-        Hit::Key(code),
+        ClickAction::Key(code),
     ) + 2
 }

@@ -4,18 +4,18 @@ use crossterm::event::KeyCode;
 use ratatui::layout::Rect;
 
 use super::canvas::{Canvas, line};
-use crate::console::act::Deed;
-use crate::console::ask::Question;
-use crate::console::mouse::Hit;
-use crate::console::words::Words;
+use crate::console::act::UserAction;
+use crate::console::ask::InputPrompt;
+use crate::console::mouse::ClickAction;
+use crate::console::words::Translations;
 use crate::text;
 
 /// Lines of the screen that a box leaves free, so that the figures and the key bar stay visible.
 const LINES_FREE: u16 = 4;
 
 /// Asks whether something harmful is really meant.
-pub fn confirm(canvas: &mut Canvas<'_>, area: Rect, deed: &Deed, words: &Words) {
-    let (yes, no) = (words.say("y  yes"), words.say("n  no"));
+pub fn confirm(canvas: &mut Canvas<'_>, area: Rect, deed: &UserAction, words: &Translations) {
+    let (yes, no) = (words.translate("y  yes"), words.translate("n  no"));
     let answers = format!("{yes}     {no}");
     let question = wrapped(&format!("{}?", deed.what), area);
     let mut lines: Vec<&str> = question.iter().map(String::as_str).collect();
@@ -32,24 +32,29 @@ pub fn confirm(canvas: &mut Canvas<'_>, area: Rect, deed: &Deed, words: &Words) 
             width,
             ..line(inner, last)
         };
-        canvas.spot(spot, Hit::Key(KeyCode::Char(key)));
+        canvas.add_hit_area(spot, ClickAction::Key(KeyCode::Char(key)));
     }
 }
 
 /// Asks for an answer. Those that fit what is typed are listed.
-pub fn ask(canvas: &mut Canvas<'_>, area: Rect, question: &Question, words: &Words) {
-    let fitting = question.fitting();
-    let place = question.place();
+pub fn input_prompt(
+    canvas: &mut Canvas<'_>,
+    area: Rect,
+    question: &InputPrompt,
+    words: &Translations,
+) {
+    let fitting = question.matching();
+    let place = question.selected_index();
     let height = usize::from(area.height.saturating_sub(LINES_FREE));
     let shown = height.saturating_sub(4).max(1);
     let first = place.map_or(0, |place| (place + 1).saturating_sub(shown));
-    let text = wrapped(&text::clean(&question.text), area);
+    let text = wrapped(&text::sanitise(&question.text), area);
     // A long note goes on in the next line; of a very long one the end is shown.
-    let typed = wrapped(&text::clean(&format!("/{}▏", question.typed)), area);
+    let typed = wrapped(&text::sanitise(&format!("/{}▏", question.typed)), area);
     let typed = typed.iter().skip(typed.len().saturating_sub(shown));
     let mut lines: Vec<&str> = text.iter().chain(typed).map(String::as_str).collect();
     if fitting.is_empty() && !question.typed.is_empty() {
-        lines.push(words.say("no matches"));
+        lines.push(words.translate("no matches"));
     }
     let items = fitting.iter().enumerate().skip(first).take(shown);
     let items: Vec<(usize, &str)> = items.map(|(at, (_, item))| (at, &*item.label)).collect();
@@ -61,19 +66,19 @@ pub fn ask(canvas: &mut Canvas<'_>, area: Rect, question: &Question, words: &Wor
         if place == Some(at) {
             canvas.style(row, canvas.theme.selected());
         }
-        canvas.spot(row, Hit::Answer(at));
+        canvas.add_hit_area(row, ClickAction::Answer(at));
     }
 }
 
 /// Shows a link to a recording.
-pub fn link(canvas: &mut Canvas<'_>, area: Rect, link: &str, words: &Words) {
+pub fn link(canvas: &mut Canvas<'_>, area: Rect, link: &str, words: &Translations) {
     let about = if link.contains("/review/") {
-        words.say("the review page needs a login")
+        words.translate("the review page needs a login")
     } else {
-        words.say("anyone with this link can play the recording for one hour")
+        words.translate("anyone with this link can play the recording for one hour")
     };
-    let copied = words.say("Copied to the clipboard, if your terminal allows it.");
-    let texts = [about, "", link, "", copied].map(|text| wrapped(&text::clean(text), area));
+    let copied = words.translate("Copied to the clipboard, if your terminal allows it.");
+    let texts = [about, "", link, "", copied].map(|text| wrapped(&text::sanitise(text), area));
     let lines: Vec<&str> = texts.iter().flatten().map(String::as_str).collect();
     frame(canvas, area, &lines);
 }

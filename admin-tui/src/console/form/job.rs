@@ -46,7 +46,7 @@ pub enum Outcome {
 
 /// Runs a job; its outcome becomes a message.
 pub fn spawn(client: &Client, job: Job, to: &Sender<Msg>) {
-    let (client, to) = (client.beside(limits::APPLY_TIMEOUT), to.clone());
+    let (client, to) = (client.fork(limits::APPLY_TIMEOUT), to.clone());
     tokio::task::spawn_blocking(move || {
         let outcome = client.and_then(|client| run(&client, job));
         // The console may have exited.

@@ -26,7 +26,7 @@ pub struct Layout {
 }
 
 /// The form of a section.
-pub fn of(section: &str) -> Option<&'static Layout> {
+pub fn for_section(section: &str) -> Option<&'static Layout> {
     ALL.iter().find(|layout| layout.section == section)
 }
 

@@ -4,16 +4,16 @@ use crossterm::event::{MouseButton, MouseEvent, MouseEventKind};
 use strowger_api::Action;
 
 use super::*;
-use crate::console::act::Order;
+use crate::console::act::WriteRequest;
 use crate::console::app::Mode;
 use crate::console::keys::BINDINGS;
-use crate::console::view::Part;
+use crate::console::view::Pane;
 
 const SIZE: (u16, u16) = (80, 24);
 
 impl Desk {
     /// Carries out the only deed among effects, as the exchange does. Returns its order.
-    pub(super) fn done(&mut self, effects: Vec<Effect>) -> Order {
+    pub(super) fn done(&mut self, effects: Vec<Effect>) -> WriteRequest {
         let Ok([Effect::Do(deed)]) = <[Effect; 1]>::try_from(effects) else {
             panic!("not one deed");
         };
@@ -169,7 +169,11 @@ fn keys_act_on_the_selected_thing_and_u_takes_it_back() {
     for (keys, action, back) in acts_on_people().into_iter().chain(acts_on_things()) {
         let mut desk = Desk::new();
         let effects = desk.keys(keys);
-        assert_eq!(desk.done(effects), Order::Command(action), "{keys:?}");
+        assert_eq!(
+            desk.done(effects),
+            WriteRequest::Command(action),
+            "{keys:?}"
+        );
         assert_eq!(desk.app.mode, Mode::Browse);
         // A transfer is done only with its event.
         desk.send(super::passing::ended("call_1", 200));
@@ -190,7 +194,7 @@ fn keys_act_on_the_selected_thing_and_u_takes_it_back() {
             effects = desk.keys("y");
         }
         match back {
-            Some(back) => assert_eq!(desk.done(effects), Order::Command(back), "{keys:?}"),
+            Some(back) => assert_eq!(desk.done(effects), WriteRequest::Command(back), "{keys:?}"),
             None => assert!(effects.is_empty(), "{keys:?}: {effects:?}"),
         }
     }
@@ -222,10 +226,12 @@ fn problem_of_an_agent_who_calls_for_help_is_the_agent() {
         )])),
         ..board(0)
     };
-    desk.answer(Answer::Board(Box::new(board)));
+    desk.answer(TopicResponse::Board(Box::new(board)));
     let effects = desk.keys("7l1000\n");
     let order = desk.done(effects);
-    assert!(matches!(order, Order::Command(Action::CallListen { call, .. }) if call == "call_1"));
+    assert!(
+        matches!(order, WriteRequest::Command(Action::CallListen { call, .. }) if call == "call_1")
+    );
     desk.keys("\n");
     let screen = desk.screen(SIZE);
     assert!(screen.contains("needs help: 请来一下"), "{screen}");
@@ -242,7 +248,7 @@ fn a_pause_during_a_call_says_that_it_follows() {
     assert!(screen.contains(said), "{screen}");
     let mut agents = desk.app.model.agents.clone();
     agents[0].next_pause = Some(own("午餐"));
-    desk.answer(Answer::Agents(agents));
+    desk.answer(TopicResponse::Agents(agents));
     let screen = desk.screen((120, 30));
     assert!(screen.contains("next: Not ready (午餐)"), "{screen}");
 }
@@ -254,15 +260,15 @@ fn messages_are_heard_handed_on_and_deleted() {
     for (keys, order) in [
         (
             "h1000\n",
-            Order::Request("POST", own("/v1/messages/rec_1/play"), play),
+            WriteRequest::Request("POST", own("/v1/messages/rec_1/play"), play),
         ),
         (
             "t100\n",
-            Order::Request("POST", own("/v1/messages/rec_1/forward"), give),
+            WriteRequest::Request("POST", own("/v1/messages/rec_1/forward"), give),
         ),
         (
             "xy",
-            Order::Request("DELETE", own("/v1/messages/rec_1"), json!({})),
+            WriteRequest::Request("DELETE", own("/v1/messages/rec_1"), json!({})),
         ),
     ] {
         let mut desk = Desk::new();
@@ -278,11 +284,11 @@ fn greeting_of_an_owner_is_heard_and_deleted() {
     for (keys, order) in [
         (
             "h1000\n",
-            Order::Request("POST", own("/v1/messages/rec_9/play"), play),
+            WriteRequest::Request("POST", own("/v1/messages/rec_9/play"), play),
         ),
         (
             "xy",
-            Order::Request("DELETE", own("/v1/messages/rec_9"), json!({})),
+            WriteRequest::Request("DELETE", own("/v1/messages/rec_9"), json!({})),
         ),
     ] {
         let mut desk = Desk::new();
@@ -306,7 +312,10 @@ fn recording_of_a_call_gets_a_mark_and_a_sentence() {
     let effects = desk.keys("m4 Well explained\n");
     let review = json!({ "mark": 4, "text": "Well explained" });
     let path = own("/v1/recordings/call_70/review");
-    assert_eq!(desk.done(effects), Order::Request("PUT", path, review));
+    assert_eq!(
+        desk.done(effects),
+        WriteRequest::Request("PUT", path, review)
+    );
 }
 
 #[test]
@@ -325,7 +334,7 @@ fn nothing_is_changed_while_the_console_only_reads() {
         agent: own("agent002"),
         reason: own("午餐"),
     };
-    assert_eq!(desk.done(effects), Order::Command(paused));
+    assert_eq!(desk.done(effects), WriteRequest::Command(paused));
 }
 
 #[test]
@@ -335,7 +344,7 @@ fn the_phone_of_the_user_is_asked_for_once() {
     desk.done(effects);
     let effects = desk.keys("w");
     let order = desk.done(effects);
-    assert!(matches!(order, Order::Command(Action::CallListen { at, .. }) if at == "1000"));
+    assert!(matches!(order, WriteRequest::Command(Action::CallListen { at, .. }) if at == "1000"));
     desk.keys("P1001\n");
     assert_eq!(desk.app.phone.as_deref(), Some("1001"));
 }
@@ -363,12 +372,12 @@ fn letters_typed_into_filters_and_questions_are_no_commands() {
 fn act_means_the_row_it_names_even_when_rows_move() {
     let mut desk = Desk::new();
     desk.keys("4x");
-    desk.answer(Answer::Calls(vec![call(3, "1009", "queued")]));
+    desk.answer(TopicResponse::Calls(vec![call(3, "1009", "queued")]));
     let effects = desk.keys("y");
     let ended = Action::CallHangup {
         call: own("call_1"),
     };
-    assert_eq!(desk.done(effects), Order::Command(ended));
+    assert_eq!(desk.done(effects), WriteRequest::Command(ended));
 }
 
 #[test]
@@ -380,7 +389,7 @@ fn row_that_moved_just_now_is_still_the_one_that_is_meant() {
         alarms: made(alarms),
         ..board(0)
     };
-    desk.answer(Answer::Board(Box::new(after)));
+    desk.answer(TopicResponse::Board(Box::new(after)));
     desk.keys("\n");
     let screen = desk.screen(SIZE);
     let over = "alarm cleared: 客户服务";
@@ -405,7 +414,7 @@ fn done_deeds_leave_the_screen_and_are_taken_back_after_a_yes() {
     let ready = Action::AgentReady {
         agent: own("agent002"),
     };
-    assert_eq!(desk.done(effects), Order::Command(ready));
+    assert_eq!(desk.done(effects), WriteRequest::Command(ready));
 }
 
 #[test]
@@ -416,7 +425,7 @@ fn key_line_begins_with_what_a_silent_call_needs() {
         alarms: made(alarms),
         ..board(0)
     };
-    desk.answer(Answer::Board(Box::new(board)));
+    desk.answer(TopicResponse::Board(Box::new(board)));
     desk.keys("7");
     let keys = desk.screen(SIZE).lines().last().map(str::to_owned);
     let keys = keys.expect("a line");
@@ -427,7 +436,7 @@ fn key_line_begins_with_what_a_silent_call_needs() {
 #[test]
 fn search_without_result_says_so() {
     let mut desk = Desk::new();
-    desk.answer(Answer::Customers(Vec::new()));
+    desk.answer(TopicResponse::Customers(Vec::new()));
     desk.keys("/");
     assert!(desk.screen(SIZE).contains("type a name or number"));
     desk.keys("wei");
@@ -439,11 +448,11 @@ fn search_without_result_says_so() {
 fn parts_of_the_first_screen_take_keys_in_turn() {
     let mut desk = Desk::new();
     for part in [
-        Part::Queues,
-        Part::Callers,
-        Part::Agents,
-        Part::Alarms,
-        Part::Queues,
+        Pane::Queues,
+        Pane::Callers,
+        Pane::Agents,
+        Pane::Alarms,
+        Pane::Queues,
     ] {
         desk.screen(SIZE);
         assert_eq!(desk.app.focus(), part);
@@ -453,7 +462,7 @@ fn parts_of_the_first_screen_take_keys_in_turn() {
     let effects = desk.keys("+");
     let order = desk.done(effects);
     assert!(
-        matches!(order, Order::Command(Action::CallPrioritize { call, .. }) if call == "call_2")
+        matches!(order, WriteRequest::Command(Action::CallPrioritize { call, .. }) if call == "call_2")
     );
 }
 
@@ -511,14 +520,14 @@ fn caller_is_not_offered_what_the_site_cannot_do() {
     let mut desk = Desk::new();
     let caller = json!([{ "id": "call_9", "queue": "main", "from": "+861062345799", "times": 1,
         "no_callback": "queue", "dial": null }]);
-    desk.answer(Answer::Unreached(made(caller)));
+    desk.answer(TopicResponse::Unreached(made(caller)));
     desk.keys("9");
     assert!(!desk.screen(SIZE).contains("b call back"));
     assert!(desk.keys("b").is_empty());
     let told = |desk: &Desk| desk.app.notice().map(|notice| notice.text.clone());
     let told_b = told(&desk).expect("a reason");
     assert!(told_b.contains("disabled for queue main"), "{told_b}");
-    desk.answer(Answer::Trunks(Vec::new()));
+    desk.answer(TopicResponse::Trunks(Vec::new()));
     assert!(desk.keys("c").is_empty());
     let told_c = told(&desk).expect("a reason");
     assert!(told_c.contains("no outbound routes"), "{told_c}");
@@ -568,7 +577,7 @@ fn keys_in_the_help_scroll_it_and_leave_the_list_alone() {
 fn long_lists_scroll_with_the_selection() {
     let mut desk = Desk::new();
     let agents = (0..200).map(|n| agent(&format!("s{n:03}"), "", "ready", None));
-    desk.answer(Answer::Agents(agents.collect()));
+    desk.answer(TopicResponse::Agents(agents.collect()));
     desk.keys("3G");
     let screen = desk.screen(SIZE);
     assert!(screen.contains("s199") && !screen.contains("s100"));
@@ -604,7 +613,7 @@ fn everything_on_the_screen_can_be_clicked() {
     assert_eq!(desk.app.view, View::Alarms);
     desk.click("3 Agents");
     desk.click("AGENT");
-    assert!(desk.app.sort(Part::List(View::Agents)).is_some());
+    assert!(desk.app.sort(Pane::List(View::Agents)).is_some());
     desk.click("Lisa");
     desk.click("p not ready");
     desk.click("training");
@@ -614,7 +623,7 @@ fn everything_on_the_screen_can_be_clicked() {
     let out = Action::AgentSignOut {
         agent: own("agent002"),
     };
-    assert_eq!(desk.done(effects), Order::Command(out));
+    assert_eq!(desk.done(effects), WriteRequest::Command(out));
 }
 
 #[test]
@@ -661,7 +670,7 @@ fn queue_that_misses_its_goal_needs_somebody() {
     let mut desk = Desk::new();
     let mut board = board(18);
     board.alarms.clear();
-    desk.answer(Answer::Board(Box::new(board)));
+    desk.answer(TopicResponse::Board(Box::new(board)));
     let screen = desk.screen(SIZE);
     let wanted = "客户服务: service level 58% in the last 30 minutes, goal 80%";
     assert!(screen.contains(wanted), "{screen}");
@@ -671,7 +680,7 @@ fn queue_that_misses_its_goal_needs_somebody() {
 #[test]
 fn agents_who_are_signed_out_come_last() {
     let mut desk = Desk::new();
-    desk.answer(Answer::Agents(vec![
+    desk.answer(TopicResponse::Agents(vec![
         agent("agent001", "Ann Away", "signed_out", None),
         agent("agent002", "Lisa Berg", "ready", None),
     ]));

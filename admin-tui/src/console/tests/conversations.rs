@@ -4,9 +4,9 @@ use serde_json::json;
 use strowger_api::{Conversation, MessageProblem};
 
 use super::Desk;
-use crate::console::act::Order;
+use crate::console::act::WriteRequest;
 use crate::console::app::Effect;
-use crate::console::model::Answer;
+use crate::console::model::TopicResponse;
 
 #[test]
 fn a_supervisor_sees_why_a_chat_waits_and_resolves_problems() {
@@ -20,14 +20,14 @@ fn a_supervisor_sees_why_a_chat_waits_and_resolves_problems() {
         ),
     ] {
         let mut desk = Desk::new();
-        desk.answer(Answer::MessageProblems(vec![MessageProblem {
+        desk.answer(TopicResponse::MessageProblems(vec![MessageProblem {
             interaction: "int_1".into(),
             seq: 3,
             account: "sms:main".into(),
             status: "unknown".into(),
             ..MessageProblem::default()
         }]));
-        desk.answer(Answer::Conversations(vec![Conversation {
+        desk.answer(TopicResponse::Conversations(vec![Conversation {
             id: "int_2".into(),
             channel: "chat".into(),
             name: "李娜".into(),
@@ -45,7 +45,7 @@ fn a_supervisor_sees_why_a_chat_waits_and_resolves_problems() {
         };
         assert_eq!(
             deed.order,
-            Order::Request("POST", format!("/v1/interactions/{id}/commands"), command)
+            WriteRequest::Request("POST", format!("/v1/interactions/{id}/commands"), command)
         );
     }
 }

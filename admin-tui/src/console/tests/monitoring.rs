@@ -1,8 +1,8 @@
 //! Call history, node gauges, trend charts and alarm acknowledgement.
 
 use super::*;
-use crate::console::act::Order;
-use crate::console::model::Told;
+use crate::console::act::WriteRequest;
+use crate::console::model::PathResponse;
 
 #[test]
 fn history_shows_the_result_of_its_own_search_only() {
@@ -11,7 +11,7 @@ fn history_shows_the_result_of_its_own_search_only() {
         "started_at": ago(300), "ended_at": ago(200), "talk_ms": 79_000, "agent": "agent002",
         "disposition": "answered", "recordings": ["rec_9"], "legs": [] });
     let page = made(json!({ "records": [call], "timezone": "UTC" }));
-    desk.answer(Answer::History(Told::new(
+    desk.answer(TopicResponse::History(PathResponse::new(
         &crate::console::paths::history("9999"),
         page,
     )));
@@ -35,7 +35,7 @@ fn gauges_and_charts_fill_a_large_window() {
     let mut busy = node("node_1", "leader", "up");
     busy["usage"] =
         json!({ "cpu_permille": 420, "disk_bytes": 3_u64 << 30, "disk_total_bytes": 4_u64 << 30 });
-    desk.answer(Answer::Nodes(vec![made(busy)]));
+    desk.answer(TopicResponse::Nodes(vec![made(busy)]));
     assert_look(
         &mut desk,
         "now",
@@ -54,17 +54,17 @@ fn alarm_is_acknowledged_after_confirmation() {
     let mut desk = Desk::new();
     let mut board = board(0);
     board.alarms = vec![made(alarm("SW0616", "carrier", "trunk carrier is down"))];
-    desk.answer(Answer::Board(Box::new(board.clone())));
+    desk.answer(TopicResponse::Board(Box::new(board.clone())));
     let effects = desk.keys("7Ky");
     assert_eq!(
         desk.done(effects),
-        Order::Request(
+        WriteRequest::Request(
             "POST",
             "/v1/alarms/SW0616/acknowledge".to_owned(),
             json!({})
         )
     );
     board.alarms[0].acknowledged_by = Some("sue".to_owned());
-    desk.answer(Answer::Board(Box::new(board)));
+    desk.answer(TopicResponse::Board(Box::new(board)));
     assert!(desk.screen((160, 45)).contains("acknowledged by sue"));
 }

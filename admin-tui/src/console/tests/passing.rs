@@ -32,7 +32,10 @@ fn transfer_is_done_only_when_somebody_has_taken_the_call() {
         desk.send(end);
         let screen = desk.screen(SIZE);
         assert!(screen.contains(told), "{told}: {screen}");
-        assert_eq!(desk.app.done(desk.now).is_some(), told.starts_with("done"));
+        assert_eq!(
+            desk.app.recent_action(desk.now).is_some(),
+            told.starts_with("done")
+        );
     }
 }
 
@@ -43,7 +46,7 @@ fn failure_is_told_that_comes_before_the_answer_to_the_command() {
     desk.send(ended("call_1", 486));
     desk.done(effects);
     assert!(desk.screen(SIZE).contains("busy or declined"));
-    assert!(desk.app.done(desk.now).is_none() && desk.app.passing.is_empty());
+    assert!(desk.app.recent_action(desk.now).is_none() && desk.app.passing.is_empty());
 }
 
 #[test]
@@ -51,7 +54,7 @@ fn question_is_done_when_the_colleague_answers() {
     let mut desk = Desk::new();
     let effects = desk.keys("4a1005\n");
     desk.done(effects);
-    assert!(desk.app.done(desk.now).is_none());
+    assert!(desk.app.recent_action(desk.now).is_none());
     desk.send(event("call.consulted", "call_1"));
     assert!(desk.screen(SIZE).contains("done: consult 1005"));
 }
@@ -63,7 +66,7 @@ fn taking_the_party_back_is_no_failure() {
     desk.done(effects);
     let mut asking = call(1, "1771", "consulting");
     "call_1".clone_into(&mut asking.id);
-    desk.answer(Answer::Calls(vec![asking]));
+    desk.answer(TopicResponse::Calls(vec![asking]));
     let effects = desk.keys("b");
     desk.done(effects);
     desk.send(ended("call_1", 487));
@@ -77,7 +80,7 @@ fn list_names_the_parties_that_are_in_a_call_now() {
     let mut passed = call(7, "1771", "bridged");
     passed.now_from = Some(made(json!({ "number": "1773", "name": "Carla" })));
     passed.now_to = Some(made(json!({ "number": "1774" })));
-    desk.answer(Answer::Calls(vec![passed]));
+    desk.answer(TopicResponse::Calls(vec![passed]));
     desk.keys("4");
     let screen = desk.screen(SIZE);
     assert!(

@@ -1,14 +1,14 @@
 //! Cases, campaigns and customers on the screen, and the acts on them.
 
-use strowger_api::{Action, Campaign, CampaignTrial, CaseCount, Task, TaskAttempt};
+use strowger_api::{Action, Campaign, CampaignDryRun, CaseCount, Task, TaskAttempt};
 
 use super::*;
-use crate::console::act::Order;
+use crate::console::act::WriteRequest;
 use crate::console::app::Mode;
-use crate::console::model::{Belongings, Causes, Steps, Told};
+use crate::console::model::{CaseCauses, CustomerRecords, FunnelData, PathResponse};
 use crate::console::paths;
-use crate::console::target::{Kind, Target};
-use crate::console::trial::TrialPart;
+use crate::console::target::{Target, TargetKind};
+use crate::console::trial::DryRunPage;
 use crate::limits;
 
 const SIZE: (u16, u16) = (80, 24);
@@ -83,11 +83,11 @@ fn task(id: &str, name: &str, state: &str) -> Task {
     }
 }
 
-fn steps() -> Steps {
+fn steps() -> FunnelData {
     let trouble = json!({ "name": "trouble", "title": "Repaired again and again",
         "when": "count(repair) >= 2", "offer": "Say sorry first", "customers": 40, "taken": 3,
         "declined": 4 });
-    Steps {
+    FunnelData {
         steps: made(
             json!({ "customers": 1_000, "effective": 800, "in_segments": 40,
             "valued": 630, "with_offer": 40, "taken": 3, "declined": 4,
@@ -98,7 +98,7 @@ fn steps() -> Steps {
 }
 
 /// The answers to all that the console asks about customers and for them.
-pub(super) fn answers() -> Vec<Answer> {
+pub(super) fn answers() -> Vec<TopicResponse> {
     let cases = cases();
     let mut open = cases[0].clone();
     open["notes"] =
@@ -111,7 +111,7 @@ pub(super) fn answers() -> Vec<Answer> {
             "closed": 9 }]);
         made(count)
     };
-    let customer = Target::new(Kind::Customer, "c1");
+    let customer = Target::new(TargetKind::Customer, "c1");
     let changed = json!([{ "version": 2, "from_at": ago(5_000), "by": "sue", "texts": {},
         "changes": [{ "name": "tier", "before": "basic", "since": "VIP" }] }]);
     let purchase = json!({ "name": "purchase", "title": "Purchase",
@@ -122,48 +122,51 @@ pub(super) fn answers() -> Vec<Answer> {
         "to": "4008", "started_at": ago(200_100), "ended_at": ago(200_000), "wait_ms": 21_000,
         "talk_ms": 79_000, "agent": "agent002", "customer": "c1", "disposition": "answered",
         "outcome": "complaint", "recordings": ["rec_7"], "legs": [] });
-    let list = Target::new(Kind::Campaign, "check");
+    let list = Target::new(TargetKind::Campaign, "check");
     let tasks = [
         task("task_1", "王伟", "again"),
         task("task_2", "Ann Lee", "due"),
     ];
     vec![
-        Answer::Cases(made(json!({ "cases": cases, "next": null }))),
-        Answer::Case(made(open.clone())),
-        Answer::OwnCases(Told::new(
-            &paths::own_cases("c1"),
+        TopicResponse::Cases(made(json!({ "cases": cases, "next": null }))),
+        TopicResponse::Case(made(open.clone())),
+        TopicResponse::OwnCases(PathResponse::new(
+            &paths::customer_cases("c1"),
             made(json!({ "cases": [open], "next": null })),
         )),
-        Answer::CaseKinds(made(kinds)),
-        Answer::Causes(Causes {
+        TopicResponse::CaseKinds(made(kinds)),
+        TopicResponse::Causes(CaseCauses {
             kinds: count("complaint", "Complaint"),
             products: count("WM-7", "Washing machine 7"),
         }),
-        Answer::Campaigns(campaigns()),
-        Answer::Tasks(Told::new(
+        TopicResponse::Campaigns(campaigns()),
+        TopicResponse::Tasks(PathResponse::new(
             &paths::tasks(&list),
             made(json!({ "tasks": tasks, "next": null })),
         )),
-        Answer::Task(Box::new(task("task_1", "王伟", "again"))),
-        Answer::Steps(Box::new(steps())),
-        Answer::Versions(Told::new(&paths::versions(&customer), made(changed))),
-        Answer::Belongings(Told::new(
+        TopicResponse::Task(Box::new(task("task_1", "王伟", "again"))),
+        TopicResponse::Steps(Box::new(steps())),
+        TopicResponse::Versions(PathResponse::new(
+            &paths::versions(&customer),
+            made(changed),
+        )),
+        TopicResponse::Belongings(PathResponse::new(
             "c1",
-            vec![Belongings {
+            vec![CustomerRecords {
                 kind: made(purchase),
                 records: made(bought),
             }],
         )),
-        Answer::Talk(made(record)),
-        Answer::Reports(made(
+        TopicResponse::Talk(made(record)),
+        TopicResponse::Reports(made(
             json!([{ "name": "acme-bill", "of": "statement", "by": "whole",
             "every": "month", "format": "html and xlsx", "client": "acme", "email": [] }]),
         )),
-        Answer::Unwritten(made(
+        TopicResponse::Unwritten(made(
             json!([{ "crm": "own", "call": "call_70", "since_at": ago(900),
             "number": "+861062345761", "name": "王伟", "agent": "agent002" }]),
         )),
-        Answer::Recordings(made(json!([recording("call_70", "Well explained")]))),
+        TopicResponse::Recordings(made(json!([recording("call_70", "Well explained")]))),
     ]
 }
 
@@ -188,12 +191,15 @@ fn recorded_talks_are_heard_marked_and_linked_from_their_list() {
     let path = "/v1/recordings/call_70/play".to_owned();
     assert_eq!(
         desk.done(effects),
-        Order::Request("POST", path, json!({ "at": "1000" }))
+        WriteRequest::Request("POST", path, json!({ "at": "1000" }))
     );
     let effects = desk.keys("m5 Even better\n");
     let path = "/v1/recordings/call_70/review".to_owned();
     let review = json!({ "mark": 5, "text": "Even better" });
-    assert_eq!(desk.done(effects), Order::Request("PUT", path, review));
+    assert_eq!(
+        desk.done(effects),
+        WriteRequest::Request("PUT", path, review)
+    );
 }
 
 #[test]
@@ -269,11 +275,12 @@ fn everything_about_a_customer_can_be_opened() {
 }
 
 /// Acts: keys, what the exchange is told, and what takes it back.
-fn changes() -> Vec<(&'static str, Order, Option<Order>)> {
-    let case = |wish: Value| Order::Request("PATCH", "/v1/cases/case_1".to_owned(), wish);
-    let turn =
-        |word: &str| Order::Request("POST", format!("/v1/campaigns/check/{word}"), json!({}));
-    let dial = Order::Command(Action::CallDial {
+fn changes() -> Vec<(&'static str, WriteRequest, Option<WriteRequest>)> {
+    let case = |wish: Value| WriteRequest::Request("PATCH", "/v1/cases/case_1".to_owned(), wish);
+    let turn = |word: &str| {
+        WriteRequest::Request("POST", format!("/v1/campaigns/check/{word}"), json!({}))
+    };
+    let dial = WriteRequest::Command(Action::CallDial {
         extension: "1002".to_owned(),
         to: "+861062345761".to_owned(),
         auto_answer: false,
@@ -285,17 +292,17 @@ fn changes() -> Vec<(&'static str, Order, Option<Order>)> {
             wish["why"] = why;
             wish["number"] = Value::Null;
         }
-        Order::Request("POST", "/v1/tasks".to_owned(), wish)
+        WriteRequest::Request("POST", "/v1/tasks".to_owned(), wish)
     };
-    let drop = Order::Request("DELETE", "/v1/tasks/task_2".to_owned(), json!({}));
-    let sooner = Order::Request(
+    let drop = WriteRequest::Request("DELETE", "/v1/tasks/task_2".to_owned(), json!({}));
+    let sooner = WriteRequest::Request(
         "PATCH",
         "/v1/tasks/task_2".to_owned(),
         json!({ "due": "now" }),
     );
     let call = |at: Value| {
         let path = "/v1/cases/case_2".to_owned();
-        Order::Request("PATCH", path, json!({ "call_back": at }))
+        WriteRequest::Request("PATCH", path, json!({ "call_back": at }))
     };
     vec![
         ("Cc\n", dial, None),
@@ -378,7 +385,7 @@ fn problem_leads_to_the_list_behind_it() {
         let mut desk = Desk::new();
         let alarms = made(json!([alarm(code, about, "something is wrong")]));
         let board = Board { alarms, ..board(0) };
-        desk.answer(Answer::Board(Box::new(board)));
+        desk.answer(TopicResponse::Board(Box::new(board)));
         desk.keys("7\n");
         let screen = desk.screen(SIZE);
         assert!(screen.contains(shown), "{shown} in {screen}");
@@ -396,7 +403,7 @@ fn filter_finds_cases_by_kind_and_product() {
     }
     let mut page = desk.app.model.cases.clone();
     page.next = Some("00".to_owned());
-    desk.answer(Answer::Cases(page));
+    desk.answer(TopicResponse::Cases(page));
     assert!(desk.screen(SIZE).contains("more rows available"));
     desk.keys("C/zz\n");
     let screen = desk.screen(SIZE);
@@ -414,7 +421,7 @@ fn whole_reason_of_a_problem_can_be_read() {
         let mut desk = Desk::new();
         let alarms = made(json!([alarm(code, about, reason)]));
         let board = Board { alarms, ..board(0) };
-        desk.answer(Answer::Board(Box::new(board)));
+        desk.answer(TopicResponse::Board(Box::new(board)));
         desk.keys(keys);
         let screen = desk.screen(SIZE);
         assert!(screen.contains("HTTP 401"), "{code}: {screen}");
@@ -423,14 +430,17 @@ fn whole_reason_of_a_problem_can_be_read() {
 
 #[test]
 fn thing_that_is_not_known_yet_is_opened_first() {
-    for (kind, id, key) in [(Kind::Case, "case_9", "f"), (Kind::Customer, "c9", "c")] {
+    for (kind, id, key) in [
+        (TargetKind::Case, "case_9", "f"),
+        (TargetKind::Customer, "c9", "c"),
+    ] {
         let mut desk = Desk::new();
         let mut task = task("task_1", "Ann Lee", "due");
         (task.case, task.customer) = (Some("case_9".to_owned()), Some("c9".to_owned()));
-        desk.answer(Answer::Task(Box::new(task)));
-        desk.app.open_page(Target::new(Kind::Task, "task_1"));
+        desk.answer(TopicResponse::Task(Box::new(task)));
+        desk.app.open_page(Target::new(TargetKind::Task, "task_1"));
         let target = Target::new(kind, id);
-        let (lines, _) = desk.app.lines(desk.now).expect("a task is open");
+        let (lines, _) = desk.app.detail_lines(desk.now).expect("a task is open");
         let mut lines = lines.iter().map(|line| line.target.as_ref());
         let place = lines.position(|one| one == Some(&target));
         desk.keys(&"↓".repeat(place.expect("it has a line")));
@@ -443,14 +453,17 @@ fn thing_that_is_not_known_yet_is_opened_first() {
 #[test]
 fn outcomes_of_today_lead_to_their_calls() {
     let mut desk = Desk::new();
-    let queue = Target::new(Kind::Queue, "sales");
+    let queue = Target::new(TargetKind::Queue, "sales");
     let below = json!([{ "outcome": "complaint/late", "calls": 2 }]);
     let figures = json!([{ "of": "queue", "name": "sales", "from_at": AT,
         "outcomes": [{ "outcome": "complaint", "calls": 3, "below": below }] }]);
     let path = paths::outcomes(&queue).expect("a queue has some");
-    desk.answer(Answer::Outcomes(Told::new(&path, made(figures))));
+    desk.answer(TopicResponse::Outcomes(PathResponse::new(
+        &path,
+        made(figures),
+    )));
     desk.app.open_page(queue);
-    let (lines, _) = desk.app.lines(desk.now).expect("a queue is open");
+    let (lines, _) = desk.app.detail_lines(desk.now).expect("a queue is open");
     let mut targets = lines.into_iter().filter_map(|line| line.target);
     let late = targets.find(|one| one.id.ends_with("\tcomplaint/late"));
     desk.app.open_page(late.expect("it has a line"));
@@ -469,13 +482,16 @@ fn time_that_was_promised_before_comes_back() {
     let promised = ago(-5_400);
     page.cases[0].call_back_at = Some(promised.clone());
     page.cases[0].version += 1;
-    desk.answer(Answer::Cases(page));
+    desk.answer(TopicResponse::Cases(page));
     let effects = desk.keys("Cbcall-b\n");
     desk.done(effects);
     let effects = desk.keys("u");
     let back = json!({ "call_back": promised });
     let path = "/v1/cases/case_1".to_owned();
-    assert_eq!(desk.done(effects), Order::Request("PATCH", path, back));
+    assert_eq!(
+        desk.done(effects),
+        WriteRequest::Request("PATCH", path, back)
+    );
 }
 
 /// The paths of the requests among effects.
@@ -500,15 +516,21 @@ fn dry_run_goes_on_until_all_customers_were_looked_at() {
         (Some("c1"), "evaluating remaining customers"),
         (None, "4 of 40000 customers match, 2 would be called"),
     ] {
-        let path = desk.app.model.trial.next().expect("it goes on").to_owned();
-        let part = CampaignTrial {
+        let path = desk
+            .app
+            .model
+            .trial
+            .next_path()
+            .expect("it goes on")
+            .to_owned();
+        let part = CampaignDryRun {
             customers: 20_000,
             found: 2,
             callable: 1,
             next: next.map(str::to_owned),
-            ..CampaignTrial::default()
+            ..CampaignDryRun::default()
         };
-        desk.answer(Answer::Trial(TrialPart { path, part }));
+        desk.answer(TopicResponse::Trial(DryRunPage { path, part }));
         let screen = desk.screen(SIZE);
         assert!(screen.contains(told), "{told} in {screen}");
     }
@@ -521,7 +543,9 @@ fn dry_run_goes_on_until_all_customers_were_looked_at() {
 fn lists_of_cases_follow_events_and_are_not_polled() {
     let mut desk = Desk::new();
     desk.keys("C");
-    desk.answer(Answer::Cases(made(json!({ "cases": [], "next": null }))));
+    desk.answer(TopicResponse::Cases(made(
+        json!({ "cases": [], "next": null }),
+    )));
     let is_asked = |effects: &[Effect]| {
         let mut paths = paths_of(effects).into_iter();
         paths.any(|path| path.starts_with("/v1/cases?"))
@@ -537,7 +561,7 @@ fn card_that_is_open_follows_only_its_own_customer() {
     let mut desk = Desk::new();
     desk.keys("/王伟\n↓↓\n");
     let card = desk.app.model.card.clone().expect("it was answered");
-    desk.answer(Answer::Card(card));
+    desk.answer(TopicResponse::Card(card));
     desk.now += 10 * limits::POLL_INTERVAL;
     let is_asked = |effects: &[Effect]| {
         let mut paths = paths_of(effects).into_iter();

@@ -2,9 +2,11 @@
 
 use strowger_api::Actor;
 
-use super::{Line, Look, field, heading};
-use crate::console::grid::{Cell, Column, Grid, left, maybe, maybe_number, right, row, words};
-use crate::console::target::Kind;
+use super::{Line, ViewContext, field, heading};
+use crate::console::grid::{
+    Cell, Column, Grid, left, optional_number_cell, optional_text_cell, right, row, text_cell,
+};
+use crate::console::target::TargetKind;
 
 /// The columns of the list.
 pub static COLUMNS: [Column; 5] = [
@@ -16,10 +18,10 @@ pub static COLUMNS: [Column; 5] = [
 ];
 
 /// All actors.
-pub fn grid(look: &Look<'_>) -> Grid {
+pub fn grid(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.actors.iter().map(|actor| {
         let is_urgent = actor.restarts > Some(0) || actor.state == "unknown";
-        row(Kind::Actor, &key(actor), cells(look, actor)).urgent(is_urgent)
+        row(TargetKind::Actor, &key(actor), cells(look, actor)).urgent(is_urgent)
     });
     let mut rows: Vec<_> = rows.collect();
     rows.sort_by_key(|row| !row.is_urgent);
@@ -27,34 +29,35 @@ pub fn grid(look: &Look<'_>) -> Grid {
 }
 
 /// One actor.
-pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(actor) = look.model.actors.iter().find(|actor| key(actor) == id) else {
         return Vec::new();
     };
     let fields = COLUMNS.iter().zip(cells(look, actor));
-    let fields = fields.map(|(column, cell)| field(&look.say(column.head).to_lowercase(), cell));
+    let fields =
+        fields.map(|(column, cell)| field(&look.translate(column.head).to_lowercase(), cell));
     std::iter::once(heading(&actor.id)).chain(fields).collect()
 }
 
-fn cells(look: &Look<'_>, actor: &Actor) -> Vec<Cell> {
+fn cells(look: &ViewContext<'_>, actor: &Actor) -> Vec<Cell> {
     let kind = match actor.kind.as_str() {
-        "trunk" => look.say("trunk"),
-        "queue" => look.say("queue"),
-        "agent" => look.say("agent"),
-        "call" => look.say("call"),
+        "trunk" => look.translate("trunk"),
+        "queue" => look.translate("queue"),
+        "agent" => look.translate("agent"),
+        "call" => look.translate("call"),
         other => other,
     };
     let state = match actor.state.as_str() {
-        "running" => look.say("running"),
-        "starting" => look.say("starting"),
-        _ => look.say("unknown"),
+        "running" => look.translate("running"),
+        "starting" => look.translate("starting"),
+        _ => look.translate("unknown"),
     };
     vec![
-        words(kind),
-        words(&actor.id),
-        maybe(actor.node.as_deref()),
-        words(state),
-        maybe_number(actor.restarts.map(u64::from)),
+        text_cell(kind),
+        text_cell(&actor.id),
+        optional_text_cell(actor.node.as_deref()),
+        text_cell(state),
+        optional_number_cell(actor.restarts.map(u64::from)),
     ]
 }
 

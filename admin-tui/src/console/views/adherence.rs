@@ -2,49 +2,54 @@
 
 use strowger_planning::shifts::WORK;
 
-use super::{Look, agent_label, agent_tone, percent};
-use crate::console::grid::{Column, Grid, Tone, lasting, left, maybe, right, row, vital, words};
-use crate::console::target::Kind;
+use super::{ViewContext, agent_label, agent_tone, percent};
+use crate::console::grid::{
+    Column, Grid, Tone, duration_cell, left, optional_text_cell, priority_column, right, row,
+    text_cell,
+};
+use crate::console::target::TargetKind;
 
 /// The columns of the list.
 pub static COLUMNS: [Column; 6] = [
     left("AGENT", 14),
     left("SCHEDULED", 9),
     left("STATE", 9),
-    vital("ADHERENCE", 11),
+    priority_column("ADHERENCE", 11),
     right("TIME", 5),
     right("TODAY", 5),
 ];
 
 /// Agents who have a shift today or are signed in.
-pub fn grid(look: &Look<'_>) -> Grid {
+pub fn grid(look: &ViewContext<'_>) -> Grid {
     let mut agents: Vec<_> = look.model.adherence.iter().collect();
     agents.sort_by_key(|one| (one.since_at.is_none(), one.status == "off"));
     let rows = agents.into_iter().map(|one| {
         let (status, tone) = match one.status.as_str() {
-            "adherent" => (look.say("adherent"), Tone::Good),
-            "absent" => (look.say("absent"), Tone::Bad),
-            "unavailable" => (look.say("not taking calls"), Tone::Bad),
-            "unscheduled" => (look.say("unscheduled"), Tone::Warn),
-            _ => (look.say("off shift"), Tone::Plain),
+            "adherent" => (look.translate("adherent"), Tone::Good),
+            "absent" => (look.translate("absent"), Tone::Bad),
+            "unavailable" => (look.translate("not taking calls"), Tone::Bad),
+            "unscheduled" => (look.translate("unscheduled"), Tone::Warn),
+            _ => (look.translate("off shift"), Tone::Plain),
         };
         let activity = one.activity.as_deref().map(|name| {
             if name == WORK {
-                look.say("taking calls")
+                look.translate("taking calls")
             } else {
                 name
             }
         });
         let cells = vec![
-            words(&agent_label(one.name.as_deref(), &one.agent)),
-            maybe(activity),
-            words(&look.state(&one.state)).tone(agent_tone(&one.state)),
-            words(status).tone(tone),
-            lasting(one.since_at.as_deref().and_then(|at| look.since(at))),
-            one.adherence_permille
-                .map_or_else(|| maybe(None), |share| words(&percent(share)).rank(share)),
+            text_cell(&agent_label(one.name.as_deref(), &one.agent)),
+            optional_text_cell(activity),
+            text_cell(&look.display_state(&one.state)).tone(agent_tone(&one.state)),
+            text_cell(status).tone(tone),
+            duration_cell(one.since_at.as_deref().and_then(|at| look.since(at))),
+            one.adherence_permille.map_or_else(
+                || optional_text_cell(None),
+                |share| text_cell(&percent(share)).with_sort_key(share),
+            ),
         ];
-        row(Kind::Agent, &one.agent, cells).urgent(one.since_at.is_some())
+        row(TargetKind::Agent, &one.agent, cells).urgent(one.since_at.is_some())
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }

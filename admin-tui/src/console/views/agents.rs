@@ -3,13 +3,14 @@
 use strowger_api::{Agent, BoardAgent};
 
 use super::{
-    Line, Look, agent_label, agent_tone, alarms, call, calls, field, heading, outcomes,
+    Line, ViewContext, agent_label, agent_tone, alarms, call, calls, field, heading, outcomes,
     short_label, starred,
 };
 use crate::console::grid::{
-    Cell, Column, Grid, Tone, lasting, left, maybe, number, right, row, vital, words,
+    Cell, Column, Grid, Tone, duration_cell, left, number_cell, optional_text_cell,
+    priority_column, right, row, text_cell,
 };
-use crate::console::target::{Kind, Target};
+use crate::console::target::{Target, TargetKind};
 use crate::{limits, text};
 
 /// Columns of the agents who need a look.
@@ -17,7 +18,7 @@ pub static NOTICES: [Column; 4] = [
     left("AGENT", 8),
     left("STATE", 7),
     right("TIME", 5),
-    vital("DETAILS", 10),
+    priority_column("DETAILS", 10),
 ];
 
 /// Columns of the list.
@@ -25,29 +26,29 @@ pub static COLUMNS: [Column; 7] = [
     left("AGENT", 14),
     left("STATE", 9),
     right("TIME", 5),
-    vital("DETAILS", 12),
+    priority_column("DETAILS", 12),
     left("EXT", 4),
     right("CALLS", 5),
     left("QUEUES", 8),
 ];
 
 /// An agent's state, abbreviated for the overview's narrow column.
-fn short_state(look: &Look<'_>, state: &str) -> Cell {
-    let label = look.state(state).replace("not ready", "not rdy");
-    words(&label).tone(agent_tone(state))
+fn short_state(look: &ViewContext<'_>, state: &str) -> Cell {
+    let label = look.display_state(state).replace("not ready", "not rdy");
+    text_cell(&label).tone(agent_tone(state))
 }
 
 /// Agents who need a look, the worst first; then the others at work, as far as a screen can have room for them.
-pub fn notices(look: &Look<'_>) -> Grid {
+pub fn attention_grid(look: &ViewContext<'_>) -> Grid {
     let notices = &look.model.board.notices;
     let first = notices.iter().map(|agent| {
         let cells = vec![
-            words(&short_label(look.model, &agent.id, agent.name.as_deref())),
+            text_cell(&short_label(look.model, &agent.id, agent.name.as_deref())),
             short_state(look, &agent.state),
-            lasting(look.since(&agent.since_at)),
-            words(&why(look, agent)),
+            duration_cell(look.since(&agent.since_at)),
+            text_cell(&why(look, agent)),
         ];
-        row(Kind::Agent, &agent.id, cells).urgent(agent.is_urgent)
+        row(TargetKind::Agent, &agent.id, cells).urgent(agent.is_urgent)
     });
     let is_other = |agent: &&Agent| {
         agent.state != "signed_out" && notices.iter().all(|one| one.id != agent.id)
@@ -57,78 +58,78 @@ pub fn notices(look: &Look<'_>) -> Grid {
     others.sort_by_key(|agent| agent.state == "ready");
     let others = others.into_iter().map(|agent| {
         let cells = vec![
-            words(&short_label(look.model, &agent.id, agent.name.as_deref())),
+            text_cell(&short_label(look.model, &agent.id, agent.name.as_deref())),
             short_state(look, &agent.state),
-            lasting(look.since(&agent.since_at)),
+            duration_cell(look.since(&agent.since_at)),
             remark(look, agent),
         ];
-        row(Kind::Agent, &agent.id, cells)
+        row(TargetKind::Agent, &agent.id, cells)
     });
     Grid::new(&NOTICES, first.chain(others).collect(), look.words)
 }
 
-fn why(look: &Look<'_>, agent: &BoardAgent) -> String {
+fn why(look: &ViewContext<'_>, agent: &BoardAgent) -> String {
     let reason = agent.reason.as_deref().unwrap_or_default();
     let limit = agent.limit_ms.map(text::duration).unwrap_or_default();
     let values = [("reason", reason), ("limit", limit.as_str())];
     match agent.why.as_str() {
-        "pause_over" => look.words.fill("{reason} (max {limit})", &values),
-        "help" if reason.is_empty() => look.say("needs help").to_owned(),
-        "help" => look.words.fill("needs help: {reason}", &values),
+        "pause_over" => look.words.format("{reason} (max {limit})", &values),
+        "help" if reason.is_empty() => look.translate("needs help").to_owned(),
+        "help" => look.words.format("needs help: {reason}", &values),
         "hold" => {
-            let text = look.say("caller on hold");
+            let text = look.translate("caller on hold");
             with_party(look, agent, text)
         }
-        "long_talk" => with_party(look, agent, &look.words.fill("typical: {limit}", &values)),
-        "pause_follows" => look.words.fill("next: {reason}", &values),
-        "sign_out_follows" => look.say("signing out").to_owned(),
+        "long_talk" => with_party(look, agent, &look.words.format("typical: {limit}", &values)),
+        "pause_follows" => look.words.format("next: {reason}", &values),
+        "sign_out_follows" => look.translate("signing out").to_owned(),
         "missed" => {
             let times = reason.trim_start_matches(|letter: char| !letter.is_ascii_digit());
-            look.words.fill("no answer {times}×", &[("times", times)])
+            look.words.format("no answer {times}×", &[("times", times)])
         }
-        _ => look.say(reason).to_owned(),
+        _ => look.translate(reason).to_owned(),
     }
 }
 
 /// A reason behind the party with whom the agent talks.
-fn with_party(look: &Look<'_>, agent: &BoardAgent, reason: &str) -> String {
+fn with_party(look: &ViewContext<'_>, agent: &BoardAgent, reason: &str) -> String {
     let party = look
         .model
         .agent(&agent.id)
-        .and_then(|agent| with(look, agent));
+        .and_then(|agent| remote_party(look, agent));
     let parts = party.into_iter().chain([reason.to_owned()]);
     parts.collect::<Vec<_>>().join(", ")
 }
 
 /// All agents, those at work first.
-pub fn grid(look: &Look<'_>) -> Grid {
+pub fn grid(look: &ViewContext<'_>) -> Grid {
     let mut agents: Vec<&Agent> = look.model.agents.iter().collect();
     agents.sort_by_key(|agent| agent.state == "signed_out");
     let rows = agents.into_iter().map(|agent| {
         let queues = agent.queues.join(" ");
         let cells = vec![
-            words(&agent_label(agent.name.as_deref(), &agent.id)),
-            words(&look.state(&agent.state)).tone(agent_tone(&agent.state)),
-            lasting(look.since(&agent.since_at)),
+            text_cell(&agent_label(agent.name.as_deref(), &agent.id)),
+            text_cell(&look.display_state(&agent.state)).tone(agent_tone(&agent.state)),
+            duration_cell(look.since(&agent.since_at)),
             remark(look, agent),
-            maybe(agent.extension.as_deref()),
-            number(agent.calls),
-            maybe(Some(queues.as_str()).filter(|queues| !queues.is_empty())),
+            optional_text_cell(agent.extension.as_deref()),
+            number_cell(agent.calls),
+            optional_text_cell(Some(queues.as_str()).filter(|queues| !queues.is_empty())),
         ];
-        row(Kind::Agent, &agent.id, cells)
+        row(TargetKind::Agent, &agent.id, cells)
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }
 
 /// The caller whom the agent talks to, and the reason of a pause. What follows after the call is shown as
 /// well.
-fn remark(look: &Look<'_>, agent: &Agent) -> Cell {
-    let caller = with(look, agent);
+fn remark(look: &ViewContext<'_>, agent: &Agent) -> Cell {
+    let caller = remote_party(look, agent);
     let next = match (&agent.next_pause, agent.next_sign_out) {
-        (_, true) => Some(look.say("signing out").to_owned()),
+        (_, true) => Some(look.translate("signing out").to_owned()),
         (Some(reason), _) => Some(
             look.words
-                .fill("next: Not ready ({reason})", &[("reason", reason.as_str())]),
+                .format("next: Not ready ({reason})", &[("reason", reason.as_str())]),
         ),
         (None, false) => agent.reason.clone(),
     };
@@ -136,13 +137,13 @@ fn remark(look: &Look<'_>, agent: &Agent) -> Cell {
     let is_pending = agent.next_sign_out || agent.next_pause.is_some();
     let tone = if is_pending { Tone::Warn } else { Tone::Plain };
     match parts.as_slice() {
-        [] => maybe(None),
-        parts => words(&parts.join(", ")).tone(tone),
+        [] => optional_text_cell(None),
+        parts => text_cell(&parts.join(", ")).tone(tone),
     }
 }
 
 /// The party at the other end of an agent's call.
-pub(super) fn with(look: &Look<'_>, agent: &Agent) -> Option<String> {
+pub(super) fn remote_party(look: &ViewContext<'_>, agent: &Agent) -> Option<String> {
     let Some(party) = &agent.with else {
         let call = agent.call.as_deref();
         return call.and_then(|call| calls::caller(look.model, call));
@@ -151,41 +152,55 @@ pub(super) fn with(look: &Look<'_>, agent: &Agent) -> Option<String> {
     // The agent's phone is up, and rings at the other end.
     let calls = agent.state == "talking" && !party.talks;
     Some(if calls {
-        look.words.fill("out: {who}", &[("who", who.as_str())])
+        look.words.format("out: {who}", &[("who", who.as_str())])
     } else {
         who
     })
 }
 
 /// An agent with the present call.
-pub fn detail(look: &Look<'_>, target: &Target) -> Vec<Line> {
+pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let id = target.id.as_str();
     let Some(agent) = look.model.agent(id) else {
         return Vec::new();
     };
     let mut lines = vec![heading(&agent_label(agent.name.as_deref(), id))];
-    lines.extend(alarms::of_agent(look, id));
+    lines.extend(alarms::for_agent(look, id));
     lines.extend([
         field(
-            look.say("state"),
-            words(&look.state(&agent.state)).tone(agent_tone(&agent.state)),
+            look.translate("state"),
+            text_cell(&look.display_state(&agent.state)).tone(agent_tone(&agent.state)),
         ),
-        field(look.say("duration"), lasting(look.since(&agent.since_at))),
         field(
-            look.say("since"),
-            words(&look.model.moment(&agent.since_at)),
+            look.translate("duration"),
+            duration_cell(look.since(&agent.since_at)),
         ),
-        field(look.say("details"), remark(look, agent)),
-        field(look.say("extension"), maybe(agent.extension.as_deref())),
-        field(look.say("calls answered"), number(agent.calls)),
-        field(look.say("team"), maybe(agent.team.as_deref())),
+        field(
+            look.translate("since"),
+            text_cell(&look.model.local_time(&agent.since_at)),
+        ),
+        field(look.translate("details"), remark(look, agent)),
+        field(
+            look.translate("extension"),
+            optional_text_cell(agent.extension.as_deref()),
+        ),
+        field(look.translate("calls answered"), number_cell(agent.calls)),
+        field(
+            look.translate("team"),
+            optional_text_cell(agent.team.as_deref()),
+        ),
     ]);
     let queues = agent.queues.iter();
-    lines.extend(queues.map(|queue| field(look.say("queue"), words(queue)).of(Kind::Queue, queue)));
+    lines.extend(queues.map(|queue| {
+        field(look.translate("queue"), text_cell(queue)).of(TargetKind::Queue, queue)
+    }));
     if let Some(call) = &agent.call {
-        let mut call = call::people(look, call);
+        let mut call = call::party_lines(look, call);
         if let Some(first) = call.first_mut() {
-            first.target = agent.call.as_deref().map(|id| Target::new(Kind::Call, id));
+            first.target = agent
+                .call
+                .as_deref()
+                .map(|id| Target::new(TargetKind::Call, id));
         }
         lines.extend(call);
     }

@@ -7,11 +7,13 @@ use super::campaigns::CAMPAIGN_IDLE;
 use super::talks::{CALLS_UNWRITTEN, REPORT_MISSING};
 use super::targets::{CANARY_ROLLED_BACK, TARGET_BREACHED};
 use super::{
-    Line, Look, field, heading, name_of, percent, plain, short_label, thing_name, wrapped,
+    Line, ViewContext, field, heading, name_of, percent, plain, short_label, target_name, wrapped,
 };
-use crate::console::grid::{Column, Grid, Row, Tone, lasting, left, number, right, row, words};
+use crate::console::grid::{
+    Column, Grid, Row, Tone, duration_cell, left, number_cell, right, row, text_cell,
+};
 use crate::console::model::Model;
-use crate::console::target::{Kind, Target};
+use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
 use crate::text;
 
@@ -36,7 +38,7 @@ pub static COLUMNS: [Column; 5] = [
 ];
 
 /// Alarms in the order of the exchange, then what waits for somebody.
-pub fn grid(look: &Look<'_>) -> Grid {
+pub fn grid(look: &ViewContext<'_>) -> Grid {
     let alarms = look.model.board.alarms.iter();
     let mut rows: Vec<Row> = alarms.map(|alarm| alarm_row(look, alarm)).collect();
     rows.extend(below_goal(look.model).map(|late| goal_row(look, &late)));
@@ -76,42 +78,42 @@ fn below_goal(model: &Model) -> impl Iterator<Item = BelowGoal<'_>> {
         let recent = queue.half_hour.as_ref()?;
         let (level, goal) = recent.sl_permille.zip(queue.sl_goal_permille)?;
         let is_told = model.board.alarms.iter().any(|alarm| {
-            kind(&alarm.code) == Some(Kind::Queue) && alarm.about.contains(&queue.name)
+            kind(&alarm.code) == Some(TargetKind::Queue) && alarm.about.contains(&queue.name)
         });
         let is_late = recent.offered >= CALLERS_JUDGED_MIN && level < goal;
         (is_late && !is_told).then_some(BelowGoal { queue, level, goal })
     })
 }
 
-fn goal_row(look: &Look<'_>, late: &BelowGoal<'_>) -> Row {
+fn goal_row(look: &ViewContext<'_>, late: &BelowGoal<'_>) -> Row {
     let (level, goal) = (percent(late.level), percent(late.goal));
     let values = [
         ("queue", late.queue.name.as_str()),
         ("level", level.as_str()),
         ("goal", goal.as_str()),
     ];
-    let what = look.words.fill(
+    let what = look.words.format(
         "{queue}: service level {level} in the last 30 minutes, goal {goal}",
         &values,
     );
     let cells = vec![
-        words(&what).tone(Tone::Warn),
-        words(look.say("Enter shows its agents")),
-        words(""),
-        words(""),
-        words(""),
+        text_cell(&what).tone(Tone::Warn),
+        text_cell(look.translate("Enter shows its agents")),
+        text_cell(""),
+        text_cell(""),
+        text_cell(""),
     ];
-    row(Kind::Queue, &late.queue.name, cells)
+    row(TargetKind::Queue, &late.queue.name, cells)
 }
 
-fn alarm_row(look: &Look<'_>, alarm: &Alarm) -> Row {
+fn alarm_row(look: &ViewContext<'_>, alarm: &Alarm) -> Row {
     let (what, next) = sentences(look, alarm);
     let cells = vec![
-        words(&what).tone(tone(alarm)),
-        words(&next),
-        lasting(look.since(&alarm.since_at)),
-        number(alarm.count),
-        words(&alarm.code),
+        text_cell(&what).tone(tone(alarm)),
+        text_cell(&next),
+        duration_cell(look.since(&alarm.since_at)),
+        number_cell(alarm.count),
+        text_cell(&alarm.code),
     ];
     let Target { kind, id } = meant(alarm);
     row(kind, &id, cells).urgent(alarm.severity != "warning" && alarm.acknowledged_by.is_none())
@@ -125,38 +127,41 @@ pub fn unacknowledged<'m>(model: &'m Model, target: &Target) -> Option<&'m Alarm
 
 /// The thing that the row of an alarm stands for.
 fn meant(alarm: &Alarm) -> Target {
-    let list = |view: View| Target::new(Kind::List, view.title());
+    let list = |view: View| Target::new(TargetKind::List, view.title());
     match (alarm.code.as_str(), alarm.about.as_slice()) {
         // The agent who calls for help is meant at once: to open, to listen and to write to.
-        (HELP, [agent]) => Target::new(Kind::Agent, agent),
+        (HELP, [agent]) => Target::new(TargetKind::Agent, agent),
         // The row leads to the list in which somebody can do something about it.
-        (CASES_OVERDUE, [kind]) => Target::new(Kind::Cases, kind),
+        (CASES_OVERDUE, [kind]) => Target::new(TargetKind::Cases, kind),
         (CASES_OVERDUE, _) => list(View::Cases),
-        (CAMPAIGN_IDLE, [campaign]) => Target::new(Kind::Campaign, campaign),
+        (CAMPAIGN_IDLE, [campaign]) => Target::new(TargetKind::Campaign, campaign),
         (CAMPAIGN_IDLE, _) => list(View::Campaigns),
         (MESSAGE_PROBLEMS, _) => list(View::Conversations),
         (REPORT_MISSING, _) => list(View::Reports),
         (CALLS_UNWRITTEN, _) => list(View::Unwritten),
-        (TARGET_BREACHED, [name]) => Target::new(Kind::Talks, &format!("target\t{name}")),
-        (CANARY_ROLLED_BACK, [name]) => Target::new(Kind::Talks, &format!("canary\t{name}")),
+        (TARGET_BREACHED, [name]) => Target::new(TargetKind::Talks, &format!("target\t{name}")),
+        (CANARY_ROLLED_BACK, [name]) => Target::new(TargetKind::Talks, &format!("canary\t{name}")),
         (TARGET_BREACHED | CANARY_ROLLED_BACK, _) => list(View::Targets),
         // The only call without sound, or the only VIP who waits, is meant at once too.
-        (code, [call]) if kind(code) == Some(Kind::Call) => Target::new(Kind::Call, call),
-        _ => Target::new(Kind::Alarm, &id(alarm)),
+        (code, [call]) if kind(code) == Some(TargetKind::Call) => {
+            Target::new(TargetKind::Call, call)
+        }
+        _ => Target::new(TargetKind::Alarm, &id(alarm)),
     }
 }
 
 /// True if an alarm is about calls.
 pub fn has_calls(model: &Model) -> bool {
     let mut alarms = model.board.alarms.iter();
-    alarms.any(|alarm| kind(&alarm.code) == Some(Kind::Call))
+    alarms.any(|alarm| kind(&alarm.code) == Some(TargetKind::Call))
 }
 
 /// The problems of an agent, in full.
-pub fn of_agent(look: &Look<'_>, agent: &str) -> Vec<Line> {
+pub fn for_agent(look: &ViewContext<'_>, agent: &str) -> Vec<Line> {
     let alarms = look.model.board.alarms.iter();
     let own = alarms.filter(|alarm| {
-        kind(&alarm.code) == Some(Kind::Agent) && alarm.about.iter().any(|about| about == agent)
+        kind(&alarm.code) == Some(TargetKind::Agent)
+            && alarm.about.iter().any(|about| about == agent)
     });
     own.flat_map(|alarm| {
         // The translation does not have the agent's own words.
@@ -167,7 +172,7 @@ pub fn of_agent(look: &Look<'_>, agent: &str) -> Vec<Line> {
 }
 
 /// People who are nobody's fault, but wait.
-fn tasks(look: &Look<'_>) -> Vec<Row> {
+fn tasks(look: &ViewContext<'_>) -> Vec<Row> {
     let unheard = look.model.mailboxes.iter().filter(|one| one.new > 0);
     let (mut messages, mut names) = (0, Vec::new());
     for mailbox in unheard {
@@ -178,19 +183,24 @@ fn tasks(look: &Look<'_>) -> Vec<Row> {
     let names = names.join(", ");
     let values = [("n", count.as_str()), ("names", names.as_str())];
     let messages = (messages > 0).then(|| {
-        let what = look.words.fill("new voicemail: {n} ({names})", &values);
-        (View::Mailboxes, what, look.say("press 0 to view"), messages)
+        let what = look.words.format("new voicemail: {n} ({names})", &values);
+        (
+            View::Mailboxes,
+            what,
+            look.translate("press 0 to view"),
+            messages,
+        )
     });
     let number_of = unreached.to_string();
     let callers = (unreached > 0).then(|| {
         let values = [("n", number_of.as_str())];
         let what = look
             .words
-            .fill("abandoned callers not yet reached: {n}", &values);
+            .format("abandoned callers not yet reached: {n}", &values);
         (
             View::Unreached,
             what,
-            look.say("press 9 to view"),
+            look.translate("press 9 to view"),
             unreached,
         )
     });
@@ -198,19 +208,25 @@ fn tasks(look: &Look<'_>) -> Vec<Row> {
     let conversations = (waiting > 0).then(|| {
         let count = waiting.to_string();
         let values = [("n", count.as_str())];
-        let what = look.words.fill("conversations waiting: {n}", &values);
+        let what = look.words.format("conversations waiting: {n}", &values);
         (
             View::Conversations,
             what,
-            look.say("press X to view"),
+            look.translate("press X to view"),
             waiting,
         )
     });
     let tasks = conversations.into_iter().chain(callers).chain(messages);
     let rows = tasks.map(|(view, what, next, count)| {
-        let dash = || words("");
-        let cells = vec![words(&what), words(next), dash(), number(count), dash()];
-        row(Kind::List, view.title(), cells)
+        let dash = || text_cell("");
+        let cells = vec![
+            text_cell(&what),
+            text_cell(next),
+            dash(),
+            number_cell(count),
+            dash(),
+        ];
+        row(TargetKind::List, view.title(), cells)
     });
     rows.collect()
 }
@@ -241,14 +257,17 @@ fn next_step(alarm: &Alarm) -> &str {
 }
 
 /// The things that an alarm is about, as people call them.
-fn names(look: &Look<'_>, alarm: &Alarm) -> Vec<String> {
-    let kind = kind(&alarm.code).filter(|kind| matches!(kind, Kind::Agent | Kind::Call));
+fn names(look: &ViewContext<'_>, alarm: &Alarm) -> Vec<String> {
+    let kind =
+        kind(&alarm.code).filter(|kind| matches!(kind, TargetKind::Agent | TargetKind::Call));
     let names = alarm.about.iter().enumerate().map(|(at, id)| {
         let told = alarm.names.get(at).filter(|name| !name.is_empty());
         match (told, kind) {
             (Some(name), _) if name != id => name.clone(),
-            (_, Some(Kind::Agent)) => short_label(look.model, id, name_of(look.model, Some(id))),
-            (_, Some(kind)) => thing_name(look.model, &Target::new(kind, id)),
+            (_, Some(TargetKind::Agent)) => {
+                short_label(look.model, id, name_of(look.model, Some(id)))
+            }
+            (_, Some(kind)) => target_name(look.model, &Target::new(kind, id)),
             (_, None) => id.clone(),
         }
     });
@@ -256,7 +275,7 @@ fn names(look: &Look<'_>, alarm: &Alarm) -> Vec<String> {
 }
 
 /// The agents of a queue who are on pause, each with the reason and its time.
-fn pauses(look: &Look<'_>, queue: Option<&String>) -> String {
+fn pauses(look: &ViewContext<'_>, queue: Option<&String>) -> String {
     let agents = look.model.agents.iter();
     let paused = agents.filter(|agent| {
         let serves = queue.is_some_and(|queue| agent.queues.contains(queue));
@@ -271,7 +290,7 @@ fn pauses(look: &Look<'_>, queue: Option<&String>) -> String {
 }
 
 /// The fault, and the next step, in the language of the user.
-fn sentences(look: &Look<'_>, alarm: &Alarm) -> (String, String) {
+fn sentences(look: &ViewContext<'_>, alarm: &Alarm) -> (String, String) {
     let (about, count) = (names(look, alarm).join(", "), alarm.count.to_string());
     let pauses = pauses(look, alarm.about.first());
     let mut queues = look.model.board.queues.iter();
@@ -286,7 +305,7 @@ fn sentences(look: &Look<'_>, alarm: &Alarm) -> (String, String) {
         ("pauses", pauses.as_str()),
     ];
     let own = |key: &str, english: &str| match look.words.find(key) {
-        Some(_) => look.words.fill(key, &values),
+        Some(_) => look.words.format(key, &values),
         None => english.to_owned(),
     };
     let next = own(&format!("{} next", alarm.code), next_step(alarm));
@@ -302,7 +321,7 @@ fn sentences(look: &Look<'_>, alarm: &Alarm) -> (String, String) {
         Some(by) => {
             let by = look
                 .words
-                .fill("acknowledged by {who}", &[("who", by.as_str())]);
+                .format("acknowledged by {who}", &[("who", by.as_str())]);
             (format!("✓ {what}"), format!("{by}; {next}"))
         }
         None => (what, next),
@@ -310,7 +329,7 @@ fn sentences(look: &Look<'_>, alarm: &Alarm) -> (String, String) {
 }
 
 /// The alarm with this id. After several were put together, or taken apart, it is the one about the same thing.
-fn found<'a>(look: &Look<'a>, wanted: &str) -> Option<&'a Alarm> {
+fn found<'a>(look: &ViewContext<'a>, wanted: &str) -> Option<&'a Alarm> {
     let alarms = &look.model.board.alarms;
     let (code, about) = wanted.split_once(' ').unwrap_or((wanted, ""));
     let is_same = |alarm: &&Alarm| {
@@ -322,55 +341,58 @@ fn found<'a>(look: &Look<'a>, wanted: &str) -> Option<&'a Alarm> {
 }
 
 /// Says that an alarm is over. The line leads to the thing that it was about.
-fn over(look: &Look<'_>, wanted: &str) -> Line {
+fn over(look: &ViewContext<'_>, wanted: &str) -> Line {
     let (code, about) = wanted.split_once(' ').unwrap_or((wanted, ""));
     let Some(kind) = kind(code).filter(|_| !about.is_empty()) else {
-        return plain(look.say("alarm cleared"));
+        return plain(look.translate("alarm cleared"));
     };
-    let about_name = thing_name(look.model, &Target::new(kind, about));
+    let about_name = target_name(look.model, &Target::new(kind, about));
     let values = [("about", about_name.as_str())];
-    let text = look.words.fill("alarm cleared: {about}", &values);
+    let text = look.words.format("alarm cleared: {about}", &values);
     plain(&text).of(kind, about)
 }
 
 /// An alarm with its full text and everything it concerns.
-pub fn detail(look: &Look<'_>, wanted: &str) -> Vec<Line> {
+pub fn detail(look: &ViewContext<'_>, wanted: &str) -> Vec<Line> {
     let Some(alarm) = found(look, wanted) else {
         return vec![over(look, wanted)];
     };
     let (what, next) = sentences(look, alarm);
-    let mut lines = vec![heading(look.say("Problem"))];
+    let mut lines = vec![heading(look.translate("Problem"))];
     lines.extend(wrapped(&what));
-    if !what.ends_with(&*text::clean(&alarm.what)) {
+    if !what.ends_with(&*text::sanitise(&alarm.what)) {
         lines.extend(wrapped(&alarm.what));
     }
-    lines.push(heading(look.say("Action")));
+    lines.push(heading(look.translate("Action")));
     lines.extend(wrapped(&next));
-    lines.push(heading(look.say("Affected")));
+    lines.push(heading(look.translate("Affected")));
     for name in &alarm.about {
         let target = kind(&alarm.code).map(|kind| Target::new(kind, name));
-        let shown = target.as_ref().map(|one| thing_name(look.model, one));
+        let shown = target.as_ref().map(|one| target_name(look.model, one));
         let mut line = plain(shown.as_ref().unwrap_or(name));
         line.target = target;
         lines.push(line);
     }
-    let severity = words(look.say(&alarm.severity)).tone(tone(alarm));
+    let severity = text_cell(look.translate(&alarm.severity)).tone(tone(alarm));
     lines.extend([
         heading(&alarm.code),
-        field(look.say("severity"), severity),
-        field(look.say("duration"), lasting(look.since(&alarm.since_at))),
+        field(look.translate("severity"), severity),
+        field(
+            look.translate("duration"),
+            duration_cell(look.since(&alarm.since_at)),
+        ),
     ]);
     lines
 }
 
 /// The kind of thing that an alarm with this code is about, so that it can be opened from there.
-fn kind(code: &str) -> Option<Kind> {
+fn kind(code: &str) -> Option<TargetKind> {
     match code {
-        "SW0619" | "SW0624" => Some(Kind::Queue),
-        "SW0612" | "SW0613" | "SW0620" | "SW0670" | "SW0671" => Some(Kind::Agent),
-        "SW0621" | "SW0636" => Some(Kind::Call),
-        "SW0614" | "SW0615" | "SW0633" | "SW0655" => Some(Kind::Node),
-        "SW0616" | "SW0617" | "SW0631" | "SW0634" | "SW0653" => Some(Kind::Trunk),
+        "SW0619" | "SW0624" => Some(TargetKind::Queue),
+        "SW0612" | "SW0613" | "SW0620" | "SW0670" | "SW0671" => Some(TargetKind::Agent),
+        "SW0621" | "SW0636" => Some(TargetKind::Call),
+        "SW0614" | "SW0615" | "SW0633" | "SW0655" => Some(TargetKind::Node),
+        "SW0616" | "SW0617" | "SW0631" | "SW0634" | "SW0653" => Some(TargetKind::Trunk),
         _ => None,
     }
 }

@@ -3,11 +3,11 @@
 
 use strowger_api::{Call, Leg, Quality};
 
-use super::calls::{name, place, tone};
+use super::calls::{name, position_cell, tone};
 use super::card::contact;
-use super::{Line, Look, agent_label, field, heading, name_of, starred};
-use crate::console::grid::{Tone, lasting, maybe, words};
-use crate::console::target::Kind;
+use super::{Line, ViewContext, agent_label, field, heading, name_of, starred};
+use crate::console::grid::{Tone, duration_cell, optional_text_cell, text_cell};
+use crate::console::target::TargetKind;
 use crate::console::words::english;
 use crate::text;
 
@@ -17,16 +17,16 @@ const MOS_BAD: f64 = 3.6;
 const CONTACTS: usize = 5;
 
 /// Everything about a call.
-pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(call) = look.model.call(id) else {
         return Vec::new();
     };
-    let mut lines = people(look, id);
+    let mut lines = party_lines(look, id);
     let card = look.model.card.as_deref();
     let card = card.filter(|card| Some(&card.customer.id) == call.customer.as_ref());
     let contacts = card.map_or(&[][..], |card| card.interactions.as_slice());
     if !contacts.is_empty() {
-        lines.push(heading(look.say("Recent contacts")));
+        lines.push(heading(look.translate("Recent contacts")));
         let contacts = contacts.iter().take(CONTACTS);
         lines.extend(contacts.flat_map(|one| contact(look, one)));
     }
@@ -35,7 +35,7 @@ pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
 }
 
 /// The people in a call: who they are, what happens there, and for how long.
-pub fn people(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn party_lines(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(call) = look.model.call(id) else {
         return Vec::new();
     };
@@ -50,80 +50,88 @@ pub fn people(look: &Look<'_>, id: &str) -> Vec<Line> {
         let tier = call.tier.iter().map(String::as_str);
         let who = std::iter::once(who.as_str()).chain(tier);
         let who = who.collect::<Vec<_>>().join("  ");
-        lines.push(field(look.say("customer"), words(&who)).of(Kind::Customer, customer));
+        lines.push(
+            field(look.translate("customer"), text_cell(&who)).of(TargetKind::Customer, customer),
+        );
     }
-    lines.push(field(look.say("number"), words(super::calls::number(call))));
+    lines.push(field(
+        look.translate("number"),
+        text_cell(super::calls::external_number(call)),
+    ));
     if let Some(agent) = &call.agent {
         let who = agent_label(name_of(look.model, Some(agent)), agent);
-        lines.push(field(look.say("agent"), words(&who)).of(Kind::Agent, agent));
+        lines.push(field(look.translate("agent"), text_cell(&who)).of(TargetKind::Agent, agent));
     }
     if let Some(queue) = &call.queue {
-        lines.push(field(look.say("queue"), words(queue)).of(Kind::Queue, queue));
+        lines.push(field(look.translate("queue"), text_cell(queue)).of(TargetKind::Queue, queue));
     }
     lines.extend([
         field(
-            look.say("state"),
-            words(&look.state(&call.state)).tone(tone(call)),
+            look.translate("state"),
+            text_cell(&look.display_state(&call.state)).tone(tone(call)),
         ),
-        field(look.say("duration"), lasting(look.since(&call.started_at))),
+        field(
+            look.translate("duration"),
+            duration_cell(look.since(&call.started_at)),
+        ),
     ]);
     let waited = call.wait_ms;
-    lines.extend(waited.map(|waited| field(look.say("wait"), lasting(Some(waited)))));
+    lines.extend(waited.map(|waited| field(look.translate("wait"), duration_cell(Some(waited)))));
     if call.position.is_some() || call.parked_at.is_some() {
-        lines.push(field(look.say("position"), place(call)));
+        lines.push(field(look.translate("position"), position_cell(call)));
     }
     let menu = call.menu.as_deref();
-    lines.extend(menu.map(|menu| field(look.say("IVR"), words(menu))));
+    lines.extend(menu.map(|menu| field(look.translate("IVR"), text_cell(menu))));
     lines.extend(call.listeners.iter().map(|one| {
-        let how = format!("{} ({})", one.extension, look.state(&one.mode));
-        field(look.say("monitored by"), words(&how))
+        let how = format!("{} ({})", one.extension, look.display_state(&one.mode));
+        field(look.translate("monitored by"), text_cell(&how))
     }));
     let recording = call.recording.as_deref();
     lines.extend(recording.map(|state| {
         let state = match state {
-            "on" => look.say("in progress"),
-            "paused" => look.say("recording paused"),
-            _ => look.say("caller opted out"),
+            "on" => look.translate("in progress"),
+            "paused" => look.translate("recording paused"),
+            _ => look.translate("caller opted out"),
         };
-        field(look.say("recording"), words(state))
+        field(look.translate("recording"), text_cell(state))
     }));
     for (name, parties) in [
-        (look.say("no audio from"), &call.sound.no_sound_from),
-        (look.say("no audio to"), &call.sound.no_sound_to),
+        (look.translate("no audio from"), &call.sound.no_sound_from),
+        (look.translate("no audio to"), &call.sound.no_sound_to),
     ] {
         let parties = parties.iter();
-        let parties = parties.map(|one| super::cases::agent_named(look.model, one));
-        lines.extend(parties.map(|one| field(name, words(&one).tone(Tone::Bad))));
+        let parties = parties.map(|one| super::cases::agent_display_name(look.model, one));
+        lines.extend(parties.map(|one| field(name, text_cell(&one).tone(Tone::Bad))));
     }
     lines
 }
 
 /// Ids, addresses, codecs and SIP dialogs.
-fn technical(look: &Look<'_>, call: &Call) -> Vec<Line> {
+fn technical(look: &ViewContext<'_>, call: &Call) -> Vec<Line> {
     let anchored = format!("{} epoch {}", call.address, call.epoch);
     let mut lines = vec![
-        heading(look.say("Technical details")),
-        field(look.say("call"), words(&call.id)),
-        field(look.say("from"), words(&call.from)),
-        field(look.say("to"), words(&call.to)),
+        heading(look.translate("Technical details")),
+        field(look.translate("call"), text_cell(&call.id)),
+        field(look.translate("from"), text_cell(&call.from)),
+        field(look.translate("to"), text_cell(&call.to)),
         field(
-            look.say("started"),
-            words(&look.model.moment(&call.started_at)),
+            look.translate("started"),
+            text_cell(&look.model.local_time(&call.started_at)),
         ),
     ];
     if let Some(node) = &call.node {
-        lines.push(field(look.say("node"), words(node)).of(Kind::Node, node));
+        lines.push(field(look.translate("node"), text_cell(node)).of(TargetKind::Node, node));
     }
-    lines.push(field(look.say("address"), words(&anchored)));
+    lines.push(field(look.translate("address"), text_cell(&anchored)));
     for leg in &call.legs {
         let mut parties = call.parties.iter();
         let is_transcoded = parties.any(|party| party.leg == leg.id && party.transcoded);
         let codec = leg.codec.as_deref().map(|codec| {
             let mut shown = vec![codec];
-            shown.extend(is_transcoded.then(|| look.say("transcoded")));
+            shown.extend(is_transcoded.then(|| look.translate("transcoded")));
             shown.extend(leg.media.as_deref().map(|media| match media {
-                "srtp" => look.say("encrypted"),
-                _ => look.say("unencrypted"),
+                "srtp" => look.translate("encrypted"),
+                _ => look.translate("unencrypted"),
             }));
             shown.join(", ")
         });
@@ -135,26 +143,26 @@ fn technical(look: &Look<'_>, call: &Call) -> Vec<Line> {
 }
 
 /// How a leg sounds in one direction.
-fn sound_line(look: &Look<'_>, quality: &Quality) -> Line {
+fn sound_line(look: &ViewContext<'_>, quality: &Quality) -> Line {
     let name = if quality.way == "to" {
-        look.say("audio sent")
+        look.translate("audio sent")
     } else {
-        look.say("audio received")
+        look.translate("audio received")
     };
     let mut parts = Vec::new();
     if let (Some(mos), Some(worst)) = (quality.mos, quality.mos_worst) {
         let (mos, worst) = (mos.to_string(), worst.to_string());
         let values = [("mos", mos.as_str()), ("worst", worst.as_str())];
-        parts.push(look.words.fill("MOS {mos} (worst {worst})", &values));
+        parts.push(look.words.format("MOS {mos} (worst {worst})", &values));
     }
     let mut part = |text: &str, value: Option<String>| {
-        let value = value.map(|value| look.words.fill(text, &[("value", value.as_str())]));
+        let value = value.map(|value| look.words.format(text, &[("value", value.as_str())]));
         parts.extend(value);
     };
     let ms = |ms: Option<u64>| ms.map(|ms| format!("{ms} ms"));
     part(
         english("loss {value}"),
-        quality.loss_permille.map(text::share),
+        quality.loss_permille.map(text::format_percent),
     );
     part(english("jitter {value}"), ms(quality.jitter_ms));
     part(english("RTT {value}"), ms(quality.round_trip_ms));
@@ -164,20 +172,29 @@ fn sound_line(look: &Look<'_>, quality: &Quality) -> Line {
     );
     let is_bad = quality.mos.is_some_and(|mos| mos < MOS_BAD);
     let tone = if is_bad { Tone::Warn } else { Tone::Plain };
-    field(name, words(&parts.join(", ")).tone(tone))
+    field(name, text_cell(&parts.join(", ")).tone(tone))
 }
 
-fn leg_lines(look: &Look<'_>, leg: &Leg, codec: Option<&str>) -> [Line; 6] {
+fn leg_lines(look: &ViewContext<'_>, leg: &Leg, codec: Option<&str>) -> [Line; 6] {
     let title = format!("{} {} {}", leg.party, leg.direction, leg.id);
     let answered = leg.answered_at.as_deref();
-    let answered = answered.map(|time| look.model.moment(time));
+    let answered = answered.map(|time| look.model.local_time(time));
     [
         heading(&title),
-        field(look.say("state"), words(&look.state(&leg.state))),
-        field(look.say("codec"), maybe(codec)),
-        field(look.say("remote"), maybe(leg.remote.as_deref())),
-        field(look.say("answered"), maybe(answered.as_deref())),
-        field("Call-ID", words(&leg.sip_call_id)),
+        field(
+            look.translate("state"),
+            text_cell(&look.display_state(&leg.state)),
+        ),
+        field(look.translate("codec"), optional_text_cell(codec)),
+        field(
+            look.translate("remote"),
+            optional_text_cell(leg.remote.as_deref()),
+        ),
+        field(
+            look.translate("answered"),
+            optional_text_cell(answered.as_deref()),
+        ),
+        field("Call-ID", text_cell(&leg.sip_call_id)),
     ]
 }
 
@@ -187,20 +204,20 @@ mod tests {
 
     use super::*;
     use crate::console::model::Model;
-    use crate::console::views::Shape;
-    use crate::console::words::Words;
+    use crate::console::views::LineStyle;
+    use crate::console::words::Translations;
 
     #[test]
     fn sound_is_told_in_one_line_as_far_as_it_is_known() {
-        let (model, own) = (Model::default(), Words::default());
-        let look = Look {
+        let (model, own) = (Model::default(), Translations::default());
+        let look = ViewContext {
             model: &model,
             words: &own,
             now: Instant::now(),
         };
         let told = |quality: &Quality| match sound_line(&look, quality).shape {
-            Shape::Field(name, cell) => (name, cell.text, cell.tone),
-            Shape::Heading(_) | Shape::Text(_) => panic!("not a field"),
+            LineStyle::Field(name, cell) => (name, cell.text, cell.tone),
+            LineStyle::Heading(_) | LineStyle::Text(_) => panic!("not a field"),
         };
         let quality = Quality {
             way: "from".to_owned(),

@@ -2,19 +2,20 @@
 
 use strowger_api::{AgentParty, Call};
 
-use super::{Look, name_of, outsider, short_label, short_labels};
+use super::{ViewContext, name_of, outsider, short_label, short_labels};
 use crate::console::grid::{
-    Cell, Column, Grid, Tone, lasting, left, maybe, maybe_number, right, row, vital, words,
+    Cell, Column, Grid, Tone, duration_cell, left, optional_number_cell, optional_text_cell,
+    priority_column, right, row, text_cell,
 };
 use crate::console::model::Model;
-use crate::console::target::Kind;
+use crate::console::target::TargetKind;
 
 /// Columns of the calls that look stuck.
-pub static STUCK: [Column; 2] = [left("CALLER", 12), vital("ISSUE", 20)];
+pub static STUCK: [Column; 2] = [left("CALLER", 12), priority_column("ISSUE", 20)];
 
 /// Columns of the list.
 pub static COLUMNS: [Column; 9] = [
-    vital("FROM", 12),
+    priority_column("FROM", 12),
     left("TO", 10),
     left("STATE", 8),
     right("TIME", 6),
@@ -26,71 +27,71 @@ pub static COLUMNS: [Column; 9] = [
 ];
 
 /// Calls without sound, or with somebody on hold for long.
-pub fn stuck(look: &Look<'_>) -> Grid {
+pub fn stuck(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.board.stuck.iter().map(|call| {
         let party = call.party.as_deref().unwrap_or_default();
         let party = if party == call.from {
-            look.say("caller").to_owned()
+            look.translate("caller").to_owned()
         } else {
-            super::cases::agent_named(look.model, party)
+            super::cases::agent_display_name(look.model, party)
         };
         let ago = call.since_at.as_deref().map(|since| look.ago(since));
         let ago = ago.unwrap_or_default();
         let values = [("party", party.as_str()), ("time", ago.as_str())];
         let odd = match call.why.as_str() {
-            "no_sound_from" => look.words.fill("no audio from {party}, {time}", &values),
-            "no_sound_to" => look.words.fill("no audio to {party}", &values),
-            _ => look.words.fill("on hold for {time}", &values),
+            "no_sound_from" => look.words.format("no audio from {party}, {time}", &values),
+            "no_sound_to" => look.words.format("no audio to {party}", &values),
+            _ => look.words.format("on hold for {time}", &values),
         };
         let who = outsider(call.name.as_deref(), &call.from);
-        let cells = vec![words(&who), words(&odd).tone(Tone::Warn)];
-        row(Kind::Call, &call.call, cells)
+        let cells = vec![text_cell(&who), text_cell(&odd).tone(Tone::Warn)];
+        row(TargetKind::Call, &call.call, cells)
     });
     Grid::new(&STUCK, rows.collect(), look.words)
 }
 
 /// All calls.
-pub fn grid(look: &Look<'_>) -> Grid {
+pub fn grid(look: &ViewContext<'_>) -> Grid {
     let labels = short_labels(look.model);
     let rows = look.model.calls.iter().map(|call| {
         let (from, to) = ends(call, |agent| {
             let label = labels.get(agent.as_str());
             label.unwrap_or(agent).clone()
         });
-        let number = number(call);
+        let number = external_number(call);
         let star = |now: Option<&AgentParty>, is_theirs: bool| {
             let has_tier = now.map_or(is_theirs && call.tier.is_some(), |now| now.tier.is_some());
             if has_tier { "★" } else { "" }
         };
         let cells = vec![
-            words(&format!(
+            text_cell(&format!(
                 "{}{from}",
                 star(call.now_from.as_ref(), !call.calls_out)
             )),
-            words(&format!(
+            text_cell(&format!(
                 "{}{to}",
                 star(call.now_to.as_ref(), call.calls_out)
             )),
             state(look, call),
-            lasting(look.since(&call.started_at)),
-            maybe(call.queue.as_deref().or(call.menu.as_deref())),
-            lasting(call.wait_ms),
-            place(call),
-            words(number),
-            maybe(call.node.as_deref()),
+            duration_cell(look.since(&call.started_at)),
+            optional_text_cell(call.queue.as_deref().or(call.menu.as_deref())),
+            duration_cell(call.wait_ms),
+            position_cell(call),
+            text_cell(number),
+            optional_text_cell(call.node.as_deref()),
         ];
         // Numbers and ids are found as well as names.
         let agent = call.agent.as_deref().unwrap_or_default();
         let now = call.now_from.iter().chain(&call.now_to);
         let now: Vec<&str> = now.map(|now| now.number.as_str()).collect();
         let others = format!("{} {} {agent} {}", call.from, call.to, now.join(" "));
-        row(Kind::Call, &call.id, cells).also(Some(&others))
+        row(TargetKind::Call, &call.id, cells).with_alias(Some(&others))
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }
 
 /// The number outside: that of the caller, unless a phone of the house calls.
-pub(super) fn number(call: &Call) -> &str {
+pub(super) fn external_number(call: &Call) -> &str {
     let (now, first) = if call.calls_out {
         (&call.now_to, &call.to)
     } else {
@@ -146,20 +147,20 @@ fn parties(model: &Model, id: &str) -> Option<(String, Option<String>)> {
 }
 
 /// The position in the queue, or the parking place.
-pub(super) fn place(call: &Call) -> Cell {
+pub(super) fn position_cell(call: &Call) -> Cell {
     match &call.parked_at {
-        Some(place) => words(place),
-        None => maybe_number(call.position),
+        Some(place) => text_cell(place),
+        None => optional_number_cell(call.position),
     }
 }
 
 /// The state of a call, unless a party is not heard: then that is what matters.
-fn state(look: &Look<'_>, call: &Call) -> Cell {
+fn state(look: &ViewContext<'_>, call: &Call) -> Cell {
     let (from, to) = (&call.sound.no_sound_from, &call.sound.no_sound_to);
     if from.is_empty() && to.is_empty() {
-        words(&look.state(&call.state)).tone(tone(call))
+        text_cell(&look.display_state(&call.state)).tone(tone(call))
     } else {
-        words(look.say("no audio")).tone(Tone::Bad)
+        text_cell(look.translate("no audio")).tone(Tone::Bad)
     }
 }
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use strowger_api::{Campaign, CampaignResults, Task};
 
-use super::{Line, Look, field, heading, wrapped};
-use crate::console::grid::{Tone, words as cell};
+use super::{Line, ViewContext, field, heading, wrapped};
+use crate::console::grid::{Tone, text_cell as cell};
 
 const BAR_WIDTH: usize = 16;
 
@@ -19,7 +19,7 @@ fn progress(part: u64, whole: u64) -> String {
 }
 
 /// The lines below the campaign's state.
-pub(super) fn lines(look: &Look<'_>, campaign: &Campaign) -> Vec<Line> {
+pub(super) fn lines(look: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
     let results = &campaign.results;
     let mut lines = campaign
         .blocked_by
@@ -27,21 +27,21 @@ pub(super) fn lines(look: &Look<'_>, campaign: &Campaign) -> Vec<Line> {
         .map(wrapped)
         .unwrap_or_default();
     lines.push(field(
-        look.say("progress"),
+        look.translate("progress"),
         cell(&progress(campaign.done + campaign.never, campaign.all)),
     ));
     if let Some(max) = campaign.lines {
         lines.push(field(
-            look.say("lines in use"),
+            look.translate("lines in use"),
             cell(&progress(campaign.dialling, max)),
         ));
     }
     lines.extend(pacing(look, campaign));
-    lines.extend(counts(look, look.say("AMD"), &results.amd));
-    lines.extend(counts(look, look.say("delivery"), &results.messages));
+    lines.extend(counts(look, look.translate("AMD"), &results.amd));
+    lines.extend(counts(look, look.translate("delivery"), &results.messages));
     if let Some(rate) = results.conversion {
         lines.push(field(
-            look.say("conversion"),
+            look.translate("conversion"),
             cell(&format!(
                 "{rate}  {}/{}",
                 results.converted, campaign.reached
@@ -54,12 +54,12 @@ pub(super) fn lines(look: &Look<'_>, campaign: &Campaign) -> Vec<Line> {
         .collect();
     if !sections.is_empty() {
         lines.extend(sections);
-        lines.push(heading(look.say("Call list")));
+        lines.push(heading(look.translate("Call list")));
     }
     lines
 }
 
-fn pacing(look: &Look<'_>, campaign: &Campaign) -> Vec<Line> {
+fn pacing(look: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
     let Some(dialer) = &campaign.dialer else {
         return Vec::new();
     };
@@ -70,7 +70,7 @@ fn pacing(look: &Look<'_>, campaign: &Campaign) -> Vec<Line> {
         ("ready", ready.as_str()),
         ("surplus", surplus.as_str()),
     ];
-    let pace = look.words.fill(
+    let pace = look.words.format(
         "{ringing} ringing, {ready} Ready, {surplus} surplus allowed",
         &values,
     );
@@ -86,25 +86,25 @@ fn pacing(look: &Look<'_>, campaign: &Campaign) -> Vec<Line> {
     );
     let tone = if rate > limit { Tone::Bad } else { Tone::Plain };
     vec![
-        field(look.say("pacing"), cell(&pace)),
-        field(look.say("abandon rate"), cell(&abandoned).tone(tone)),
+        field(look.translate("pacing"), cell(&pace)),
+        field(look.translate("abandon rate"), cell(&abandoned).tone(tone)),
     ]
 }
 
-fn counts(look: &Look<'_>, title: &str, counts: &BTreeMap<String, u64>) -> Option<Line> {
+fn counts(look: &ViewContext<'_>, title: &str, counts: &BTreeMap<String, u64>) -> Option<Line> {
     let parts: Vec<String> = counts
         .iter()
-        .map(|(name, count)| format!("{count} {}", look.word("result", name)))
+        .map(|(name, count)| format!("{count} {}", look.scoped_state_label("result", name)))
         .collect();
     (!parts.is_empty()).then(|| field(title, cell(&parts.join(", "))))
 }
 
-fn variants(look: &Look<'_>, results: &CampaignResults) -> Vec<Line> {
+fn variants(look: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
     let mut lines = Vec::from_iter(
         results
             .variants
             .first()
-            .map(|_| heading(look.say("A/B test, with 95% intervals"))),
+            .map(|_| heading(look.translate("A/B test, with 95% intervals"))),
     );
     for variant in &results.variants {
         let rate = variant
@@ -129,7 +129,7 @@ fn variants(look: &Look<'_>, results: &CampaignResults) -> Vec<Line> {
             "",
             cell(&format!(
                 "{points:+}  {}",
-                look.word("result", &variant.verdict)
+                look.scoped_state_label("result", &variant.verdict)
             ))
             .tone(tone),
         ));
@@ -137,25 +137,29 @@ fn variants(look: &Look<'_>, results: &CampaignResults) -> Vec<Line> {
     lines
 }
 
-fn survey(look: &Look<'_>, results: &CampaignResults) -> Vec<Line> {
+fn survey(look: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
     let mut lines = Vec::from_iter(
         results
             .questions
             .first()
-            .map(|_| heading(look.say("Survey results"))),
+            .map(|_| heading(look.translate("Survey results"))),
     );
-    lines.extend(counts(look, look.say("responses"), &results.responses));
+    lines.extend(counts(
+        look,
+        look.translate("responses"),
+        &results.responses,
+    ));
     let complete = results.responses.get("complete").copied().unwrap_or(0);
     lines.extend(
         results
             .quota
-            .map(|quota| field(look.say("quota"), cell(&progress(complete, quota)))),
+            .map(|quota| field(look.translate("quota"), cell(&progress(complete, quota)))),
     );
     for one in &results.answers {
         let answer = one
             .answer
             .as_deref()
-            .unwrap_or_else(|| look.say("free answer"));
+            .unwrap_or_else(|| look.translate("free answer"));
         let quota = one
             .quota
             .map(|quota| format!("/{quota}"))
@@ -176,17 +180,22 @@ fn survey(look: &Look<'_>, results: &CampaignResults) -> Vec<Line> {
 }
 
 /// A task's variables, variant, delivery and answers.
-pub(super) fn response(look: &Look<'_>, task: &Task) -> Vec<Line> {
+pub(super) fn response(look: &ViewContext<'_>, task: &Task) -> Vec<Line> {
     let response = &task.response;
-    let status = |word: &Option<String>| word.as_deref().map(|word| look.word("result", word));
+    let status = |word: &Option<String>| {
+        word.as_deref()
+            .map(|word| look.scoped_state_label("result", word))
+    };
     let facts = [
-        (look.say("variant"), response.variant.clone()),
+        (look.translate("variant"), response.variant.clone()),
         (
-            look.say("conversion"),
-            response.converted.then(|| look.say("converted").to_owned()),
+            look.translate("conversion"),
+            response
+                .converted
+                .then(|| look.translate("converted").to_owned()),
         ),
-        (look.say("delivery"), status(&response.delivery)),
-        (look.say("responses"), status(&response.survey)),
+        (look.translate("delivery"), status(&response.delivery)),
+        (look.translate("responses"), status(&response.survey)),
     ];
     let facts = facts
         .into_iter()

@@ -2,15 +2,15 @@
 
 use strowger_api::{Campaign, Task, TaskAttempt};
 
-use super::cases::{agent_named, indented};
-use super::talks::trouble;
-use super::{Line, Look, campaign_live, field, heading, outsider, plain, styled, wrapped};
+use super::cases::{agent_display_name, indented};
+use super::talks::alarm_lines;
+use super::{Line, ViewContext, campaign_live, field, heading, outsider, plain, styled, wrapped};
 use crate::console::grid::{
-    Cell, Column, Grid, Tone, left, maybe, number, right, row, words as cell,
+    Cell, Column, Grid, Tone, left, number_cell, optional_text_cell, right, row, text_cell as cell,
 };
 use crate::console::model::Model;
 use crate::console::paths;
-use crate::console::target::{Kind, Target};
+use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
 use crate::text;
 
@@ -32,23 +32,23 @@ pub static COLUMNS: [Column; 10] = [
 ];
 
 /// Campaigns in the order of the site.
-pub fn grid(look: &Look<'_>) -> Grid {
+pub fn grid(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.campaigns.iter().map(|campaign| {
         let cells = vec![
             cell(title(campaign)),
             state(look, campaign),
-            number(campaign.left),
-            number(campaign.reached),
-            number(campaign.done),
-            number(campaign.never),
-            number(campaign.due),
-            number(campaign.again),
+            number_cell(campaign.left),
+            number_cell(campaign.reached),
+            number_cell(campaign.done),
+            number_cell(campaign.never),
+            number_cell(campaign.due),
+            number_cell(campaign.again),
             today(campaign),
             cell(&campaign.hours),
         ];
-        row(Kind::Campaign, &campaign.name, cells)
+        row(TargetKind::Campaign, &campaign.name, cells)
             .urgent(stands_still(campaign))
-            .also(Some(&campaign.name))
+            .with_alias(Some(&campaign.name))
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }
@@ -70,29 +70,33 @@ fn today(campaign: &Campaign) -> Cell {
     match campaign.calls_per_day {
         Some(most) => {
             let shown = format!("{}/{most}", campaign.calls_today);
-            cell(&shown).rank(campaign.calls_today)
+            cell(&shown).with_sort_key(campaign.calls_today)
         }
-        None => number(campaign.calls_today),
+        None => number_cell(campaign.calls_today),
     }
 }
 
 /// Whether customers are called; and if not, why.
-fn state(look: &Look<'_>, campaign: &Campaign) -> Cell {
+fn state(look: &ViewContext<'_>, campaign: &Campaign) -> Cell {
     let has_calls = campaign
         .calls_per_day
         .is_none_or(|most| campaign.calls_today < most);
-    let word = |word: &str| cell(&look.word("campaign", word));
+    let word = |word: &str| cell(&look.scoped_state_label("campaign", word));
     match (campaign.state.as_str(), campaign.held_up.as_deref()) {
-        ("calling", _) if campaign.left == 0 => cell(look.say("list exhausted")).tone(Tone::Dim),
+        ("calling", _) if campaign.left == 0 => {
+            cell(look.translate("list exhausted")).tone(Tone::Dim)
+        }
         ("calling", _) if campaign.blocked_by.is_some() => {
-            cell(look.say("at a limit")).tone(Tone::Warn)
+            cell(look.translate("at a limit")).tone(Tone::Warn)
         }
         ("calling", None) => word("calling").tone(Tone::Good),
-        ("calling", Some("nobody_at_work")) => cell(look.say("unstaffed")).tone(Tone::Bad),
-        ("calling", Some("on_pause")) => cell(look.say("agents not ready")).tone(Tone::Warn),
-        ("calling", Some("callers_wait")) => cell(look.say("inbound priority")).tone(Tone::Warn),
-        ("calling", Some(_)) => cell(look.say("agents busy")),
-        ("closed", _) if !has_calls => cell(look.say("daily limit reached")),
+        ("calling", Some("nobody_at_work")) => cell(look.translate("unstaffed")).tone(Tone::Bad),
+        ("calling", Some("on_pause")) => cell(look.translate("agents not ready")).tone(Tone::Warn),
+        ("calling", Some("callers_wait")) => {
+            cell(look.translate("inbound priority")).tone(Tone::Warn)
+        }
+        ("calling", Some(_)) => cell(look.translate("agents busy")),
+        ("closed", _) if !has_calls => cell(look.translate("daily limit reached")),
         ("closed", _) => cell(&opens(look, campaign)),
         ("paused", _) => word("paused").tone(Tone::Warn),
         (other, _) => word(other).tone(Tone::Dim),
@@ -100,73 +104,76 @@ fn state(look: &Look<'_>, campaign: &Campaign) -> Cell {
 }
 
 /// When customers may be called again.
-fn opens(look: &Look<'_>, campaign: &Campaign) -> String {
+fn opens(look: &ViewContext<'_>, campaign: &Campaign) -> String {
     let next = campaign.hours_change_at.as_deref();
     match next.and_then(|time| look.until(time)) {
         Some(left) => {
-            let span = look.span(left);
+            let span = look.format_duration(left);
             look.words
-                .fill("opens in {time}", &[("time", span.as_str())])
+                .format("opens in {time}", &[("time", span.as_str())])
         }
-        None => look.say("outside hours").to_owned(),
+        None => look.translate("outside hours").to_owned(),
     }
 }
 
 /// A campaign with its figures, each of which leads to its tasks, and the newest tasks.
-pub fn detail(look: &Look<'_>, name: &str) -> Vec<Line> {
+pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let Some(campaign) = look.model.campaign(name) else {
         return Vec::new();
     };
     let figure = |title: &str, state: &str, count: u64| {
-        let line = field(title, number(count));
-        line.of(Kind::Tasks, &format!("{state} {name}"))
+        let line = field(title, number_cell(count));
+        line.of(TargetKind::Tasks, &format!("{state} {name}"))
     };
     let mut lines = vec![heading(title(campaign))];
-    lines.extend(trouble(look, CAMPAIGN_IDLE, name));
-    lines.push(field(look.say("state"), self::state(look, campaign)));
+    lines.extend(alarm_lines(look, CAMPAIGN_IDLE, name));
+    lines.push(field(look.translate("state"), self::state(look, campaign)));
     lines.extend(campaign_live::lines(look, campaign));
-    lines.push(figure(look.say("due"), "due", campaign.due));
+    lines.push(figure(look.translate("due"), "due", campaign.due));
     if campaign.later > 0 {
-        lines.push(field(look.say("scheduled"), number(campaign.later)));
+        lines.push(field(
+            look.translate("scheduled"),
+            number_cell(campaign.later),
+        ));
     }
     lines.extend([
-        figure(look.say("dialling"), "dialling", campaign.dialling),
-        figure(look.say("awaiting retry"), "again", campaign.again),
-        field(look.say("remaining"), number(campaign.left)),
-        figure(look.say("done"), "done", campaign.done),
-        figure(look.say("do not call"), "never", campaign.never),
-        field(look.say("total"), number(campaign.all)),
-        field(look.say("reached"), number(campaign.reached)),
-        field(look.say("calls today"), today(campaign)),
+        figure(look.translate("dialling"), "dialling", campaign.dialling),
+        figure(look.translate("awaiting retry"), "again", campaign.again),
+        field(look.translate("remaining"), number_cell(campaign.left)),
+        figure(look.translate("done"), "done", campaign.done),
+        figure(look.translate("do not call"), "never", campaign.never),
+        field(look.translate("total"), number_cell(campaign.all)),
+        field(look.translate("reached"), number_cell(campaign.reached)),
+        field(look.translate("calls today"), today(campaign)),
         hours(look, campaign),
     ]);
     if let Some(queue) = &campaign.queue {
-        lines.push(field(look.say("queue"), cell(queue)).of(Kind::Queue, queue));
+        lines.push(field(look.translate("queue"), cell(queue)).of(TargetKind::Queue, queue));
     }
     if let Some(rule) = &campaign.when {
-        lines.push(heading(look.say("Selection rule")));
+        lines.push(heading(look.translate("Selection rule")));
         lines.extend(wrapped(rule));
         lines.extend(round(look, campaign));
     }
-    lines.push(heading(look.say("Tasks, newest first")));
-    lines.extend(listed(look, &Target::new(Kind::Campaign, name)));
+    lines.push(heading(look.translate("Tasks, newest first")));
+    lines.extend(listed(look, &Target::new(TargetKind::Campaign, name)));
     lines
 }
 
-fn hours(look: &Look<'_>, campaign: &Campaign) -> Line {
+fn hours(look: &ViewContext<'_>, campaign: &Campaign) -> Line {
     let next = campaign.hours_change_at.as_deref();
-    let next = next.map(|time| look.model.moment(time));
+    let next = next.map(|time| look.model.local_time(time));
     let next = next.unwrap_or_else(|| "-".to_owned());
     let values = [("hours", campaign.hours.as_str()), ("time", next.as_str())];
-    let told = look.words.fill("{hours}, next change {time}", &values);
-    field(look.say("hours"), cell(&told)).of(Kind::List, View::Hours.title())
+    let told = look.words.format("{hours}, next change {time}", &values);
+    field(look.translate("hours"), cell(&told)).of(TargetKind::List, View::Hours.title())
 }
 
 /// How far the rule of a campaign has looked at customers.
-fn round(look: &Look<'_>, campaign: &Campaign) -> Option<Line> {
+fn round(look: &ViewContext<'_>, campaign: &Campaign) -> Option<Line> {
     let round = campaign.round.as_ref()?;
     let (customers, made) = (round.customers.to_string(), round.made.to_string());
-    let at = look.model.moment(&round.begun_at);
+    let at = look.model.local_time(&round.begun_at);
     let values = [
         ("n", customers.as_str()),
         ("made", made.as_str()),
@@ -174,32 +181,32 @@ fn round(look: &Look<'_>, campaign: &Campaign) -> Option<Line> {
     ];
     let told = look
         .words
-        .fill("{time}: {n} evaluated, {made} new tasks", &values);
+        .format("{time}: {n} evaluated, {made} new tasks", &values);
     Some(plain(&told))
 }
 
 /// The tasks that were asked for at the path of a thing.
-fn listed(look: &Look<'_>, target: &Target) -> Vec<Line> {
-    let Some(page) = look.model.tasks.at(&paths::tasks(target)) else {
-        return vec![plain(look.say("loading…"))];
+fn listed(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
+    let Some(page) = look.model.tasks.for_path(&paths::tasks(target)) else {
+        return vec![plain(look.translate("loading…"))];
     };
     let mut lines: Vec<Line> = page.tasks.iter().map(|task| line(look, task)).collect();
     if lines.is_empty() {
-        lines.push(plain(look.say("none")));
+        lines.push(plain(look.translate("none")));
     }
     if page.next.is_some() {
-        lines.push(plain(look.say("older tasks not shown")));
+        lines.push(plain(look.translate("older tasks not shown")));
     }
     lines
 }
 
 /// A task in a line: its state, who is called, when, by whom and why.
-fn line(look: &Look<'_>, task: &Task) -> Line {
-    let state = text::fit(&look.word("task", &task.state), 10);
-    let who = text::fit(&text::clean(&person(task)), 20);
+fn line(look: &ViewContext<'_>, task: &Task) -> Line {
+    let state = text::fit(&look.scoped_state_label("task", &task.state), 10);
+    let who = text::fit(&text::sanitise(&person(task)), 20);
     let agent = task.agent.as_ref();
     let agent = agent.or(task.attempts.last().map(|last| &last.agent));
-    let agent = agent.map(|id| agent_named(look.model, id));
+    let agent = agent.map(|id| agent_display_name(look.model, id));
     let why = if task.note.is_empty() {
         &task.why
     } else {
@@ -214,7 +221,7 @@ fn line(look: &Look<'_>, task: &Task) -> Line {
         "done" | "never" => Tone::Dim,
         _ => Tone::Plain,
     };
-    styled(cell(told.trim_end()).tone(tone)).of(Kind::Task, &task.id)
+    styled(cell(told.trim_end()).tone(tone)).of(TargetKind::Task, &task.id)
 }
 
 /// The person who is called, by name if it is known.
@@ -237,78 +244,84 @@ pub fn name(model: &Model, name: &str) -> Option<String> {
 }
 
 /// The tasks of a campaign in one state.
-pub fn tasks(look: &Look<'_>, target: &Target) -> Vec<Line> {
+pub fn tasks(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let (state, campaign) = target.id.split_once(' ').unwrap_or_default();
     let campaign = name(look.model, campaign).unwrap_or_else(|| campaign.to_owned());
-    let state = look.word("task", state);
+    let state = look.scoped_state_label("task", state);
     let mut lines = vec![heading(&format!("{campaign}: {state}"))];
     lines.extend(listed(look, target));
     lines
 }
 
 /// A task with the calls that were made for it.
-pub fn task(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn task(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(task) = look.model.task.as_deref().filter(|task| task.id == id) else {
         return Vec::new();
     };
     let campaign = name(look.model, &task.campaign);
     let campaign = campaign.unwrap_or_else(|| task.campaign.clone());
-    let due = look.model.moment(&task.due_at);
+    let due = look.model.local_time(&task.due_at);
     let agent = task.agent.as_deref();
-    let agent = agent.map(|id| agent_named(look.model, id));
-    let who = field(look.say("customer"), cell(&person(task)));
+    let agent = agent.map(|id| agent_display_name(look.model, id));
+    let who = field(look.translate("customer"), cell(&person(task)));
     let mut lines = vec![
         heading(&person(task)),
         match &task.customer {
-            Some(customer) => who.of(Kind::Customer, customer),
+            Some(customer) => who.of(TargetKind::Customer, customer),
             None => who,
         },
-        field(look.say("number"), cell(&task.number)),
-        field(look.say("campaign"), cell(&campaign)).of(Kind::Campaign, &task.campaign),
-        field(look.say("state"), cell(&look.word("task", &task.state))),
-        field(look.say("not before"), cell(&due)),
-        field(look.say("scheduled by"), maybe(agent.as_deref())),
+        field(look.translate("number"), cell(&task.number)),
+        field(look.translate("campaign"), cell(&campaign)).of(TargetKind::Campaign, &task.campaign),
+        field(
+            look.translate("state"),
+            cell(&look.scoped_state_label("task", &task.state)),
+        ),
+        field(look.translate("not before"), cell(&due)),
+        field(
+            look.translate("scheduled by"),
+            optional_text_cell(agent.as_deref()),
+        ),
     ];
     lines.extend(campaign_live::response(look, task));
     if let Some(case) = &task.case {
-        lines.push(field(look.say("case"), cell(case)).of(Kind::Case, case));
+        lines.push(field(look.translate("case"), cell(case)).of(TargetKind::Case, case));
     }
     for (title, told) in [
-        (look.say("Reason"), &task.why),
-        (look.say("Note"), &task.note),
-        (look.say("Consent"), &task.consent),
+        (look.translate("Reason"), &task.why),
+        (look.translate("Note"), &task.note),
+        (look.translate("Consent"), &task.consent),
     ] {
         if !told.is_empty() {
             lines.push(heading(title));
             lines.extend(wrapped(told));
         }
     }
-    lines.push(heading(look.say("Added")));
+    lines.push(heading(look.translate("Added")));
     let by = task.made_by.as_deref();
-    let by = by.unwrap_or_else(|| look.say("campaign rule"));
+    let by = by.unwrap_or_else(|| look.translate("campaign rule"));
     lines.push(plain(&format!(
         "{}  {by}",
-        look.model.moment(&task.made_at)
+        look.model.local_time(&task.made_at)
     )));
-    lines.push(heading(look.say("Attempts")));
+    lines.push(heading(look.translate("Attempts")));
     lines.extend(task.attempts.iter().rev().map(|one| attempt(look, one)));
     lines
 }
 
-fn attempt(look: &Look<'_>, attempt: &TaskAttempt) -> Line {
+fn attempt(look: &ViewContext<'_>, attempt: &TaskAttempt) -> Line {
     let result = match &attempt.disposition {
-        Some(how) => look.state(how),
-        None => look.say("in progress").to_owned(),
+        Some(how) => look.display_state(how),
+        None => look.translate("in progress").to_owned(),
     };
-    let agent = agent_named(look.model, &attempt.agent);
+    let agent = agent_display_name(look.model, &attempt.agent);
     let outcome = attempt.outcome.as_deref().unwrap_or_default();
-    let at = look.model.moment(&attempt.at);
+    let at = look.model.local_time(&attempt.at);
     let told = format!("{at}  {agent}  {result}  {outcome}");
-    plain(told.trim_end()).of(Kind::Talk, &attempt.call)
+    plain(told.trim_end()).of(TargetKind::Talk, &attempt.call)
 }
 
 /// The customers about whom the rule of a campaign is: who would be called, and why.
-pub fn trial(look: &Look<'_>, campaign: &str) -> Vec<Line> {
+pub fn dry_run(look: &ViewContext<'_>, campaign: &str) -> Vec<Line> {
     let trial = &look.model.trial;
     if trial.campaign != campaign {
         return Vec::new();
@@ -322,23 +335,23 @@ pub fn trial(look: &Look<'_>, campaign: &str) -> Vec<Line> {
         ("found", found.as_str()),
         ("callable", callable.as_str()),
     ];
-    let told = look.words.fill(
+    let told = look.words.format(
         "{found} of {n} customers match, {callable} would be called",
         &values,
     );
     let mut lines = vec![heading(&title), plain(&told)];
-    lines.push(plain(match trial.next() {
-        Some(_) => look.say("evaluating remaining customers…"),
-        None => look.say("dry run: no calls were placed"),
+    lines.push(plain(match trial.next_path() {
+        Some(_) => look.translate("evaluating remaining customers…"),
+        None => look.translate("dry run: no calls were placed"),
     }));
     for person in &sum.people {
         let told = outsider(Some(person.name.as_str()), &person.customer);
-        let told = text::fit(&text::clean(&told), 24);
+        let told = text::fit(&text::sanitise(&told), 24);
         let told = format!("{told} {}", person.number.as_deref().unwrap_or("-"));
-        lines.push(plain(&told).of(Kind::Customer, &person.customer));
+        lines.push(plain(&told).of(TargetKind::Customer, &person.customer));
         if let Some(hindrance) = &person.hindrance {
             let values = [("why", hindrance.as_str())];
-            let told = look.words.fill("skipped: {why}", &values);
+            let told = look.words.format("skipped: {why}", &values);
             lines.push(styled(cell(&format!("    {told}")).tone(Tone::Warn)));
         }
         lines.extend(person.why.iter().flat_map(|why| indented(why)));

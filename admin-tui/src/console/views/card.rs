@@ -1,17 +1,17 @@
 //! The card of a customer: the offer, segments, values and fields; then cases, records, contacts and changes.
 
-use strowger_api::{CustomerStanding, Interaction};
+use strowger_api::{ComputedProfile, Interaction};
 
-use super::cases::{agent_named, changes, indented, line as case_line};
-use super::{LINE_WIDTH, Line, Look, field, heading, plain, styled, wrapped};
-use crate::console::grid::{Tone, maybe, words as cell};
-use crate::console::model::Belongings;
+use super::cases::{agent_display_name, changes, indented, line as case_line};
+use super::{LINE_WIDTH, Line, ViewContext, field, heading, plain, styled, wrapped};
+use crate::console::grid::{Tone, optional_text_cell, text_cell as cell};
+use crate::console::model::CustomerRecords;
 use crate::console::paths;
-use crate::console::target::{Kind, Target};
+use crate::console::target::{Target, TargetKind};
 use crate::text;
 
 /// A customer with all that is known.
-pub fn card(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn card(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let card = look.model.card.as_deref();
     let card = card.filter(|card| card.customer.id == id);
     let mut known = look.model.customers.iter();
@@ -24,39 +24,45 @@ pub fn card(look: &Look<'_>, id: &str) -> Vec<Line> {
     lines.extend(standing.into_iter().flat_map(|one| advice(look, one)));
     let by_rule = standing.and_then(|standing| standing.tier.as_deref());
     let owner = customer.owner.as_deref();
-    let owner = owner.map(|id| agent_named(look.model, id));
+    let owner = owner.map(|id| agent_display_name(look.model, id));
     lines.extend([
         field(
-            look.say("tier"),
-            maybe(customer.tier.as_deref().or(by_rule)),
+            look.translate("tier"),
+            optional_text_cell(customer.tier.as_deref().or(by_rule)),
         ),
-        field(look.say("numbers"), cell(&customer.numbers.join("  "))),
-        field(look.say("owner"), maybe(owner.as_deref())),
+        field(
+            look.translate("numbers"),
+            cell(&customer.numbers.join("  ")),
+        ),
+        field(
+            look.translate("owner"),
+            optional_text_cell(owner.as_deref()),
+        ),
     ]);
     let fields = customer.fields.iter();
-    lines.extend(fields.map(|(name, value)| field(&text::clean(name), cell(value))));
+    lines.extend(fields.map(|(name, value)| field(&text::sanitise(name), cell(value))));
     lines.extend(standing.into_iter().flat_map(|one| worth(look, one)));
-    let cases = look.model.own_cases.at(&paths::own_cases(id));
+    let cases = look.model.own_cases.for_path(&paths::customer_cases(id));
     let cases = cases.map_or(&[][..], |page| page.cases.as_slice());
     if !cases.is_empty() {
-        lines.push(heading(look.say("Cases")));
+        lines.push(heading(look.translate("Cases")));
         lines.extend(cases.iter().map(|case| case_line(look, case)));
     }
-    let belongings = look.model.belongings.at(id);
+    let belongings = look.model.belongings.for_path(id);
     lines.extend(belongings.into_iter().flatten().flat_map(records));
-    lines.push(heading(look.say("Recent contacts")));
+    lines.push(heading(look.translate("Recent contacts")));
     let contacts = card.into_iter().flat_map(|card| &card.interactions);
     lines.extend(contacts.flat_map(|contact| self::contact(look, contact)));
-    let path = paths::versions(&Target::new(Kind::Customer, id));
-    lines.extend(changes(look, look.model.versions.at(&path)));
+    let path = paths::versions(&Target::new(TargetKind::Customer, id));
+    lines.extend(changes(look, look.model.versions.for_path(&path)));
     lines
 }
 
 /// The offer for the customer, and questions about key fields that are missing or have to be confirmed.
-fn advice(look: &Look<'_>, standing: &CustomerStanding) -> Vec<Line> {
+fn advice(look: &ViewContext<'_>, standing: &ComputedProfile) -> Vec<Line> {
     let mut lines = Vec::new();
     if let Some(offer) = &standing.offer {
-        let offer = text::clean(&offer.text);
+        let offer = text::sanitise(&offer.text);
         let offer = text::wrap(&format!("→ {offer}"), LINE_WIDTH);
         let offer = offer.iter().map(|line| styled(cell(line).tone(Tone::Good)));
         lines.extend(offer);
@@ -67,36 +73,36 @@ fn advice(look: &Look<'_>, standing: &CustomerStanding) -> Vec<Line> {
             ask => ask,
         };
         let values = [("question", question)];
-        lines.extend(wrapped(&look.words.fill("to ask: {question}", &values)));
+        lines.extend(wrapped(&look.words.format("to ask: {question}", &values)));
     }
     for known in &standing.unconfirmed {
         let value = known.value.as_deref().unwrap_or_default();
         let values = [("title", known.title.as_str()), ("value", value)];
         lines.extend(wrapped(
-            &look.words.fill("to confirm: {title} {value}", &values),
+            &look.words.format("to confirm: {title} {value}", &values),
         ));
     }
     lines
 }
 
 /// Segments and values of the customer.
-fn worth(look: &Look<'_>, standing: &CustomerStanding) -> Vec<Line> {
+fn worth(look: &ViewContext<'_>, standing: &ComputedProfile) -> Vec<Line> {
     let mut lines = Vec::new();
     if !standing.segments.is_empty() {
-        lines.push(heading(look.say("Segments")));
+        lines.push(heading(look.translate("Segments")));
         let segments = standing.segments.iter();
-        lines.extend(segments.map(|one| plain(&one.title).of(Kind::Segment, &one.name)));
+        lines.extend(segments.map(|one| plain(&one.title).of(TargetKind::Segment, &one.name)));
     }
     if !standing.values.is_empty() {
-        lines.push(heading(look.say("Values")));
+        lines.push(heading(look.translate("Values")));
         let values = standing.values.iter();
-        lines.extend(values.map(|one| field(&text::clean(&one.title), cell(&one.value))));
+        lines.extend(values.map(|one| field(&text::sanitise(&one.title), cell(&one.value))));
     }
     lines
 }
 
 /// The records of a kind, each in a line with its fields in the order of the site.
-fn records(of_kind: &Belongings) -> Vec<Line> {
+fn records(of_kind: &CustomerRecords) -> Vec<Line> {
     let kind = &of_kind.kind;
     if of_kind.records.is_empty() {
         return Vec::new();
@@ -117,24 +123,24 @@ fn records(of_kind: &Belongings) -> Vec<Line> {
 }
 
 /// An earlier contact, with what the agent has written.
-pub(super) fn contact(look: &Look<'_>, contact: &Interaction) -> Vec<Line> {
-    let result = text::fit(&look.state(&contact.disposition), 12);
+pub(super) fn contact(look: &ViewContext<'_>, contact: &Interaction) -> Vec<Line> {
+    let result = text::fit(&look.display_state(&contact.disposition), 12);
     let talk = text::fit_right(&text::duration(contact.talk_ms), 8);
     let agent = contact.agent.as_deref();
-    let agent = agent.map(|id| agent_named(look.model, id));
+    let agent = agent.map(|id| agent_display_name(look.model, id));
     let agent = agent.unwrap_or_default();
     let queue = contact.queue.as_deref().unwrap_or_default();
-    let at = look.model.moment(&contact.at);
+    let at = look.model.local_time(&contact.at);
     let line = plain(&format!("{at} {result} {talk}  {agent} {queue}"));
     let channel = super::conversations::channel_title(look, &contact.channel);
     let mut lines = vec![match &contact.call {
-        Some(call) => line.of(Kind::Talk, call),
-        None if channel.is_some() => line.of(Kind::Conversation, &contact.id),
+        Some(call) => line.of(TargetKind::Talk, call),
+        None if channel.is_some() => line.of(TargetKind::Conversation, &contact.id),
         None => line,
     }];
     let way = match contact.channel.as_str() {
-        "message" => Some(look.say("left voicemail")),
-        "callback" => Some(look.say("called back")),
+        "message" => Some(look.translate("left voicemail")),
+        "callback" => Some(look.translate("called back")),
         "campaign" => contact.campaign.as_deref(),
         _ => channel,
     };

@@ -3,16 +3,16 @@
 use strowger_api::{Case, CaseCount, PastVersion};
 
 use super::{
-    LINE_WIDTH, Line, Look, agent_label, field, heading, outsider, plain, short_label, styled,
-    wrapped,
+    LINE_WIDTH, Line, ViewContext, agent_label, field, heading, outsider, plain, short_label,
+    styled, wrapped,
 };
 use crate::console::grid::{
-    Cell, Column, Grid, Tone, left, maybe, number, right, row, words as cell,
+    Cell, Column, Grid, Tone, left, number_cell, optional_text_cell, right, row, text_cell as cell,
 };
 use crate::console::model::Model;
 use crate::console::paths;
-use crate::console::target::{Kind, Target};
-use crate::console::words::Words;
+use crate::console::target::{Target, TargetKind};
+use crate::console::words::Translations;
 use crate::{limits, text};
 
 /// A date that comes sooner stands out.
@@ -40,7 +40,7 @@ pub static CAUSES: [Column; 6] = [
 ];
 
 /// Cases in the order of the exchange: those with the earliest dates first.
-pub fn grid(look: &Look<'_>, filter: &str) -> Grid {
+pub fn grid(look: &ViewContext<'_>, filter: &str) -> Grid {
     let page = &look.model.cases;
     let rows = page.cases.iter().map(|case| {
         let opened = look.since(&case.opened_at);
@@ -49,9 +49,12 @@ pub fn grid(look: &Look<'_>, filter: &str) -> Grid {
             cell(&case.title),
             next_date(look, case),
             owner(look, case),
-            maybe(case.step.as_deref()),
-            opened.map_or_else(|| maybe(None), |ms| cell(&look.span(ms)).rank(ms)),
-            maybe(Some(case.subject.as_str()).filter(|subject| !subject.is_empty())),
+            optional_text_cell(case.step.as_deref()),
+            opened.map_or_else(
+                || optional_text_cell(None),
+                |ms| cell(&look.format_duration(ms)).with_sort_key(ms),
+            ),
+            optional_text_cell(Some(case.subject.as_str()).filter(|subject| !subject.is_empty())),
         ];
         // The filter also finds a case by its kind, its product, and the ids of people.
         let people = [&case.customer, &case.owner, &case.call_back_to];
@@ -59,12 +62,12 @@ pub fn grid(look: &Look<'_>, filter: &str) -> Grid {
         let fields = case.fields.values().map(String::as_str);
         let also = [case.kind.as_str()].into_iter().chain(people).chain(fields);
         let also: Vec<&str> = also.collect();
-        row(Kind::Case, &case.id, cells)
+        row(TargetKind::Case, &case.id, cells)
             .urgent(is_late(look, case))
-            .also(Some(&also.join(" ")))
+            .with_alias(Some(&also.join(" ")))
     });
     let grid = Grid::new(&COLUMNS, rows.collect(), look.words);
-    grid.filtered(filter).beginning(page.next.is_some())
+    grid.filtered(filter).truncated(page.next.is_some())
 }
 
 /// The person who waits, by name if it is known.
@@ -74,31 +77,31 @@ fn customer(case: &Case) -> String {
 }
 
 /// True if a case should have been closed already, or its customer called.
-fn is_late(look: &Look<'_>, case: &Case) -> bool {
+fn is_late(look: &ViewContext<'_>, case: &Case) -> bool {
     let has_passed = |time: &String| look.since(time).is_some_and(|late| late > 0);
     let is_late = case.due_at.iter().chain(&case.call_back_at).any(has_passed);
     case.state != "closed" && (case.overdue || is_late)
 }
 
 /// The date that matters next: that of the case, or that of a promised call before it.
-fn next_date(look: &Look<'_>, case: &Case) -> Cell {
+fn next_date(look: &ViewContext<'_>, case: &Case) -> Cell {
     let (due, call) = (case.due_at.as_deref(), case.call_back_at.as_deref());
     // Times in UTC are in the order of their texts.
     let is_call = call.is_some_and(|call| due.is_none_or(|due| call < due));
     let Some(time) = (if is_call { call } else { due }) else {
-        return maybe(None);
+        return optional_text_cell(None);
     };
     let Some(late) = look.since(time) else {
-        return maybe(None);
+        return optional_text_cell(None);
     };
     let left = look.until(time);
-    let span = look.span(left.unwrap_or(late));
+    let span = look.format_duration(left.unwrap_or(late));
     let values = [("time", span.as_str())];
     let said = match (left, is_call) {
-        (Some(_), true) => look.words.fill("call in {time}", &values),
-        (Some(_), false) => look.words.fill("in {time}", &values),
-        (None, true) => look.words.fill("call {time} late", &values),
-        (None, false) => look.words.fill("{time} late", &values),
+        (Some(_), true) => look.words.format("call in {time}", &values),
+        (Some(_), false) => look.words.format("in {time}", &values),
+        (None, true) => look.words.format("call {time} late", &values),
+        (None, false) => look.words.format("{time} late", &values),
     };
     let tone = match left {
         None => Tone::Bad,
@@ -106,28 +109,28 @@ fn next_date(look: &Look<'_>, case: &Case) -> Cell {
         Some(_) => Tone::Plain,
     };
     let rank = text::instant_ms(time).and_then(|ms| u64::try_from(ms).ok());
-    cell(&said).tone(tone).rank(rank.unwrap_or(0))
+    cell(&said).tone(tone).with_sort_key(rank.unwrap_or(0))
 }
 
-fn owner(look: &Look<'_>, case: &Case) -> Cell {
+fn owner(look: &ViewContext<'_>, case: &Case) -> Cell {
     match &case.owner {
         Some(owner) => cell(&owner_label(look.model, look.words, owner)),
-        None => cell(look.say("unassigned")).tone(Tone::Warn),
+        None => cell(look.translate("unassigned")).tone(Tone::Warn),
     }
 }
 
 /// The owner of a case as people read it: an agent by name, `team:service` as team service.
-pub fn owner_label(model: &Model, words: &Words, owner: &str) -> String {
+pub fn owner_label(model: &Model, words: &Translations, owner: &str) -> String {
     let label = match owner.split_once(':') {
         Some(("agent", id)) => {
             let name = model.agent(id).and_then(|agent| agent.name.as_deref());
             short_label(model, id, name)
         }
-        Some(("team", name)) => format!("{} {name}", words.say("team")),
-        Some(("queue", name)) => format!("{} {name}", words.say("queue")),
+        Some(("team", name)) => format!("{} {name}", words.translate("team")),
+        Some(("queue", name)) => format!("{} {name}", words.translate("queue")),
         _ => owner.to_owned(),
     };
-    text::clean(&label).into_owned()
+    text::sanitise(&label).into_owned()
 }
 
 /// A case as a question names it.
@@ -137,90 +140,102 @@ pub fn name(model: &Model, id: &str) -> Option<String> {
 }
 
 /// Open or closed, or waiting for somebody else than its owner.
-fn state(look: &Look<'_>, case: &Case) -> Cell {
+fn state(look: &ViewContext<'_>, case: &Case) -> Cell {
     let tone = match case.state.as_str() {
         "closed" => Tone::Dim,
         "waiting" => Tone::Warn,
         _ => Tone::Plain,
     };
-    cell(&look.word("case", &case.state)).tone(tone)
+    cell(&look.scoped_state_label("case", &case.state)).tone(tone)
 }
 
 /// A line with a case of a customer, which can be opened.
-pub fn line(look: &Look<'_>, case: &Case) -> Line {
+pub fn line(look: &ViewContext<'_>, case: &Case) -> Line {
     let date = if case.state == "closed" {
         state(look, case)
     } else {
         next_date(look, case)
     };
-    let (kind, told) = (text::fit(&text::clean(&case.title), 12), &date.text);
+    let (kind, told) = (text::fit(&text::sanitise(&case.title), 12), &date.text);
     let line = format!("{kind} {} {}", text::fit(told, 14), case.subject);
-    styled(cell(line.trim_end()).tone(date.tone)).of(Kind::Case, &case.id)
+    styled(cell(line.trim_end()).tone(date.tone)).of(TargetKind::Case, &case.id)
 }
 
 /// A case with notes, calls and changes.
-pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(case) = look.model.case.as_deref().filter(|case| case.id == id) else {
         return Vec::new();
     };
     let moment = |time: &Option<String>| {
-        let time = time.as_deref().map(|time| look.model.moment(time));
-        maybe(time.as_deref())
+        let time = time.as_deref().map(|time| look.model.local_time(time));
+        optional_text_cell(time.as_deref())
     };
     let mut lines = vec![heading(&format!("{}: {}", case.title, customer(case)))];
     if !case.subject.is_empty() {
         lines.extend(wrapped(&case.subject));
     }
-    let who = field(look.say("customer"), cell(&customer(case)));
+    let who = field(look.translate("customer"), cell(&customer(case)));
     lines.push(match &case.customer {
-        Some(customer) => who.of(Kind::Customer, customer),
+        Some(customer) => who.of(TargetKind::Customer, customer),
         None => who,
     });
-    let due = field(look.say("due date"), moment(&case.due_at));
+    let due = field(look.translate("due date"), moment(&case.due_at));
     lines.extend([
-        field(look.say("number"), maybe(case.call_back_to.as_deref())),
-        field(look.say("state"), state(look, case)),
-        field(look.say("next deadline"), next_date(look, case)),
+        field(
+            look.translate("number"),
+            optional_text_cell(case.call_back_to.as_deref()),
+        ),
+        field(look.translate("state"), state(look, case)),
+        field(look.translate("next deadline"), next_date(look, case)),
         due,
-        field(look.say("callback due"), moment(&case.call_back_at)),
-        field(look.say("assigned to"), owner(look, case)),
-        field(look.say("step"), maybe(case.step.as_deref())),
-        field(look.say("step due"), moment(&case.step_due_at)),
-        field(look.say("opened"), moment(&Some(case.opened_at.clone()))),
+        field(look.translate("callback due"), moment(&case.call_back_at)),
+        field(look.translate("assigned to"), owner(look, case)),
+        field(
+            look.translate("step"),
+            optional_text_cell(case.step.as_deref()),
+        ),
+        field(look.translate("step due"), moment(&case.step_due_at)),
+        field(
+            look.translate("opened"),
+            moment(&Some(case.opened_at.clone())),
+        ),
     ]);
     if case.reopened > 0 {
-        lines.push(field(look.say("reopened"), number(case.reopened)));
+        lines.push(field(
+            look.translate("reopened"),
+            number_cell(case.reopened),
+        ));
     }
     lines.extend(fields(look, case));
-    lines.push(heading(look.say("Notes")));
+    lines.push(heading(look.translate("Notes")));
     for note in case.notes.iter().rev() {
         let by = note.by.as_deref().unwrap_or("-");
-        lines.push(plain(&format!("{}  {by}", look.model.moment(&note.at))));
+        lines.push(plain(&format!("{}  {by}", look.model.local_time(&note.at))));
         lines.extend(indented(&note.text));
     }
-    lines.push(heading(look.say("Related calls")));
+    lines.push(heading(look.translate("Related calls")));
     lines.extend(case.calls.iter().zip(1..).map(|(call, place)| {
         let call_of = if place == 1 {
-            look.say("first call")
+            look.translate("first call")
         } else {
-            look.say("follow-up call")
+            look.translate("follow-up call")
         };
-        plain(&format!("{call_of}  {call}")).of(Kind::Talk, call)
+        plain(&format!("{call_of}  {call}")).of(TargetKind::Talk, call)
     }));
-    let path = paths::versions(&Target::new(Kind::Case, id));
-    lines.extend(changes(look, look.model.versions.at(&path)));
+    let path = paths::versions(&Target::new(TargetKind::Case, id));
+    lines.extend(changes(look, look.model.versions.for_path(&path)));
     lines
 }
 
 /// The fields of a case, by the names that the site gives them.
-fn fields(look: &Look<'_>, case: &Case) -> Vec<Line> {
+fn fields(look: &ViewContext<'_>, case: &Case) -> Vec<Line> {
     let mut kinds = look.model.case_kinds.iter();
     let kind = kinds.find(|kind| kind.name == case.kind);
     let title = |name: &String| {
         let mut fields = kind.into_iter().flat_map(|kind| &kind.fields);
         let known = fields.find(|field| field.name == *name);
         let title = known.map(|field| &field.title);
-        text::clean(title.filter(|title| !title.is_empty()).unwrap_or(name)).into_owned()
+        text::sanitise(title.filter(|title| !title.is_empty()).unwrap_or(name)).into_owned()
     };
     let fields = case.fields.iter();
     let fields = fields.map(|(name, value)| field(&title(name), cell(value)));
@@ -230,19 +245,19 @@ fn fields(look: &Look<'_>, case: &Case) -> Vec<Line> {
 /// Text of several lines below another line.
 pub fn indented(long: &str) -> Vec<Line> {
     let lines = long.lines().filter(|line| !line.trim().is_empty());
-    let lines = lines.flat_map(|line| text::wrap(&text::clean(line), LINE_WIDTH));
+    let lines = lines.flat_map(|line| text::wrap(&text::sanitise(line), LINE_WIDTH));
     lines.map(|line| plain(&format!("    {line}"))).collect()
 }
 
 /// The changes of a customer or case, newest first.
-pub fn changes(look: &Look<'_>, versions: Option<&Vec<PastVersion>>) -> Vec<Line> {
+pub fn changes(look: &ViewContext<'_>, versions: Option<&Vec<PastVersion>>) -> Vec<Line> {
     let versions = versions.map_or(&[][..], Vec::as_slice);
     if versions.is_empty() {
         return Vec::new();
     }
-    let mut lines = vec![heading(look.say("Change history"))];
+    let mut lines = vec![heading(look.translate("Change history"))];
     for version in versions.iter().take(limits::CHANGES_SHOWN) {
-        let at = look.model.moment(&version.from_at);
+        let at = look.model.local_time(&version.from_at);
         lines.push(plain(&format!(
             "{at}  {}",
             version.by.as_deref().unwrap_or("-")
@@ -257,7 +272,7 @@ pub fn changes(look: &Look<'_>, versions: Option<&Vec<PastVersion>>) -> Vec<Line
 }
 
 /// Cases of the last 30 days: those of each kind, and those about each product.
-pub fn causes(look: &Look<'_>) -> Grid {
+pub fn causes(look: &ViewContext<'_>) -> Grid {
     let causes = &look.model.causes;
     let count_row = |count: &CaseCount, what: &str, none: &str| {
         let about = match (count.title.as_str(), count.name.as_str()) {
@@ -273,23 +288,23 @@ pub fn causes(look: &Look<'_>) -> Grid {
         let cells = vec![
             cell(about),
             cell(what),
-            number(count.opened),
-            number(count.closed),
-            number(count.open),
-            number(count.overdue).tone(late),
+            number_cell(count.opened),
+            number_cell(count.closed),
+            number_cell(count.open),
+            number_cell(count.overdue).tone(late),
         ];
-        row(Kind::Cases, &count.name, cells).also(Some(&count.name))
+        row(TargetKind::Cases, &count.name, cells).with_alias(Some(&count.name))
     };
-    let none = look.say("no product");
+    let none = look.translate("no product");
     let kinds = causes.kinds.iter();
-    let kinds = kinds.map(|one| count_row(one, look.say("type"), ""));
+    let kinds = kinds.map(|one| count_row(one, look.translate("type"), ""));
     let products = causes.products.iter();
-    let products = products.map(|one| count_row(one, look.say("product"), none));
+    let products = products.map(|one| count_row(one, look.translate("product"), none));
     Grid::new(&CAUSES, kinds.chain(products).collect(), look.words)
 }
 
 /// The name of an agent who stands in a record by id.
-pub fn agent_named(model: &Model, id: &str) -> String {
+pub fn agent_display_name(model: &Model, id: &str) -> String {
     let name = model.agent(id).and_then(|agent| agent.name.as_deref());
     agent_label(name, id)
 }

@@ -4,15 +4,17 @@ use std::cmp::Reverse;
 
 use strowger_api::{Conversation, ConversationMessage, Explanation, MessageProblem};
 
-use super::queues::share;
+use super::queues::percent_cell;
 use super::{
-    LINE_WIDTH, Line, Look, field, heading, name_of, outsider, plain, short_label, styled, wrapped,
+    LINE_WIDTH, Line, ViewContext, field, heading, name_of, outsider, plain, short_label, styled,
+    wrapped,
 };
 use crate::console::grid::{
-    Cell, Column, Grid, Row, Tone, lasting, left, maybe, number, right, row, vital, words,
+    Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_text_cell,
+    priority_column, right, row, text_cell,
 };
 use crate::console::model::Model;
-use crate::console::target::Kind;
+use crate::console::target::TargetKind;
 use crate::{limits, text};
 
 /// The columns of conversations.
@@ -21,7 +23,7 @@ pub static COLUMNS: [Column; 6] = [
     left("CUSTOMER", 14),
     left("QUEUE", 8),
     right("WAITED", 6),
-    vital("STATE", 20),
+    priority_column("STATE", 20),
     left("SUBJECT", 10),
 ];
 
@@ -39,42 +41,42 @@ pub static CHANNELS: [Column; 9] = [
 ];
 
 /// The title of a digital channel; `None` for a voice channel.
-pub fn channel_title<'a>(look: &'a Look<'_>, channel: &str) -> Option<&'a str> {
+pub fn channel_title<'a>(look: &'a ViewContext<'_>, channel: &str) -> Option<&'a str> {
     Some(match channel {
-        "chat" => look.say("chat"),
-        "email" => look.say("e-mail"),
-        "sms" => look.say("SMS"),
-        "connector" => look.say("messenger"),
-        "fax" => look.say("fax"),
+        "chat" => look.translate("chat"),
+        "email" => look.translate("e-mail"),
+        "sms" => look.translate("SMS"),
+        "connector" => look.translate("messenger"),
+        "fax" => look.translate("fax"),
         _ => return None,
     })
 }
 
 /// One row for each channel of each queue.
-pub fn channels(look: &Look<'_>) -> Grid {
+pub fn channels(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.board.channels.iter().map(|one| {
         let longest = one
             .waiting_since_at
             .as_deref()
             .and_then(|since| look.since(since));
         let level = |permille: Option<u64>| match permille {
-            Some(level) if level < one.sl_goal_permille => share(permille).tone(Tone::Warn),
-            _ => share(permille),
+            Some(level) if level < one.sl_goal_permille => percent_cell(permille).tone(Tone::Warn),
+            _ => percent_cell(permille),
         };
         let cells = vec![
-            words(&one.queue),
-            maybe(channel_title(look, &one.channel)),
-            number(one.waiting),
-            lasting(longest),
-            lasting(one.sl_target_ms),
+            text_cell(&one.queue),
+            optional_text_cell(channel_title(look, &one.channel)),
+            number_cell(one.waiting),
+            duration_cell(longest),
+            duration_cell(one.sl_target_ms),
             level(one.today.sl_permille),
             level(one.half_hour.sl_permille),
-            number(one.today.abandoned),
-            lasting(one.today.aht_ms),
+            number_cell(one.today.abandoned),
+            duration_cell(one.today.aht_ms),
         ];
         let is_late = one.sl_target_ms.is_some() && longest > one.sl_target_ms;
         row(
-            Kind::Channel,
+            TargetKind::Channel,
             &format!("{}:{}", one.channel, one.queue),
             cells,
         )
@@ -84,7 +86,7 @@ pub fn channels(look: &Look<'_>) -> Grid {
 }
 
 /// The open conversations of a queue's channel.
-pub fn channel_detail(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn channel_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let (channel, queue) = id.split_once(':').unwrap_or_default();
     let own = by_urgency(look)
         .into_iter()
@@ -95,13 +97,13 @@ pub fn channel_detail(look: &Look<'_>, id: &str) -> Vec<Line> {
             text::fit(&party(one), 24),
             state(look, one).text
         ))
-        .of(Kind::Conversation, &one.id)
+        .of(TargetKind::Conversation, &one.id)
     });
     std::iter::once(heading(id)).chain(lines).collect()
 }
 
 /// Problem messages, then open conversations.
-pub fn grid(look: &Look<'_>) -> Grid {
+pub fn grid(look: &ViewContext<'_>) -> Grid {
     let problems = look
         .model
         .message_problems
@@ -109,14 +111,14 @@ pub fn grid(look: &Look<'_>) -> Grid {
         .map(|problem| problem_row(look, problem));
     let open = by_urgency(look).into_iter().map(|one| {
         let cells = vec![
-            maybe(channel_title(look, &one.channel)),
-            words(&party(one)),
-            words(&one.queue),
-            lasting(unanswered_ms(look, one)),
+            optional_text_cell(channel_title(look, &one.channel)),
+            text_cell(&party(one)),
+            text_cell(&one.queue),
+            duration_cell(unanswered_ms(look, one)),
             state(look, one),
-            words(&one.subject),
+            text_cell(&one.subject),
         ];
-        row(Kind::Conversation, &one.id, cells).also(Some(one.address.as_str()))
+        row(TargetKind::Conversation, &one.id, cells).with_alias(Some(one.address.as_str()))
     });
     let longest = look
         .model
@@ -124,10 +126,10 @@ pub fn grid(look: &Look<'_>) -> Grid {
         .len()
         .max(look.model.message_problems.len());
     Grid::new(&COLUMNS, problems.chain(open).collect(), look.words)
-        .beginning(longest >= limits::CONVERSATIONS_SHOWN)
+        .truncated(longest >= limits::CONVERSATIONS_SHOWN)
 }
 
-fn by_urgency<'a>(look: &Look<'a>) -> Vec<&'a Conversation> {
+fn by_urgency<'a>(look: &ViewContext<'a>) -> Vec<&'a Conversation> {
     let mut open: Vec<_> = look.model.conversations.iter().collect();
     open.sort_by_cached_key(|one| {
         (
@@ -139,22 +141,22 @@ fn by_urgency<'a>(look: &Look<'a>) -> Vec<&'a Conversation> {
     open
 }
 
-fn unanswered_ms(look: &Look<'_>, conversation: &Conversation) -> Option<u64> {
+fn unanswered_ms(look: &ViewContext<'_>, conversation: &Conversation) -> Option<u64> {
     look.since(conversation.unanswered_at.as_deref()?)
 }
 
-fn problem_row(look: &Look<'_>, problem: &MessageProblem) -> Row {
+fn problem_row(look: &ViewContext<'_>, problem: &MessageProblem) -> Row {
     let channel = problem.account.split(':').next().unwrap_or_default();
     let cells = vec![
-        maybe(channel_title(look, channel)),
-        words(&problem.address),
-        maybe(None),
-        lasting(look.since(&problem.at)),
+        optional_text_cell(channel_title(look, channel)),
+        text_cell(&problem.address),
+        optional_text_cell(None),
+        duration_cell(look.since(&problem.at)),
         status(look, &problem.status),
-        maybe(problem.error.as_deref()),
+        optional_text_cell(problem.error.as_deref()),
     ];
     row(
-        Kind::MessageProblem,
+        TargetKind::MessageProblem,
         &format!("{}.{}", problem.interaction, problem.seq),
         cells,
     )
@@ -162,7 +164,7 @@ fn problem_row(look: &Look<'_>, problem: &MessageProblem) -> Row {
 }
 
 fn party(conversation: &Conversation) -> String {
-    text::clean(&outsider(
+    text::sanitise(&outsider(
         Some(conversation.name.as_str()),
         &conversation.address,
     ))
@@ -187,7 +189,7 @@ pub fn name(model: &Model, id: &str) -> Option<String> {
 }
 
 /// Who has a conversation, or why it waits.
-fn state(look: &Look<'_>, conversation: &Conversation) -> Cell {
+fn state(look: &ViewContext<'_>, conversation: &Conversation) -> Cell {
     let agent = conversation.agent.as_ref();
     let agent = agent
         .map(|id| short_label(look.model, id, name_of(look.model, agent)))
@@ -197,35 +199,35 @@ fn state(look: &Look<'_>, conversation: &Conversation) -> Cell {
         conversation.state.as_str(),
         conversation.waits_for.as_deref(),
     ) {
-        ("active", _) => return words(&look.words.fill("handled by {agent}", &values)),
-        ("offered", _) => return words(&look.words.fill("offered to {agent}", &values)),
-        ("closed", _) => return words(&look.word("case", "closed")),
-        (_, Some("closed_hours")) => look.say("outside business hours"),
-        (_, Some("no_queue")) => look.say("its queue was removed"),
-        (_, Some("kept")) => look.say("reserved for an agent"),
-        (_, Some("nobody_at_work")) => look.say("no eligible agent signed in"),
-        (_, Some("skills")) => look.say("no ready agent has the skills"),
-        (_, Some("missed")) => look.say("ready agents did not answer"),
-        _ => look.say("no agent has capacity"),
+        ("active", _) => return text_cell(&look.words.format("handled by {agent}", &values)),
+        ("offered", _) => return text_cell(&look.words.format("offered to {agent}", &values)),
+        ("closed", _) => return text_cell(&look.scoped_state_label("case", "closed")),
+        (_, Some("closed_hours")) => look.translate("outside business hours"),
+        (_, Some("no_queue")) => look.translate("its queue was removed"),
+        (_, Some("kept")) => look.translate("reserved for an agent"),
+        (_, Some("nobody_at_work")) => look.translate("no eligible agent signed in"),
+        (_, Some("skills")) => look.translate("no ready agent has the skills"),
+        (_, Some("missed")) => look.translate("ready agents did not answer"),
+        _ => look.translate("no agent has capacity"),
     };
-    words(reason).tone(Tone::Warn)
+    text_cell(reason).tone(Tone::Warn)
 }
 
-fn status(look: &Look<'_>, status: &str) -> Cell {
+fn status(look: &ViewContext<'_>, status: &str) -> Cell {
     let (text, tone) = match status {
-        "set_aside" => (look.say("set aside"), Tone::Bad),
-        "failed" => (look.say("not delivered"), Tone::Bad),
-        "unknown" => (look.say("delivery unknown"), Tone::Bad),
-        "queued" | "sending" => (look.say("in the outbox"), Tone::Warn),
-        "sent" => (look.say("sent"), Tone::Dim),
-        "delivered" => (look.say("delivered"), Tone::Dim),
+        "set_aside" => (look.translate("set aside"), Tone::Bad),
+        "failed" => (look.translate("not delivered"), Tone::Bad),
+        "unknown" => (look.translate("delivery unknown"), Tone::Bad),
+        "queued" | "sending" => (look.translate("in the outbox"), Tone::Warn),
+        "sent" => (look.translate("sent"), Tone::Dim),
+        "delivered" => (look.translate("delivered"), Tone::Dim),
         _ => ("", Tone::Dim),
     };
-    words(text).tone(tone)
+    text_cell(text).tone(tone)
 }
 
 /// A conversation with its latest messages and its routing decisions.
-pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let transcript = &look.model.transcript;
     let one = &transcript.conversation;
     if id.split('.').next() != Some(one.id.as_str()) {
@@ -234,31 +236,31 @@ pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
     let mut lines = vec![
         heading(&format!("{}  {}", party(one), one.subject)),
         plain(&format!("{}  {}", one.account, one.id)),
-        field(look.say("address"), words(&one.address)),
-        field(look.say("state"), state(look, one)),
-        field(look.say("queue"), words(&one.queue)),
+        field(look.translate("address"), text_cell(&one.address)),
+        field(look.translate("state"), state(look, one)),
+        field(look.translate("queue"), text_cell(&one.queue)),
     ];
     lines.extend(
         one.claimed
             .iter()
-            .map(|claimed| field(look.say("unverified"), words(claimed))),
+            .map(|claimed| field(look.translate("unverified"), text_cell(claimed))),
     );
     lines.extend(
-        one.customer
-            .iter()
-            .map(|id| field(look.say("customer"), words(id)).of(Kind::Customer, id)),
+        one.customer.iter().map(|id| {
+            field(look.translate("customer"), text_cell(id)).of(TargetKind::Customer, id)
+        }),
     );
     lines.extend(
         one.case
             .iter()
-            .map(|id| field(look.say("case"), words(id)).of(Kind::Case, id)),
+            .map(|id| field(look.translate("case"), text_cell(id)).of(TargetKind::Case, id)),
     );
     lines.extend(
         one.outcome
             .iter()
-            .map(|outcome| field(look.say("outcome"), words(outcome))),
+            .map(|outcome| field(look.translate("outcome"), text_cell(outcome))),
     );
-    lines.push(heading(look.say("Latest messages")));
+    lines.push(heading(look.translate("Latest messages")));
     lines.extend(
         transcript
             .messages
@@ -266,7 +268,7 @@ pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
             .flat_map(|message| message_lines(look, message)),
     );
     if !transcript.offers.is_empty() {
-        lines.push(heading(look.say("Routing decisions")));
+        lines.push(heading(look.translate("Routing decisions")));
     }
     lines.extend(
         transcript
@@ -277,20 +279,20 @@ pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
     lines
 }
 
-fn message_lines(look: &Look<'_>, message: &ConversationMessage) -> Vec<Line> {
+fn message_lines(look: &ViewContext<'_>, message: &ConversationMessage) -> Vec<Line> {
     let sender = match message.sender.as_str() {
-        "customer" => look.say("customer"),
-        "agent" => look.say("agent"),
-        "note" => look.say("note"),
-        _ => look.say("automatic"),
+        "customer" => look.translate("customer"),
+        "agent" => look.translate("agent"),
+        "note" => look.translate("note"),
+        _ => look.translate("automatic"),
     };
     let (status, at) = (
         status(look, &message.status),
-        look.model.moment(&message.at),
+        look.model.local_time(&message.at),
     );
     let author = message.author.as_deref().unwrap_or_default();
     let mut header = styled(
-        words(&format!(
+        text_cell(&format!(
             "#{} {at} {sender} {author}  {}",
             message.seq, status.text
         ))
@@ -298,7 +300,7 @@ fn message_lines(look: &Look<'_>, message: &ConversationMessage) -> Vec<Line> {
     );
     if status.tone == Tone::Bad {
         header = header.of(
-            Kind::MessageProblem,
+            TargetKind::MessageProblem,
             &format!("{}.{}", message.interaction, message.seq),
         );
     }
@@ -314,25 +316,25 @@ fn message_lines(look: &Look<'_>, message: &ConversationMessage) -> Vec<Line> {
     lines.extend(message.error.iter().flat_map(|error| wrapped(error)));
     let quoted = body
         .lines()
-        .flat_map(|line| text::wrap(&text::clean(line), LINE_WIDTH));
+        .flat_map(|line| text::wrap(&text::sanitise(line), LINE_WIDTH));
     lines.extend(quoted.map(|line| plain(&format!("> {line}"))));
     lines.extend(
         message
             .attachments
             .iter()
-            .map(|file| field(look.say("attachment"), words(&file.name))),
+            .map(|file| field(look.translate("attachment"), text_cell(&file.name))),
     );
     lines
 }
 
-fn offer_lines(look: &Look<'_>, offer: &Explanation) -> Vec<Line> {
+fn offer_lines(look: &ViewContext<'_>, offer: &Explanation) -> Vec<Line> {
     let agents = offer.winners.join(", ");
     let offered = look
         .words
-        .fill("offered to {agent}", &[("agent", agents.as_str())]);
+        .format("offered to {agent}", &[("agent", agents.as_str())]);
     let mut lines = wrapped(&format!(
         "{} {offered} ({})",
-        look.model.moment(&offer.at),
+        look.model.local_time(&offer.at),
         offer.strategy
     ));
     lines.extend(
@@ -341,11 +343,12 @@ fn offer_lines(look: &Look<'_>, offer: &Explanation) -> Vec<Line> {
             .iter()
             .map(|missed| plain(&format!("  {missed}"))),
     );
-    lines.extend(
-        offer
-            .excluded
-            .iter()
-            .map(|one| plain(&format!("  {}: {}", one.agent, look.state(&one.reason)))),
-    );
+    lines.extend(offer.excluded.iter().map(|one| {
+        plain(&format!(
+            "  {}: {}",
+            one.agent,
+            look.display_state(&one.reason)
+        ))
+    }));
     lines
 }

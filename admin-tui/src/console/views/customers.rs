@@ -1,13 +1,16 @@
 //! People outside: callers who gave up, callbacks, and the search for anyone.
 
-use strowger_api::{Customer, Unreached};
+use strowger_api::{AbandonedCaller, Customer};
 
-use super::{Line, Look, agent_label, agent_tone, field, heading, name_of, outsider, short_label};
+use super::{
+    Line, ViewContext, agent_label, agent_tone, field, heading, name_of, outsider, short_label,
+};
 use crate::console::grid::{
-    Cell, Column, Grid, Row, Tone, lasting, left, maybe, number, right, row, words,
+    Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_text_cell, right,
+    row, text_cell,
 };
 use crate::console::model::Model;
-use crate::console::target::{Kind, Target};
+use crate::console::target::{Target, TargetKind};
 
 /// Columns of the callers who gave up.
 pub static UNREACHED: [Column; 6] = [
@@ -38,98 +41,116 @@ pub static ANYONE: [Column; 4] = [
 ];
 
 /// Callers who gave up and were not reached since.
-pub fn unreached(look: &Look<'_>) -> Grid {
+pub fn abandoned(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.unreached.iter().map(|caller| {
         let cells = vec![
-            words(&outsider(caller.name.as_deref(), &caller.from)),
-            number(caller.times),
-            lasting(Some(caller.waited_ms)),
-            lasting(look.since(&caller.last_at)),
-            words(&caller.queue),
+            text_cell(&outsider(caller.name.as_deref(), &caller.from)),
+            number_cell(caller.times),
+            duration_cell(Some(caller.waited_ms)),
+            duration_cell(look.since(&caller.last_at)),
+            text_cell(&caller.queue),
             present(look, caller),
         ];
-        row(Kind::Unreached, &caller.id, cells)
+        row(TargetKind::Unreached, &caller.id, cells)
     });
     Grid::new(&UNREACHED, rows.collect(), look.words)
 }
 
 /// The steps that are taken about a caller already.
-fn present(look: &Look<'_>, caller: &Unreached) -> Cell {
+fn present(look: &ViewContext<'_>, caller: &AbandonedCaller) -> Cell {
     match caller.live.as_deref() {
-        Some("waits") => words(look.say("back in queue")).tone(Tone::Warn),
-        Some(_) => words(look.say("dialling")).tone(Tone::Good),
-        None if caller.callback.is_some() => words(look.say("callback queued")).tone(Tone::Good),
-        None => maybe(None),
+        Some("waits") => text_cell(look.translate("back in queue")).tone(Tone::Warn),
+        Some(_) => text_cell(look.translate("dialling")).tone(Tone::Good),
+        None if caller.callback.is_some() => {
+            text_cell(look.translate("callback queued")).tone(Tone::Good)
+        }
+        None => optional_text_cell(None),
     }
 }
 
 /// A caller who gave up.
-pub fn unreached_detail(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn abandoned_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(caller) = look.model.unreached.iter().find(|one| one.id == id) else {
         return Vec::new();
     };
     let mut lines = vec![
         heading(&outsider(caller.name.as_deref(), &caller.from)),
-        field(look.say("number"), words(&caller.from)),
-        field(look.say("abandons"), number(caller.times)),
-        field(look.say("total wait"), lasting(Some(caller.waited_ms))),
+        field(look.translate("number"), text_cell(&caller.from)),
+        field(look.translate("abandons"), number_cell(caller.times)),
         field(
-            look.say("first abandon"),
-            words(&look.model.moment(&caller.since_at)),
+            look.translate("total wait"),
+            duration_cell(Some(caller.waited_ms)),
         ),
         field(
-            look.say("last abandon"),
-            words(&look.model.moment(&caller.last_at)),
+            look.translate("first abandon"),
+            text_cell(&look.model.local_time(&caller.since_at)),
         ),
-        field(look.say("queue"), words(&caller.queue)).of(Kind::Queue, &caller.queue),
-        field(look.say("status"), present(look, caller)),
+        field(
+            look.translate("last abandon"),
+            text_cell(&look.model.local_time(&caller.last_at)),
+        ),
+        field(look.translate("queue"), text_cell(&caller.queue))
+            .of(TargetKind::Queue, &caller.queue),
+        field(look.translate("status"), present(look, caller)),
     ];
     if let Some(customer) = &caller.customer {
         let who = outsider(caller.name.as_deref(), customer);
-        lines.push(field(look.say("customer"), words(&who)).of(Kind::Customer, customer));
+        lines.push(
+            field(look.translate("customer"), text_cell(&who)).of(TargetKind::Customer, customer),
+        );
     }
     lines
 }
 
 /// Customers to be called back.
-pub fn callbacks(look: &Look<'_>) -> Grid {
+pub fn callbacks(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.callbacks.iter().map(|callback| {
         let agent = callback.agent.as_ref();
         let agent = agent.map(|id| short_label(look.model, id, name_of(look.model, Some(id))));
         let cells = vec![
-            words(&outsider(callback.name.as_deref(), &callback.number)),
-            words(&callback.queue),
-            words(&look.state(&callback.state)),
-            lasting(look.since(&callback.taken_at)),
-            number(callback.attempts),
-            maybe(agent.as_deref()),
+            text_cell(&outsider(callback.name.as_deref(), &callback.number)),
+            text_cell(&callback.queue),
+            text_cell(&look.display_state(&callback.state)),
+            duration_cell(look.since(&callback.taken_at)),
+            number_cell(callback.attempts),
+            optional_text_cell(agent.as_deref()),
         ];
-        row(Kind::Callback, &callback.id, cells).also(Some(&callback.number))
+        row(TargetKind::Callback, &callback.id, cells).with_alias(Some(&callback.number))
     });
     Grid::new(&CALLBACKS, rows.collect(), look.words)
 }
 
 /// A callback.
-pub fn callback_detail(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn callback_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(callback) = look.model.callbacks.iter().find(|one| one.id == id) else {
         return Vec::new();
     };
     let next = callback
         .next_at
         .as_deref()
-        .map(|time| look.model.moment(time));
+        .map(|time| look.model.local_time(time));
     vec![
         heading(&outsider(callback.name.as_deref(), &callback.number)),
-        field(look.say("number"), words(&callback.number)),
-        field(look.say("state"), words(&look.state(&callback.state))),
-        field(look.say("queue"), words(&callback.queue)).of(Kind::Queue, &callback.queue),
+        field(look.translate("number"), text_cell(&callback.number)),
         field(
-            look.say("requested at"),
-            words(&look.model.moment(&callback.taken_at)),
+            look.translate("state"),
+            text_cell(&look.display_state(&callback.state)),
         ),
-        field(look.say("attempts"), number(callback.attempts)),
-        field(look.say("next attempt"), maybe(next.as_deref())),
-        field(look.say("agent"), maybe(callback.agent.as_deref())),
+        field(look.translate("queue"), text_cell(&callback.queue))
+            .of(TargetKind::Queue, &callback.queue),
+        field(
+            look.translate("requested at"),
+            text_cell(&look.model.local_time(&callback.taken_at)),
+        ),
+        field(look.translate("attempts"), number_cell(callback.attempts)),
+        field(
+            look.translate("next attempt"),
+            optional_text_cell(next.as_deref()),
+        ),
+        field(
+            look.translate("agent"),
+            optional_text_cell(callback.agent.as_deref()),
+        ),
     ]
 }
 
@@ -137,11 +158,11 @@ pub fn callback_detail(look: &Look<'_>, id: &str) -> Vec<Line> {
 pub fn name(model: &Model, target: &Target) -> Option<String> {
     let id = target.id.as_str();
     match target.kind {
-        Kind::Unreached => {
+        TargetKind::Unreached => {
             let caller = model.unreached.iter().find(|one| one.id == id)?;
             Some(outsider(caller.name.as_deref(), &caller.from))
         }
-        Kind::Callback => {
+        TargetKind::Callback => {
             let callback = model.callbacks.iter().find(|one| one.id == id)?;
             Some(outsider(callback.name.as_deref(), &callback.number))
         }
@@ -151,37 +172,37 @@ pub fn name(model: &Model, target: &Target) -> Option<String> {
 
 /// Agents, queues, live calls and customers that fit what is typed. Customers are looked for by the exchange:
 /// by the beginnings of words of their name, by number or by id.
-pub fn anyone(look: &Look<'_>, filter: &str) -> Grid {
+pub fn global_search(look: &ViewContext<'_>, filter: &str) -> Grid {
     if filter.trim().is_empty() {
         return Grid::new(&ANYONE, Vec::new(), look.words);
     }
-    let (model, none) = (look.model, || maybe(None));
+    let (model, none) = (look.model, || optional_text_cell(None));
     let agents = model.agents.iter().map(|agent| {
         let cells = vec![
-            words(&agent_label(agent.name.as_deref(), &agent.id)),
-            words(look.say("agent")),
-            maybe(agent.extension.as_deref()),
-            words(&look.state(&agent.state)).tone(agent_tone(&agent.state)),
+            text_cell(&agent_label(agent.name.as_deref(), &agent.id)),
+            text_cell(look.translate("agent")),
+            optional_text_cell(agent.extension.as_deref()),
+            text_cell(&look.display_state(&agent.state)).tone(agent_tone(&agent.state)),
         ];
-        row(Kind::Agent, &agent.id, cells)
+        row(TargetKind::Agent, &agent.id, cells)
     });
     let queues = model.board.queues.iter().map(|queue| {
         let cells = vec![
-            words(&queue.name),
-            words(look.say("queue")),
+            text_cell(&queue.name),
+            text_cell(look.translate("queue")),
             none(),
-            number(queue.waiting),
+            number_cell(queue.waiting),
         ];
-        row(Kind::Queue, &queue.name, cells)
+        row(TargetKind::Queue, &queue.name, cells)
     });
     let calls = model.calls.iter().map(|call| {
         let cells = vec![
-            words(&super::calls::name(model, &call.id).unwrap_or_default()),
-            words(look.say("call")),
-            words(&call.from),
-            words(&look.state(&call.state)),
+            text_cell(&super::calls::name(model, &call.id).unwrap_or_default()),
+            text_cell(look.translate("call")),
+            text_cell(&call.from),
+            text_cell(&look.display_state(&call.state)),
         ];
-        row(Kind::Call, &call.id, cells).also(Some(&call.to))
+        row(TargetKind::Call, &call.id, cells).with_alias(Some(&call.to))
     });
     let rows = agents.chain(queues).chain(calls).collect();
     let mut grid = Grid::new(&ANYONE, rows, look.words).filtered(filter);
@@ -193,13 +214,13 @@ pub fn anyone(look: &Look<'_>, filter: &str) -> Grid {
     grid
 }
 
-fn customer_row(look: &Look<'_>, customer: &Customer) -> Row {
+fn customer_row(look: &ViewContext<'_>, customer: &Customer) -> Row {
     let number = customer.numbers.first();
     let cells = vec![
-        words(&customer.name),
-        words(look.say("customer")),
-        maybe(number.map(String::as_str)),
-        maybe(customer.tier.as_deref()),
+        text_cell(&customer.name),
+        text_cell(look.translate("customer")),
+        optional_text_cell(number.map(String::as_str)),
+        optional_text_cell(customer.tier.as_deref()),
     ];
-    row(Kind::Customer, &customer.id, cells)
+    row(TargetKind::Customer, &customer.id, cells)
 }

@@ -2,13 +2,13 @@
 
 use strowger_api::{Cdr, CdrPage};
 
-use super::cases::agent_named;
-use super::{Look, outsider};
+use super::cases::agent_display_name;
+use super::{ViewContext, outsider};
 use crate::console::grid::{
-    Cell, Column, Grid, Row, Tone, lasting, left, maybe, right, row, words,
+    Cell, Column, Grid, Row, Tone, duration_cell, left, optional_text_cell, right, row, text_cell,
 };
 use crate::console::paths;
-use crate::console::target::Kind;
+use crate::console::target::TargetKind;
 use crate::text;
 
 /// Columns of the list.
@@ -25,37 +25,43 @@ pub static COLUMNS: [Column; 10] = [
     left("OUTCOME", 10),
 ];
 
-fn page<'a>(look: &Look<'a>, search: &str) -> Option<&'a CdrPage> {
-    look.model.history.at(&paths::history(search))?.as_ref()
+fn page<'a>(look: &ViewContext<'a>, search: &str) -> Option<&'a CdrPage> {
+    look.model
+        .history
+        .for_path(&paths::history(search))?
+        .as_ref()
 }
 
 /// The calls that match a search, newest first.
-pub fn grid(look: &Look<'_>, search: &str) -> Grid {
+pub fn grid(look: &ViewContext<'_>, search: &str) -> Grid {
     let page = page(look, search);
     let rows = page.into_iter().flat_map(|page| &page.records).map(|call| {
         let name = |is_customer: bool| call.name.as_deref().filter(|_| is_customer);
         let is_outbound = call.direction == "out";
-        let agent = call.agent.as_deref().map(|id| agent_named(look.model, id));
+        let agent = call
+            .agent
+            .as_deref()
+            .map(|id| agent_display_name(look.model, id));
         let cells = vec![
             started(look, &call.started_at),
-            words(&outsider(name(!is_outbound), &call.from)),
-            words(&outsider(name(is_outbound), &call.to)),
-            maybe(agent.as_deref()),
+            text_cell(&outsider(name(!is_outbound), &call.from)),
+            text_cell(&outsider(name(is_outbound), &call.to)),
+            optional_text_cell(agent.as_deref()),
             result(look, call),
-            lasting(Some(call.talk_ms)),
-            maybe(call.recordings.first().map(|_| "●")),
-            lasting(call.wait_ms),
-            maybe(call.queue.as_deref()),
-            maybe(call.summary.outcome.as_deref()),
+            duration_cell(Some(call.talk_ms)),
+            optional_text_cell(call.recordings.first().map(|_| "●")),
+            duration_cell(call.wait_ms),
+            optional_text_cell(call.queue.as_deref()),
+            optional_text_cell(call.summary.outcome.as_deref()),
         ];
-        row(Kind::Talk, &call.call, cells)
+        row(TargetKind::Talk, &call.call, cells)
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
-        .beginning(page.is_some_and(|page| page.next.is_some()))
+        .truncated(page.is_some_and(|page| page.next.is_some()))
 }
 
 /// The same calls as rows of the global search.
-pub fn search_rows(look: &Look<'_>, search: &str) -> Vec<Row> {
+pub fn search_rows(look: &ViewContext<'_>, search: &str) -> Vec<Row> {
     let calls = page(look, search)
         .into_iter()
         .flat_map(|page| &page.records);
@@ -66,28 +72,28 @@ pub fn search_rows(look: &Look<'_>, search: &str) -> Vec<Row> {
             &call.from
         };
         let cells = vec![
-            words(&outsider(call.name.as_deref(), number)),
-            words(look.say("past call")),
-            words(number),
+            text_cell(&outsider(call.name.as_deref(), number)),
+            text_cell(look.translate("past call")),
+            text_cell(number),
             started(look, &call.started_at),
         ];
-        row(Kind::Talk, &call.call, cells)
+        row(TargetKind::Talk, &call.call, cells)
     });
     rows.collect()
 }
 
 /// A local time without year and seconds, which still sorts by the full time.
-pub fn started(look: &Look<'_>, time: &str) -> Cell {
-    let local = look.model.moment(time);
-    words(local.get(5..16).unwrap_or(&local))
-        .rank(text::instant_ms(time).map_or(0, i64::unsigned_abs))
+pub fn started(look: &ViewContext<'_>, time: &str) -> Cell {
+    let local = look.model.local_time(time);
+    text_cell(local.get(5..16).unwrap_or(&local))
+        .with_sort_key(text::instant_ms(time).map_or(0, i64::unsigned_abs))
 }
 
-fn result(look: &Look<'_>, call: &Cdr) -> Cell {
+fn result(look: &ViewContext<'_>, call: &Cdr) -> Cell {
     let tone = match call.disposition.as_str() {
         "abandoned" => Tone::Warn,
         "failed" | "node_lost" => Tone::Bad,
         _ => Tone::Plain,
     };
-    words(&look.state(&call.disposition)).tone(tone)
+    text_cell(&look.display_state(&call.disposition)).tone(tone)
 }

@@ -2,9 +2,9 @@
 
 use strowger_api::{Hours, Registration};
 
-use super::{Line, Look, field, heading};
-use crate::console::grid::{Column, Grid, Tone, left, maybe, row, words};
-use crate::console::target::Kind;
+use super::{Line, ViewContext, field, heading};
+use crate::console::grid::{Column, Grid, Tone, left, optional_text_cell, row, text_cell};
+use crate::console::target::TargetKind;
 use crate::console::words::english;
 use crate::text;
 
@@ -26,34 +26,37 @@ pub static HOURS: [Column; 4] = [
 ];
 
 /// Registered phones.
-pub fn phones(look: &Look<'_>) -> Grid {
+pub fn phones(look: &ViewContext<'_>) -> Grid {
     let zone = look.model.zone();
     let rows = look.model.phones.iter().map(|phone| {
         let cells = vec![
-            words(&phone.extension),
-            maybe(phone.node.as_deref()),
-            words(&phone.transport),
-            words(&text::time_of_day(&phone.expires_at, &zone)),
-            words(&phone.contact),
+            text_cell(&phone.extension),
+            optional_text_cell(phone.node.as_deref()),
+            text_cell(&phone.transport),
+            text_cell(&text::time_of_day(&phone.expires_at, &zone)),
+            text_cell(&phone.contact),
         ];
-        row(Kind::Phone, &key(phone), cells)
+        row(TargetKind::Phone, &key(phone), cells)
     });
     Grid::new(&PHONES, rows.collect(), look.words)
 }
 
 /// A registered phone.
-pub fn phone(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn phone(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(phone) = look.model.phones.iter().find(|phone| key(phone) == id) else {
         return Vec::new();
     };
     vec![
         heading(&phone.extension),
-        field(look.say("contact"), words(&phone.contact)),
-        field(look.say("transport"), words(&phone.transport)),
-        field(look.say("node"), maybe(phone.node.as_deref())),
+        field(look.translate("contact"), text_cell(&phone.contact)),
+        field(look.translate("transport"), text_cell(&phone.transport)),
         field(
-            look.say("expires"),
-            words(&look.model.moment(&phone.expires_at)),
+            look.translate("node"),
+            optional_text_cell(phone.node.as_deref()),
+        ),
+        field(
+            look.translate("expires"),
+            text_cell(&look.model.local_time(&phone.expires_at)),
         ),
     ]
 }
@@ -64,7 +67,7 @@ fn key(phone: &Registration) -> String {
 }
 
 /// Opening hours.
-pub fn hours(look: &Look<'_>) -> Grid {
+pub fn hours(look: &ViewContext<'_>) -> Grid {
     let zone = look.model.zone();
     let rows = look.model.hours.iter().map(|hours| {
         let tone = match (&*hours.state, &hours.overridden_until_at) {
@@ -75,12 +78,12 @@ pub fn hours(look: &Look<'_>) -> Grid {
         let next = hours.next_change_at.as_deref();
         let next = next.map(|time| text::time_of_day(time, &zone));
         let cells = vec![
-            words(&hours.name),
-            words(look.say(state(hours))).tone(tone),
-            maybe(next.as_deref()),
-            words(&hours.numbers.join(" ")),
+            text_cell(&hours.name),
+            text_cell(look.translate(state(hours))).tone(tone),
+            optional_text_cell(next.as_deref()),
+            text_cell(&hours.numbers.join(" ")),
         ];
-        row(Kind::Hours, &hours.name, cells)
+        row(TargetKind::Hours, &hours.name, cells)
     });
     Grid::new(&HOURS, rows.collect(), look.words)
 }
@@ -95,23 +98,29 @@ fn state(hours: &Hours) -> &'static str {
 }
 
 /// One of the opening hours.
-pub fn hours_detail(look: &Look<'_>, name: &str) -> Vec<Line> {
+pub fn hours_detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let Some(hours) = look.model.hours.iter().find(|hours| hours.name == name) else {
         return Vec::new();
     };
     let moment = |time: &Option<String>| {
-        let time = time.as_deref().map(|time| look.model.moment(time));
-        maybe(time.as_deref())
+        let time = time.as_deref().map(|time| look.model.local_time(time));
+        optional_text_cell(time.as_deref())
     };
     vec![
         heading(name),
-        field(look.say("state"), words(look.say(state(hours)))),
-        field(look.say("next change"), moment(&hours.next_change_at)),
         field(
-            look.say("override until"),
+            look.translate("state"),
+            text_cell(look.translate(state(hours))),
+        ),
+        field(look.translate("next change"), moment(&hours.next_change_at)),
+        field(
+            look.translate("override until"),
             moment(&hours.overridden_until_at),
         ),
-        field(look.say("time zone"), words(&hours.timezone)),
-        field(look.say("numbers"), words(&hours.numbers.join(" "))),
+        field(look.translate("time zone"), text_cell(&hours.timezone)),
+        field(
+            look.translate("numbers"),
+            text_cell(&hours.numbers.join(" ")),
+        ),
     ]
 }

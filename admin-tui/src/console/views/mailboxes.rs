@@ -1,9 +1,11 @@
 //! Mailboxes of queues and extensions, and the messages in them.
 
-use super::{Line, Look, field, heading, plain, styled};
-use crate::console::grid::{Column, Grid, Tone, left, maybe, number, right, row, words};
+use super::{Line, ViewContext, field, heading, plain, styled};
+use crate::console::grid::{
+    Column, Grid, Tone, left, number_cell, optional_text_cell, right, row, text_cell,
+};
 use crate::console::model::Model;
-use crate::console::target::Kind;
+use crate::console::target::TargetKind;
 use crate::text;
 
 /// Columns of the list.
@@ -15,7 +17,7 @@ pub static COLUMNS: [Column; 4] = [
 ];
 
 /// Mailboxes, those with unheard messages first.
-pub fn grid(look: &Look<'_>) -> Grid {
+pub fn grid(look: &ViewContext<'_>) -> Grid {
     let mut mailboxes: Vec<_> = look.model.mailboxes.iter().collect();
     mailboxes.sort_by_key(|one| one.new == 0);
     let rows = mailboxes.into_iter().map(|mailbox| {
@@ -25,18 +27,18 @@ pub fn grid(look: &Look<'_>) -> Grid {
             Tone::Plain
         };
         let cells = vec![
-            words(&mailbox.name),
-            words(look.say(&mailbox.of)),
-            number(mailbox.new).tone(tone),
-            number(mailbox.heard),
+            text_cell(&mailbox.name),
+            text_cell(look.translate(&mailbox.of)),
+            number_cell(mailbox.new).tone(tone),
+            number_cell(mailbox.heard),
         ];
-        row(Kind::Mailbox, &mailbox.name, cells)
+        row(TargetKind::Mailbox, &mailbox.name, cells)
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }
 
 /// The messages of a mailbox, the unheard ones first.
-pub fn detail(look: &Look<'_>, name: &str) -> Vec<Line> {
+pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let mut lines = vec![heading(name)];
     let messages = look.model.messages.iter().filter(|one| one.mailbox == name);
     let mut messages: Vec<_> = messages.collect();
@@ -46,25 +48,25 @@ pub fn detail(look: &Look<'_>, name: &str) -> Vec<Line> {
             None => ("●", Tone::Plain),
             Some(_) => (" ", Tone::Dim),
         };
-        let from = text::fit(&text::clean(&message.from), 18);
+        let from = text::fit(&text::sanitise(&message.from), 18);
         let lasts = text::fit_right(&text::duration(message.length_ms), 6);
-        let left = look.model.moment(&message.left_at);
+        let left = look.model.local_time(&message.left_at);
         let lost = if message.lost {
-            format!("  {}", look.say("no audio"))
+            format!("  {}", look.translate("no audio"))
         } else {
             String::new()
         };
-        let line = words(&format!("{mark} {from} {lasts}  {left}{lost}")).tone(tone);
-        lines.push(styled(line).of(Kind::Message, &message.id));
+        let line = text_cell(&format!("{mark} {from} {lasts}  {left}{lost}")).tone(tone);
+        lines.push(styled(line).of(TargetKind::Message, &message.id));
     }
     if lines.len() == 1 {
-        lines.push(plain(look.say("no messages")));
+        lines.push(plain(look.translate("no messages")));
     }
     let mut mailboxes = look.model.mailboxes.iter();
     let own = mailboxes.find(|one| one.name == name);
     if let Some(greeting) = own.and_then(|one| one.greeting.as_deref()) {
-        let line = plain(look.say("personal greeting"));
-        lines.push(line.of(Kind::Message, greeting));
+        let line = plain(look.translate("personal greeting"));
+        lines.push(line.of(TargetKind::Message, greeting));
     }
     lines
 }
@@ -76,30 +78,36 @@ pub fn is_greeting(model: &Model, id: &str) -> bool {
 }
 
 /// A message, or a greeting.
-pub fn message(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn voicemail_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     if is_greeting(look.model, id) {
-        return vec![heading(look.say("personal greeting"))];
+        return vec![heading(look.translate("personal greeting"))];
     }
     let Some(message) = look.model.messages.iter().find(|one| one.id == id) else {
         return Vec::new();
     };
     let heard = message.heard_at.as_deref();
-    let heard = heard.map(|time| look.model.moment(time));
+    let heard = heard.map(|time| look.model.local_time(time));
     let mut lines = vec![
         heading(&message.from),
-        field(look.say("dialled"), words(&message.to)),
+        field(look.translate("dialled"), text_cell(&message.to)),
         field(
-            look.say("received"),
-            words(&look.model.moment(&message.left_at)),
+            look.translate("received"),
+            text_cell(&look.model.local_time(&message.left_at)),
         ),
         field(
-            look.say("length"),
-            words(&text::duration(message.length_ms)),
+            look.translate("length"),
+            text_cell(&text::duration(message.length_ms)),
         ),
-        field(look.say("played"), maybe(heard.as_deref())),
+        field(
+            look.translate("played"),
+            optional_text_cell(heard.as_deref()),
+        ),
     ];
     if let Some(customer) = &message.customer {
-        lines.push(field(look.say("customer"), words(customer)).of(Kind::Customer, customer));
+        lines.push(
+            field(look.translate("customer"), text_cell(customer))
+                .of(TargetKind::Customer, customer),
+        );
     }
     lines
 }

@@ -31,28 +31,28 @@ use std::time::Instant;
 pub use self::alarms::{problem_count, unacknowledged};
 pub use self::cases::owner_label;
 pub use self::nodes::gauges;
-use super::grid::{Cell, Grid, Tone, words as cell};
+use super::grid::{Cell, Grid, Tone, text_cell as cell};
 use super::model::{Model, Topic};
-use super::target::{Aimed, Kind, Target};
-use super::view::{Part, View};
-use super::words::{Words, english};
+use super::target::{HasTarget, Target, TargetKind};
+use super::view::{Pane, View};
+use super::words::{Translations, english};
 use crate::text;
 
 /// The things that views are made from.
 #[derive(Clone, Copy, Debug)]
-pub struct Look<'a> {
+pub struct ViewContext<'a> {
     /// The latest answers of the exchange.
     pub model: &'a Model,
     /// The language of the user.
-    pub words: &'a Words,
+    pub words: &'a Translations,
     /// The time now.
     pub now: Instant,
 }
 
-impl Look<'_> {
+impl ViewContext<'_> {
     /// A text in the language of the user.
-    pub fn say<'s>(&'s self, english: &'s str) -> &'s str {
-        self.words.say(english)
+    pub fn translate<'s>(&'s self, english: &'s str) -> &'s str {
+        self.words.translate(english)
     }
 
     /// Milliseconds since a time.
@@ -66,20 +66,20 @@ impl Look<'_> {
     }
 
     /// A length of time that may be hours or days.
-    pub fn span(&self, ms: u64) -> String {
+    pub fn format_duration(&self, ms: u64) -> String {
         let (text, count) = match ms / 60_000 {
             minutes @ 0..60 => (english("{n} min"), minutes),
             minutes @ 60..2_880 => (english("{n} h"), minutes / 60),
             minutes => (english("{n} d"), minutes / 1_440),
         };
         let count = count.to_string();
-        self.words.fill(text, &[("n", count.as_str())])
+        self.words.format(text, &[("n", count.as_str())])
     }
 
     /// The word for the state of a case, a campaign or a task. Other languages have it as `case open`, for example,
     /// since such a word means something else elsewhere.
-    pub fn word(&self, of: &str, state: &str) -> String {
-        text::clean(state_label(self.words, of, state)).into_owned()
+    pub fn scoped_state_label(&self, of: &str, state: &str) -> String {
+        text::sanitise(state_label(self.words, of, state)).into_owned()
     }
 
     /// The time that has passed since then, as people read it.
@@ -88,7 +88,7 @@ impl Look<'_> {
     }
 
     /// A state as people read it: `wrap_up` becomes wrap-up, and `bridged` talking.
-    pub fn state(&self, state: &str) -> String {
+    pub fn display_state(&self, state: &str) -> String {
         let state = state.replace('_', "-");
         let english = match state.as_str() {
             "bridged" => "talking",
@@ -114,12 +114,12 @@ impl Look<'_> {
             _ => state.as_str(),
         };
         let own = self.words.find(&state);
-        text::clean(own.unwrap_or_else(|| self.words.say(english))).into_owned()
+        text::sanitise(own.unwrap_or_else(|| self.words.translate(english))).into_owned()
     }
 }
 
 /// The display label for the API state of a case, campaign or task.
-fn state_label<'a>(words: &'a Words, of: &str, state: &'a str) -> &'a str {
+fn state_label<'a>(words: &'a Translations, of: &str, state: &'a str) -> &'a str {
     let english = match (of, state) {
         ("campaign", "later") => "scheduled",
         ("campaign", "over") => "ended",
@@ -133,7 +133,7 @@ fn state_label<'a>(words: &'a Words, of: &str, state: &'a str) -> &'a str {
 
 /// The form of a line.
 #[derive(Clone, Debug)]
-pub enum Shape {
+pub enum LineStyle {
     /// The heading of a section.
     Heading(String),
     /// A field and its value.
@@ -146,19 +146,19 @@ pub enum Shape {
 #[derive(Clone, Debug)]
 pub struct Line {
     /// Its form.
-    pub shape: Shape,
+    pub shape: LineStyle,
     /// The thing that it stands for, if it is another one than the one that is open.
     pub target: Option<Target>,
 }
 
-impl Aimed for Line {
+impl HasTarget for Line {
     fn target(&self) -> Option<&Target> {
         self.target.as_ref()
     }
 }
 
 impl Line {
-    fn new(shape: Shape) -> Self {
+    fn new(shape: LineStyle) -> Self {
         Self {
             shape,
             target: None,
@@ -166,7 +166,7 @@ impl Line {
     }
 
     /// The line, which stands for this thing.
-    fn of(self, kind: Kind, id: &str) -> Self {
+    fn of(self, kind: TargetKind, id: &str) -> Self {
         Self {
             target: Some(Target::new(kind, id)),
             ..self
@@ -175,11 +175,11 @@ impl Line {
 }
 
 fn heading(text: &str) -> Line {
-    Line::new(Shape::Heading(cell(text).text))
+    Line::new(LineStyle::Heading(cell(text).text))
 }
 
 fn field(name: &str, value: Cell) -> Line {
-    Line::new(Shape::Field(name.to_owned(), value))
+    Line::new(LineStyle::Field(name.to_owned(), value))
 }
 
 fn plain(text: &str) -> Line {
@@ -187,12 +187,12 @@ fn plain(text: &str) -> Line {
 }
 
 fn styled(text: Cell) -> Line {
-    Line::new(Shape::Text(text))
+    Line::new(LineStyle::Text(text))
 }
 
 /// Long text in as many lines as it needs.
 fn wrapped(long: &str) -> Vec<Line> {
-    let lines = text::wrap(&text::clean(long), LINE_WIDTH);
+    let lines = text::wrap(&text::sanitise(long), LINE_WIDTH);
     lines.iter().map(|line| plain(line)).collect()
 }
 
@@ -200,17 +200,17 @@ fn wrapped(long: &str) -> Vec<Line> {
 const LINE_WIDTH: usize = 56;
 
 /// A list. On the first screen the filter has no effect.
-pub fn grid(part: Part, look: &Look<'_>, filter: &str) -> Grid {
+pub fn grid(part: Pane, look: &ViewContext<'_>, filter: &str) -> Grid {
     let view = match part {
-        Part::Alarms => return alarms::grid(look),
-        Part::Queues | Part::List(View::Now) => return queues::board(look),
-        Part::Callers => return queues::callers(look),
-        Part::Agents => return agents::notices(look),
-        Part::Stuck => return calls::stuck(look),
-        Part::List(View::Anyone) => return customers::anyone(look, filter),
-        Part::List(View::Cases) => return cases::grid(look, filter),
-        Part::List(View::History) => return history::grid(look, filter),
-        Part::List(view) => view,
+        Pane::Alarms => return alarms::grid(look),
+        Pane::Queues | Pane::List(View::Now) => return queues::board(look),
+        Pane::Callers => return queues::callers(look),
+        Pane::Agents => return agents::attention_grid(look),
+        Pane::Stuck => return calls::stuck(look),
+        Pane::List(View::Anyone) => return customers::global_search(look, filter),
+        Pane::List(View::Cases) => return cases::grid(look, filter),
+        Pane::List(View::History) => return history::grid(look, filter),
+        Pane::List(view) => view,
     };
     let grid = match view {
         View::Queues => queues::grid(look),
@@ -219,7 +219,7 @@ pub fn grid(part: Part, look: &Look<'_>, filter: &str) -> Grid {
         View::Phones => machines::phones(look),
         View::Nodes => nodes::grid(look),
         View::Trunks => trunks::grid(look),
-        View::Unreached => customers::unreached(look),
+        View::Unreached => customers::abandoned(look),
         View::Mailboxes => mailboxes::grid(look),
         View::Callbacks => customers::callbacks(look),
         View::Conversations => conversations::grid(look),
@@ -231,7 +231,7 @@ pub fn grid(part: Part, look: &Look<'_>, filter: &str) -> Grid {
         View::Campaigns => campaigns::grid(look),
         View::Steps => steps::grid(look),
         View::Reports => talks::reports(look),
-        View::Unwritten => talks::unwritten(look),
+        View::Unwritten => talks::pending_write_backs(look),
         View::Targets => targets::grid(look),
         View::Recordings => talks::recordings(look),
         View::Reviews => reviews::grid(look),
@@ -242,7 +242,7 @@ pub fn grid(part: Part, look: &Look<'_>, filter: &str) -> Grid {
 
 /// The headings of all lists: they have translations.
 #[cfg(test)]
-pub fn heads() -> impl Iterator<Item = &'static str> {
+pub fn all_headings() -> impl Iterator<Item = &'static str> {
     let all: [&'static [super::grid::Column]; 30] = [
         &conversations::COLUMNS,
         &conversations::CHANNELS,
@@ -280,42 +280,42 @@ pub fn heads() -> impl Iterator<Item = &'static str> {
 }
 
 /// The topic from which a thing of this kind is known.
-pub fn main_topic(kind: Kind) -> Option<Topic> {
+pub fn main_topic(kind: TargetKind) -> Option<Topic> {
     match kind {
-        Kind::Call => Some(Topic::Calls),
-        Kind::Customer => Some(Topic::Card),
-        Kind::Talk => Some(Topic::Talk),
-        Kind::Review => Some(Topic::Review),
-        Kind::Talks => Some(Topic::Talks),
-        Kind::Conversation | Kind::MessageProblem => Some(Topic::Transcript),
-        Kind::Case => Some(Topic::Case),
-        Kind::Campaign => Some(Topic::Campaigns),
-        Kind::Tasks => Some(Topic::Tasks),
-        Kind::Task => Some(Topic::Task),
-        Kind::Trial => Some(Topic::Trial),
-        Kind::Step | Kind::Segment => Some(Topic::Steps),
-        Kind::Report => Some(Topic::Reports),
+        TargetKind::Call => Some(Topic::Calls),
+        TargetKind::Customer => Some(Topic::Card),
+        TargetKind::Talk => Some(Topic::Talk),
+        TargetKind::Review => Some(Topic::Review),
+        TargetKind::Talks => Some(Topic::Talks),
+        TargetKind::Conversation | TargetKind::MessageProblem => Some(Topic::Transcript),
+        TargetKind::Case => Some(Topic::Case),
+        TargetKind::Campaign => Some(Topic::Campaigns),
+        TargetKind::Tasks => Some(Topic::Tasks),
+        TargetKind::Task => Some(Topic::Task),
+        TargetKind::Trial => Some(Topic::Trial),
+        TargetKind::Step | TargetKind::Segment => Some(Topic::Steps),
+        TargetKind::Report => Some(Topic::Reports),
         // They are parts of lists that the screen has anyway, or have other ways to say that they are gone.
-        Kind::Alarm
-        | Kind::Queue
-        | Kind::Agent
-        | Kind::Unreached
-        | Kind::Callback
-        | Kind::Mailbox
-        | Kind::Message
-        | Kind::Phone
-        | Kind::Node
-        | Kind::Trunk
-        | Kind::Actor
-        | Kind::Channel
-        | Kind::Hours
-        | Kind::Cases
-        | Kind::List => None,
+        TargetKind::Alarm
+        | TargetKind::Queue
+        | TargetKind::Agent
+        | TargetKind::Unreached
+        | TargetKind::Callback
+        | TargetKind::Mailbox
+        | TargetKind::Message
+        | TargetKind::Phone
+        | TargetKind::Node
+        | TargetKind::Trunk
+        | TargetKind::Actor
+        | TargetKind::Channel
+        | TargetKind::Hours
+        | TargetKind::Cases
+        | TargetKind::List => None,
     }
 }
 
 /// The lines of a thing that is open. There is at least one.
-pub fn detail(target: &Target, look: &Look<'_>) -> Vec<Line> {
+pub fn detail(target: &Target, look: &ViewContext<'_>) -> Vec<Line> {
     let lines = known(target, look);
     if !lines.is_empty() {
         return lines;
@@ -325,17 +325,19 @@ pub fn detail(target: &Target, look: &Look<'_>) -> Vec<Line> {
         Topic::OF_ONE.contains(&topic) || look.model.books.age(topic, look.now).is_none()
     });
     if is_coming {
-        return vec![plain(look.say("loading…"))];
+        return vec![plain(look.translate("loading…"))];
     }
     let values = [("thing", target.id.as_str())];
-    vec![plain(&look.words.fill("{thing} no longer exists", &values))]
+    vec![plain(
+        &look.words.format("{thing} no longer exists", &values),
+    )]
 }
 
 /// The lines of a thing about which the exchange tells nothing, or nothing more, for this reason.
-pub fn refused(target: &Target, look: &Look<'_>, why: &str) -> Vec<Line> {
+pub fn rejection_lines(target: &Target, look: &ViewContext<'_>, why: &str) -> Vec<Line> {
     // A call that goes on has no record yet.
-    if target.kind == Kind::Talk && look.model.call(&target.id).is_some() {
-        return vec![plain(look.say("call in progress")).of(Kind::Call, &target.id)];
+    if target.kind == TargetKind::Talk && look.model.call(&target.id).is_some() {
+        return vec![plain(look.translate("call in progress")).of(TargetKind::Call, &target.id)];
     }
     let mut lines = known(target, look);
     lines.extend(wrapped(why));
@@ -343,37 +345,37 @@ pub fn refused(target: &Target, look: &Look<'_>, why: &str) -> Vec<Line> {
 }
 
 /// The lines with everything that is known about a thing; none if that is nothing.
-fn known(target: &Target, look: &Look<'_>) -> Vec<Line> {
+fn known(target: &Target, look: &ViewContext<'_>) -> Vec<Line> {
     let id = target.id.as_str();
     match target.kind {
-        Kind::Alarm => alarms::detail(look, id),
-        Kind::Queue => queues::detail(look, target),
-        Kind::Agent => agents::detail(look, target),
-        Kind::Call => call::detail(look, id),
-        Kind::Unreached => customers::unreached_detail(look, id),
-        Kind::Callback => customers::callback_detail(look, id),
-        Kind::Customer => card::card(look, id),
-        Kind::Talk => talks::detail(look, id),
-        Kind::Review => reviews::detail(look, id),
-        Kind::Talks => outcomes::talks(look, target),
-        Kind::Case => cases::detail(look, id),
-        Kind::Campaign => campaigns::detail(look, id),
-        Kind::Tasks => campaigns::tasks(look, target),
-        Kind::Task => campaigns::task(look, id),
-        Kind::Trial => campaigns::trial(look, id),
-        Kind::Step => steps::step(look, id),
-        Kind::Segment => steps::segment(look, id),
-        Kind::Report => talks::report(look, id),
-        Kind::Mailbox => mailboxes::detail(look, id),
-        Kind::Message => mailboxes::message(look, id),
-        Kind::Phone => machines::phone(look, id),
-        Kind::Conversation | Kind::MessageProblem => conversations::detail(look, id),
-        Kind::Channel => conversations::channel_detail(look, id),
-        Kind::Actor => actors::detail(look, id),
-        Kind::Hours => machines::hours_detail(look, id),
-        Kind::Node => nodes::detail(look, id),
-        Kind::Trunk => trunks::detail(look, id),
-        Kind::Cases | Kind::List => Vec::new(),
+        TargetKind::Alarm => alarms::detail(look, id),
+        TargetKind::Queue => queues::detail(look, target),
+        TargetKind::Agent => agents::detail(look, target),
+        TargetKind::Call => call::detail(look, id),
+        TargetKind::Unreached => customers::abandoned_detail(look, id),
+        TargetKind::Callback => customers::callback_detail(look, id),
+        TargetKind::Customer => card::card(look, id),
+        TargetKind::Talk => talks::detail(look, id),
+        TargetKind::Review => reviews::detail(look, id),
+        TargetKind::Talks => outcomes::outcome_calls(look, target),
+        TargetKind::Case => cases::detail(look, id),
+        TargetKind::Campaign => campaigns::detail(look, id),
+        TargetKind::Tasks => campaigns::tasks(look, target),
+        TargetKind::Task => campaigns::task(look, id),
+        TargetKind::Trial => campaigns::dry_run(look, id),
+        TargetKind::Step => steps::step(look, id),
+        TargetKind::Segment => steps::segment(look, id),
+        TargetKind::Report => talks::report(look, id),
+        TargetKind::Mailbox => mailboxes::detail(look, id),
+        TargetKind::Message => mailboxes::voicemail_detail(look, id),
+        TargetKind::Phone => machines::phone(look, id),
+        TargetKind::Conversation | TargetKind::MessageProblem => conversations::detail(look, id),
+        TargetKind::Channel => conversations::channel_detail(look, id),
+        TargetKind::Actor => actors::detail(look, id),
+        TargetKind::Hours => machines::hours_detail(look, id),
+        TargetKind::Node => nodes::detail(look, id),
+        TargetKind::Trunk => trunks::detail(look, id),
+        TargetKind::Cases | TargetKind::List => Vec::new(),
     }
 }
 
@@ -422,7 +424,7 @@ fn short_labels(model: &Model) -> HashMap<&str, String> {
 }
 
 /// True if a problem is about calls, so that they are shown.
-pub fn has_calls_among_problems(model: &Model) -> bool {
+pub fn has_call_alarms(model: &Model) -> bool {
     alarms::has_calls(model)
 }
 
@@ -440,59 +442,63 @@ fn starred(tier: Option<&String>, name: Option<&str>, number: &str) -> String {
 }
 
 /// A thing as a question names it: people do not know ids of calls.
-pub fn thing_name(model: &Model, target: &Target) -> String {
+pub fn target_name(model: &Model, target: &Target) -> String {
     let id = target.id.as_str();
     let known = match target.kind {
-        Kind::Agent => model
+        TargetKind::Agent => model
             .agent(id)
             .map(|one| agent_label(one.name.as_deref(), id)),
-        Kind::Call | Kind::Talk => calls::name(model, id).or_else(|| talks::name(model, id)),
-        Kind::Conversation | Kind::MessageProblem => conversations::name(model, id),
-        Kind::Case => cases::name(model, id),
-        Kind::Campaign | Kind::Trial => campaigns::name(model, id),
-        Kind::Task => campaigns::task_name(model, id),
-        Kind::Talks => Some(outcomes::name(id).to_owned()),
-        Kind::Segment => steps::name(model, id),
-        Kind::Unreached | Kind::Callback | Kind::Customer => customers::name(model, target),
-        Kind::Message => {
+        TargetKind::Call | TargetKind::Talk => {
+            calls::name(model, id).or_else(|| talks::name(model, id))
+        }
+        TargetKind::Conversation | TargetKind::MessageProblem => conversations::name(model, id),
+        TargetKind::Case => cases::name(model, id),
+        TargetKind::Campaign | TargetKind::Trial => campaigns::name(model, id),
+        TargetKind::Task => campaigns::task_name(model, id),
+        TargetKind::Talks => Some(outcomes::name(id).to_owned()),
+        TargetKind::Segment => steps::name(model, id),
+        TargetKind::Unreached | TargetKind::Callback | TargetKind::Customer => {
+            customers::name(model, target)
+        }
+        TargetKind::Message => {
             let message = model.messages.iter().find(|one| one.id == id);
             message.map(|one| one.from.clone())
         }
         // The row of a phone has its address, too.
-        Kind::Phone => id.split(' ').next().map(str::to_owned),
-        Kind::Alarm
-        | Kind::Queue
-        | Kind::Mailbox
-        | Kind::Node
-        | Kind::Trunk
-        | Kind::Actor
-        | Kind::Review
-        | Kind::Channel
-        | Kind::Hours
-        | Kind::Cases
-        | Kind::Tasks
-        | Kind::Step
-        | Kind::Report
-        | Kind::List => None,
+        TargetKind::Phone => id.split(' ').next().map(str::to_owned),
+        TargetKind::Alarm
+        | TargetKind::Queue
+        | TargetKind::Mailbox
+        | TargetKind::Node
+        | TargetKind::Trunk
+        | TargetKind::Actor
+        | TargetKind::Review
+        | TargetKind::Channel
+        | TargetKind::Hours
+        | TargetKind::Cases
+        | TargetKind::Tasks
+        | TargetKind::Step
+        | TargetKind::Report
+        | TargetKind::List => None,
     };
-    text::clean(&known.unwrap_or_else(|| id.to_owned())).into_owned()
+    text::sanitise(&known.unwrap_or_else(|| id.to_owned())).into_owned()
 }
 
 /// A thing as the way to it names it.
-pub fn page_name(model: &Model, words: &Words, target: &Target) -> String {
+pub fn breadcrumb(model: &Model, words: &Translations, target: &Target) -> String {
     match target.kind {
-        Kind::Trial => words.say("dry run").to_owned(),
-        Kind::Message if mailboxes::is_greeting(model, &target.id) => {
-            words.say("personal greeting").to_owned()
+        TargetKind::Trial => words.translate("dry run").to_owned(),
+        TargetKind::Message if mailboxes::is_greeting(model, &target.id) => {
+            words.translate("personal greeting").to_owned()
         }
-        Kind::Step => words
-            .say(steps::step_title(&target.id).unwrap_or(""))
+        TargetKind::Step => words
+            .translate(steps::step_title(&target.id).unwrap_or(""))
             .to_owned(),
-        Kind::Tasks => {
+        TargetKind::Tasks => {
             let state = target.id.split(' ').next().unwrap_or_default();
             state_label(words, "task", state).to_owned()
         }
-        _ => thing_name(model, target),
+        _ => target_name(model, target),
     }
 }
 

@@ -2,11 +2,12 @@
 
 use strowger_api::Node;
 
-use super::{Line, Look, field, heading, plain};
+use super::{Line, ViewContext, field, heading, plain};
 use crate::console::grid::{
-    Cell, Column, Grid, Tone, left, maybe, maybe_number, number, right, row, vital, words,
+    Cell, Column, Grid, Tone, left, number_cell, optional_number_cell, optional_text_cell,
+    priority_column, right, row, text_cell,
 };
-use crate::console::target::Kind;
+use crate::console::target::TargetKind;
 use crate::limits;
 
 /// Columns of the list.
@@ -18,25 +19,25 @@ pub static COLUMNS: [Column; 9] = [
     right("APPLIED", 7),
     right("LAG", 4),
     right("CALLS", 5),
-    vital("VERSION", 7),
+    priority_column("VERSION", 7),
     left("ADDRESSES", 9),
 ];
 
 /// All nodes.
-pub fn grid(look: &Look<'_>) -> Grid {
+pub fn grid(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.nodes.iter().map(|node| {
         let cells = vec![
-            words(&node.id),
-            words(&look.state(&node.state)).tone(tone(&node.state)),
-            words(&look.state(&node.role)),
-            maybe_number(node.term),
-            maybe_number(node.applied),
+            text_cell(&node.id),
+            text_cell(&look.display_state(&node.state)).tone(tone(&node.state)),
+            text_cell(&look.display_state(&node.role)),
+            optional_number_cell(node.term),
+            optional_number_cell(node.applied),
             lag(node.lag),
-            number(node.calls),
-            maybe(node.version.as_deref().map(short_version)),
-            words(&node.service_addresses.join(" ")),
+            number_cell(node.calls),
+            optional_text_cell(node.version.as_deref().map(short_version)),
+            text_cell(&node.service_addresses.join(" ")),
         ];
-        row(Kind::Node, &node.id, cells).urgent(node.state == "down")
+        row(TargetKind::Node, &node.id, cells).urgent(node.state == "down")
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }
@@ -72,7 +73,7 @@ impl Gauge {
 }
 
 /// A node's CPU, memory and disk usage.
-pub fn gauges(look: &Look<'_>, node: &Node) -> [Gauge; 3] {
+pub fn gauges(look: &ViewContext<'_>, node: &Node) -> [Gauge; 3] {
     let usage = &node.usage;
     let gib = |bytes: u64| bytes as f64 / f64::from(1_u32 << 30);
     let space = |used: Option<u64>, total: Option<u64>| {
@@ -90,11 +91,11 @@ pub fn gauges(look: &Look<'_>, node: &Node) -> [Gauge; 3] {
                 .map(|share| (share, super::percent(share))),
         ),
         (
-            look.say("memory"),
+            look.translate("memory"),
             space(usage.memory_bytes, usage.memory_total_bytes),
         ),
         (
-            look.say("disk"),
+            look.translate("disk"),
             space(usage.disk_bytes, usage.disk_total_bytes),
         ),
     ];
@@ -103,7 +104,7 @@ pub fn gauges(look: &Look<'_>, node: &Node) -> [Gauge; 3] {
         Gauge {
             name: name.to_owned(),
             permille,
-            text: text.unwrap_or_else(|| look.say("unknown").to_owned()),
+            text: text.unwrap_or_else(|| look.translate("unknown").to_owned()),
         }
     })
 }
@@ -120,34 +121,47 @@ fn tone(state: &str) -> Tone {
 
 fn lag(entries: Option<u64>) -> Cell {
     let far = entries.is_some_and(|entries| entries > limits::LAG_MAX);
-    maybe_number(entries).tone(if far { Tone::Warn } else { Tone::Plain })
+    optional_number_cell(entries).tone(if far { Tone::Warn } else { Tone::Plain })
 }
 
 /// A node with the service addresses it holds.
-pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(node) = look.model.nodes.iter().find(|node| node.id == id) else {
         return Vec::new();
     };
     let mut lines = vec![
         heading(id),
         field(
-            look.say("state"),
-            words(&look.state(&node.state)).tone(tone(&node.state)),
+            look.translate("state"),
+            text_cell(&look.display_state(&node.state)).tone(tone(&node.state)),
         ),
-        field(look.say("role"), words(&look.state(&node.role))),
-        field(look.say("address"), words(&node.address)),
-        field(look.say("term"), maybe_number(node.term)),
-        field(look.say("applied"), maybe_number(node.applied)),
-        field(look.say("lag"), lag(node.lag)),
-        field(look.say("calls"), number(node.calls)),
-        field(look.say("version"), maybe(node.version.as_deref())),
-        field(look.say("state hash"), maybe(node.state_hash.as_deref())),
+        field(
+            look.translate("role"),
+            text_cell(&look.display_state(&node.role)),
+        ),
+        field(look.translate("address"), text_cell(&node.address)),
+        field(look.translate("term"), optional_number_cell(node.term)),
+        field(
+            look.translate("applied"),
+            optional_number_cell(node.applied),
+        ),
+        field(look.translate("lag"), lag(node.lag)),
+        field(look.translate("calls"), number_cell(node.calls)),
+        field(
+            look.translate("version"),
+            optional_text_cell(node.version.as_deref()),
+        ),
+        field(
+            look.translate("state hash"),
+            optional_text_cell(node.state_hash.as_deref()),
+        ),
     ];
     lines.extend(
-        gauges(look, node).map(|gauge| field(&gauge.name, words(&gauge.text).tone(gauge.tone()))),
+        gauges(look, node)
+            .map(|gauge| field(&gauge.name, text_cell(&gauge.text).tone(gauge.tone()))),
     );
     lines.extend(node.detail.as_deref().map(plain));
-    lines.push(heading(look.say("Service addresses")));
+    lines.push(heading(look.translate("Service addresses")));
     let cluster = look.model.cluster.iter();
     let held = cluster.flat_map(|cluster| &cluster.service_addresses);
     for address in held.filter(|address| address.node.as_deref() == Some(id)) {
@@ -159,7 +173,7 @@ pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
         ];
         let line = look
             .words
-            .fill("{address}  epoch {epoch}  {calls} calls", &values);
+            .format("{address}  epoch {epoch}  {calls} calls", &values);
         lines.push(plain(&line));
     }
     lines

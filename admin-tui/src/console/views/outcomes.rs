@@ -2,16 +2,16 @@
 
 use strowger_api::OutcomeCount;
 
-use super::cases::agent_named;
-use super::{Line, Look, heading, outsider, plain};
+use super::cases::agent_display_name;
+use super::{Line, ViewContext, heading, outsider, plain};
 use crate::console::paths;
-use crate::console::target::{Kind, Target};
+use crate::console::target::{Target, TargetKind};
 use crate::{limits, text};
 
 /// The outcomes of today, each of which leads to its calls; nothing if there are none.
-pub fn today(look: &Look<'_>, target: &Target) -> Vec<Line> {
+pub fn today(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let path = paths::outcomes(target);
-    let told = path.and_then(|path| look.model.outcomes.at(&path));
+    let told = path.and_then(|path| look.model.outcomes.for_path(&path));
     let own = told.and_then(|figures| figures.first());
     let Some(own) = own.filter(|own| !own.outcomes.is_empty()) else {
         return Vec::new();
@@ -21,9 +21,9 @@ pub fn today(look: &Look<'_>, target: &Target) -> Vec<Line> {
     let line = |outcome: &OutcomeCount, indent: &str| {
         let calls = text::fit_right(&outcome.calls.to_string(), 5);
         let id = [of, name, from, outcome.outcome.as_str()].join("\t");
-        plain(&format!("{calls}  {indent}{}", outcome.outcome)).of(Kind::Talks, &id)
+        plain(&format!("{calls}  {indent}{}", outcome.outcome)).of(TargetKind::Talks, &id)
     };
-    let mut lines = vec![heading(look.say("Outcomes today"))];
+    let mut lines = vec![heading(look.translate("Outcomes today"))];
     for group in &own.outcomes {
         lines.push(line(group, ""));
         lines.extend(group.below.iter().map(|below| line(below, "  ")));
@@ -37,26 +37,26 @@ pub fn name(id: &str) -> &str {
 }
 
 /// The calls with an outcome, the newest first.
-pub fn talks(look: &Look<'_>, target: &Target) -> Vec<Line> {
+pub fn outcome_calls(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let mut lines = vec![heading(name(&target.id))];
-    let Some(talks) = look.model.talks.at(&paths::talks(target)) else {
-        lines.push(plain(look.say("loading…")));
+    let Some(talks) = look.model.talks.for_path(&paths::outcome_calls(target)) else {
+        lines.push(plain(look.translate("loading…")));
         return lines;
     };
     lines.extend(talks.iter().map(|talk| {
-        let at = look.model.moment(&talk.started_at);
+        let at = look.model.local_time(&talk.started_at);
         let from = outsider(talk.name.as_deref(), &talk.from);
-        let from = text::fit(&text::clean(&from), 16);
+        let from = text::fit(&text::sanitise(&from), 16);
         let agent = talk.agent.as_ref();
-        let agent = agent.map(|id| agent_named(look.model, id));
+        let agent = agent.map(|id| agent_display_name(look.model, id));
         let told = format!("{at}  {from}  {}", agent.unwrap_or_default());
-        plain(told.trim_end()).of(Kind::Talk, &talk.call)
+        plain(told.trim_end()).of(TargetKind::Talk, &talk.call)
     }));
     if talks.is_empty() {
-        lines.push(plain(look.say("none")));
+        lines.push(plain(look.translate("none")));
     }
     if talks.len() >= limits::TALKS_SHOWN {
-        lines.push(plain(look.say("earlier calls not shown")));
+        lines.push(plain(look.translate("earlier calls not shown")));
     }
     lines
 }

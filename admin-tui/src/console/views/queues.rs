@@ -4,13 +4,14 @@
 use strowger_api::{BoardCaller, BoardQueue, BoardService};
 
 use super::{
-    Line, Look, agent_label, agent_tone, field, heading, outcomes, outsider, percent, plain,
+    Line, ViewContext, agent_label, agent_tone, field, heading, outcomes, outsider, percent, plain,
     short_label, styled,
 };
 use crate::console::grid::{
-    Cell, Column, Grid, Row, Tone, lasting, left, maybe, number, right, row, words,
+    Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_text_cell, right,
+    row, text_cell,
 };
-use crate::console::target::{Kind, Target};
+use crate::console::target::{Target, TargetKind};
 use crate::text;
 
 /// Columns on the first screen.
@@ -50,27 +51,27 @@ pub static CALLERS: [Column; 4] = [
 ];
 
 /// Queues on the first screen, the one in most danger first.
-pub fn board(look: &Look<'_>) -> Grid {
+pub fn board(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.board.queues.iter().map(|queue| {
         let mut cells = present(look, queue);
         let today = queue.today.as_ref().and_then(|one| one.sl_permille);
-        cells.push(share(today));
+        cells.push(percent_cell(today));
         cells.extend(recent(queue));
-        row(Kind::Queue, &queue.name, cells).urgent(is_starved(queue))
+        row(TargetKind::Queue, &queue.name, cells).urgent(is_starved(queue))
     });
     Grid::new(&BOARD, rows.collect(), look.words)
 }
 
 /// The list: the same with the name of the formula and the means.
-pub fn grid(look: &Look<'_>) -> Grid {
+pub fn grid(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.board.queues.iter().map(|queue| {
         let mut cells = present(look, queue);
-        cells.push(words(&level(queue, queue.today.as_ref())));
+        cells.push(text_cell(&level(queue, queue.today.as_ref())));
         cells.extend(recent(queue));
         let today = queue.today.as_ref();
-        cells.push(lasting(today.and_then(|one| one.asa_ms)));
-        cells.push(lasting(today.and_then(|one| one.aht_ms)));
-        row(Kind::Queue, &queue.name, cells).urgent(is_starved(queue))
+        cells.push(duration_cell(today.and_then(|one| one.asa_ms)));
+        cells.push(duration_cell(today.and_then(|one| one.aht_ms)));
+        row(TargetKind::Queue, &queue.name, cells).urgent(is_starved(queue))
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }
@@ -79,7 +80,7 @@ fn is_starved(queue: &BoardQueue) -> bool {
     queue.waiting > queue.ringing && queue.free == 0
 }
 
-fn present(look: &Look<'_>, queue: &BoardQueue) -> Vec<Cell> {
+fn present(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Cell> {
     let since = queue.waiting_since_at.as_deref();
     let busy = if queue.waiting > 0 {
         Tone::Warn
@@ -92,12 +93,12 @@ fn present(look: &Look<'_>, queue: &BoardQueue) -> Vec<Cell> {
         _ => Tone::Good,
     };
     vec![
-        words(&queue.name),
-        number(queue.waiting).tone(busy),
-        lasting(since.and_then(|since| look.since(since))).tone(busy),
-        number(queue.free).tone(free),
-        number(queue.busy),
-        number(queue.paused),
+        text_cell(&queue.name),
+        number_cell(queue.waiting).tone(busy),
+        duration_cell(since.and_then(|since| look.since(since))).tone(busy),
+        number_cell(queue.free).tone(free),
+        number_cell(queue.busy),
+        number_cell(queue.paused),
     ]
 }
 
@@ -107,7 +108,7 @@ fn recent(queue: &BoardQueue) -> [Cell; 2] {
     let is_below = level
         .zip(queue.sl_goal_permille)
         .is_some_and(|(level, goal)| level < goal);
-    let shown = share(level);
+    let shown = percent_cell(level);
     let shown = if is_below {
         Cell {
             text: format!("{} ▼", shown.text),
@@ -118,59 +119,67 @@ fn recent(queue: &BoardQueue) -> [Cell; 2] {
         shown
     };
     let gone = queue.today.as_ref().map(|one| one.abandoned);
-    [shown, gone.map_or_else(|| maybe(None), number)]
+    [
+        shown,
+        gone.map_or_else(|| optional_text_cell(None), number_cell),
+    ]
 }
 
-pub(super) fn share(permille: Option<u64>) -> Cell {
-    permille.map_or_else(|| maybe(None), |level| words(&percent(level)).rank(level))
+pub(super) fn percent_cell(permille: Option<u64>) -> Cell {
+    permille.map_or_else(
+        || optional_text_cell(None),
+        |level| text_cell(&percent(level)).with_sort_key(level),
+    )
 }
 
 /// A service level with the name of its formula.
 fn level(queue: &BoardQueue, service: Option<&BoardService>) -> String {
-    let share = service.and_then(|one| one.sl_permille).map(text::share);
+    let share = service
+        .and_then(|one| one.sl_permille)
+        .map(text::format_percent);
     let share = share.unwrap_or_else(|| "-".to_owned());
     format!("{} {share}", queue.sl_formula)
 }
 
 /// The callers who are served next in the queue that the board is about.
-pub fn callers(look: &Look<'_>) -> Grid {
+pub fn callers(look: &ViewContext<'_>) -> Grid {
     let board = &look.model.board;
     let callers = board.callers.iter().zip(1..);
     let rows = callers.map(|(caller, place)| caller_row(look, caller, place));
     let queue = board.queues.iter();
     let mut queue = queue.filter(|queue| Some(&queue.name) == board.queue.as_ref());
     let waiting = queue.next().map_or(0, |queue| queue.waiting);
-    Grid::new(&CALLERS, rows.collect(), look.words).of_all(waiting)
+    Grid::new(&CALLERS, rows.collect(), look.words).with_total(waiting)
 }
 
-fn caller_row(look: &Look<'_>, caller: &BoardCaller, place: u64) -> Row {
+fn caller_row(look: &ViewContext<'_>, caller: &BoardCaller, place: u64) -> Row {
     let star = if caller.priority > 0 { "★" } else { "" };
     let who = outsider(caller.name.as_deref(), &caller.from);
     let cells = vec![
-        number(place),
-        words(&format!("{star}{who}")),
-        lasting(look.since(&caller.since_at)),
-        words(&why(look, caller)),
+        number_cell(place),
+        text_cell(&format!("{star}{who}")),
+        duration_cell(look.since(&caller.since_at)),
+        text_cell(&why(look, caller)),
     ];
-    row(Kind::Call, &caller.call, cells)
+    row(TargetKind::Call, &caller.call, cells)
 }
 
 /// Why a caller still waits, and what else a supervisor should know of the caller.
-fn why(look: &Look<'_>, caller: &BoardCaller) -> String {
+fn why(look: &ViewContext<'_>, caller: &BoardCaller) -> String {
     let agent = caller.agent.as_deref().unwrap_or_default();
     let known = look.model.agent(agent).and_then(|one| one.name.as_deref());
     let agent = short_label(look.model, agent, known);
-    let state = look.state(caller.agent_state.as_deref().unwrap_or_default());
+    let state = look.display_state(caller.agent_state.as_deref().unwrap_or_default());
     let values = [("agent", agent.as_str()), ("state", state.as_str())];
     let why = match caller.why.as_str() {
-        "rings" => look.words.fill("ringing {agent}", &values),
-        "kept" => look.words.fill("reserved: {agent} ({state})", &values),
-        "nobody_at_work" => look.say("no eligible agent signed in").to_owned(),
-        "skills" => look.say("no ready agent has the skills").to_owned(),
-        "missed" => look.say("ready agents did not answer").to_owned(),
-        "turn" => look.say("agent available").to_owned(),
-        "unheard" => look.say("no audio from caller yet").to_owned(),
-        _ => look.say("no agent ready").to_owned(),
+        "rings" => look.words.format("ringing {agent}", &values),
+        "kept" => look.words.format("reserved: {agent} ({state})", &values),
+        "nobody_at_work" => look.translate("no eligible agent signed in").to_owned(),
+        "skills" => look.translate("no ready agent has the skills").to_owned(),
+        "missed" => look.translate("ready agents did not answer").to_owned(),
+        "turn" => look.translate("agent available").to_owned(),
+        "unheard" => look.translate("no audio from caller yet").to_owned(),
+        _ => look.translate("no agent ready").to_owned(),
     };
     let tier = caller.tier.as_ref().map(|tier| format!("{tier}; "));
     let mut text = format!("{}{why}", tier.unwrap_or_default());
@@ -178,14 +187,14 @@ fn why(look: &Look<'_>, caller: &BoardCaller) -> String {
         let times = caller.gave_up.to_string();
         let before = look
             .words
-            .fill("; abandoned {times}× before", &[("times", times.as_str())]);
+            .format("; abandoned {times}× before", &[("times", times.as_str())]);
         text.push_str(&before);
     }
     text
 }
 
 /// A queue with its callers, agents and figures.
-pub fn detail(look: &Look<'_>, target: &Target) -> Vec<Line> {
+pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let (board, name) = (&look.model.board, target.id.as_str());
     let Some(queue) = board.queues.iter().find(|queue| queue.name == name) else {
         return Vec::new();
@@ -199,7 +208,7 @@ pub fn detail(look: &Look<'_>, target: &Target) -> Vec<Line> {
         if let [place, who, waited, why] = cells[..] {
             let (place, who) = (text::fit_right(place, 3), text::fit(who, 24));
             let line = format!("{place} {who} {} {why}", text::fit_right(waited, 7));
-            lines.push(plain(&line).of(Kind::Call, &caller.call));
+            lines.push(plain(&line).of(TargetKind::Call, &caller.call));
         }
     }
     let unsent = self::callers(look).unsent;
@@ -207,10 +216,10 @@ pub fn detail(look: &Look<'_>, target: &Target) -> Vec<Line> {
         let unsent = unsent.to_string();
         let more = look
             .words
-            .fill("{n} more waiting", &[("n", unsent.as_str())]);
+            .format("{n} more waiting", &[("n", unsent.as_str())]);
         lines.push(plain(&more));
     }
-    lines.push(heading(look.say("Agents")));
+    lines.push(heading(look.translate("Agents")));
     let agents = look.model.agents.iter();
     let agents = agents.filter(|agent| agent.queues.iter().any(|own| own == name));
     let mut agents: Vec<_> = agents.collect();
@@ -223,61 +232,77 @@ pub fn detail(look: &Look<'_>, target: &Target) -> Vec<Line> {
     agents.sort_by_key(|agent| place(&agent.state));
     for agent in agents {
         let who = agent_label(agent.name.as_deref(), &agent.id);
-        let state = look.state(&agent.state);
+        let state = look.display_state(&agent.state);
         let (who, state) = (text::fit(&who, 24), text::fit(&state, 11));
-        let party = super::agents::with(look, agent).unwrap_or_default();
+        let party = super::agents::remote_party(look, agent).unwrap_or_default();
         let reason = agent.reason.as_deref().unwrap_or(&party);
         let ago = text::fit_right(&look.ago(&agent.since_at), 8);
-        let value = words(&format!("{who} {state} {ago} {reason}"));
+        let value = text_cell(&format!("{who} {state} {ago} {reason}"));
         let line = styled(value.tone(agent_tone(&agent.state)));
-        lines.push(line.of(Kind::Agent, &agent.id));
+        lines.push(line.of(TargetKind::Agent, &agent.id));
     }
     lines.extend(figures(look, queue));
     lines.extend(outcomes::today(look, target));
     lines
 }
 
-fn figures(look: &Look<'_>, queue: &BoardQueue) -> Vec<Line> {
+fn figures(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Line> {
     let goal = queue.sl_goal_permille.map(percent).unwrap_or_default();
     let target = queue.sl_target_ms.map(text::duration).unwrap_or_default();
     let values = [("goal", goal.as_str()), ("target", target.as_str())];
     let mut lines = vec![
-        heading(look.say("Service level")),
+        heading(look.translate("Service level")),
         field(
-            look.say("goal"),
-            words(&look.words.fill("{goal} answered within {target}", &values)),
+            look.translate("goal"),
+            text_cell(
+                &look
+                    .words
+                    .format("{goal} answered within {target}", &values),
+            ),
         ),
     ];
     if let Some(missing) = queue.missing_agents {
         let missing = missing.to_string();
-        let text = look.words.fill(
+        let text = look.words.format(
             "{n} more needed to meet the goal",
             &[("n", missing.as_str())],
         );
-        lines.push(field(look.say("agents"), words(&text).tone(Tone::Warn)));
+        lines.push(field(
+            look.translate("agents"),
+            text_cell(&text).tone(Tone::Warn),
+        ));
     }
     if let Some(needed) = queue.needed_next_hour {
         let text = look
             .words
-            .fill("{n} agents needed", &[("n", needed.to_string().as_str())]);
-        lines.push(field(look.say("next hour"), words(&text)));
+            .format("{n} agents needed", &[("n", needed.to_string().as_str())]);
+        lines.push(field(look.translate("next hour"), text_cell(&text)));
     }
     for (name, service) in [
-        (look.say("Today"), &queue.today),
-        (look.say("Last 30 minutes"), &queue.half_hour),
+        (look.translate("Today"), &queue.today),
+        (look.translate("Last 30 minutes"), &queue.half_hour),
     ] {
         let Some(service) = service else { continue };
         lines.push(heading(name));
         lines.extend([
             field(
-                look.say("service level"),
-                words(&level(queue, Some(service))),
+                look.translate("service level"),
+                text_cell(&level(queue, Some(service))),
             ),
-            field(look.say("calls offered"), number(service.offered)),
-            field(look.say("calls answered"), number(service.answered)),
-            field(look.say("calls abandoned"), number(service.abandoned)),
-            field(look.say("ASA"), lasting(service.asa_ms)),
-            field(look.say("AHT"), lasting(service.aht_ms)),
+            field(
+                look.translate("calls offered"),
+                number_cell(service.offered),
+            ),
+            field(
+                look.translate("calls answered"),
+                number_cell(service.answered),
+            ),
+            field(
+                look.translate("calls abandoned"),
+                number_cell(service.abandoned),
+            ),
+            field(look.translate("ASA"), duration_cell(service.asa_ms)),
+            field(look.translate("AHT"), duration_cell(service.aht_ms)),
         ]);
     }
     lines

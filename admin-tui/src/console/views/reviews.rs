@@ -2,62 +2,64 @@
 
 use strowger_api::ReviewSummary;
 
-use super::{Line, Look, agent_label, field, heading, percent, wrapped};
+use super::{Line, ViewContext, agent_label, field, heading, percent, wrapped};
 use crate::cli::quality::{comment_line, ratings};
-use crate::console::grid::{Cell, Column, Grid, Tone, left, maybe, right, row, vital, words};
-use crate::console::target::Kind;
+use crate::console::grid::{
+    Cell, Column, Grid, Tone, left, optional_text_cell, priority_column, right, row, text_cell,
+};
+use crate::console::target::TargetKind;
 
 /// Columns of the list.
 pub static COLUMNS: [Column; 6] = [
     left("STARTED", 11),
-    vital("AGENT", 12),
+    priority_column("AGENT", 12),
     left("QUEUE", 8),
-    vital("STATE", 12),
+    priority_column("STATE", 12),
     right("SCORE", 6),
     left("REASON", 10),
 ];
 
 /// Disputes, then the latest reviews.
-pub fn grid(look: &Look<'_>) -> Grid {
+pub fn grid(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.reviews.iter().map(|review| {
         let cells = vec![
-            words(&look.model.moment(&review.started_at)),
-            words(&agent_label(review.agent_name.as_deref(), &review.agent)),
-            maybe(review.queue.as_deref()),
+            text_cell(&look.model.local_time(&review.started_at)),
+            text_cell(&agent_label(review.agent_name.as_deref(), &review.agent)),
+            optional_text_cell(review.queue.as_deref()),
             state(look, review),
             score(review),
-            words(&review.origins.join(" ")),
+            text_cell(&review.origins.join(" ")),
         ];
-        row(Kind::Review, &review.id, cells)
+        row(TargetKind::Review, &review.id, cells)
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }
 
-fn state(look: &Look<'_>, review: &ReviewSummary) -> Cell {
+fn state(look: &ViewContext<'_>, review: &ReviewSummary) -> Cell {
     let tone = if review.state == "disputed" {
         Tone::Warn
     } else {
         Tone::Plain
     };
-    words(&look.word("review", &review.state)).tone(tone)
+    text_cell(&look.scoped_state_label("review", &review.state)).tone(tone)
 }
 
 fn score(review: &ReviewSummary) -> Cell {
     let Some(permille) = review.score_permille else {
-        return maybe(None);
+        return optional_text_cell(None);
     };
     let (mark, tone) = if review.passed == Some(true) {
         ("", Tone::Good)
     } else {
         ("! ", Tone::Bad)
     };
-    words(&format!("{mark}{}", percent(permille)))
+    text_cell(&format!("{mark}{}", percent(permille)))
         .tone(tone)
-        .rank(permille)
+        .with_sort_key(permille)
 }
 
 /// A review with its ratings, comments and replies.
-pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(review) = look
         .model
         .review
@@ -67,14 +69,14 @@ pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
         return Vec::new();
     };
     let summary = &review.summary;
-    let contact = field(look.say("interaction"), words(&summary.contact));
+    let contact = field(look.translate("interaction"), text_cell(&summary.contact));
     let mut lines = vec![
         heading(&agent_label(summary.agent_name.as_deref(), &summary.agent)),
-        field(look.say("state"), state(look, summary)),
-        field(look.say("score"), score(summary)),
+        field(look.translate("state"), state(look, summary)),
+        field(look.translate("score"), score(summary)),
         match summary.contact.split_once('_') {
-            Some(("call", _)) => contact.of(Kind::Talk, &summary.contact),
-            Some(("int", _)) => contact.of(Kind::Conversation, &summary.contact),
+            Some(("call", _)) => contact.of(TargetKind::Talk, &summary.contact),
+            Some(("int", _)) => contact.of(TargetKind::Conversation, &summary.contact),
             _ => contact,
         },
         heading(&review.form.title),
@@ -97,7 +99,7 @@ pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
         format!(
             "{} ({}) {}",
             one.by,
-            look.word("review", &one.kind),
+            look.scoped_state_label("review", &one.kind),
             one.text
         )
     });
@@ -106,7 +108,7 @@ pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
         .chain(replies)
         .collect();
     if !feedback.is_empty() {
-        lines.push(heading(look.say("Feedback")));
+        lines.push(heading(look.translate("Feedback")));
     }
     lines.extend(
         feedback

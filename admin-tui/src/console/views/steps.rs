@@ -1,15 +1,16 @@
 //! Customers by the four steps from a name to a sale, and by segment. The two numbers of each row add up to all
 //! customers.
 
-use strowger_api::{CustomerSegment, CustomerSteps, CustomerValue, MissingCount};
+use strowger_api::{CustomerSegment, CustomerValue, MissingCount, SalesFunnel};
 
-use super::{Line, Look, field, heading, maybe_text, percent, plain, wrapped};
+use super::{Line, ViewContext, field, heading, maybe_text, percent, plain, wrapped};
 use crate::console::grid::{
-    Cell, Column, Grid, Row, Tone, left, maybe, number, right, row, words as cell,
+    Cell, Column, Grid, Row, Tone, left, number_cell, optional_text_cell, right, row,
+    text_cell as cell,
 };
 use crate::console::model::Model;
 use crate::console::paths;
-use crate::console::target::Kind;
+use crate::console::target::TargetKind;
 use crate::console::words::english;
 use crate::text;
 
@@ -24,7 +25,7 @@ pub static COLUMNS: [Column; 6] = [
 ];
 
 /// The steps: id, title, and the number of customers.
-fn steps(steps: &CustomerSteps) -> [(&'static str, &'static str, u64); 5] {
+fn steps(steps: &SalesFunnel) -> [(&'static str, &'static str, u64); 5] {
     [
         ("all", english("all customers"), steps.customers),
         (
@@ -39,12 +40,12 @@ fn steps(steps: &CustomerSteps) -> [(&'static str, &'static str, u64); 5] {
 }
 
 /// The four steps, and below them the segments.
-pub fn grid(look: &Look<'_>) -> Grid {
+pub fn grid(look: &ViewContext<'_>) -> Grid {
     let (counts, segments) = (&look.model.steps.steps, &look.model.steps.segments);
     let own = steps(counts).into_iter().map(|(id, title, count)| {
         let answers = (id == "with_offer").then_some((counts.taken, counts.declined));
-        let cells = cells(look.say(title), (count, counts.customers), answers);
-        row(Kind::Step, id, cells)
+        let cells = cells(look.translate(title), (count, counts.customers), answers);
+        row(TargetKind::Step, id, cells)
     });
     let mut rows: Vec<Row> = own.collect();
     rows.extend(segments.segments.iter().map(|segment| {
@@ -52,7 +53,7 @@ pub fn grid(look: &Look<'_>) -> Grid {
         let answers = answers.map(|_| (segment.taken, segment.declined));
         let count = (segment.customers, counts.customers);
         let cells = cells(title(segment), count, answers);
-        row(Kind::Segment, &segment.name, cells).also(Some(&segment.name))
+        row(TargetKind::Segment, &segment.name, cells).with_alias(Some(&segment.name))
     }));
     Grid::new(&COLUMNS, rows, look.words)
 }
@@ -60,12 +61,15 @@ pub fn grid(look: &Look<'_>) -> Grid {
 /// So many customers of all, the others, and how offers were answered.
 fn cells(title: &str, (count, all): (u64, u64), answers: Option<(u64, u64)>) -> Vec<Cell> {
     let share = count.saturating_mul(1_000).checked_div(all);
-    let answer = |count: Option<u64>| count.map_or_else(|| maybe(None), number);
+    let answer = |count: Option<u64>| count.map_or_else(|| optional_text_cell(None), number_cell);
     vec![
         cell(title),
-        number(count),
-        share.map_or_else(|| maybe(None), |share| cell(&percent(share)).rank(share)),
-        number(all.saturating_sub(count)),
+        number_cell(count),
+        share.map_or_else(
+            || optional_text_cell(None),
+            |share| cell(&percent(share)).with_sort_key(share),
+        ),
+        number_cell(all.saturating_sub(count)),
         answer(answers.map(|(taken, _)| taken)),
         answer(answers.map(|(_, declined)| declined)),
     ]
@@ -87,35 +91,35 @@ pub fn name(model: &Model, name: &str) -> Option<String> {
 
 /// The title of a step, in English.
 pub fn step_title(id: &str) -> Option<&'static str> {
-    let all = steps(&CustomerSteps::default());
+    let all = steps(&SalesFunnel::default());
     let mut all = all.into_iter().filter(|(own, ..)| *own == id);
     all.next().map(|(_, title, _)| title)
 }
 
 /// A step: what it counts, and what helps customers to take it.
-pub fn step(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn step(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let (counts, segments) = (&look.model.steps.steps, &look.model.steps.segments);
     let mut all = steps(counts).into_iter().filter(|(own, ..)| *own == id);
     let Some((_, title, count)) = all.next() else {
         return Vec::new();
     };
-    let mut lines = vec![heading(look.say(title))];
+    let mut lines = vec![heading(look.translate(title))];
     lines.extend(sum(look, count, counts.customers));
     match id {
         "effective" => {
-            lines.push(heading(look.say("Customers missing each field")));
+            lines.push(heading(look.translate("Customers missing each field")));
             let missing = counts.missing.iter();
             lines.extend(missing.map(of_field));
             if !counts.unconfirmed.is_empty() {
-                lines.push(heading(look.say("Customers with unconfirmed fields")));
+                lines.push(heading(look.translate("Customers with unconfirmed fields")));
                 lines.extend(counts.unconfirmed.iter().map(of_field));
             }
         }
         "in_segments" => {
-            lines.push(heading(look.say("Segments (may overlap)")));
+            lines.push(heading(look.translate("Segments (may overlap)")));
             lines.extend(segments.segments.iter().map(|segment| {
                 let line = counted(self::title(segment), segment.customers);
-                line.of(Kind::Segment, &segment.name)
+                line.of(TargetKind::Segment, &segment.name)
             }));
         }
         "valued" => {
@@ -141,50 +145,53 @@ fn counted(title: &str, customers: u64) -> Line {
 }
 
 /// Two numbers that add up to all customers.
-fn sum(look: &Look<'_>, count: u64, all: u64) -> [Line; 3] {
+fn sum(look: &ViewContext<'_>, count: u64, all: u64) -> [Line; 3] {
     [
-        field(look.say("customers"), number(count)),
-        field(look.say("others"), number(all.saturating_sub(count))),
-        field(look.say("total"), number(all)),
+        field(look.translate("customers"), number_cell(count)),
+        field(
+            look.translate("others"),
+            number_cell(all.saturating_sub(count)),
+        ),
+        field(look.translate("total"), number_cell(all)),
     ]
 }
 
-fn answers(look: &Look<'_>, taken: u64, declined: u64) -> [Line; 2] {
+fn answers(look: &ViewContext<'_>, taken: u64, declined: u64) -> [Line; 2] {
     [
-        field(look.say("offer accepted"), number(taken)),
-        field(look.say("offer declined"), number(declined)),
+        field(look.translate("offer accepted"), number_cell(taken)),
+        field(look.translate("offer declined"), number_cell(declined)),
     ]
 }
 
-fn value(look: &Look<'_>, value: &CustomerValue) -> Vec<Line> {
+fn value(look: &ViewContext<'_>, value: &CustomerValue) -> Vec<Line> {
     let mut lines = vec![heading(maybe_text(&value.title).unwrap_or(&value.name))];
     lines.extend(wrapped(&value.formula));
     if !value.example.is_empty() {
         let values = [("example", value.example.as_str())];
-        lines.extend(wrapped(&look.words.fill("e.g. {example}", &values)));
+        lines.extend(wrapped(&look.words.format("e.g. {example}", &values)));
     }
     lines
 }
 
 /// How far the last look at all customers has come.
-fn sorting(look: &Look<'_>) -> Option<Line> {
+fn sorting(look: &ViewContext<'_>) -> Option<Line> {
     let segments = &look.model.steps.segments;
     let sorting = segments.sorting.as_ref()?;
     let (looked, all) = (sorting.looked.to_string(), segments.customers.to_string());
     let values = [("n", looked.as_str()), ("all", all.as_str())];
     let told = match &sorting.ended_at {
-        Some(at) => look.model.moment(at),
-        None => look.words.fill("{n} of {all} so far", &values),
+        Some(at) => look.model.local_time(at),
+        None => look.words.format("{n} of {all} so far", &values),
     };
     let tone = match sorting.ended_at {
         Some(_) => Tone::Plain,
         None => Tone::Warn,
     };
-    Some(field(look.say("segmented"), cell(&told).tone(tone)))
+    Some(field(look.translate("segmented"), cell(&told).tone(tone)))
 }
 
 /// A segment with its rule, its offer and some of its customers.
-pub fn segment(look: &Look<'_>, name: &str) -> Vec<Line> {
+pub fn segment(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let known = &look.model.steps.segments;
     let Some(segment) = known.segments.iter().find(|one| one.name == name) else {
         return Vec::new();
@@ -195,28 +202,31 @@ pub fn segment(look: &Look<'_>, name: &str) -> Vec<Line> {
         segment.customers,
         look.model.steps.steps.customers,
     ));
-    lines.push(field(look.say("tier"), maybe(segment.tier.as_deref())));
+    lines.push(field(
+        look.translate("tier"),
+        optional_text_cell(segment.tier.as_deref()),
+    ));
     if let (Some(percent), Some(by)) = (segment.top_percent, &segment.by) {
         let percent = percent.to_string();
         let values = [("n", percent.as_str()), ("value", by.as_str())];
-        let told = look.words.fill("top {n}% by {value}", &values);
-        lines.push(field(look.say("limited to"), cell(&told)));
+        let told = look.words.format("top {n}% by {value}", &values);
+        lines.push(field(look.translate("limited to"), cell(&told)));
     }
     if let Some(rule) = &segment.when {
-        lines.push(heading(look.say("Membership rule")));
+        lines.push(heading(look.translate("Membership rule")));
         lines.extend(wrapped(rule));
     }
     if let Some(offer) = &segment.offer {
-        lines.push(heading(look.say("Offer")));
+        lines.push(heading(look.translate("Offer")));
         lines.extend(wrapped(offer));
         lines.extend(answers(look, segment.taken, segment.declined));
     }
-    lines.push(heading(look.say("Sample customers")));
-    let members = look.model.members.at(&paths::members(name));
+    lines.push(heading(look.translate("Sample customers")));
+    let members = look.model.members.for_path(&paths::members(name));
     lines.extend(members.into_iter().flatten().map(|customer| {
-        let who = text::fit(&text::clean(&customer.name), 24);
+        let who = text::fit(&text::sanitise(&customer.name), 24);
         let number = customer.numbers.first().map_or("-", String::as_str);
-        plain(&format!("{who} {number}")).of(Kind::Customer, &customer.id)
+        plain(&format!("{who} {number}")).of(TargetKind::Customer, &customer.id)
     }));
     lines
 }

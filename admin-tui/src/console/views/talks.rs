@@ -3,13 +3,14 @@
 
 use strowger_api::{Alarm, Report};
 
-use super::cases::{agent_named, indented};
-use super::{Line, Look, field, heading, outsider, plain, wrapped};
+use super::cases::{agent_display_name, indented};
+use super::{Line, ViewContext, field, heading, outsider, plain, wrapped};
 use crate::console::grid::{
-    Column, Grid, Tone, lasting, left, maybe, number, right, row, words as cell,
+    Column, Grid, Tone, duration_cell, left, number_cell, optional_text_cell, right, row,
+    text_cell as cell,
 };
 use crate::console::model::Model;
-use crate::console::target::Kind;
+use crate::console::target::TargetKind;
 use crate::limits;
 
 /// The code of the alarm that a report is missing.
@@ -47,82 +48,100 @@ pub static REPORTS: [Column; 5] = [
 ];
 
 /// Calls that are still to be written to a company's own system, the oldest first.
-pub fn unwritten(look: &Look<'_>) -> Grid {
+pub fn pending_write_backs(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.unwritten.iter().map(|call| {
         let agent = call.agent.as_deref();
-        let agent = agent.map(|id| agent_named(look.model, id));
+        let agent = agent.map(|id| agent_display_name(look.model, id));
         let waits = look.since(&call.since_at);
         let cells = vec![
             cell(&call.crm),
             cell(&outsider(call.name.as_deref(), &call.number)),
-            waits.map_or_else(|| maybe(None), |ms| cell(&look.span(ms)).rank(ms)),
-            maybe(agent.as_deref()),
-            maybe(alarm(look, CALLS_UNWRITTEN, &call.crm).map(|one| one.what.as_str())),
+            waits.map_or_else(
+                || optional_text_cell(None),
+                |ms| cell(&look.format_duration(ms)).with_sort_key(ms),
+            ),
+            optional_text_cell(agent.as_deref()),
+            optional_text_cell(
+                alarm(look, CALLS_UNWRITTEN, &call.crm).map(|one| one.what.as_str()),
+            ),
         ];
-        row(Kind::Talk, &call.call, cells).also(Some(&call.number))
+        row(TargetKind::Talk, &call.call, cells).with_alias(Some(&call.number))
     });
     Grid::new(&UNWRITTEN, rows.collect(), look.words)
 }
 
 /// Talks that are recorded, the newest first, with the marks that supervisors have left. Words that callers have
 /// spoken for a flow are left out.
-pub fn recordings(look: &Look<'_>) -> Grid {
+pub fn recordings(look: &ViewContext<'_>) -> Grid {
     let all = &look.model.recordings;
     let talks = all.iter().filter(|one| one.answers.is_none());
     let rows = talks.map(|one| {
-        let agents = one.agents.iter().map(|id| agent_named(look.model, id));
+        let agents = one
+            .agents
+            .iter()
+            .map(|id| agent_display_name(look.model, id));
         let agents: Vec<String> = agents.collect();
         let mark = one.review.as_ref();
         let mark = mark.map(|review| format!("{} {}", review.mark, review.text));
         let cells = vec![
             super::history::started(look, &one.began_at),
             cell(&outsider(one.name.as_deref(), &one.from)),
-            lasting(one.length_ms),
+            duration_cell(one.length_ms),
             cell(&agents.join(", ")),
-            maybe(one.outcome.as_deref()),
-            maybe(mark.as_deref()),
-            maybe(one.queue.as_deref()),
+            optional_text_cell(one.outcome.as_deref()),
+            optional_text_cell(mark.as_deref()),
+            optional_text_cell(one.queue.as_deref()),
         ];
         let unshown = format!(
             "{} {} {}",
             one.from,
             one.to,
-            look.model.moment(&one.began_at)
+            look.model.local_time(&one.began_at)
         );
-        row(Kind::Talk, &one.call, cells).also(Some(&unshown))
+        row(TargetKind::Talk, &one.call, cells).with_alias(Some(&unshown))
     });
     let has_more = all.len() >= limits::RECORDINGS_SHOWN;
-    Grid::new(&RECORDINGS, rows.collect(), look.words).beginning(has_more)
+    Grid::new(&RECORDINGS, rows.collect(), look.words).truncated(has_more)
 }
 
 /// A call that is over, with what its agents have written.
-pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
+pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(talk) = look.model.talk.as_deref().filter(|talk| talk.call == id) else {
         return Vec::new();
     };
-    let moment = |time: &str| cell(&look.model.moment(time));
+    let moment = |time: &str| cell(&look.model.local_time(time));
     let mut lines = vec![heading(&name(look.model, id).unwrap_or_default())];
     // The list of these calls has no room for the whole reason.
     let owed = look.model.unwritten.iter().find(|one| one.call == id);
-    let reason = owed.map(|one| trouble(look, CALLS_UNWRITTEN, &one.crm));
+    let reason = owed.map(|one| alarm_lines(look, CALLS_UNWRITTEN, &one.crm));
     lines.extend(reason.into_iter().flatten());
     lines.extend([
-        field(look.say("from"), cell(&talk.from)),
-        field(look.say("to"), cell(&talk.to)),
-        field(look.say("started"), moment(&talk.started_at)),
-        field(look.say("wait"), lasting(talk.wait_ms)),
-        field(look.say("talk time"), lasting(Some(talk.talk_ms))),
-        field(look.say("result"), cell(&look.state(&talk.disposition))),
+        field(look.translate("from"), cell(&talk.from)),
+        field(look.translate("to"), cell(&talk.to)),
+        field(look.translate("started"), moment(&talk.started_at)),
+        field(look.translate("wait"), duration_cell(talk.wait_ms)),
+        field(
+            look.translate("talk time"),
+            duration_cell(Some(talk.talk_ms)),
+        ),
+        field(
+            look.translate("result"),
+            cell(&look.display_state(&talk.disposition)),
+        ),
     ]);
     for (name, kind, thing) in [
-        (look.say("customer"), Kind::Customer, &talk.customer),
-        (look.say("queue"), Kind::Queue, &talk.queue),
-        (look.say("agent"), Kind::Agent, &talk.agent),
+        (
+            look.translate("customer"),
+            TargetKind::Customer,
+            &talk.customer,
+        ),
+        (look.translate("queue"), TargetKind::Queue, &talk.queue),
+        (look.translate("agent"), TargetKind::Agent, &talk.agent),
     ] {
         let Some(thing) = thing else { continue };
         let shown = match kind {
-            Kind::Agent => agent_named(look.model, thing),
-            Kind::Customer => outsider(talk.name.as_deref(), thing),
+            TargetKind::Agent => agent_display_name(look.model, thing),
+            TargetKind::Customer => outsider(talk.name.as_deref(), thing),
             _ => thing.clone(),
         };
         lines.push(field(name, cell(&shown)).of(kind, thing));
@@ -133,26 +152,28 @@ pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
         .offer
         .as_ref()
         .and_then(|offer| offer.result.as_deref());
-    lines.extend(outcome.map(|outcome| field(look.say("outcome"), cell(outcome))));
-    lines.extend(offer.map(|result| field(look.say("offer"), cell(&look.state(result)))));
+    lines.extend(outcome.map(|outcome| field(look.translate("outcome"), cell(outcome))));
+    lines.extend(
+        offer.map(|result| field(look.translate("offer"), cell(&look.display_state(result)))),
+    );
     if let Some(script) = &summary.script {
-        lines.push(heading(look.say("Script")));
+        lines.push(heading(look.translate("Script")));
         lines.extend(indented(script));
     }
     let recording = if talk.recordings.is_empty() {
         let is_refused = talk.recording_refused;
-        is_refused.then(|| look.say("caller opted out"))
+        is_refused.then(|| look.translate("caller opted out"))
     } else {
-        Some(look.say("press h to play"))
+        Some(look.translate("press h to play"))
     };
-    lines.extend(recording.map(|words| field(look.say("recording"), cell(words))));
+    lines.extend(recording.map(|words| field(look.translate("recording"), cell(words))));
     if !summary.notes.is_empty() {
-        lines.push(heading(look.say("Notes")));
+        lines.push(heading(look.translate("Notes")));
     }
     for note in &summary.notes {
         let by = note.agent.as_deref().unwrap_or(&note.by);
-        let by = agent_named(look.model, by);
-        lines.push(plain(&format!("{}  {by}", look.model.moment(&note.at))));
+        let by = agent_display_name(look.model, by);
+        lines.push(plain(&format!("{}  {by}", look.model.local_time(&note.at))));
         lines.extend(indented(&note.text));
     }
     lines
@@ -173,69 +194,81 @@ pub fn name(model: &Model, id: &str) -> Option<String> {
     let recorded = model.recordings.iter().find(|one| one.call == id);
     let recorded = recorded.map(|one| (&one.from, one.agents.last(), &one.to));
     let (from, agent, to) = talk.or(recorded)?;
-    let other = agent.map_or_else(|| to.clone(), |agent| agent_named(model, agent));
+    let other = agent.map_or_else(|| to.clone(), |agent| agent_display_name(model, agent));
     Some(format!("{from} – {other}"))
 }
 
 /// The alarm with this code about something of the site.
-fn alarm<'a>(look: &Look<'a>, code: &str, about: &str) -> Option<&'a Alarm> {
+fn alarm<'a>(look: &ViewContext<'a>, code: &str, about: &str) -> Option<&'a Alarm> {
     let mut alarms = look.model.board.alarms.iter();
     alarms.find(|alarm| alarm.code == code && alarm.about.iter().any(|name| name == about))
 }
 
 /// The whole text of the alarm with this code about something of the site, if there is one.
-pub fn trouble(look: &Look<'_>, code: &str, about: &str) -> Vec<Line> {
+pub fn alarm_lines(look: &ViewContext<'_>, code: &str, about: &str) -> Vec<Line> {
     let texts = alarm(look, code, about).map(|one| [&one.what, &one.next]);
     let texts = texts.into_iter().flatten();
     texts.flat_map(|text| wrapped(text)).collect()
 }
 
 /// The alarm that a report is missing.
-fn missing<'a>(look: &Look<'a>, report: &Report) -> Option<&'a Alarm> {
+fn missing<'a>(look: &ViewContext<'a>, report: &Report) -> Option<&'a Alarm> {
     alarm(look, REPORT_MISSING, &report.name)
 }
 
 /// Reports, those that are missing first.
-pub fn reports(look: &Look<'_>) -> Grid {
+pub fn reports(look: &ViewContext<'_>) -> Grid {
     let reports = look.model.reports.iter();
     let mut reports: Vec<_> = reports.map(|one| (one, missing(look, one))).collect();
     reports.sort_by_key(|(_, missing)| missing.is_none());
     let rows = reports.into_iter().map(|(report, missing)| {
         let until = report.written_until_at.as_deref();
-        let until = until.map(|time| look.model.moment(time));
+        let until = until.map(|time| look.model.local_time(time));
         let what = missing.map(|alarm| alarm.what.as_str());
         let cells = vec![
             cell(&report.name),
             cell(&report.of),
-            maybe(until.as_deref()),
-            maybe(report.client.as_deref()),
-            maybe(what).tone(if what.is_some() { Tone::Bad } else { Tone::Dim }),
+            optional_text_cell(until.as_deref()),
+            optional_text_cell(report.client.as_deref()),
+            optional_text_cell(what).tone(if what.is_some() { Tone::Bad } else { Tone::Dim }),
         ];
-        row(Kind::Report, &report.name, cells).urgent(missing.is_some())
+        row(TargetKind::Report, &report.name, cells).urgent(missing.is_some())
     });
     Grid::new(&REPORTS, rows.collect(), look.words)
 }
 
 /// A report: what is wrong with it, and who gets it.
-pub fn report(look: &Look<'_>, name: &str) -> Vec<Line> {
+pub fn report(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let Some(report) = look.model.reports.iter().find(|one| one.name == name) else {
         return Vec::new();
     };
     let mut lines = vec![heading(name)];
-    lines.extend(trouble(look, REPORT_MISSING, name));
+    lines.extend(alarm_lines(look, REPORT_MISSING, name));
     let until = report.written_until_at.as_deref();
-    let until = until.map(|time| look.model.moment(time));
+    let until = until.map(|time| look.model.local_time(time));
     lines.extend([
-        field(look.say("subject"), cell(&report.of)),
-        field(look.say("interval"), cell(&report.every)),
-        field(look.say("format"), cell(&report.format)),
-        field(look.say("client"), maybe(report.client.as_deref())),
-        field(look.say("generated to"), maybe(until.as_deref())),
-        field(look.say("node"), maybe(report.node.as_deref())),
-        field(look.say("directory"), maybe(report.folder.as_deref())),
+        field(look.translate("subject"), cell(&report.of)),
+        field(look.translate("interval"), cell(&report.every)),
+        field(look.translate("format"), cell(&report.format)),
         field(
-            look.say("recipients"),
-            number(report.email.len().try_into().unwrap_or(0)),
+            look.translate("client"),
+            optional_text_cell(report.client.as_deref()),
+        ),
+        field(
+            look.translate("generated to"),
+            optional_text_cell(until.as_deref()),
+        ),
+        field(
+            look.translate("node"),
+            optional_text_cell(report.node.as_deref()),
+        ),
+        field(
+            look.translate("directory"),
+            optional_text_cell(report.folder.as_deref()),
+        ),
+        field(
+            look.translate("recipients"),
+            number_cell(report.email.len().try_into().unwrap_or(0)),
         ),
     ]);
     lines.extend(report.email.iter().map(|address| plain(address)));

@@ -2,9 +2,11 @@
 
 use strowger_api::{Canary, CanaryResult, KpiTarget};
 
-use super::Look;
-use crate::console::grid::{Cell, Column, Grid, Row, Tone, left, maybe, number, right, row, words};
-use crate::console::target::Kind;
+use super::ViewContext;
+use crate::console::grid::{
+    Cell, Column, Grid, Row, Tone, left, number_cell, optional_text_cell, right, row, text_cell,
+};
+use crate::console::target::TargetKind;
 use crate::text;
 
 /// The alarm of a breached target.
@@ -24,7 +26,7 @@ pub static COLUMNS: [Column; 7] = [
 ];
 
 /// Targets, breached ones first, each followed by the canaries that it guards.
-pub fn grid(look: &Look<'_>) -> Grid {
+pub fn grid(look: &ViewContext<'_>) -> Grid {
     let (targets, canaries) = &look.model.targets;
     let mut targets: Vec<&KpiTarget> = targets.iter().collect();
     targets.sort_by_key(|target| target.state != "breached");
@@ -36,15 +38,22 @@ pub fn grid(look: &Look<'_>) -> Grid {
             '≥'
         };
         let cells = vec![
-            words(&target.name),
+            text_cell(&target.name),
             state(look, &target.state),
-            words(&format!("{bound}{}", text::share(target.goal_permille))),
+            text_cell(&format!(
+                "{bound}{}",
+                text::format_percent(target.goal_permille)
+            )),
             share(target.value_permille),
             share(target.today_permille),
-            number(target.sample),
-            words(&target.owner),
+            number_cell(target.sample),
+            text_cell(&target.owner),
         ];
-        rows.push(row(Kind::Talks, &format!("target\t{}", target.name), cells));
+        rows.push(row(
+            TargetKind::Talks,
+            &format!("target\t{}", target.name),
+            cells,
+        ));
         for canary in canaries {
             let result = canary
                 .targets
@@ -56,12 +65,12 @@ pub fn grid(look: &Look<'_>) -> Grid {
     Grid::new(&COLUMNS, rows, look.words)
 }
 
-fn canary_row(look: &Look<'_>, canary: &Canary, result: &CanaryResult) -> Row {
+fn canary_row(look: &ViewContext<'_>, canary: &Canary, result: &CanaryResult) -> Row {
     let cells = vec![
-        words(&format!(
+        text_cell(&format!(
             "└ {}",
             look.words
-                .fill("canary {name}", &[("name", canary.name.as_str())])
+                .format("canary {name}", &[("name", canary.name.as_str())])
         )),
         state(
             look,
@@ -71,29 +80,29 @@ fn canary_row(look: &Look<'_>, canary: &Canary, result: &CanaryResult) -> Row {
                 &result.state
             },
         ),
-        words(""),
+        text_cell(""),
         share(result.candidate_permille),
-        words(""),
-        number(result.candidate_sample),
-        words(""),
+        text_cell(""),
+        number_cell(result.candidate_sample),
+        text_cell(""),
     ];
     row(
-        Kind::Talks,
+        TargetKind::Talks,
         &format!("canary\t{}\t{}", canary.name, result.target),
         cells,
     )
 }
 
 fn share(permille: Option<u64>) -> Cell {
-    maybe(permille.map(text::share).as_deref())
+    optional_text_cell(permille.map(text::format_percent).as_deref())
 }
 
-fn state(look: &Look<'_>, state: &str) -> Cell {
+fn state(look: &ViewContext<'_>, state: &str) -> Cell {
     match state {
-        "met" => words(look.say("met")),
-        "breached" => words(look.say("breached")).tone(Tone::Bad),
-        "rolled_back" => words(look.say("rolled back")).tone(Tone::Warn),
-        "low_sample" => words(look.say("low sample")).tone(Tone::Dim),
-        _ => words(look.say("not checked")).tone(Tone::Dim),
+        "met" => text_cell(look.translate("met")),
+        "breached" => text_cell(look.translate("breached")).tone(Tone::Bad),
+        "rolled_back" => text_cell(look.translate("rolled back")).tone(Tone::Warn),
+        "low_sample" => text_cell(look.translate("low sample")).tone(Tone::Dim),
+        _ => text_cell(look.translate("not checked")).tone(Tone::Dim),
     }
 }

@@ -2,9 +2,11 @@
 
 use strowger_api::Trunk;
 
-use super::{Line, Look, field, heading, plain};
-use crate::console::grid::{Cell, Column, Grid, Tone, left, maybe, number, right, row, words};
-use crate::console::target::Kind;
+use super::{Line, ViewContext, field, heading, plain};
+use crate::console::grid::{
+    Cell, Column, Grid, Tone, left, number_cell, optional_text_cell, right, row, text_cell,
+};
+use crate::console::target::TargetKind;
 use crate::text;
 
 /// Columns of the list.
@@ -19,46 +21,61 @@ pub static COLUMNS: [Column; 7] = [
 ];
 
 /// All trunks.
-pub fn grid(look: &Look<'_>) -> Grid {
+pub fn grid(look: &ViewContext<'_>) -> Grid {
     let mut trunks: Vec<&Trunk> = look.model.trunks.iter().collect();
     trunks.sort_by_key(|trunk| (trunk.state != "down", !trunk.off));
     let rows = trunks.into_iter().map(|trunk| {
         let cells = vec![
-            words(&trunk.name),
+            text_cell(&trunk.name),
             state(look, trunk),
             calls(trunk),
-            number(trunk.channels),
-            number(trunk.peak),
-            number(trunk.refused),
-            maybe(trunk.answer.as_deref()),
+            number_cell(trunk.channels),
+            number_cell(trunk.peak),
+            number_cell(trunk.refused),
+            optional_text_cell(trunk.answer.as_deref()),
         ];
-        row(Kind::Trunk, &trunk.name, cells).urgent(trunk.state == "down")
+        row(TargetKind::Trunk, &trunk.name, cells).urgent(trunk.state == "down")
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }
 
 /// A trunk with its destinations.
-pub fn detail(look: &Look<'_>, name: &str) -> Vec<Line> {
+pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let Some(trunk) = look.model.trunks.iter().find(|trunk| trunk.name == name) else {
         return Vec::new();
     };
-    let peak_at = trunk.peak_at.as_deref().map(|time| look.model.moment(time));
+    let peak_at = trunk
+        .peak_at
+        .as_deref()
+        .map(|time| look.model.local_time(time));
     let mut lines = vec![
         heading(name),
-        field(look.say("state"), state(look, trunk)),
-        field(look.say("calls"), calls(trunk)),
-        field(look.say("channels"), number(trunk.channels)),
-        field(look.say("peak"), number(trunk.peak)),
-        field(look.say("peak at"), maybe(peak_at.as_deref())),
-        field(look.say("total calls"), number(trunk.seized)),
-        field(look.say("rejected"), number(trunk.refused)),
-        field(look.say("no final reply"), number(trunk.doubtful)),
-        field(look.say("registrar"), maybe(trunk.answer.as_deref())),
-        field(look.say("registered"), maybe(trunk.registered.as_deref())),
-        heading(look.say("Destinations")),
+        field(look.translate("state"), state(look, trunk)),
+        field(look.translate("calls"), calls(trunk)),
+        field(look.translate("channels"), number_cell(trunk.channels)),
+        field(look.translate("peak"), number_cell(trunk.peak)),
+        field(
+            look.translate("peak at"),
+            optional_text_cell(peak_at.as_deref()),
+        ),
+        field(look.translate("total calls"), number_cell(trunk.seized)),
+        field(look.translate("rejected"), number_cell(trunk.refused)),
+        field(
+            look.translate("no final reply"),
+            number_cell(trunk.doubtful),
+        ),
+        field(
+            look.translate("registrar"),
+            optional_text_cell(trunk.answer.as_deref()),
+        ),
+        field(
+            look.translate("registered"),
+            optional_text_cell(trunk.registered.as_deref()),
+        ),
+        heading(look.translate("Destinations")),
     ];
     for destination in &trunk.destinations {
-        let state = text::fit(&look.state(&destination.state), 7);
+        let state = text::fit(&look.display_state(&destination.state), 7);
         let addresses = destination.addresses.join(" ");
         let line = format!("{state}  {}  {addresses}", destination.uri);
         lines.push(plain(line.trim_end()));
@@ -66,11 +83,11 @@ pub fn detail(look: &Look<'_>, name: &str) -> Vec<Line> {
     lines
 }
 
-fn state(look: &Look<'_>, trunk: &Trunk) -> Cell {
+fn state(look: &ViewContext<'_>, trunk: &Trunk) -> Cell {
     if trunk.off {
-        return words(look.say("disabled")).tone(Tone::Warn);
+        return text_cell(look.translate("disabled")).tone(Tone::Warn);
     }
-    words(&look.state(&trunk.state)).tone(match trunk.state.as_str() {
+    text_cell(&look.display_state(&trunk.state)).tone(match trunk.state.as_str() {
         "up" => Tone::Good,
         "registering" => Tone::Warn,
         "down" => Tone::Bad,
@@ -81,7 +98,7 @@ fn state(look: &Look<'_>, trunk: &Trunk) -> Cell {
 /// The calls over a trunk now. One without a free channel takes no more.
 fn calls(trunk: &Trunk) -> Cell {
     let is_full = trunk.in_use >= trunk.channels;
-    number(trunk.in_use).tone(if is_full { Tone::Warn } else { Tone::Plain })
+    number_cell(trunk.in_use).tone(if is_full { Tone::Warn } else { Tone::Plain })
 }
 
 #[cfg(test)]
@@ -91,9 +108,9 @@ mod tests {
     use strowger_api::Destination;
 
     use super::*;
-    use crate::console::model::{Answer, Model};
-    use crate::console::views::Shape;
-    use crate::console::words::Words;
+    use crate::console::model::{Model, TopicResponse};
+    use crate::console::views::LineStyle;
+    use crate::console::words::Translations;
 
     fn trunk(name: &str, state: &str) -> Trunk {
         Trunk {
@@ -114,9 +131,9 @@ mod tests {
     fn trunk_that_is_down_comes_first_and_can_be_opened() {
         let (now, mut model) = (Instant::now(), Model::default());
         let trunks = vec![trunk("old", "up"), trunk("telco", "down")];
-        model.fold(Answer::Trunks(trunks), now);
-        let english = Words::default();
-        let look = Look {
+        model.update(TopicResponse::Trunks(trunks), now);
+        let english = Translations::default();
+        let look = ViewContext {
             model: &model,
             words: &english,
             now,
@@ -132,7 +149,7 @@ mod tests {
         let lines = detail(&look, "telco");
         let last = lines.last().expect("a destination");
         let wanted = "down     sip:telco.example  192.0.2.50:5060/udp";
-        let is_told = matches!(&last.shape, Shape::Text(text) if text.text == wanted);
+        let is_told = matches!(&last.shape, LineStyle::Text(text) if text.text == wanted);
         assert!(is_told, "{last:?}");
     }
 }

@@ -20,7 +20,7 @@ impl Leader {
             offset_ms: 0,
             can_step,
         };
-        clock.applied(log, BootTime::default());
+        clock.on_applied(log, BootTime::default());
         Self {
             clock,
             elapsed: 0,
@@ -33,15 +33,15 @@ impl Leader {
         let mut now = BootTime::default();
         for _ in 0..ms / 100 {
             self.elapsed += 100;
-            now = BootTime::after(Duration::from_millis(unsigned(self.elapsed)));
+            now = BootTime::from_uptime(Duration::from_millis(unsigned(self.elapsed)));
             let shows = |error: i64| unsigned(START + self.elapsed + error);
             for (node, error) in (1..).zip(errors) {
-                self.clock.read(node, shows(*error), now);
+                self.clock.record_reading(node, shows(*error), now);
             }
             if let Some(step) = self.clock.steer((1, shows(errors[0])), &[1, 2, 3], now) {
                 let stamp_ms = self.clock.stamp_ms(now);
                 let offset_ms = step.date_ms.cast_signed() - stamp_ms.cast_signed();
-                self.clock.applied(
+                self.clock.on_applied(
                     LogTime {
                         stamp_ms,
                         offset_ms,
@@ -49,7 +49,7 @@ impl Leader {
                     },
                     now,
                 );
-                self.clock.stepped();
+                self.clock.on_step_applied();
                 self.steps.push(step.cause);
             }
         }
@@ -113,8 +113,8 @@ fn a_follower_that_applies_a_step_late_counts_each_second_once() {
     // The step, and how far it moves this node's date. The first is downtime that it has measured itself.
     for (offset_ms, moved) in [(40_000, 0), (YEAR, YEAR), (-YEAR, -YEAR)] {
         let clock = Leader::after_outage(0, true).clock;
-        let now = BootTime::after(Duration::from_secs(60));
-        clock.applied(
+        let now = BootTime::from_uptime(Duration::from_secs(60));
+        clock.on_applied(
             LogTime {
                 stamp_ms: unsigned(START),
                 offset_ms,

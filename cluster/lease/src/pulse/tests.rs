@@ -10,13 +10,13 @@ struct UnderWay {
     arrives: u64,
     from: IncarnationNumber,
     to: IncarnationNumber,
-    pulse: Pulse,
+    pulse: Heartbeat,
 }
 
 struct Nodes {
     now: u64,
     voters: BTreeSet<NodeNumber>,
-    pulses: BTreeMap<NodeNumber, (IncarnationNumber, Pulses)>,
+    pulses: BTreeMap<NodeNumber, (IncarnationNumber, HeartbeatTracker)>,
     /// Pulses under way from one node to another.
     ways: BTreeMap<(NodeNumber, NodeNumber), VecDeque<UnderWay>>,
     travel: u64,
@@ -29,12 +29,12 @@ struct Nodes {
 }
 
 fn at(ms: u64) -> BootTime {
-    BootTime::after(Duration::from_millis(100_000 + ms))
+    BootTime::from_uptime(Duration::from_millis(100_000 + ms))
 }
 
 impl Nodes {
     fn new(count: u64) -> Self {
-        let start = |node| (node, (1, Pulses::new(node, at(0))));
+        let start = |node| (node, (1, HeartbeatTracker::new(node, at(0))));
         let mut nodes = Self {
             now: 0,
             voters: (1..=count).collect(),
@@ -49,19 +49,20 @@ impl Nodes {
         nodes
     }
 
-    fn of(&self, node: NodeNumber) -> &Pulses {
+    fn of(&self, node: NodeNumber) -> &HeartbeatTracker {
         &self.pulses[&node].1
     }
 
     fn acts(&self, node: NodeNumber) -> bool {
-        !self.of(node).left(at(self.now)).is_zero()
+        !self.of(node).lease_remaining(at(self.now)).is_zero()
     }
 
     /// Asks all voters about `node`; true if a majority reports it.
     fn is_reported(&self, node: NodeNumber) -> bool {
-        let hash = VotersHash::of(&self.voters);
+        let hash = VotersHash::from_voters(&self.voters);
         let running = self.voters.difference(&self.stopped);
-        let reports = running.filter(|voter| self.of(**voter).report(node, hash, at(self.now)));
+        let reports =
+            running.filter(|voter| self.of(**voter).report_if_silent(node, hash, at(self.now)));
         2 * reports.count() > self.voters.len()
     }
 
@@ -102,13 +103,13 @@ impl Nodes {
                 }) = way.pop_front_if(|one| one.arrives <= self.now)
             {
                 if to == *incarnation {
-                    own.hear(other, from, pulse, Duration::ZERO, now);
+                    own.on_heartbeat(other, from, pulse, Duration::ZERO, now);
                 }
             }
             if (self.now + 7 * node).is_multiple_of(PULSE_MS) {
                 let to = self.pulses[&other].0;
-                own.turn(other);
-                let pulse = own.pulse(other, to, now);
+                own.tick(other);
+                let pulse = own.next_heartbeat(other, to, now);
                 let way = self.ways.entry((node, other)).or_default();
                 way.push_back(UnderWay {
                     arrives: self.now + self.travel,
@@ -119,16 +120,16 @@ impl Nodes {
             }
             let answers = is_open && !self.cut.contains(&(node, other));
             if self.now.is_multiple_of(5)
-                && own.is_missed(other, now)
-                && own.probes(other, now)
+                && own.is_overdue(other, now)
+                && own.take_probe(other, now)
                 && answers
             {
-                own.machine_answered(other, now);
+                own.on_probe_response(other, now);
             }
         }
         let renews = self.now.is_multiple_of(100) && !self.unchecked.contains(&node);
-        if renews && own.needs_check(&self.voters, now) {
-            own.checked(now, &self.voters, now);
+        if renews && own.needs_revalidation(&self.voters, now) {
+            own.on_revalidated(now, &self.voters, now);
         }
     }
 }
@@ -156,7 +157,7 @@ fn stopped_process_is_given_half_a_second() {
 
 #[test]
 fn a_report_is_foreseen_but_a_short_pause_of_a_process_is_not() {
-    let is_fading = |nodes: &Nodes| nodes.of(2).is_fading(1, at(nodes.now));
+    let is_fading = |nodes: &Nodes| nodes.of(2).is_nearly_silent(1, at(nodes.now));
     for is_gone in [true, false] {
         let mut nodes = Nodes::new(3);
         nodes.stopped.insert(1);
@@ -180,7 +181,7 @@ fn machine_that_pauses_for_200_ms_is_never_reported() {
     let mut nodes = Nodes::new(3);
     for phase in 0..PULSE_MS {
         nodes.run(300 + phase, |_| {});
-        let checks = nodes.of(1).checks();
+        let checks = nodes.of(1).revalidations();
         nodes.isolate(1);
         nodes.stopped.insert(1);
         nodes.run(200, |nodes| assert!(!nodes.is_reported(1) && nodes.acts(2)));
@@ -188,7 +189,7 @@ fn machine_that_pauses_for_200_ms_is_never_reported() {
         nodes.stopped.clear();
         nodes.run(60, |nodes| assert!(!nodes.is_reported(1)));
         assert!(nodes.acts(1), "without the leader");
-        assert_eq!(nodes.of(1).checks(), checks);
+        assert_eq!(nodes.of(1).revalidations(), checks);
     }
 }
 
@@ -218,12 +219,14 @@ fn voters_that_miss_the_end_of_a_short_cut_report_nobody() {
 fn echo_from_the_future_gives_no_lease() {
     let mut nodes = Nodes::new(3);
     nodes.isolate(1);
-    let recorded = Pulse {
+    let recorded = Heartbeat {
         echo: Some(at(nodes.now + 60_000)),
-        ..nodes.of(2).pulse(1, 1, at(nodes.now))
+        ..nodes.of(2).next_heartbeat(1, 1, at(nodes.now))
     };
     let now = at(nodes.now);
-    nodes.of(1).hear(2, 1, recorded, Duration::ZERO, now);
+    nodes
+        .of(1)
+        .on_heartbeat(2, 1, recorded, Duration::ZERO, now);
     assert!(nodes.until_reported(1).is_some());
     assert!(!nodes.acts(1));
 }
@@ -235,9 +238,9 @@ fn silence_counts_from_the_arrival_of_the_last_pulse() {
         nodes.isolate(1);
         let now = at(nodes.now);
         for voter in [2, 3] {
-            let last = nodes.of(1).pulse(voter, 1, now);
+            let last = nodes.of(1).next_heartbeat(voter, 1, now);
             let waited = Duration::from_millis(waited);
-            nodes.of(voter).hear(1, 1, last, waited, now);
+            nodes.of(voter).on_heartbeat(1, 1, last, waited, now);
         }
         assert_eq!(nodes.until_reported(1), Some(reported));
         assert!(!nodes.acts(1));
@@ -276,8 +279,8 @@ fn report_about_other_voters_does_not_count() {
     let mut nodes = Nodes::new(3);
     nodes.isolate(1);
     assert!(nodes.until_reported(1).is_some());
-    let more = VotersHash::of(&(1..=4).collect());
-    assert!(!nodes.of(2).report(1, more, at(nodes.now)));
+    let more = VotersHash::from_voters(&(1..=4).collect());
+    assert!(!nodes.of(2).report_if_silent(1, more, at(nodes.now)));
 }
 
 #[test]
@@ -300,7 +303,10 @@ fn reported_node_never_acts_whatever_the_faults() {
                 3 => nodes.stopped.extend([node]),
                 4 => nodes.travel = [1, 1, 40, 120][usize::try_from(roll(4)).expect("small")],
                 5 => {
-                    let next = (nodes.pulses[&node].0 + 1, Pulses::new(node, at(nodes.now)));
+                    let next = (
+                        nodes.pulses[&node].0 + 1,
+                        HeartbeatTracker::new(node, at(nodes.now)),
+                    );
                     nodes.pulses.insert(node, next);
                 }
                 6 => {

@@ -3,7 +3,7 @@
 //! The form is MessagePack, with the names of fields and of enum variants. So a record can gain a
 //! field: a reader that does not know the field skips it, and one that misses it takes its default.
 //! Any tool that reads MessagePack can show a record. A few that each registration or call
-//! writes leave out the names of their fields ([`encode_in_order`]); every reader takes both forms.
+//! writes leave out the names of their fields ([`encode_positional`]); every reader takes both forms.
 //!
 //! - The same value always has the same bytes, because nodes compare hashes of what they wrote.
 //! - Damaged or hostile bytes give an error. They cannot cause a panic, deep recursion, or memory
@@ -23,7 +23,7 @@ use rmp_serde::decode::Error;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 
-pub use self::texts::retold;
+pub use self::texts::rewrite_strings;
 
 /// A draft that has grown beyond this is not kept for the next record.
 const DRAFT_BYTES_MAX: usize = 128 << 10;
@@ -62,7 +62,7 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
 /// A reader cannot pass over a field that it does not know here, nor tell which one is left out. So this is only for
 /// records whose fields all programs of the feature level know, and of which only the last may be left out. It is not
 /// for rows that the state's hash covers: older programs write those with names.
-pub fn encode_in_order<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
+pub fn encode_positional<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     let mut draft = DRAFT.try_with(Cell::take).unwrap_or_default();
     let mut writer = rmp_serde::Serializer::new(&mut draft).with_bytes(BytesMode::ForceAll);
     if value.serialize(&mut writer).is_err() {

@@ -10,7 +10,10 @@ const DEPTH_MAX: usize = 192;
 /// (empty outside of fields), and says what takes its place; `None` if it stays. Names of fields stay in any case.
 ///
 /// `None` if no text is changed, or the bytes are no record.
-pub fn retold(bytes: &[u8], change: impl FnMut(&str, &str) -> Option<String>) -> Option<Vec<u8>> {
+pub fn rewrite_strings(
+    bytes: &[u8],
+    change: impl FnMut(&str, &str) -> Option<String>,
+) -> Option<Vec<u8>> {
     let mut reader = Reader {
         bytes,
         at: 0,
@@ -207,7 +210,7 @@ mod tests {
     fn texts_change_and_everything_else_stays() {
         let before = encode(&whole("anna"));
         let mut fields = Vec::new();
-        let after = retold(&before, |field, text| {
+        let after = rewrite_strings(&before, |field, text| {
             let is_there = text.contains("anna");
             if is_there {
                 fields.push(field.to_owned());
@@ -217,7 +220,7 @@ mod tests {
         // The same bytes as if it had been written like this.
         assert_eq!(after, Some(encode(&whole("somebody"))));
         assert_eq!(fields, ["Named", "note", "anna", "", ""]);
-        assert_eq!(retold(&before, |_, _| None), None);
+        assert_eq!(rewrite_strings(&before, |_, _| None), None);
     }
 
     #[test]
@@ -225,12 +228,15 @@ mod tests {
         let bytes = encode(&whole("anna"));
         let change = |_: &str, _: &str| Some(String::from("b"));
         for end in 0..bytes.len() {
-            assert_eq!(retold(&bytes[..end], change), None, "{end}");
+            assert_eq!(rewrite_strings(&bytes[..end], change), None, "{end}");
         }
-        assert_eq!(retold(&[bytes.as_slice(), &[0]].concat(), change), None);
-        assert_eq!(retold(&[0x91; 1_000], change), None, "too deep");
+        assert_eq!(
+            rewrite_strings(&[bytes.as_slice(), &[0]].concat(), change),
+            None
+        );
+        assert_eq!(rewrite_strings(&[0x91; 1_000], change), None, "too deep");
         // A length that only claims to be there.
-        assert_eq!(retold(&[0xdd, 255, 255, 255, 255], change), None);
+        assert_eq!(rewrite_strings(&[0xdd, 255, 255, 255, 255], change), None);
         let read: Whole = decode(&bytes).expect("it is one");
         assert_eq!(read, whole("anna"));
     }

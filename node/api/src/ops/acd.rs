@@ -55,7 +55,7 @@ operations! {
     board(): GET "/v1/board" query(BoardQuery) -> Board,
         "board" [Queues, Queues, No], Standard;
     /// Lists callers who abandoned a queue and have not been reached since, newest first.
-    callback_unreached(): GET "/v1/unreached" -> [Unreached],
+    callback_unreached(): GET "/v1/unreached" -> [AbandonedCaller],
         "callback unreached" [Queues, Queues, No], Standard;
     /// Lists active outages.
     outage_list(): GET "/v1/outages" -> [Outage],

@@ -16,7 +16,7 @@ operations! {
     call_why(id): GET "/v1/calls/{id}/why" -> [Explanation],
         "why" [Queues, Queues, No], Standard, errors [404];
     /// Returns a one-sentence summary of a call or conversation.
-    call_summary(id): GET "/v1/calls/{id}/sentence" -> Sentence,
+    call_summary(id): GET "/v1/calls/{id}/sentence" -> CallExplanation,
         "why" [Queues, Queues, No], Standard, errors [404];
     /// Returns a call's SIP trace and routing decisions. Available after the call ends, while nodes retain its
     /// messages.

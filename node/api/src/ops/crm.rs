@@ -30,7 +30,7 @@ operations! {
         "customer remove" [All, No, No], Untimed, errors [404];
     /// Merges a customer into another, moving numbers, contacts, records, cases, campaign tasks and history. The
     /// target's field values take precedence; the source fills empty fields.
-    customer_merge(id): POST "/v1/customers/{id}/merge" body(MergeWish) -> CustomerMerge,
+    customer_merge(id): POST "/v1/customers/{id}/merge" body(MergeRequest) -> CustomerMerge,
         "customer merge" [All, No, No], Standard, errors [400, 404, 409];
     /// Imports a batch of customers.
     customer_import(): POST "/v1/customers/import" body(CustomerUpload) -> CustomerImport,
@@ -61,10 +61,10 @@ operations! {
     import_undo(id): POST "/v1/import-runs/{id}/undo" -> ImportRun,
         "import undo" [All, No, No], Standard, errors [404, 503];
     /// Looks up a phone number in an external CRM from this node. Stores nothing.
-    customer_fetch(): GET "/v1/card" query(CardQuery) -> CardTest,
+    customer_fetch(): GET "/v1/card" query(ScreenPopQuery) -> ScreenPopTest,
         "customer fetch" [No, No, No], Standard, errors [400, 404];
     /// Lists calls pending write-back to an external CRM, oldest first. The list is truncated per CRM.
-    write_back_list(): GET "/v1/unwritten" -> [UnwrittenCall],
+    write_back_list(): GET "/v1/unwritten" -> [PendingWriteBack],
         "calls not written yet" [All, No, No], Standard;
     /// Returns a customer's retained history, newest first. Versions of merged customers follow, unless `at` is set.
     customer_history(id): GET "/v1/customers/{id}/history" query(VersionQuery) -> [PastVersion],
@@ -73,10 +73,10 @@ operations! {
     segment_list(): GET "/v1/segments" -> CustomerSegments,
         "segment list" [All, All, No], Standard;
     /// Previews a formula by scanning for matching customers for a few seconds. Saves nothing.
-    segment_try(): GET "/v1/segments/try" query(SegmentTestQuery) -> SegmentTry,
+    segment_try(): GET "/v1/segments/try" query(SegmentTestQuery) -> SegmentPreview,
         "segment try" [All, No, No], Standard, errors [400, 404];
     /// Returns the sales funnel counts.
-    customer_steps(): GET "/v1/steps" query(StepsQuery) -> CustomerSteps,
+    customer_steps(): GET "/v1/steps" query(FunnelQuery) -> SalesFunnel,
         "customer steps" [All, All, No], Standard, errors [400];
     /// Lists record types and their fields, starting with the customer fields.
     record_kinds(): GET "/v1/kinds" -> [Kind],
@@ -90,10 +90,10 @@ operations! {
     record_show(kind, id): GET "/v1/records/{kind}/{id}" -> Record,
         "record show" [House, No, Own], Standard, errors [404];
     /// Creates a record with a generated id.
-    record_create(kind): POST "/v1/records/{kind}" body(RecordWish) -> Record,
+    record_create(kind): POST "/v1/records/{kind}" body(RecordRequest) -> Record,
         "record create" [All, No, No], Standard, errors [400, 404];
     /// Creates or replaces a record.
-    record_replace(kind, id): PUT "/v1/records/{kind}/{id}" body(RecordWish) -> Record,
+    record_replace(kind, id): PUT "/v1/records/{kind}/{id}" body(RecordRequest) -> Record,
         "record set" [All, No, No], Standard, errors [400, 404, 409];
     /// Partially updates a record.
     record_set(kind, id): PATCH "/v1/records/{kind}/{id}" body(RecordPatch) -> Record,
@@ -117,10 +117,10 @@ operations! {
     case_show(id): GET "/v1/cases/{id}" -> Case,
         "case show" [Queues, Client, Own], Standard, errors [404];
     /// Opens a case.
-    case_open(): POST "/v1/cases" body(CaseWish) -> Case,
+    case_open(): POST "/v1/cases" body(CaseRequest) -> Case,
         "case open" [House, No, Own], Standard, errors [400, 404, 409];
     /// Updates a case's owner, step, due date or state, or adds a note.
-    case_edit(id): PATCH "/v1/cases/{id}" body(CaseWish) -> Case,
+    case_edit(id): PATCH "/v1/cases/{id}" body(CaseRequest) -> Case,
         "case edit" [House, No, Own], Standard, errors [400, 404, 409];
     /// Deletes a case and its history.
     case_delete(id): DELETE "/v1/cases/{id}" -> _,
@@ -140,7 +140,7 @@ operations! {
         "customer data" [All, No, No], Untimed, errors [400, 404, 503];
     /// Erases a person (GDPR): immediately from the database, indexes, events, audit log, recordings and voicemail, and
     /// within a day from all nodes' disks. CDRs are anonymised.
-    customer_erase(): POST "/v1/erasures" body(ErasureWish) -> Erasure,
+    customer_erase(): POST "/v1/erasures" body(ErasureRequest) -> Erasure,
         "customer erase" [No, No, No], Standard, errors [400, 404, 409, 503];
     /// Counts what an erasure would change, by table. It scans all personal data, which may take minutes.
     customer_erasure_preview(): GET "/v1/erasures/preview" query(PersonQuery) -> ErasurePreview,
@@ -149,7 +149,7 @@ operations! {
     customer_erasures(): GET "/v1/erasures" -> [Erasure],
         "customer erasures" [All, No, No], Standard;
     /// Lists CRM syncs.
-    customer_copies(): GET "/v1/copies" -> [CustomerCopy],
+    customer_copies(): GET "/v1/copies" -> [CustomerSync],
         "customer copies" [All, No, No], Standard;
     /// Starts a full CRM sync.
     customer_copy(name): POST "/v1/copies/{name}/run" -> _,
@@ -192,7 +192,7 @@ pub struct CaseCountQuery {
 
 /// External CRM lookup parameters.
 #[derive(Debug, Deserialize, IntoParams)]
-pub struct CardQuery {
+pub struct ScreenPopQuery {
     /// Phone number in national or international format.
     pub number: String,
     /// Name of the external CRM. Required if several are configured.
@@ -279,7 +279,7 @@ pub struct VersionQuery {
 
 /// Customer count filters.
 #[derive(Debug, Deserialize, IntoParams)]
-pub struct StepsQuery {
+pub struct FunnelQuery {
     /// Filter by client.
     pub client: Option<String>,
 }

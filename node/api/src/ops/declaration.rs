@@ -74,7 +74,7 @@ pub enum Grant {
 
 impl Grant {
     /// As the documentation shows it.
-    pub fn word(self) -> &'static str {
+    pub fn label(self) -> &'static str {
         match self {
             Self::No => "–",
             Self::Yes => "yes",

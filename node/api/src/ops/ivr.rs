@@ -10,13 +10,13 @@ operations! {
     flow_test(): GET "/v1/flow" query(FlowTestQuery) -> FlowTest,
         "flow test" [No, No, No], Standard, errors [400, 404];
     /// Runs a lookup (data dip) from this node.
-    lookup_test(): GET "/v1/look-up" query(LookupQuery) -> LookUpTest,
+    lookup_test(): GET "/v1/look-up" query(LookupQuery) -> LookupTest,
         "look-up test" [No, No, No], Standard, errors [400, 404];
     /// Synthesises a text with TTS and returns a WAV file.
     tts_export(): GET "/v1/say" query(TtsQuery) -> ("audio/wav"),
         "say" [No, No, No], Standard, errors [400, 422];
     /// Calls a phone and plays a text with TTS.
-    tts_play(): POST "/v1/say" body(SayWish) -> _,
+    tts_play(): POST "/v1/say" body(TtsPreviewRequest) -> _,
         "say" [No, No, No], Standard, errors [400, 404, 409, 422, 503];
 }
 

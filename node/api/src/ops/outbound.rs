@@ -13,7 +13,7 @@ operations! {
     campaign_show(name): GET "/v1/campaigns/{name}" -> Campaign,
         "campaign show" [Queues, Queues, Own], Standard, errors [404];
     /// Previews which customers a campaign's rule matches, and why. Creates no tasks.
-    campaign_try(name): GET "/v1/campaigns/{name}/try" query(CampaignTestQuery) -> CampaignTrial,
+    campaign_try(name): GET "/v1/campaigns/{name}/try" query(CampaignTestQuery) -> CampaignDryRun,
         "campaign try" [All, No, No], Standard, errors [400, 404];
     /// Returns the answered and abandoned calls of a predictive campaign, oldest period first.
     campaign_compliance(name): GET "/v1/campaigns/{name}/compliance" query(ComplianceQuery) -> [Compliance],
@@ -25,7 +25,7 @@ operations! {
     campaign_resume(name): POST "/v1/campaigns/{name}/resume" -> Campaign,
         "campaign resume" [Queues, No, No], Standard, errors [404];
     /// Imports rows into a campaign's call list.
-    task_import(name): POST "/v1/campaigns/{name}/import" body(TaskUpload) -> TasksTaken,
+    task_import(name): POST "/v1/campaigns/{name}/import" body(TaskUpload) -> TasksImported,
         "task import" [All, No, No], Import, errors [400, 404, 503];
     /// Lists campaign tasks, newest first.
     task_list(): GET "/v1/tasks" query(TaskQuery) -> TaskPage,
@@ -34,7 +34,7 @@ operations! {
     task_show(id): GET "/v1/tasks/{id}" -> Task,
         "task show" [Queues, No, No], Standard, errors [404];
     /// Creates a task, unless the customer already has an open one in the campaign.
-    task_add(): POST "/v1/tasks" body(TaskWish) -> Task,
+    task_add(): POST "/v1/tasks" body(CreateTaskRequest) -> Task,
         "task add" [All, No, No], Standard, errors [400, 404, 409];
     /// Reschedules an open task. If it is a case's follow-up call, the case is updated too.
     task_edit(id): PATCH "/v1/tasks/{id}" body(TaskEdit) -> _,
@@ -49,7 +49,7 @@ operations! {
     dnc_list(): GET "/v1/optouts" query(DncQuery, DncList) -> [OptOut],
         "optout list" [OrClient, No, No], Standard, errors [400];
     /// Adds numbers to the do-not-call (DNC) list. If any number is invalid, none is added.
-    dnc_add(): POST "/v1/optouts" query(DncList) body(OptOutWish) -> _,
+    dnc_add(): POST "/v1/optouts" query(DncList) body(OptOutRequest) -> _,
         "optout add" [OrClient, No, No], Standard + Essential, errors [400];
     /// Removes a number from the do-not-call (DNC) list.
     dnc_remove(number): DELETE "/v1/optouts/{number}" query(DncList) -> _,

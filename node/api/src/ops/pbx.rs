@@ -57,7 +57,7 @@ operations! {
     phone_show(mac): GET "/v1/phones/{mac}" -> Phone,
         "phone show" [All, All, No], Standard, errors [404];
     /// Adds a phone for provisioning. It can fetch its configuration and password from any node.
-    phone_add(): POST "/v1/phones" body(PhoneWish) -> Phone,
+    phone_add(): POST "/v1/phones" body(PhoneRequest) -> Phone,
         "phone add" [No, No, No], Standard, errors [400, 409, 503];
     /// Adds or updates provisioned phones in one atomic import.
     ///

@@ -20,13 +20,13 @@ operations! {
     recording_link(id): POST "/v1/recordings/{id}/link" -> RecordingLink,
         "recording link" [Queues, No, No], Standard, errors [404, 503];
     /// Calls a phone and plays a recording. DTMF 4 rewinds and 6 skips ahead by ten seconds.
-    recording_play(id): POST "/v1/recordings/{id}/play" body(PlayAt) -> _,
+    recording_play(id): POST "/v1/recordings/{id}/play" body(PlaybackTarget) -> _,
         "recording play" [Queues, No, No], Standard, errors [404, 409, 503];
     /// Sets a recording's score and comment, which are visible to the recorded agents.
-    recording_mark(id): PUT "/v1/recordings/{id}/review" body(ReviewWish) -> _,
+    recording_mark(id): PUT "/v1/recordings/{id}/review" body(RecordingReviewRequest) -> _,
         "recording mark" [Queues, No, No], Standard, errors [404, 409, 503];
     /// Places or releases a legal hold, which exempts a recording from the retention period.
-    recording_hold(id): PUT "/v1/recordings/{id}/hold" body(HoldWish) -> _,
+    recording_hold(id): PUT "/v1/recordings/{id}/hold" body(LegalHoldRequest) -> _,
         "recording hold, release" [No, No, No], Standard, errors [404, 503];
     /// Deletes a recording. Its audio is purged within ten minutes.
     recording_remove(id): DELETE "/v1/recordings/{id}" -> _,
@@ -73,7 +73,8 @@ pub struct AudioQuery {
 
 /// The phone to play a recording on.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct PlayAt {
+#[schema(as = PlayAt)]
+pub struct PlaybackTarget {
     /// Extension number.
     pub at: String,
 }

@@ -26,7 +26,7 @@ operations! {
     ban_list(): GET "/v1/bans" -> [Ban],
         "ban list" [All, All, No], Standard;
     /// Temporarily bans an IP address or network. Phones already registered from it are unaffected.
-    ban_add(): POST "/v1/bans" body(NewBan) -> Banned,
+    ban_add(): POST "/v1/bans" body(NewBan) -> ManualBan,
         "ban add" [All, No, No], Standard, errors [400, 409, 503];
     /// Lifts a ban. The source is banned again if the abuse continues.
     ban_lift(source): DELETE "/v1/bans/{source}" -> _,
@@ -77,7 +77,7 @@ operations! {
     logout(): POST "/v1/logout" -> _,
         "logout" [Yes, Yes, Yes], Account + Essential, errors [503];
     /// Creates an access token. The secret is returned only once, in this response.
-    token_create(): POST "/v1/tokens" body(TokenWish) -> NewToken,
+    token_create(): POST "/v1/tokens" body(TokenRequest) -> NewToken,
         "token create" [ClientAdmin, No, No], Standard, errors [400, 404, 409];
     /// Lists active access tokens, without their secrets.
     token_list(): GET "/v1/tokens" -> [Token],

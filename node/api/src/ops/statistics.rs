@@ -10,10 +10,10 @@ operations! {
     queue_log(): GET "/v1/queue-log" query(LogPeriod) -> ("text/plain", "The log"),
         "queue log" [Queues, Queues, No], Standard, errors [400];
     /// Returns cumulative statistics since the cluster was created.
-    statistics_live(): GET "/v1/figures" query(StatisticsQuery) -> [Figures],
+    statistics_live(): GET "/v1/figures" query(StatisticsQuery) -> [CallStats],
         "figures" [Queues, Queues, No], Standard, errors [404];
     /// Returns statistics for non-empty intervals, sorted by name and time. `by=whole` returns one row per name.
-    statistics_intervals(): GET "/v1/figures/intervals" query(IntervalQuery) -> [Figures],
+    statistics_intervals(): GET "/v1/figures/intervals" query(IntervalQuery) -> [CallStats],
         "figures" [Queues, Queues, No], Standard, errors [400];
     /// Exports interval statistics as a file.
     statistics_export(): GET "/v1/figures/file" query(IntervalQuery, ExportQuery) -> ("", "The exported file"),
@@ -70,7 +70,7 @@ pub struct ReportQuery {
 pub struct StatisticsQuery {
     /// Defaults to queues.
     #[serde(default)]
-    pub of: Of,
+    pub of: StatsGrouping,
     /// Filter by queue or agent: id or name, or a prefix of either.
     pub name: Option<String>,
 }
@@ -80,12 +80,12 @@ pub struct StatisticsQuery {
 pub struct IntervalQuery {
     /// Defaults to queues.
     #[serde(default)]
-    pub of: Of,
+    pub of: StatsGrouping,
     /// Filter by queue or agent: id or name, or a prefix of either.
     pub name: Option<String>,
     /// Interval length. Defaults to 15 minutes.
     #[serde(default)]
-    pub by: By,
+    pub by: StatsInterval,
     /// Start at the interval containing this time: RFC 3339, a date in the tenant's time zone, or `today`.
     pub from: Option<String>,
     /// End time, exclusive.
@@ -118,7 +118,8 @@ pub struct StatementFileQuery {
 /// What statistics are grouped by.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Of {
+#[schema(as = Of)]
+pub enum StatsGrouping {
     /// Each queue.
     #[default]
     Queue,
@@ -140,7 +141,7 @@ pub enum Of {
     AgentChannel,
 }
 
-impl Of {
+impl StatsGrouping {
     /// Its name in the interface.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -160,7 +161,8 @@ impl Of {
 /// Interval length.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum By {
+#[schema(as = By)]
+pub enum StatsInterval {
     /// 15 minutes.
     #[default]
     Quarter,

@@ -1,6 +1,6 @@
 //! Operations for voicemail.
 
-use super::PlayAt;
+use super::PlaybackTarget;
 use crate::*;
 
 operations! {
@@ -8,16 +8,16 @@ operations! {
     mailbox_list(): GET "/v1/mailboxes" -> [Mailbox],
         "mailbox list" [Queues, No, Own], Standard;
     /// Lists the messages in a voicemail box, oldest first.
-    mailbox_show(name): GET "/v1/mailboxes/{name}" -> [Message],
+    mailbox_show(name): GET "/v1/mailboxes/{name}" -> [VoicemailMessage],
         "mailbox show" [Queues, No, Own], Standard, errors [404];
     /// Downloads a voicemail as WAV and marks it as heard.
     mailbox_export(id): GET "/v1/messages/{id}/sound" -> ("audio/wav"),
         "mailbox export" [Queues, No, Own], Standard, errors [404, 503];
     /// Calls a phone and plays a voicemail. DTMF 4 rewinds and 6 skips ahead by ten seconds.
-    mailbox_play(id): POST "/v1/messages/{id}/play" body(PlayAt) -> _,
+    mailbox_play(id): POST "/v1/messages/{id}/play" body(PlaybackTarget) -> _,
         "mailbox play" [Queues, No, Own], Standard, errors [404, 409, 503];
     /// Forwards a voicemail to another voicemail box.
-    mailbox_forward(id): POST "/v1/messages/{id}/forward" body(ForwardMessage) -> _,
+    mailbox_forward(id): POST "/v1/messages/{id}/forward" body(ForwardVoicemail) -> _,
         "mailbox forward" [Queues, No, Own], Standard, errors [404, 409, 503];
     /// Deletes a voicemail or a recorded personal greeting.
     mailbox_delete(id): DELETE "/v1/messages/{id}" -> _,

@@ -85,7 +85,7 @@ pub(super) async fn run(context: Arc<NodeContext>, timeline: Repository, interva
     };
     let mut caught_up = Instant::now();
     loop {
-        let needed = context.named_blobs();
+        let needed = context.referenced_blobs();
         let result = uploader.round(&needed, interval).await;
         let failure = match &result {
             Ok(0) => None,

@@ -31,7 +31,7 @@ pub(super) fn is_due(head: &Head, build: &Build, state: &State) -> bool {
         age_ms >= limits::BASE_INTERVAL_MS
             || state.last_panic_index() > base.point.index && age_ms >= limits::BASE_AFTER_PANIC_MS
             || (base.build.level, &base.build.fingerprint) != (build.level, &build.fingerprint)
-            || state.diverged(NodeId(base.node)).is_some()
+            || state.diverged_at(NodeId(base.node)).is_some()
     };
     head.window_start().is_none() || head.bases.last().is_none_or(is_outdated)
 }
@@ -59,7 +59,7 @@ pub(super) async fn maintain(
     };
     let own = head.clone();
     let is_broken = match timeline
-        .run(|timeline| Catalog::of(timeline.clone(), own))
+        .run(|timeline| Catalog::load(timeline.clone(), own))
         .await
     {
         Ok(catalog) => {
@@ -97,7 +97,11 @@ pub(super) async fn maintain(
 }
 
 async fn take(context: &NodeContext, timeline: &Repository, id: u64) -> io::Result<Base> {
-    let mut copy = context.cluster.copy().await.map_err(io::Error::other)?;
+    let mut copy = context
+        .cluster
+        .copy_rows()
+        .await
+        .map_err(io::Error::other)?;
     let mut base = Base {
         id,
         node: context.cluster.node(),
@@ -111,7 +115,7 @@ async fn take(context: &NodeContext, timeline: &Repository, id: u64) -> io::Resu
             let meta = rows
                 .find(Table::Meta, META_KEY)
                 .and_then(decode_row::<MetaRow>);
-            base.point = Checkpoint::of(
+            base.point = Checkpoint::from_meta(
                 &meta
                     .ok_or_else(|| io::Error::other("the cluster state is not initialised yet"))?,
             );

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use strowger_core::time::TimeMs;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 use super::head::{Base, Checkpoint, Head};
 use super::repository::{Repository, fields, is_damage};
@@ -65,17 +65,17 @@ pub(crate) struct Catalog {
 }
 
 /// The fault for an error of the archive.
-pub(super) fn unreadable(why: io::Error) -> Fault {
+pub(super) fn unreadable(why: io::Error) -> OperatorError {
     if is_damage(&why) {
         damaged(why.to_string())
     } else if why.kind() == io::ErrorKind::Unsupported {
-        Fault::new(
+        OperatorError::new(
             code::BACKUP_FORMAT,
             why.to_string(),
             "restore it with that version",
         )
     } else {
-        Fault::new(
+        OperatorError::new(
             code::BACKUP_ARCHIVE_UNREACHABLE,
             why.to_string(),
             "check the backup storage and [backup] in the node file, and retry",
@@ -83,15 +83,15 @@ pub(super) fn unreadable(why: io::Error) -> Fault {
     }
 }
 
-pub(super) fn damaged(what: String) -> Fault {
+pub(super) fn damaged(what: String) -> OperatorError {
     let next =
         "recover the object from a copy of the archive, or restore another time with --until";
-    Fault::new(code::BACKUP_ARCHIVE_DAMAGED, what, next)
+    OperatorError::new(code::BACKUP_ARCHIVE_DAMAGED, what, next)
 }
 
 impl Catalog {
     /// Opens the `wanted` timeline, or the current one.
-    pub(crate) fn open(archive: &Repository, wanted: Option<u64>) -> Result<Self, Fault> {
+    pub(crate) fn open(archive: &Repository, wanted: Option<u64>) -> Result<Self, OperatorError> {
         let (current, lost) = match archive.head(None) {
             Ok(head) => (Some(head), None),
             Err(why) if is_damage(&why) => (None, Some(why.to_string())),
@@ -103,7 +103,7 @@ impl Catalog {
         all.dedup();
         let Some(&newest) = all.last() else {
             let next = "check the destination, and specify the key of the cluster that wrote to it";
-            return Err(Fault::new(
+            return Err(OperatorError::new(
                 code::BACKUP_KEY,
                 "there is no continuous backup for this key",
                 next,
@@ -112,7 +112,7 @@ impl Catalog {
         };
         let number = wanted.unwrap_or(newest);
         if !all.contains(&number) {
-            return Err(Fault::new(
+            return Err(OperatorError::new(
                 code::RESTORE_WINDOW,
                 format!("there is no timeline {number}"),
                 format!("choose one of {all:?}"),
@@ -126,11 +126,11 @@ impl Catalog {
         Ok(Self {
             head_lost: lost.filter(|_| number == newest),
             other_timelines: all,
-            ..Self::of(archive.timeline(number), head).map_err(unreadable)?
+            ..Self::load(archive.timeline(number), head).map_err(unreadable)?
         })
     }
 
-    pub(super) fn of(timeline: Repository, head: Head) -> io::Result<Self> {
+    pub(super) fn load(timeline: Repository, head: Head) -> io::Result<Self> {
         let start = head.bases.first().map_or(u64::MAX, |base| base.point.index);
         let mut segments: Vec<Segment> = timeline
             .list("log")?
@@ -167,7 +167,7 @@ impl Catalog {
     }
 
     /// Prints the recovery windows, and fails if objects are missing.
-    pub(crate) fn print(&self) -> Result<(), Fault> {
+    pub(crate) fn print(&self) -> Result<(), OperatorError> {
         let head = &self.head;
         println!(
             "archive cluster={} timeline={} bases={} segments={} location={}",
@@ -193,7 +193,7 @@ impl Catalog {
             losses if !losses.is_empty() => {
                 Err(damaged(losses.join("; ")).at(self.timeline.location()))
             }
-            _ if head.bases.is_empty() => Err(self.outside(Target::Latest)),
+            _ if head.bases.is_empty() => Err(self.out_of_range(Target::Latest)),
             _ => Ok(()),
         }
     }
@@ -321,7 +321,7 @@ impl Catalog {
             .is_some_and(|(_, end)| end.index >= self.head.point.index)
     }
 
-    pub(super) fn outside(&self, target: Target) -> Fault {
+    pub(super) fn out_of_range(&self, target: Target) -> OperatorError {
         let what = match target {
             Target::Latest => "the latest state".to_owned(),
             Target::Time(at) => at.to_string(),
@@ -338,7 +338,7 @@ impl Catalog {
             }
             windows => format!("set --until to a time {windows}"),
         };
-        Fault::new(
+        OperatorError::new(
             code::RESTORE_WINDOW,
             format!("{what} is outside the recovery window"),
             next,

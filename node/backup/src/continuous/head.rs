@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 use strowger_cluster::Build;
-use strowger_cluster::copy::Taken;
+use strowger_cluster::copy::CopyPosition;
 use strowger_core::cluster::meta::MetaRow;
 use strowger_core::time::TimeMs;
 
@@ -21,7 +21,7 @@ pub(super) struct Checkpoint {
 }
 
 impl Checkpoint {
-    pub(super) fn of(meta: &MetaRow) -> Self {
+    pub(super) fn from_meta(meta: &MetaRow) -> Self {
         Self {
             index: meta.index,
             at: meta.now,
@@ -66,7 +66,7 @@ pub(super) struct Head {
     /// The end of the archived log.
     pub(super) point: Checkpoint,
     /// The Raft id of that entry, unless it was purged.
-    pub(super) entry: Option<Taken>,
+    pub(super) entry: Option<CopyPosition>,
     /// There was no later entry until this time.
     pub(super) until: TimeMs,
     /// How long the timeline has been written, by monotonic clocks.

@@ -14,7 +14,7 @@ use strowger_core::ports::Table;
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::{SharedState, decode_row};
 use strowger_platform::blobs::BlobStore;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_recording::chunk;
 use strowger_recording::store::Store;
 
@@ -22,10 +22,10 @@ use super::audio::{self, Audio};
 use super::catalog::{Catalog, Segment, Target, damaged, unreadable};
 use super::head::{Base, Checkpoint};
 use super::repository::is_damage;
-use crate::export::{self, Exported};
-use crate::later::Later;
+use crate::export::{self, ExportedState};
+use crate::later::LaterState;
 use crate::limits;
-use crate::messages::Samples;
+use crate::messages::SampleCounts;
 use crate::restore::failed;
 
 /// Replays a timeline.
@@ -45,17 +45,21 @@ impl<'a> Recovery<'a> {
     }
 
     /// Writes the rows as of `target` to the file `rows`.
-    pub(crate) fn rows(&mut self, target: Target, rows: &Path) -> Result<Exported, Fault> {
+    pub(crate) fn export_rows(
+        &mut self,
+        target: Target,
+        rows: &Path,
+    ) -> Result<ExportedState, OperatorError> {
         let catalog = self.catalog;
         if let (Target::Latest, Some(why)) = (target, &catalog.head_lost) {
             let next = format!("to restore what is left, add --until {}", catalog.last().at);
-            return Err(Fault {
+            return Err(OperatorError {
                 next,
                 ..damaged(format!("{why}, so the end of the log is unknown"))
             });
         }
         let mut spans = catalog.locate(target);
-        let (from, to) = spans.pop().ok_or_else(|| catalog.outside(target))?;
+        let (from, to) = spans.pop().ok_or_else(|| catalog.out_of_range(target))?;
         for (other, _) in spans {
             eprintln!(
                 "the cluster's clock also passed this time after entry {0}: for that state, use --until-entry {0}",
@@ -68,7 +72,7 @@ impl<'a> Recovery<'a> {
         let session = self
             .session
             .as_mut()
-            .ok_or_else(|| catalog.outside(target))?;
+            .ok_or_else(|| catalog.out_of_range(target))?;
         let mut exported = None;
         session.advance(to, |replay, before, after| {
             let is_beyond = match target {
@@ -95,8 +99,8 @@ impl<'a> Recovery<'a> {
     }
 
     /// The erasures after the entry `since` and the DNC lists, from the latest state that can be reached.
-    pub(crate) fn later(&mut self, since: u64) -> Result<Later, Fault> {
-        let (catalog, mut later) = (self.catalog, Later::after(since));
+    pub(crate) fn later_state(&mut self, since: u64) -> Result<LaterState, OperatorError> {
+        let (catalog, mut later) = (self.catalog, LaterState::after(since));
         let reached = self.session.as_ref().map(|session| session.index);
         warn_of_damage(self.load(|base| Some(base) > reached))?;
         let Some(mut session) = self.session.take() else {
@@ -122,7 +126,7 @@ impl<'a> Recovery<'a> {
     }
 
     /// Switches to the newest intact base backup whose index `fits`, if any fits.
-    fn load(&mut self, fits: impl Fn(u64) -> bool) -> Result<(), Fault> {
+    fn load(&mut self, fits: impl Fn(u64) -> bool) -> Result<(), OperatorError> {
         let (catalog, mut result) = (self.catalog, Ok(()));
         for base in catalog
             .head
@@ -142,7 +146,7 @@ impl<'a> Recovery<'a> {
     }
 
     /// Authenticates every base backup and log segment.
-    pub(crate) fn verify_objects(&self) -> Result<(), Fault> {
+    pub(crate) fn verify_objects(&self) -> Result<(), OperatorError> {
         let bases = self.catalog.head.bases.iter();
         let parts = bases.flat_map(|base| (0..=base.parts).map(|part| base.part(part)));
         let mut names = parts.chain(self.catalog.segments.iter().map(|segment| segment.name()));
@@ -153,14 +157,14 @@ impl<'a> Recovery<'a> {
 
     /// Fetches the audio of a restored state into the data directory `data`, or only verifies it. Also returns a
     /// description of each file that the archive should have, and does not.
-    pub(crate) fn audio(
+    pub(crate) fn fetch_audio(
         &self,
         rows: &Path,
         blobs: &BTreeSet<BlobId>,
         data: Option<&Path>,
-    ) -> Result<(Samples, Vec<String>), Fault> {
+    ) -> Result<(SampleCounts, Vec<String>), OperatorError> {
         let timeline = &self.catalog.timeline;
-        let (mut restored, mut losses) = (Samples::new(), Vec::new());
+        let (mut restored, mut losses) = (SampleCounts::new(), Vec::new());
         let get = |name: &str, losses: &mut Vec<String>| match timeline.get(name) {
             Ok(content) => Ok(Some(content)),
             Err(why) if is_damage(&why) => {
@@ -205,8 +209,8 @@ impl<'a> Recovery<'a> {
                     .unwrap_or_default()
                     .chunks(chunk::BYTES)
                 {
-                    samples +=
-                        chunk::Place::read(id, passage).map_or(0, |place| u64::from(place.samples));
+                    samples += chunk::ChunkHeader::parse(id, passage)
+                        .map_or(0, |place| u64::from(place.samples));
                     store
                         .iter()
                         .try_for_each(|store| store.add(id, passage))
@@ -229,7 +233,7 @@ impl<'a> Recovery<'a> {
 }
 
 /// Damage that the restored state does not depend on is named, but does not fail the restore.
-fn warn_of_damage(result: Result<(), Fault>) -> Result<(), Fault> {
+fn warn_of_damage(result: Result<(), OperatorError>) -> Result<(), OperatorError> {
     match result {
         Err(fault) if fault.code == code::BACKUP_ARCHIVE_DAMAGED => {
             eprintln!("warning: {} {}", fault.code, fault.what);
@@ -252,7 +256,7 @@ struct Session<'a> {
 }
 
 impl<'a> Session<'a> {
-    fn load(catalog: &'a Catalog, base: &'a Base, scratch: &Path) -> Result<Self, Fault> {
+    fn load(catalog: &'a Catalog, base: &'a Base, scratch: &Path) -> Result<Self, OperatorError> {
         let (state, machine) = export::machine();
         let mut replay =
             Replay::scratch(&scratch.join(format!("base-{}", base.id)), machine).map_err(failed)?;
@@ -276,7 +280,7 @@ impl<'a> Session<'a> {
     }
 
     fn point(&self) -> Checkpoint {
-        Checkpoint::of(&self.state.read().meta)
+        Checkpoint::from_meta(&self.state.read().meta)
     }
 
     /// Replays to a checkpoint, and verifies it. `applied` gets the states before and after each entry.
@@ -284,7 +288,7 @@ impl<'a> Session<'a> {
         &mut self,
         to: Checkpoint,
         mut applied: impl FnMut(&mut Replay, Checkpoint, Checkpoint) -> Result<(), String>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         while self.index < to.index {
             let (segment, entries) = self.next_segment()?;
             let range = self.index + 1..=to.index.min(segment.end.index);
@@ -312,7 +316,7 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    fn next_segment(&self) -> Result<(Segment, Vec<LogEntry>), Fault> {
+    fn next_segment(&self) -> Result<(Segment, Vec<LogEntry>), OperatorError> {
         let mut failure: Option<io::Error> = None;
         for segment in self.catalog.continuations(self.index) {
             warn_of_damage(failure.map_or(Ok(()), |why| Err(unreadable(why))))?;
@@ -326,7 +330,7 @@ impl<'a> Session<'a> {
         Err(self.broken(what, "recover the segment from a copy of the archive"))
     }
 
-    fn mismatch(&self, why: &str) -> Fault {
+    fn mismatch(&self, why: &str) -> OperatorError {
         self.broken(
             why.to_owned(),
             &format!(
@@ -336,12 +340,12 @@ impl<'a> Session<'a> {
         )
     }
 
-    fn broken(&self, what: String, remedy: &str) -> Fault {
+    fn broken(&self, what: String, remedy: &str) -> OperatorError {
         let next = format!(
             "{remedy}, or restore the last verified state with --until {}",
             self.verified.at
         );
-        Fault {
+        OperatorError {
             next,
             ..damaged(what)
         }

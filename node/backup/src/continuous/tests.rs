@@ -60,7 +60,7 @@ fn timeline(times: &[u64], bases: &[u64]) -> (TempDir, Repository, Head) {
 }
 
 fn windows(timeline: &Repository, head: &Head) -> (Vec<(u64, u64)>, Vec<String>) {
-    let catalog = Catalog::of(timeline.clone(), head.clone()).expect("listed");
+    let catalog = Catalog::load(timeline.clone(), head.clone()).expect("listed");
     let spans = catalog
         .windows()
         .into_iter()
@@ -160,7 +160,7 @@ fn a_time_is_found_where_the_clock_ran_through_it() {
         (repeated, 1_005, Some(40)),
     ] {
         let (_directory, timeline, head) = timeline(&seconds.map(|second| second * 1_000), &[10]);
-        let found = Catalog::of(timeline, head)
+        let found = Catalog::load(timeline, head)
             .expect("listed")
             .locate(Target::Time(TimeMs(time * 1_000)));
         assert_eq!(

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_cluster::Cluster;
-use strowger_cluster::copy::Taken;
+use strowger_cluster::copy::CopyPosition;
 use strowger_core::encoding::encode;
 use strowger_core::ids::NodeId;
 use strowger_core::limits::DAY_MS;
@@ -69,7 +69,8 @@ pub async fn run(context: Arc<NodeContext>, settings: Settings) {
             // An import can fill the log, and have it purged, within one interval.
             let is_large =
                 || context.cluster.log_bytes_written() - written >= limits::PART_BYTES as u64;
-            let _ = tokio::time::timeout_at(began + pause, context.cluster.until(is_large)).await;
+            let _ =
+                tokio::time::timeout_at(began + pause, context.cluster.wait_until(is_large)).await;
         }
     };
     tokio::select! {
@@ -111,9 +112,9 @@ impl Writer {
         let cluster = &context.cluster;
         // First, so that a completed base backup does not lie beyond the checkpoint.
         self.collect_jobs();
-        let (now, figures) = (context.now(), cluster.figures());
+        let (now, figures) = (context.now(), cluster.stats());
         let is_current = cluster.lease_valid() && figures.applied >= figures.last_log;
-        let point = Checkpoint::of(&context.state.read().meta);
+        let point = Checkpoint::from_meta(&context.state.read().meta);
         // The state of an entry that fails halfway must not become a checkpoint.
         if point.index == 0 || !cluster.wait_applied(point.index).await {
             return Ok(());
@@ -181,7 +182,8 @@ impl Writer {
                 .is_some_and(|node| node.up)
         };
         let head = self.seen.0.as_ref();
-        let is_due = self.is_stalled(2) || cluster.leads_up_to_date() && !head.is_some_and(is_up);
+        let is_due =
+            self.is_stalled(2) || cluster.is_caught_up_leader() && !head.is_some_and(is_up);
         if !is_due || !cluster.lease_valid() {
             return Ok(false);
         }
@@ -198,9 +200,9 @@ impl Writer {
     fn has_forked(&self, head: &Head, point: Checkpoint) -> io::Result<bool> {
         let cluster = &self.context.cluster;
         if point.index < head.point.index {
-            return Ok(cluster.leads_up_to_date()
+            return Ok(cluster.is_caught_up_leader()
                 && cluster.lease_valid()
-                && cluster.figures().last_log < head.point.index);
+                && cluster.stats().last_log < head.point.index);
         }
         let ids = entry_id(cluster, head.point.index)?.zip(head.entry);
         Ok(ids.is_some_and(|(ours, archived)| ours != archived))
@@ -329,7 +331,7 @@ impl Writer {
     }
 }
 
-fn entry_id(cluster: &Cluster, index: u64) -> io::Result<Option<Taken>> {
+fn entry_id(cluster: &Cluster, index: u64) -> io::Result<Option<CopyPosition>> {
     let entry = cluster
         .read_log(index, index, 0)
         .map_err(io::Error::other)?;

@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 
 use strowger_cluster::copy::RowsFile;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::secrets::SealKey;
 
 use super::postcard::{self, raft};
@@ -15,7 +15,7 @@ use crate::{FileHash, Manifest};
 const ROWS: &str = "rows";
 
 /// Returns what was written, and the operator's next step.
-pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Fault> {
+pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), OperatorError> {
     let (from, to) = (&options.from, &options.to);
     let mut manifest = Manifest::read_any_level(from)?;
     manifest.verify_files(from)?;
@@ -24,7 +24,7 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Faul
     }
     if options.discard_unapplied {
         let what = "--discard-unapplied applies to data directories only";
-        return Err(Fault::new(
+        return Err(OperatorError::new(
             code::USAGE,
             what,
             "omit the flag: a backup has no Raft log",
@@ -56,17 +56,18 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Faul
     Ok((counts, next.to_owned()))
 }
 
-fn read_key(options: &MigrateOptions) -> Result<Option<SealKey>, Fault> {
+fn read_key(options: &MigrateOptions) -> Result<Option<SealKey>, OperatorError> {
     let next = "set --key to the file written by `strowgerd backup --key-to`, or drop the passwords with --without-key";
     let Some(file) = &options.key else {
         let what = "the passwords in this backup are encrypted";
         return options
             .without_key
             .then_some(None)
-            .ok_or_else(|| Fault::new(code::BACKUP_KEY, what, next));
+            .ok_or_else(|| OperatorError::new(code::BACKUP_KEY, what, next));
     };
-    let invalid =
-        |what: String| Fault::new(code::BACKUP_KEY, what, next).at(file.display().to_string());
+    let invalid = |what: String| {
+        OperatorError::new(code::BACKUP_KEY, what, next).at(file.display().to_string())
+    };
     let text = std::fs::read_to_string(file).map_err(|error| invalid(error.to_string()))?;
     let key = SealKey::parse(text.trim());
     key.map(Some)
@@ -77,7 +78,7 @@ fn read_key(options: &MigrateOptions) -> Result<Option<SealKey>, Fault> {
 fn write_files(mut manifest: Manifest, from: &Path, to: &Path) -> io::Result<()> {
     for file in &mut manifest.files {
         if file.path == ROWS {
-            *file = FileHash::of(to, ROWS)?;
+            *file = FileHash::compute(to, ROWS)?;
             continue;
         }
         let target = to.join(&file.path);

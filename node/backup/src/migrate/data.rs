@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use strowger_cluster::identity::{self, Identity};
-use strowger_cluster::offline::{self, Founding, RawStore};
+use strowger_cluster::offline::{self, BootstrapSource, RawStore};
 use strowger_core::ports::{Machine, RowsRead};
 use strowger_core::state::command::Command;
 use strowger_core::state::engine::machine::encode_command;
@@ -11,8 +11,8 @@ use strowger_core::state::{ExchangeMachine, SharedState};
 use strowger_core::time::TimeMs;
 use strowger_platform::blobs::BlobStore;
 use strowger_platform::bootstrap;
-use strowger_platform::doctor::Idle;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::doctor::NoopWakeSink;
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::secrets::{SealKey, Vault};
 
 use super::postcard::{self, raft};
@@ -21,12 +21,12 @@ use super::{
 };
 
 /// Returns what was written, and the operator's next step.
-pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Fault> {
+pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), OperatorError> {
     let (from, to) = (&options.from, &options.to);
     let mut identity = read_identity(from)?;
     if options.key.is_some() || options.without_key {
         let what = "--key and --without-key apply to backups only";
-        return Err(Fault::new(
+        return Err(OperatorError::new(
             code::USAGE,
             what,
             "omit the flag: a data directory contains its key",
@@ -49,7 +49,7 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Faul
         .map(|row| row.map_err(|error| error.to_string()));
     let counts = convert_rows(rows, Some(&seal), from, &file)?;
     copy_blobs(from, to)?;
-    let founding = Founding {
+    let founding = BootstrapSource {
         identity: &identity,
         rows: &file,
         taken,
@@ -58,7 +58,7 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Faul
     };
     let mut as_of = TimeMs::default();
     let check = |rows: &dyn RowsRead| check_state(rows, identity.node, to).map(|now| as_of = now);
-    offline::found_from(to, &founding, |_, _, value| Some(value), check)
+    offline::bootstrap_from(to, &founding, |_, _, value| Some(value), check)
         .map_err(|error| unreadable(from, &error))?;
     std::fs::remove_file(&file).map_err(|error| unwritable(&file, &error))?;
     bootstrap::write_access_files(to, &identity)?;
@@ -72,7 +72,7 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Faul
     Ok((counts, next))
 }
 
-fn read_identity(from: &Path) -> Result<Identity, Fault> {
+fn read_identity(from: &Path) -> Result<Identity, OperatorError> {
     if !from.join("identity").exists() {
         let next = "set --from to the data directory ([node] data in the node file)";
         return Err(failed(from, &"not a data directory or a backup", next));
@@ -86,7 +86,11 @@ fn read_identity(from: &Path) -> Result<Identity, Fault> {
 }
 
 /// Only the old version can apply its commands, and those after `applied` may have been acknowledged.
-fn check_log(store: &RawStore, applied: u64, options: &MigrateOptions) -> Result<(), Fault> {
+fn check_log(
+    store: &RawStore,
+    applied: u64,
+    options: &MigrateOptions,
+) -> Result<(), OperatorError> {
     let from = &options.from;
     let mut unapplied = 0;
     for entry in store.entries_after(applied) {
@@ -108,9 +112,9 @@ fn check_log(store: &RawStore, applied: u64, options: &MigrateOptions) -> Result
 }
 
 /// Copies the audio files of a data directory, each checked against the hash that names it.
-fn copy_blobs(from: &Path, to: &Path) -> Result<(), Fault> {
+fn copy_blobs(from: &Path, to: &Path) -> Result<(), OperatorError> {
     let target = BlobStore::new(to.join("blobs"));
-    let files = BlobStore::new(from.join("blobs")).examine();
+    let files = BlobStore::new(from.join("blobs")).verify_all();
     for file in files.map_err(|error| unreadable(from, &error))? {
         file.content.map_err(|why| unreadable(&file.path, &why))?;
         let bytes = std::fs::read(&file.path).map_err(|error| unreadable(&file.path, &error))?;
@@ -124,7 +128,7 @@ fn copy_blobs(from: &Path, to: &Path) -> Result<(), Fault> {
 /// Loads the converted rows as the node will, and checks them. Returns the time of the last entry.
 fn check_state(rows: &dyn RowsRead, node: u64, data: &Path) -> Result<TimeMs, String> {
     let state = SharedState::default();
-    ExchangeMachine::new(state.clone(), Box::new(Idle)).restore(rows);
+    ExchangeMachine::new(state.clone(), Box::new(NoopWakeSink)).restore(rows);
     let state = state.read();
     if state
         .nodes
@@ -138,7 +142,7 @@ fn check_state(rows: &dyn RowsRead, node: u64, data: &Path) -> Result<TimeMs, St
     if let Some(missing) = needed.find(|id| !blobs.path(**id).exists()) {
         return Err(format!("audio file {missing} is missing on this node"));
     }
-    match state.check().first() {
+    match state.check_invariants().first() {
         Some(broken) => Err(format!("the state is inconsistent: {broken}")),
         None => Ok(state.meta.now),
     }

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use strowger_cluster::copy::RowsWriter;
 use strowger_cluster::offline::split_key;
 use strowger_core::ports::Table;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_platform::secrets::SealKey;
 
@@ -47,7 +47,7 @@ type Counts = BTreeMap<Table, u64>;
 ///
 /// # Errors
 /// [`code::MIGRATION`], or the code of a damaged or locked source. The target is then left empty.
-pub fn migrate(options: &MigrateOptions) -> Result<(), Fault> {
+pub fn migrate(options: &MigrateOptions) -> Result<(), OperatorError> {
     let (from, to) = (&options.from, &options.to);
     prepare_target(from, to)?;
     let migrated = if from.join("manifest.json").exists() {
@@ -56,7 +56,7 @@ pub fn migrate(options: &MigrateOptions) -> Result<(), Fault> {
         data::migrate(options)
     };
     let (counts, next) = migrated.inspect_err(|_| clear(to))?;
-    Owner::copy(from, to).map_err(|error| unwritable(to, &error))?;
+    Owner::copy_permissions(from, to).map_err(|error| unwritable(to, &error))?;
     let tables = [
         ("site_versions", Table::Site),
         ("secrets", Table::Secret),
@@ -78,7 +78,7 @@ pub fn migrate(options: &MigrateOptions) -> Result<(), Fault> {
 }
 
 /// Creates the target, which must be empty and outside the source.
-fn prepare_target(from: &Path, to: &Path) -> Result<(), Fault> {
+fn prepare_target(from: &Path, to: &Path) -> Result<(), OperatorError> {
     let source = from.canonicalize();
     let source = source.map_err(|error| failed(from, &error, "check the path given as --from"))?;
     let target = std::path::absolute(to).map_err(|error| unwritable(to, &error))?;
@@ -107,7 +107,7 @@ fn convert_rows(
     seal: Option<&SealKey>,
     source: &Path,
     file: &Path,
-) -> Result<Counts, Fault> {
+) -> Result<Counts, OperatorError> {
     let write_failed = |error: io::Error| unwritable(file, &error);
     let mut writer = RowsWriter::create(file).map_err(write_failed)?;
     let mut counts = Counts::new();
@@ -134,11 +134,11 @@ fn convert_rows(
     Ok(counts)
 }
 
-fn failed(path: &Path, error: &dyn Display, next: &str) -> Fault {
-    Fault::of(code::MIGRATION, error, next).at(path.display().to_string())
+fn failed(path: &Path, error: &dyn Display, next: &str) -> OperatorError {
+    OperatorError::from_error(code::MIGRATION, error, next).at(path.display().to_string())
 }
 
-fn unreadable(path: &Path, error: &dyn Display) -> Fault {
+fn unreadable(path: &Path, error: &dyn Display) -> OperatorError {
     failed(
         path,
         error,
@@ -146,7 +146,7 @@ fn unreadable(path: &Path, error: &dyn Display) -> Fault {
     )
 }
 
-fn unwritable(path: &Path, error: &dyn Display) -> Fault {
+fn unwritable(path: &Path, error: &dyn Display) -> OperatorError {
     failed(
         path,
         error,
@@ -154,7 +154,7 @@ fn unwritable(path: &Path, error: &dyn Display) -> Fault {
     )
 }
 
-fn already_current(path: &Path) -> Fault {
+fn already_current(path: &Path) -> OperatorError {
     failed(
         path,
         &"it is already in the current format",

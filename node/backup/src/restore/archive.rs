@@ -8,30 +8,30 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use strowger_core::time::TimeMs;
 use strowger_platform::config::NodeConfig;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::object_store::Backend;
 
 use super::{
     RestoreOptions, Restored, failed, found, prepare, print_check, read_key_file, select_later,
 };
 use crate::continuous::{Catalog, Recovery, Repository, Target};
-use crate::later::Later;
+use crate::later::LaterState;
 
 /// Lost audio files that are named; further ones are counted.
 const LOSSES_NAMED: usize = 20;
 
 /// Lists, verifies or restores the archive.
-pub(super) fn restore(options: &RestoreOptions) -> Result<(), Fault> {
+pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     let backend = match &options.from {
         Some(directory) => Some(Backend::Directory(directory.clone())),
         None => configured(&NodeConfig::load(&options.config)?),
     };
     let next = "specify a backup with --from, or the destination of a continuous backup in [backup] of the node file";
     let backend =
-        backend.ok_or_else(|| Fault::new(code::USAGE, "nothing to restore from", next))?;
+        backend.ok_or_else(|| OperatorError::new(code::USAGE, "nothing to restore from", next))?;
     let key_file = options.key.as_deref();
     let key_file = key_file.ok_or_else(|| {
-        Fault::new(
+        OperatorError::new(
             code::BACKUP_KEY,
             "a continuous backup is encrypted",
             "specify the key with --key",
@@ -61,12 +61,16 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), Fault> {
     if is_audit {
         recovery.verify_objects()?;
     }
-    let exported = recovery.rows(target, &rows)?;
+    let exported = recovery.export_rows(target, &rows)?;
     let manifest = exported.manifest(cluster, name, config.as_ref().map_or(1, |config| config.id));
-    let later = select_later(options, &manifest, recovery.later(manifest.taken.index)?)?;
+    let later = select_later(
+        options,
+        &manifest,
+        recovery.later_state(manifest.taken.index)?,
+    )?;
     // The audio is staged, so that a failed download leaves the data directory ready for a retry.
     let (samples, losses) =
-        recovery.audio(&rows, &exported.blobs, data.map(|_| scratch.0.as_path()))?;
+        recovery.fetch_audio(&rows, &exported.blobs, data.map(|_| scratch.0.as_path()))?;
     let bytes = rows.metadata().map_err(failed)?.len();
     let damage = audio_damage(&losses);
     let Some(config) = &config else {
@@ -99,20 +103,20 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), Fault> {
 }
 
 /// For the restore of a plain backup: what the node file's archive knows of the time after the entry `since`.
-pub(super) fn later(
+pub(super) fn later_state(
     config: &NodeConfig,
     key_file: Option<&Path>,
     since: u64,
-) -> Result<Later, Fault> {
+) -> Result<LaterState, OperatorError> {
     let Some((backend, key_file)) = configured(config).zip(key_file) else {
-        return Ok(Later::after(since));
+        return Ok(LaterState::after(since));
     };
     let (catalog, scratch) = (
         open(backend, key_file, None)?,
         Scratch::create(Some(&config.data))?,
     );
     let mut recovery = Recovery::new(&catalog, &scratch.0);
-    recovery.later(since)
+    recovery.later_state(since)
 }
 
 fn configured(config: &NodeConfig) -> Option<Backend> {
@@ -123,20 +127,24 @@ fn configured(config: &NodeConfig) -> Option<Backend> {
         .map(|settings| settings.backend.clone())
 }
 
-fn open(backend: Backend, key_file: &Path, timeline: Option<u64>) -> Result<Catalog, Fault> {
+fn open(
+    backend: Backend,
+    key_file: &Path,
+    timeline: Option<u64>,
+) -> Result<Catalog, OperatorError> {
     let archive = Repository::new(backend, &read_key_file(key_file)?.1);
     Catalog::open(&archive.expect("the key was parsed"), timeline)
 }
 
-fn audio_damage(losses: &[String]) -> Option<Fault> {
+fn audio_damage(losses: &[String]) -> Option<OperatorError> {
     let named = losses.chunks(LOSSES_NAMED).next()?.join(", ");
     let what = format!("the archived audio has {} faults: {named}", losses.len());
     let next = "all records are intact; reapply the site file if one of its audio files (blobs) is affected";
-    Some(Fault::new(code::BACKUP_ARCHIVE_DAMAGED, what, next))
+    Some(OperatorError::new(code::BACKUP_ARCHIVE_DAMAGED, what, next))
 }
 
 /// Without an offset, the time is in the site's `zone`.
-fn parse_time(text: &str, zone: &str) -> Result<TimeMs, Fault> {
+fn parse_time(text: &str, zone: &str) -> Result<TimeMs, OperatorError> {
     let local = || {
         let zone = if zone.is_empty() {
             TimeZone::UTC
@@ -150,7 +158,7 @@ fn parse_time(text: &str, zone: &str) -> Result<TimeMs, Fault> {
     let time = text.parse::<Timestamp>().ok().or_else(local);
     time.and_then(|time| time.as_millisecond().try_into().ok()).map(TimeMs).ok_or_else(|| {
         let next = "use the site's local time, such as \"2026-03-01 14:30:00\", or add an offset: 2026-03-01T14:30:00+01:00";
-        Fault::new(code::USAGE, format!("invalid or ambiguous time \"{text}\""), next)
+        OperatorError::new(code::USAGE, format!("invalid or ambiguous time \"{text}\""), next)
     })
 }
 
@@ -159,7 +167,7 @@ struct Scratch(PathBuf);
 
 impl Scratch {
     /// In the data directory, or else in the system's temporary one.
-    fn create(data: Option<&Path>) -> Result<Self, Fault> {
+    fn create(data: Option<&Path>) -> Result<Self, OperatorError> {
         let parent = data.map_or_else(std::env::temp_dir, Path::to_owned);
         let path = parent.join(format!("strowger-restore-{}", std::process::id()));
         let created = std::fs::DirBuilder::new().mode(0o700).create(&path);

@@ -16,7 +16,7 @@ pub(super) enum Origin {
 }
 
 impl Origin {
-    pub fn of(header: &Message<'_>, address: &str) -> Self {
+    pub fn classify(header: &Message<'_>, address: &str) -> Self {
         let value = |name: &str| {
             let found = header
                 .headers_raw()
@@ -65,15 +65,15 @@ impl Origin {
 }
 
 /// A delivery status notification.
-pub(super) struct Report {
+pub(super) struct DsnReport {
     /// The message that it concerns.
     pub message_id: String,
     /// The diagnostic; `None` for a delay or relay notice.
     pub failure: Option<String>,
 }
 
-impl Report {
-    pub fn of(header: &Message<'_>, files: &[File]) -> Option<Self> {
+impl DsnReport {
+    pub fn parse(header: &Message<'_>, files: &[File]) -> Option<Self> {
         if !header.is_content_type("multipart", "report") {
             return None;
         }

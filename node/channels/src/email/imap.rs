@@ -21,7 +21,7 @@ use tokio_rustls::client::TlsStream;
 use tokio_util::either::Either;
 
 use super::{Login, roots};
-use crate::connector::{Session, within};
+use crate::connector::{Session, with_timeout};
 use crate::limits;
 
 type Stream = Either<TcpStream, TlsStream<TcpStream>>;
@@ -59,14 +59,14 @@ enum Reply {
 #[derive(Default)]
 pub(super) struct Listing {
     /// The first wanted ones, by UID.
-    pub messages: BTreeMap<u32, Listed>,
+    pub messages: BTreeMap<u32, ListedMessage>,
     /// The highest UID, wanted or not.
     pub highest: u32,
 }
 
 /// A message before its download.
 #[derive(Clone, Copy)]
-pub(super) struct Listed {
+pub(super) struct ListedMessage {
     pub size: u32,
     pub is_seen: bool,
     /// Its `INTERNALDATE`.
@@ -134,7 +134,7 @@ impl Imap {
             .await?;
         let mut listing = Listing::default();
         loop {
-            match within(limits::RESPONSE_TIMEOUT, self.read(&tag)).await? {
+            match with_timeout(limits::RESPONSE_TIMEOUT, self.read(&tag)).await? {
                 // A range up to `*` always includes the last message. Unsolicited flag updates have no size.
                 Reply::Fetched(Fetched {
                     uid,
@@ -147,7 +147,7 @@ impl Imap {
                     if uid > baseline || !is_seen {
                         listing.messages.insert(
                             uid,
-                            Listed {
+                            ListedMessage {
                                 size,
                                 is_seen,
                                 arrived_at,
@@ -171,7 +171,7 @@ impl Imap {
             .await?;
         let (mut exists, mut body) = (false, None);
         loop {
-            match within(limits::TRANSFER_TIMEOUT, self.read(&tag)).await? {
+            match with_timeout(limits::TRANSFER_TIMEOUT, self.read(&tag)).await? {
                 Reply::Fetched(fetched) => {
                     exists |= fetched.uid == uid;
                     body = body.or(fetched.body);
@@ -234,7 +234,7 @@ impl Imap {
     /// Awaits the end of a command whose status does not matter.
     async fn finish(&mut self, tag: &RequestId) -> Result<(), String> {
         while !matches!(
-            within(limits::RESPONSE_TIMEOUT, self.read(tag)).await?,
+            with_timeout(limits::RESPONSE_TIMEOUT, self.read(tag)).await?,
             Reply::Done(_)
         ) {}
         Ok(())

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 
 use strowger_core::conversation::{
-    Content, ConversationAction, ConversationRow, Inbound, MessageId, Routing, Sender, read,
+    ConversationAction, ConversationRow, InboundMessage, InboundRouting, MessageContent, MessageId,
+    MessageSender, read,
 };
 use strowger_core::limits::ATTACHMENT_BYTES;
 use strowger_platform::fault::code;
 use strowger_service::conversation;
 
-use super::automatic::{Origin, Report};
+use super::automatic::{DsnReport, Origin};
 use super::parse::{self, Email};
-use super::replay::{self, Novelty};
+use super::replay::{self, ReplayStatus};
 use super::{mime, thread};
 use crate::attachment::File;
 use crate::connector::{Session, blocking, reason};
@@ -22,7 +23,7 @@ pub(super) async fn import(
     session: &Session,
     raw: Vec<u8>,
     cursor: &str,
-    novelty: Novelty,
+    novelty: ReplayStatus,
 ) -> Result<Option<(Vec<u8>, String)>, String> {
     let raw = Arc::new(raw);
     let shared = Arc::clone(&raw);
@@ -50,7 +51,7 @@ pub(super) async fn import(
     message.dedup.get_or_insert_with(|| cursor.to_owned());
     message.conversation = thread::find_token(&context.vault, &message);
     if origin == Origin::AutoReply {
-        message.routing = Routing::Store;
+        message.routing = InboundRouting::Store;
     }
     let is_own = message
         .from
@@ -63,10 +64,10 @@ pub(super) async fn import(
         &message.from.address,
     );
     match inbound::store(context, message, files).await {
-        Ok(reply) if novelty == Novelty::Read && !reply.duplicate => {
+        Ok(reply) if novelty == ReplayStatus::Read && !reply.duplicate => {
             replay::warn_agent(session, reply.message).await
         }
-        Ok(reply) if novelty == Novelty::New && origin == Origin::Person && !is_own => {
+        Ok(reply) if novelty == ReplayStatus::New && origin == Origin::Person && !is_own => {
             auto_reply(session, reply.message, previous).await
         }
         Ok(_) => {}
@@ -92,17 +93,17 @@ pub(super) async fn set_aside(
     if from.address.is_empty() {
         "unknown".clone_into(&mut from.address);
     }
-    let message = Inbound {
+    let message = InboundMessage {
         account: session.id.clone(),
         from,
         subject,
-        content: Content::text(
+        content: MessageContent::text(
             "[This e-mail could not be imported. The original remains in the mailbox.]",
         ),
         dedup: Some(cursor.to_owned()),
         cursor: Some(cursor.to_owned()),
-        routing: Routing::SetAside(mime::label(&why)),
-        ..Inbound::default()
+        routing: InboundRouting::SetAside(mime::label(&why)),
+        ..InboundMessage::default()
     };
     if (1..=ATTACHMENT_BYTES).contains(&raw.len()) {
         let original = File::new("original.eml", "message/rfc822", raw);
@@ -118,12 +119,12 @@ pub(super) async fn set_aside(
 }
 
 /// False if the report concerns no message that this account is known to have sent.
-async fn record_report(session: &Session, report: Report) -> Result<bool, String> {
+async fn record_report(session: &Session, report: DsnReport) -> Result<bool, String> {
     let is_ours = thread::token_in(&session.context.vault, &report.message_id).is_some();
     if !is_ours || report.failure.is_none() {
         return Ok(is_ours);
     }
-    conversation::receipt(
+    conversation::record_receipt(
         &session.context,
         &session.id,
         &report.message_id,
@@ -149,8 +150,8 @@ async fn auto_reply(session: &Session, received: MessageId, previous: Option<Con
     };
     let dedup = Some(format!("auto-reply {received}"));
     let action = ConversationAction::Send {
-        sender: Sender::Automatic,
-        content: Content::text(text),
+        sender: MessageSender::Automatic,
+        content: MessageContent::text(text),
         dedup,
     };
     if let Err(refused) =

@@ -6,10 +6,10 @@ use std::fmt;
 use parking_lot::Mutex;
 use strowger_service::conversation;
 
-use super::imap::{Imap, Listed};
+use super::imap::{Imap, ListedMessage};
 use super::import;
-use super::replay::{ErasedSenders, Novelty};
-use crate::connector::{Connector, Session, reason, within};
+use super::replay::{ErasedSenders, ReplayStatus};
+use crate::connector::{Connector, Session, reason, with_timeout};
 use crate::limits;
 
 /// The inbound connector.
@@ -100,20 +100,21 @@ impl Connector for Receiver {
     const ACTIVITY: &'static str = "IMAP";
 
     async fn run(&self, session: &Session) -> Result<Infallible, String> {
-        let mut imap = within(limits::RESPONSE_TIMEOUT, Box::pin(Imap::open(session))).await?;
+        let mut imap =
+            with_timeout(limits::RESPONSE_TIMEOUT, Box::pin(Imap::open(session))).await?;
         let mut cursor = Cursor::resume(session, &mut imap).await?;
         loop {
             let listing = imap.list(cursor.last, cursor.baseline).await?;
             if listing.messages.is_empty() {
                 cursor.last = cursor.last.max(listing.highest);
-                session.succeeded();
+                session.report_success();
                 imap.wait().await?;
             }
             let mut erased = ErasedSenders::default();
             for (uid, listed) in listing.messages {
                 cursor.last = uid;
                 Box::pin(self.receive(session, &mut imap, &cursor, listed, &mut erased)).await?;
-                session.succeeded();
+                session.report_success();
             }
         }
     }
@@ -126,11 +127,14 @@ impl Receiver {
         session: &Session,
         imap: &mut Imap,
         cursor: &Cursor,
-        listed: Listed,
+        listed: ListedMessage,
         erased: &mut ErasedSenders,
     ) -> Result<(), String> {
         let (uid, position) = (cursor.last, cursor.to_string());
-        let (size, novelty) = (listed.size, Novelty::of(uid <= cursor.replay_to, listed));
+        let (size, novelty) = (
+            listed.size,
+            ReplayStatus::classify(uid <= cursor.replay_to, listed),
+        );
         let is_oversized = size > limits::EMAIL_BYTES;
         let section = if is_oversized {
             "[HEADER]<0.65536>"
@@ -139,7 +143,7 @@ impl Receiver {
         };
         let fetched = imap.fetch(uid, section).await;
         if let Ok(Some(raw)) = &fetched
-            && novelty != Novelty::New
+            && novelty != ReplayStatus::New
             && erased.covers(session, raw, listed).await?
         {
             tracing::info!(account = %session.id, uid, "skipped the e-mail of an erased person");

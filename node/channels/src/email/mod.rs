@@ -13,7 +13,7 @@ mod thread;
 
 use rustls_pki_types::CertificateDer;
 use strowger_core::state::State;
-use strowger_platform::http_client::authorities;
+use strowger_platform::http_client::parse_ca_certificates;
 
 use crate::connector::{Session, blocking};
 
@@ -76,7 +76,7 @@ async fn access_token(
 }
 
 fn roots(session: &Session) -> Result<Vec<CertificateDer<'static>>, String> {
-    authorities(
+    parse_ca_certificates(
         session
             .spec
             .email

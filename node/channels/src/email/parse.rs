@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use mail_parser::{Address, Message};
-use strowger_core::conversation::{Content, Inbound, Party};
+use strowger_core::conversation::{ConversationParty, InboundMessage, MessageContent};
 use strowger_core::limits::{BODY_BYTES, LABEL_BYTES, THREAD_KEYS};
 use strowger_platform::mail_server::is_address;
 
-use super::automatic::{Origin, Report};
+use super::automatic::{DsnReport, Origin};
 use super::mime::{self, label};
 use crate::attachment::File;
 use crate::limits;
@@ -20,21 +20,21 @@ const _: () = assert!(limits::LABEL_BYTES <= LABEL_BYTES);
 
 pub(super) struct Email {
     /// Still without account, cursor and attachments.
-    pub message: Inbound,
+    pub message: InboundMessage,
     pub files: Vec<File>,
     pub origin: Origin,
-    pub report: Option<Report>,
+    pub report: Option<DsnReport>,
 }
 
 /// Parses a message. The error is the reason to set it aside.
 pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
     let (header, encoded) = mime::split(raw)?;
     let (body, mut files) = mime::decode(&header, encoded)?;
-    let report = Report::of(&header, &files);
+    let report = DsnReport::parse(&header, &files);
     // Some servers send bounces from a bare MAILER-DAEMON.
-    let daemon = report.as_ref().map(|_| Party {
+    let daemon = report.as_ref().map(|_| ConversationParty {
         address: "mailer-daemon".to_owned(),
-        ..Party::default()
+        ..ConversationParty::default()
     });
     let from = party(&header).or(daemon).ok_or("no valid sender address")?;
     let mut text = body.text.trim().to_owned();
@@ -49,11 +49,11 @@ pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
     }
     let thread = thread_keys(&header);
     let html = body.html.filter(|html| html.len() <= BODY_BYTES);
-    let content = Content {
+    let content = MessageContent {
         text,
         html,
         headers: metadata(&header, &thread),
-        ..Content::default()
+        ..MessageContent::default()
     };
     // Some devices reuse one Message-ID, so a duplicate must also have the same date, subject and body.
     let dedup = header.message_id().map(|id| {
@@ -70,14 +70,14 @@ pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
     });
     let subject = label(header.subject().unwrap_or_default());
     Ok(Email {
-        origin: Origin::of(&header, &from.address),
-        message: Inbound {
+        origin: Origin::classify(&header, &from.address),
+        message: InboundMessage {
             from,
             subject,
             content,
             dedup,
             thread,
-            ..Inbound::default()
+            ..InboundMessage::default()
         },
         files,
         report,
@@ -85,7 +85,7 @@ pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
 }
 
 /// The sender and subject of a message whose body is unusable.
-pub(super) fn summary(raw: &[u8]) -> Result<(Party, String), String> {
+pub(super) fn summary(raw: &[u8]) -> Result<(ConversationParty, String), String> {
     let (header, _) = mime::split(raw)?;
     Ok((
         party(&header).unwrap_or_default(),
@@ -94,27 +94,29 @@ pub(super) fn summary(raw: &[u8]) -> Result<(Party, String), String> {
 }
 
 /// `Reply-To` wins, because contact forms send every customer's mail from one address.
-fn party(header: &Message<'_>) -> Option<Party> {
+fn party(header: &Message<'_>) -> Option<ConversationParty> {
     let (from, reply_to) = (mailbox(header.from()), mailbox(header.reply_to()));
     match (from, reply_to) {
-        (Some(from), Some(reply_to)) if from.address != reply_to.address => Some(Party {
-            claimed: from.address,
-            ..reply_to
-        }),
+        (Some(from), Some(reply_to)) if from.address != reply_to.address => {
+            Some(ConversationParty {
+                claimed: from.address,
+                ..reply_to
+            })
+        }
         (from, reply_to) => from.or(reply_to).or_else(|| mailbox(header.sender())),
     }
 }
 
-fn mailbox(field: Option<&Address<'_>>) -> Option<Party> {
+fn mailbox(field: Option<&Address<'_>>) -> Option<ConversationParty> {
     field?.iter().find_map(|mailbox| {
         let address = mailbox
             .address()
             .filter(|address| is_address(address))?
             .to_lowercase();
-        Some(Party {
+        Some(ConversationParty {
             address,
             name: label(mailbox.name().unwrap_or_default()),
-            ..Party::default()
+            ..ConversationParty::default()
         })
     })
 }

@@ -4,15 +4,15 @@
 use std::collections::BTreeMap;
 
 use strowger_core::conversation::read::customers_at;
-use strowger_core::conversation::{Content, ConversationAction, MessageId, Sender};
-use strowger_core::crm::{ErasureRow, Mark, keys};
+use strowger_core::conversation::{ConversationAction, MessageContent, MessageId, MessageSender};
+use strowger_core::crm::{ErasureRow, Tombstone, keys};
 use strowger_core::ports::Table;
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_service::conversation;
-use strowger_service::crm::customers::reading;
+use strowger_service::crm::customers::read_blocking;
 
-use super::imap::Listed;
+use super::imap::ListedMessage;
 use super::parse;
 use crate::connector::{Session, blocking, reason};
 use crate::limits;
@@ -24,7 +24,7 @@ const WARNING: &str = "This e-mail was imported after a restore, and was already
 
 /// Whether the cluster before a restore may have handled a message.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Novelty {
+pub(super) enum ReplayStatus {
     /// No.
     New,
     /// Possibly: the folder may be read-only.
@@ -33,8 +33,8 @@ pub(super) enum Novelty {
     Read,
 }
 
-impl Novelty {
-    pub fn of(is_replayed: bool, listed: Listed) -> Self {
+impl ReplayStatus {
+    pub fn classify(is_replayed: bool, listed: ListedMessage) -> Self {
         match (is_replayed, listed.is_seen) {
             (false, _) => Self::New,
             (true, false) => Self::Unread,
@@ -46,7 +46,7 @@ impl Novelty {
 /// The time of the latest erasure with each mark, loaded on first use.
 #[derive(Default)]
 pub(super) struct ErasedSenders {
-    times: BTreeMap<Mark, TimeMs>,
+    times: BTreeMap<Tombstone, TimeMs>,
     is_loaded: bool,
 }
 
@@ -56,13 +56,13 @@ impl ErasedSenders {
         &mut self,
         session: &Session,
         raw: &[u8],
-        listed: Listed,
+        listed: ListedMessage,
     ) -> Result<bool, String> {
         self.refresh(session).await?;
         let context = &session.context;
         let key = context
             .vault
-            .marks_key(&*context.cluster.rows(), &session.tenant);
+            .tombstone_key(&*context.cluster.rows(), &session.tenant);
         let Some(key) = key.filter(|_| !self.times.is_empty()) else {
             return Ok(false);
         };
@@ -74,8 +74,8 @@ impl ErasedSenders {
         let client = session.site.client_of_queue(&session.spec.queue);
         let mut marks = Vec::new();
         for address in addresses {
-            marks.push(key.of_email(&address));
-            let unlinked = [None, client].map(|client| key.of_unlinked(&address, client));
+            marks.push(key.hash_email(&address));
+            let unlinked = [None, client].map(|client| key.hash_unlinked(&address, client));
             if unlinked.iter().any(|mark| self.times.contains_key(mark))
                 && !is_linked(session, address).await?
             {
@@ -98,9 +98,9 @@ impl ErasedSenders {
             (state.erasures.values().cloned().collect(), state.meta.index)
         };
         if !self.is_loaded {
-            conversation::readable(context, index).await;
-            let prefix = keys::all_erased(&session.tenant);
-            let confirmed = reading(context, move |rows| {
+            conversation::wait_readable(context, index).await;
+            let prefix = keys::completed_erasures(&session.tenant);
+            let confirmed = read_blocking(context, move |rows| {
                 rows.scan(Table::Erased, &prefix, None, usize::MAX)
             });
             let confirmed = confirmed.await.map_err(reason)?;
@@ -128,7 +128,7 @@ impl ErasedSenders {
 /// True if mail from this address would be linked to a customer who is not being erased.
 async fn is_linked(session: &Session, address: String) -> Result<bool, String> {
     let tenant = session.tenant.clone();
-    let holders = reading(&session.context, move |rows| {
+    let holders = read_blocking(&session.context, move |rows| {
         customers_at(rows, &tenant, &address)
     });
     let mut holders = holders.await.map_err(reason)?;
@@ -138,7 +138,7 @@ async fn is_linked(session: &Session, address: String) -> Result<bool, String> {
             .erasures
             .values()
             .filter_map(|row| row.person.as_ref());
-        holder.is_known_to(session.site.client_of_queue(&session.spec.queue))
+        holder.is_visible_to(session.site.client_of_queue(&session.spec.queue))
             && !erased.any(|person| person.is_customer(Some(&holder.profile.id)))
     });
     Ok(holders.len() == 1)
@@ -161,8 +161,8 @@ fn addresses(raw: &[u8]) -> Vec<String> {
 /// Adds an internal note that the message may have been answered.
 pub(super) async fn warn_agent(session: &Session, received: MessageId) {
     let action = ConversationAction::Send {
-        sender: Sender::Note("restore".to_owned()),
-        content: Content::text(WARNING),
+        sender: MessageSender::Note("restore".to_owned()),
+        content: MessageContent::text(WARNING),
         dedup: Some(format!("restore {received}")),
     };
     if let Err(refused) =

@@ -6,15 +6,17 @@ use lettre::message::header::{ContentTransferEncoding, ContentType, HeaderName, 
 use lettre::message::{Attachment, IntoBody, Mailbox, MessageBuilder, MultiPart, SinglePart};
 use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS, Mechanism};
 use lettre::transport::smtp::client::AsyncSmtpConnection;
-use strowger_core::conversation::{ConversationRow, Message, MessageId, SendResult, Sender, read};
-use strowger_platform::config::Mail;
+use strowger_core::conversation::{
+    ConversationRow, Message, MessageId, MessageSender, SendResult, read,
+};
+use strowger_platform::config::MailConfig;
 use strowger_platform::limits::MAIL_GOODBYE;
 use strowger_platform::mail_server::Server;
 use tokio::time::timeout;
 
 use super::mime::label;
 use super::{Login, roots, thread};
-use crate::connector::{Connector, Session, blocking, within};
+use crate::connector::{Connector, Session, blocking, with_timeout};
 use crate::limits;
 
 /// The outbound connector.
@@ -26,7 +28,8 @@ impl Connector for Submitter {
     async fn run(&self, session: &Session) -> Result<Infallible, String> {
         loop {
             // Connecting before claiming keeps the fate of every message known while the server is down.
-            let mut server = within(limits::RESPONSE_TIMEOUT, Box::pin(connect(session))).await?;
+            let mut server =
+                with_timeout(limits::RESPONSE_TIMEOUT, Box::pin(connect(session))).await?;
             while let Some((row, message)) = session.claim_next(false).await? {
                 let result = Box::pin(submit(session, &mut server, row, &message)).await;
                 session.conclude(message.id, result).await?;
@@ -47,10 +50,10 @@ impl Connector for Submitter {
 async fn connect(session: &Session) -> Result<AsyncSmtpConnection, String> {
     let spec = &session.spec.email;
     let login = Login::of(session).await?;
-    let settings = Mail {
+    let settings = MailConfig {
         server: spec.smtp.clone(),
         authorities: roots(session)?,
-        ..Mail::default()
+        ..MailConfig::default()
     };
     let server = Server::new(&settings).ok_or("invalid SMTP URL")?;
     let mut server = server
@@ -182,7 +185,7 @@ fn header(
         let parent = references.rsplit(' ').next().unwrap_or_default().to_owned();
         header = header.in_reply_to(parent).references(references);
     }
-    if message.sender == Sender::Automatic {
+    if message.sender == MessageSender::Automatic {
         let kind = if is_reply {
             "auto-replied"
         } else {
@@ -215,8 +218,8 @@ fn references(session: &Session, id: MessageId) -> Option<String> {
         .rev()
         .filter_map(|seq| read::message(&*rows, MessageId { seq, ..id }));
     earlier.find_map(|mut message| match message.sender {
-        Sender::Customer => message.content.headers.remove("thread"),
-        Sender::Agent(_) | Sender::Automatic | Sender::Note(_) => {
+        MessageSender::Customer => message.content.headers.remove("thread"),
+        MessageSender::Agent(_) | MessageSender::Automatic | MessageSender::Note(_) => {
             (message.id.seq == 1).then(|| format!("<{}>", thread::message_id(session, message.id)))
         }
     })

@@ -1,6 +1,6 @@
 //! Parsing of broken, hostile and unusual mail.
 
-use strowger_core::conversation::Inbound;
+use strowger_core::conversation::InboundMessage;
 
 use super::parse::parse;
 
@@ -12,7 +12,7 @@ const HTML: &str = r#"<html><head><title>hidden</title><base href="https://remot
 
 const FROM: &str = "From: a@example.org\n";
 
-fn message(rest: &str) -> Inbound {
+fn message(rest: &str) -> InboundMessage {
     parse(format!("{FROM}{rest}").as_bytes())
         .expect(rest)
         .message

@@ -1,6 +1,6 @@
 //! Threading: our Message-IDs, and the signed token that finds a conversation when a client drops `References`.
 
-use strowger_core::conversation::{Inbound, MessageId};
+use strowger_core::conversation::{InboundMessage, MessageId};
 use strowger_core::ids::InteractionId;
 use strowger_platform::secrets::Vault;
 
@@ -12,7 +12,7 @@ const SIGNATURE_LETTERS: usize = 10;
 pub(super) fn token(vault: &Vault, id: InteractionId) -> String {
     format!(
         "{id}-{:.SIGNATURE_LETTERS$}",
-        vault.alias(&format!("e-mail thread {id}"))
+        vault.derive_name(&format!("e-mail thread {id}"))
     )
 }
 
@@ -34,7 +34,7 @@ pub(super) fn message_id(session: &Session, id: MessageId) -> String {
 }
 
 /// The conversation whose token a message quotes.
-pub(super) fn find_token(vault: &Vault, message: &Inbound) -> Option<InteractionId> {
+pub(super) fn find_token(vault: &Vault, message: &InboundMessage) -> Option<InteractionId> {
     let mut places = message
         .thread
         .iter()

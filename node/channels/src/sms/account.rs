@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use strowger_core::conversation::sms::SmsChange;
-use strowger_core::conversation::{Content, ConversationChange, Inbound, Party, Routing};
+use strowger_core::conversation::{
+    ConversationChange, ConversationParty, InboundMessage, InboundRouting, MessageContent,
+};
 use strowger_core::ids::AccountId;
 use strowger_core::number::E164;
 use strowger_core::site::{AccountSpec, Site};
 use strowger_dialplan::{numbering, phone};
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::{NodeContext, conversation};
 
 use super::limits;
@@ -26,7 +28,7 @@ pub struct Account<'a> {
 }
 
 impl<'a> Account<'a> {
-    pub fn of(session: &'a Session) -> Self {
+    pub fn from_session(session: &'a Session) -> Self {
         Self {
             context: &session.context,
             site: &session.site,
@@ -63,15 +65,15 @@ impl<'a> Account<'a> {
     }
 
     /// Stores a text. An opt-out comes first, so that a failure in between cannot lose it.
-    pub async fn receive(self, from: &str, text: String, id: Option<&str>) -> Result<(), Refused> {
+    pub async fn receive(self, from: &str, text: String, id: Option<&str>) -> Result<(), ApiError> {
         let mut inbound = self.inbound(from, id);
         let number = from.strip_prefix('+').and_then(E164::from_digits);
         if let Some(number) = number.filter(|_| self.spec.sms.is_stop(&text)) {
             self.commit(SmsChange::Stop(self.id.clone(), number))
                 .await?;
-            inbound.routing = Routing::Store;
+            inbound.routing = InboundRouting::Store;
         }
-        inbound.content = Content::text(text);
+        inbound.content = MessageContent::text(text);
         conversation::receive(self.context, inbound).await.map(drop)
     }
 
@@ -82,38 +84,38 @@ impl<'a> Account<'a> {
         data: &[u8],
         id: Option<&str>,
         reason: &str,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), ApiError> {
         let mut inbound = self.inbound(from, id);
-        inbound.routing = Routing::SetAside(reason.to_owned());
+        inbound.routing = InboundRouting::SetAside(reason.to_owned());
         let file = File::new("sms.bin", "application/octet-stream", data.to_vec());
         store(self.context, inbound, vec![file]).await.map(drop)
     }
 
-    fn inbound(self, from: &str, id: Option<&str>) -> Inbound {
-        Inbound {
+    fn inbound(self, from: &str, id: Option<&str>) -> InboundMessage {
+        InboundMessage {
             account: self.id.clone(),
-            from: Party {
+            from: ConversationParty {
                 address: from.to_owned(),
-                ..Party::default()
+                ..ConversationParty::default()
             },
             dedup: id
                 .filter(|id| (1..=limits::ID_CHARACTERS).contains(&id.len()))
                 .map(str::to_owned),
-            ..Inbound::default()
+            ..InboundMessage::default()
         }
     }
 
     /// Returns once this node has applied the change.
-    pub async fn commit(self, change: SmsChange) -> Result<(), Refused> {
+    pub async fn commit(self, change: SmsChange) -> Result<(), ApiError> {
         conversation::propose(self.context, ConversationChange::Sms(change))
             .await
             .map(drop)
     }
 
     /// Records a receipt; false if no message has this id.
-    pub async fn receipt(self, id: &str, failure: Option<String>) -> Result<bool, Refused> {
+    pub async fn receipt(self, id: &str, failure: Option<String>) -> Result<bool, ApiError> {
         Ok(id.len() <= limits::ID_CHARACTERS
-            && conversation::receipt(self.context, self.id, id, failure).await?)
+            && conversation::record_receipt(self.context, self.id, id, failure).await?)
     }
 
     /// The time that each part takes under the rate limit.

@@ -18,7 +18,7 @@ const EXTENSION: [(char, u8); 10] = [
 
 /// A text ready for submission.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Encoded {
+pub struct EncodedSms {
     /// [`DEFAULT`] or [`UCS2`].
     pub coding: u8,
     /// The user data of each part, without a header. Septets are not packed.
@@ -26,7 +26,7 @@ pub struct Encoded {
 }
 
 /// Encodes in GSM-7 if possible, else in UCS-2. No escape sequence or surrogate pair spans two parts.
-pub fn encode(text: &str, alphabet: SmsAlphabet) -> Encoded {
+pub fn encode(text: &str, alphabet: SmsAlphabet) -> EncodedSms {
     let gsm = text.chars().map(|character| {
         let septets = septets(character)?;
         let size = septets.len();
@@ -36,7 +36,7 @@ pub fn encode(text: &str, alphabet: SmsAlphabet) -> Encoded {
         }
     });
     if let Some(characters) = gsm.collect::<Option<Vec<_>>>() {
-        return Encoded {
+        return EncodedSms {
             coding: DEFAULT,
             parts: split(characters, 160, 153),
         };
@@ -49,7 +49,7 @@ pub fn encode(text: &str, alphabet: SmsAlphabet) -> Encoded {
             .flat_map(|unit| unit.to_be_bytes());
         (bytes.collect::<Vec<u8>>(), character.len_utf16())
     });
-    Encoded {
+    EncodedSms {
         coding: UCS2,
         parts: split(characters.collect(), 70, 67),
     }

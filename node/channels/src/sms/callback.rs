@@ -8,10 +8,10 @@ use serde_json::{Map, Value};
 use strowger_core::conversation::Medium;
 use strowger_core::ids::AccountId;
 use strowger_core::site::{SmsAlphabet, SmsProtocol, SmsSpec};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::http_client::parse_json;
 use strowger_service::NodeContext;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use subtle::ConstantTimeEq;
 
 use super::account::Account;
@@ -38,10 +38,10 @@ impl Callback<'_> {
     ///
     /// # Errors
     /// It is unauthenticated or incomplete, or cannot be committed now.
-    pub async fn handle(&self, context: &NodeContext) -> Result<SmsProtocol, Refused> {
+    pub async fn handle(&self, context: &NodeContext) -> Result<SmsProtocol, ApiError> {
         let denied = || {
             let next = "check the account name, and the `token` parameter or, for Twilio, `callback_url` and the auth token";
-            Refused(Fault::new(
+            ApiError(OperatorError::new(
                 code::FORBIDDEN,
                 "SMS callback authentication failed",
                 next,
@@ -116,7 +116,7 @@ impl Callback<'_> {
     }
 
     /// The query and the body together.
-    fn fields(&self) -> Result<Value, Refused> {
+    fn fields(&self) -> Result<Value, ApiError> {
         let form = |bytes: &[u8]| -> Map<String, Value> {
             form_urlencoded::parse(bytes)
                 .into_owned()
@@ -127,7 +127,7 @@ impl Callback<'_> {
         match parse_json(self.body) {
             Ok(Value::Object(object)) => fields.extend(object),
             _ if matches!(self.body.trim_ascii_start().first(), Some(b'{' | b'[')) => {
-                return Err(Refused::bad_request(
+                return Err(ApiError::bad_request(
                     "the body is not a JSON object",
                     "send one message per request",
                 ));
@@ -137,7 +137,7 @@ impl Callback<'_> {
         Ok(fields.into())
     }
 
-    async fn receive(&self, account: Account<'_>, fields: &Value) -> Result<(), Refused> {
+    async fn receive(&self, account: Account<'_>, fields: &Value) -> Result<(), ApiError> {
         let sms = &account.spec.sms;
         let (from, id) = (
             account.address(&required(sms, fields, "from")?, false),
@@ -166,7 +166,7 @@ impl Callback<'_> {
     }
 }
 
-async fn record_receipt(account: Account<'_>, fields: &Value) -> Result<(), Refused> {
+async fn record_receipt(account: Account<'_>, fields: &Value) -> Result<(), ApiError> {
     let sms = &account.spec.sms;
     let status = required(sms, fields, "status")?;
     let status = match (sms.protocol, status.as_str()) {
@@ -199,7 +199,7 @@ async fn record_receipt(account: Account<'_>, fields: &Value) -> Result<(), Refu
         // The receipt may have overtaken the gateway's response to the connector's node.
         tokio::time::sleep(limits::RETRY_PAUSE).await;
     }
-    Err(Refused::not_found(format!("SMS with the ID {id:.64}")))
+    Err(ApiError::not_found(format!("SMS with the ID {id:.64}")))
 }
 
 /// A gateway has one id and one receipt for a text, but bills its parts.
@@ -276,20 +276,20 @@ pub(super) fn field(sms: &SmsSpec, fields: &Value, name: &str) -> Option<String>
     }
 }
 
-fn required(sms: &SmsSpec, fields: &Value, name: &str) -> Result<String, Refused> {
+fn required(sms: &SmsSpec, fields: &Value, name: &str) -> Result<String, ApiError> {
     let path = field_name(sms, name);
     if path.split_once(".0").is_some_and(|(list, _)| {
         fields
             .pointer(&format!("/{}/1", list.replace('.', "/")))
             .is_some()
     }) {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "the callback has several messages",
             "send one message per request",
         ));
     }
     let missing = || {
-        Refused::bad_request(
+        ApiError::bad_request(
             format!("the callback has no field \"{path}\""),
             "check the account's `fields`",
         )

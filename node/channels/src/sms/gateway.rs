@@ -6,7 +6,7 @@ use serde_json::Value;
 use strowger_core::conversation::{Message, SendResult};
 use strowger_core::site::{SmsAlphabet, SmsProtocol, SmsSpec};
 use strowger_platform::http_client::{
-    Client, Destinations, SendError, authorities, oauth, parse_json,
+    Client, Destinations, SendError, oauth, parse_ca_certificates, parse_json,
 };
 use tokio::time::{Instant, sleep_until};
 
@@ -26,19 +26,19 @@ impl Connector for Gateway {
     const ACTIVITY: &'static str = "SMS gateway";
 
     async fn run(&self, session: &Session) -> Result<Infallible, String> {
-        let (account, sms) = (Account::of(session), &session.spec.sms);
+        let (account, sms) = (Account::from_session(session), &session.spec.sms);
         let destinations = if sms.inside {
             Destinations::Any
         } else {
             Destinations::Public
         };
         let mut client = Client::new(
-            &authorities(sms.authorities.as_deref().unwrap_or_default())?,
+            &parse_ca_certificates(sms.authorities.as_deref().unwrap_or_default())?,
             destinations,
         );
         client.authenticate(session.credential());
         loop {
-            session.idle(session.due()).await;
+            session.idle(session.wait_due()).await;
             let password = session.secret()?;
             for (row, message) in session.claim(1, limits::LEASE, false).await? {
                 let request = Request::new(account, &password, &row.party.address, &message);
@@ -112,7 +112,7 @@ impl Request {
             && account.site.credential_of(account.id.as_str()).is_none();
         Self {
             url,
-            authorization: is_basic.then(|| oauth::basic(&sms.user, password)),
+            authorization: is_basic.then(|| oauth::basic_auth(&sms.user, password)),
             body,
             parts: u8::try_from(encoded.parts.len()).unwrap_or(u8::MAX),
         }

@@ -13,7 +13,7 @@ use super::limits;
 use super::pdu::{self, Delivery, Pdu};
 
 /// A PDU that awaits its acknowledgement, and its content unless it is malformed.
-pub type Unacknowledged = (Pdu, Option<Delivery>);
+pub type UnackedPdu = (Pdu, Option<Delivery>);
 
 /// The shared half of a connection.
 pub struct Link {
@@ -79,8 +79,8 @@ impl Link {
     pub async fn read(
         &self,
         reader: impl AsyncRead + Unpin,
-        texts: &mpsc::Sender<Unacknowledged>,
-        receipts: &mpsc::Sender<Unacknowledged>,
+        texts: &mpsc::Sender<UnackedPdu>,
+        receipts: &mpsc::Sender<UnackedPdu>,
     ) -> Result<Infallible, String> {
         let mut reader = BufReader::new(reader);
         loop {

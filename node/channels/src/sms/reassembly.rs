@@ -4,7 +4,7 @@ use strowger_core::conversation::sms::{Reassembly, SmsChange, SmsPartsRow};
 use strowger_core::limits::SMS_REASSEMBLY_MS;
 use strowger_core::site::SmsAlphabet;
 use strowger_core::time::TimeMs;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 
 use super::account::Account;
 use super::alphabet;
@@ -13,7 +13,7 @@ use super::alphabet;
 const GAP: &str = "[…]";
 
 /// Stores the texts that are complete or have timed out. The time without a bind does not count.
-pub async fn flush(account: Account<'_>, bound_at: TimeMs) -> Result<(), Refused> {
+pub async fn flush(account: Account<'_>, bound_at: TimeMs) -> Result<(), ApiError> {
     let now = account.context.now();
     let is_due = |row: &&SmsPartsRow| {
         let is_ready = row.parts.len() == usize::from(row.envelope.total)

@@ -9,8 +9,8 @@ use strowger_core::conversation::sms::{SmsChange, SmsEnvelope, SmsPart};
 use strowger_core::conversation::{Message, SendResult};
 use strowger_core::limits::SMS_PART_BYTES;
 use strowger_core::time::TimeMs;
-use strowger_platform::http_client::{authorities, tls_config};
-use strowger_service::error::Refused;
+use strowger_platform::http_client::{parse_ca_certificates, tls_config};
+use strowger_service::error::ApiError;
 use tokio::net::TcpStream;
 use tokio::sync::{Mutex, mpsc};
 use tokio::time::{Interval, MissedTickBehavior, sleep, timeout};
@@ -19,11 +19,11 @@ use tokio_rustls::client::TlsStream;
 use tokio_util::either::Either;
 
 use super::account::Account;
-use super::link::{Link, Unacknowledged};
+use super::link::{Link, UnackedPdu};
 use super::pdu::{self, Delivery, Pdu, Segment};
 use super::receipt::{Receipt, normalise};
 use super::{alphabet, limits, reassembly};
-use crate::connector::{Connector, Session, within};
+use crate::connector::{Connector, Session, with_timeout};
 
 pub struct Smpp;
 
@@ -33,10 +33,11 @@ impl Connector for Smpp {
     async fn run(&self, session: &Session) -> Result<Infallible, String> {
         let sms = &session.spec.sms;
         let bind = pdu::bind(&sms.user, &session.secret()?, &sms.system_type);
-        let (reader, writer) = tokio::io::split(within(limits::TIMEOUT, connect(session)).await?);
+        let (reader, writer) =
+            tokio::io::split(with_timeout(limits::TIMEOUT, connect(session)).await?);
         let bound = Bind {
             session,
-            account: Account::of(session),
+            account: Account::from_session(session),
             link: Link::new(writer),
             sending: Mutex::new(()),
             is_refusing: AtomicBool::new(false),
@@ -93,7 +94,7 @@ async fn connect(session: &Session) -> Result<Either<TcpStream, TlsStream<TcpStr
         .0
         .trim_matches(['[', ']']);
     let name = ServerName::try_from(host.to_owned()).map_err(|error| error.to_string())?;
-    let config = tls_config(&authorities(
+    let config = tls_config(&parse_ca_certificates(
         session.spec.sms.authorities.as_deref().unwrap_or_default(),
     )?)?;
     TlsConnector::from(Arc::new(config))
@@ -118,7 +119,7 @@ impl Bind<'_> {
         loop {
             self.link.request(pdu::ENQUIRE_LINK, Vec::new()).await?;
             if !self.is_refusing.load(Ordering::Relaxed) {
-                self.session.succeeded();
+                self.session.report_success();
             }
             sleep(limits::KEEPALIVE).await;
         }
@@ -128,7 +129,7 @@ impl Bind<'_> {
         let mut pace = tokio::time::interval(self.account.part_interval());
         pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            self.session.due().await;
+            self.session.wait_due().await;
             let _sending = self.sending.lock().await;
             // One at a time, so that a node failure leaves at most one message unknown.
             for (row, message) in self.session.claim(1, limits::LEASE, false).await? {
@@ -203,11 +204,11 @@ impl Bind<'_> {
 
     async fn receive_texts(
         &self,
-        mut queue: mpsc::Receiver<Unacknowledged>,
+        mut queue: mpsc::Receiver<UnackedPdu>,
     ) -> Result<Infallible, String> {
         let bound_at: TimeMs = self.account.context.now();
         loop {
-            if let Err(Refused(fault)) = reassembly::flush(self.account, bound_at).await {
+            if let Err(ApiError(fault)) = reassembly::flush(self.account, bound_at).await {
                 tracing::warn!(account = %self.account.id, reason = %fault.what, "cannot store a long SMS yet");
             }
             if let Ok(Some((pdu, delivery))) = timeout(limits::KEEPALIVE, queue.recv()).await {
@@ -218,7 +219,7 @@ impl Bind<'_> {
         }
     }
 
-    async fn store(&self, pdu: &Pdu, delivery: Option<Delivery>) -> Result<(), Refused> {
+    async fn store(&self, pdu: &Pdu, delivery: Option<Delivery>) -> Result<(), ApiError> {
         let account = self.account;
         let Some(Delivery {
             is_national,
@@ -270,7 +271,7 @@ impl Bind<'_> {
 
     async fn receive_receipts(
         &self,
-        mut queue: mpsc::Receiver<Unacknowledged>,
+        mut queue: mpsc::Receiver<UnackedPdu>,
     ) -> Result<Infallible, String> {
         loop {
             let (pdu, delivery) = queue.recv().await.ok_or("the connection closed")?;
@@ -284,7 +285,7 @@ impl Bind<'_> {
         }
     }
 
-    async fn record(&self, Receipt { id, failure }: Receipt) -> Result<(), Refused> {
+    async fn record(&self, Receipt { id, failure }: Receipt) -> Result<(), ApiError> {
         if self.account.receipt(&id, failure.clone()).await? {
             return Ok(());
         }
@@ -296,8 +297,8 @@ impl Bind<'_> {
         Ok(())
     }
 
-    async fn acknowledge(&self, pdu: &Pdu, committed: Result<(), Refused>) -> Result<(), String> {
-        if let Err(Refused(fault)) = &committed {
+    async fn acknowledge(&self, pdu: &Pdu, committed: Result<(), ApiError>) -> Result<(), String> {
+        if let Err(ApiError(fault)) = &committed {
             tracing::warn!(account = %self.account.id, reason = %fault.what, "asking the SMSC to redeliver");
         }
         self.link

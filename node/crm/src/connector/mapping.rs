@@ -4,12 +4,12 @@
 //! of an answer is left out and told, so that one odd value does not cost the card.
 
 use strowger_api::CustomerLine;
-use strowger_core::crm::{Card, Profile, field};
+use strowger_core::crm::{ExternalContact, Profile, field};
 use strowger_core::ids::{ClientName, CrmName};
 use strowger_core::site::{CrmSpec, Site};
 use strowger_dialplan::phone;
 use strowger_lookup::answers::Fields;
-use strowger_service::crm::customers::line_profile;
+use strowger_service::crm::customers::profile_from_line;
 use strowger_service::crm::fields;
 use strowger_site::record_kind::customer_kind;
 use strowger_table::Row;
@@ -17,9 +17,9 @@ use strowger_table::crm::CustomerColumns;
 
 /// A customer, and what somebody who sets this up should know about the answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mapped {
+pub struct MappedCustomer {
     /// The customer.
-    pub card: Card,
+    pub card: ExternalContact,
     /// Sentences about fields that have no effect.
     pub doubts: Vec<String>,
 }
@@ -28,17 +28,17 @@ pub struct Mapped {
 ///
 /// # Errors
 /// Why there is none in it, in words.
-pub fn mapped(
+pub fn map_customer(
     site: &Site,
     (name, spec): (&CrmName, &CrmSpec),
     answer: &Fields,
-) -> Result<Mapped, String> {
+) -> Result<MappedCustomer, String> {
     let look_up = spec.card.as_ref();
     let look_up = look_up.and_then(|look_up| site.look_ups.get(look_up));
     let look_up = look_up.ok_or("no lookup is configured for this CRM")?;
     let columns = spec.columns(&look_up.fields);
     let header =
-        CustomerColumns::of_names(columns.iter().map(|(here, _)| here), &customer_kind(site))?;
+        CustomerColumns::from_names(columns.iter().map(|(here, _)| here), &customer_kind(site))?;
     let text = |there: &str| answer.get(there).map_or("", String::as_str);
     let cells = columns
         .iter()
@@ -53,7 +53,7 @@ pub fn mapped(
     let mut doubts: Vec<String> = missing.collect();
     leave_out(site, &mut row, &mut doubts);
     if !row.id.is_empty() {
-        row.id = name.id_here(spec, &row.id).to_string();
+        row.id = name.local_id(spec, &row.id).to_string();
     }
     let mut columns = header.names();
     if let Some(client) = client_of(site, spec) {
@@ -61,10 +61,10 @@ pub fn mapped(
         row.client = Some(client.to_string());
         columns.insert("client".to_owned());
     }
-    let profile = line_profile(site, row)?;
+    let profile = profile_from_line(site, row)?;
     doubts.extend(without_effect(site, &profile));
-    Ok(Mapped {
-        card: Card { profile, columns },
+    Ok(MappedCustomer {
+        card: ExternalContact { profile, columns },
         doubts,
     })
 }
@@ -79,8 +79,8 @@ fn leave_out(site: &Site, row: &mut CustomerLine, doubts: &mut Vec<String>) {
         is_number
     });
     row.fields.retain(|name, text| {
-        let declared = field::named(&site.records.customer_fields, name);
-        let why = declared.and_then(|field| fields::normal(site, &field.form, text).err());
+        let declared = field::find_spec(&site.records.customer_fields, name);
+        let why = declared.and_then(|field| fields::normalise_value(site, &field.form, text).err());
         doubts.extend(why.iter().map(|why| format!("{name}: {why}")));
         why.is_none()
     });
@@ -114,18 +114,18 @@ fn without_effect(site: &Site, profile: &Profile) -> Vec<String> {
 mod tests {
     use std::collections::BTreeSet;
 
-    use strowger_core::crm::{FieldForm, FieldSpec};
+    use strowger_core::crm::{FieldSpec, FieldType};
     use strowger_core::ids::QueueName;
-    use strowger_core::site::{ClientSpec, LookUpSpec};
+    use strowger_core::site::{ClientSpec, LookupSpec};
 
     use super::*;
 
     fn site(spec: CrmSpec) -> Site {
         let mut site = Site::default();
         let fields = ["number", "person.name", "level", "manager", "phone", "city"];
-        let look_up = LookUpSpec {
+        let look_up = LookupSpec {
             fields: fields.map(str::to_owned).to_vec(),
-            ..LookUpSpec::default()
+            ..LookupSpec::default()
         };
         site.look_ups.insert("people".into(), look_up);
         site.tiers.insert("gold".to_owned(), 50);
@@ -145,11 +145,11 @@ mod tests {
         site
     }
 
-    fn map(site: &Site, answer: &[(&str, &str)]) -> Result<Mapped, String> {
+    fn map(site: &Site, answer: &[(&str, &str)]) -> Result<MappedCustomer, String> {
         let name = CrmName::from("own");
         let answer = answer.iter();
         let answer = answer.map(|(name, text)| ((*name).to_owned(), (*text).to_owned()));
-        mapped(site, (&name, &site.crms[&name]), &answer.collect())
+        map_customer(site, (&name, &site.crms[&name]), &answer.collect())
     }
 
     #[test]
@@ -162,7 +162,7 @@ mod tests {
             ("manager", "amy"),
             ("phone", "+861062345678; soon"),
         ];
-        let Mapped { card, doubts } = map(&site, &answer).expect("a customer");
+        let MappedCustomer { card, doubts } = map(&site, &answer).expect("a customer");
         let profile = card.profile;
         assert_eq!(
             (profile.id.as_str(), profile.name.as_str()),
@@ -189,11 +189,11 @@ mod tests {
     #[test]
     fn values_are_kept_in_the_form_of_their_field_or_left_out() {
         let mut site = site(CrmSpec::default());
-        let since = FieldSpec::new("city", "In the city since", FieldForm::Date);
+        let since = FieldSpec::new("city", "In the city since", FieldType::Date);
         site.records.customer_fields.push(since);
         for (text, kept) in [("1.2.2026", Some("2026-02-01")), ("always", None)] {
             let answer = [("number", "7"), ("city", text)];
-            let Mapped { card, doubts } = map(&site, &answer).expect("a customer");
+            let MappedCustomer { card, doubts } = map(&site, &answer).expect("a customer");
             let city = card.profile.fields.get("city");
             assert_eq!(city.map(String::as_str), kept);
             let is_told = doubts.iter().any(|doubt| doubt.contains("always"));

@@ -5,7 +5,7 @@ use strowger_core::call::cdr::CdrRow;
 use strowger_core::ids::{CrmName, QueueName, RecordingId};
 use strowger_core::site::{CrmSpec, Site};
 use strowger_core::time::TimeMs;
-use strowger_dialplan::directory::complete;
+use strowger_dialplan::directory::to_e164;
 
 use crate::limits;
 
@@ -44,8 +44,8 @@ pub fn message(
     record: &CdrRow,
     link: impl FnOnce(RecordingId, &str) -> Link,
 ) -> Value {
-    let outside = record.outside();
-    let number = complete(site, outside).map(|number| number.to_string());
+    let outside = record.external_number();
+    let number = to_e164(site, outside).map(|number| number.to_string());
     let mut note = record.summary.joined_notes();
     note.truncate(note.floor_char_boundary(limits::OWED_NOTE_BYTES));
     let survey = record.survey.as_ref().map(|survey| &survey.answers);
@@ -65,7 +65,7 @@ pub fn message(
         "call": record.call.to_string(),
         "direction": record.direction.as_str(),
         "number": number.unwrap_or_else(|| outside.to_owned()),
-        "customer": customer.and_then(|id| site.id_there(Some(name), id)),
+        "customer": customer.and_then(|id| site.external_id(Some(name), id)),
         "client": record.client.as_ref().map(ToString::to_string),
         "queue": record.attribution().queue().map(ToString::to_string),
         "agent": record.agent.as_ref().map(ToString::to_string),

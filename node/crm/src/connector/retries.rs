@@ -20,11 +20,11 @@ struct Rest {
 
 /// The parties that have failed since a call of theirs was taken, by the hashes that the state gives them.
 #[derive(Default)]
-pub(super) struct Parties(BTreeMap<u64, Rest>);
+pub(super) struct PartyBackoff(BTreeMap<u64, Rest>);
 
 /// The outcome of a turn so far.
 #[derive(Default)]
-pub(super) struct Turn {
+pub(super) struct WriteBackPass {
     /// Parties of which a call is left: later ones must not come before it.
     behind: BTreeSet<u64>,
     /// Calls in a row that were not taken, of parties that had not failed before.
@@ -36,9 +36,9 @@ pub(super) struct Turn {
     pub(super) oldest: Option<(TimeMs, String)>,
 }
 
-impl Turn {
+impl WriteBackPass {
     /// True if no call is left so far.
-    pub(super) fn leaves_none(&self) -> bool {
+    pub(super) fn is_drained(&self) -> bool {
         self.behind.is_empty()
     }
 
@@ -53,9 +53,9 @@ impl Turn {
     }
 }
 
-impl Parties {
+impl PartyBackoff {
     /// True if a call of this party is to be tried now. If not, it is left.
-    pub(super) fn may_try(&self, party: u64, turn: &mut Turn) -> bool {
+    pub(super) fn should_try(&self, party: u64, turn: &mut WriteBackPass) -> bool {
         let rest = self.0.get(&party);
         let is_enough = turn.has_tried_again && !turn.has_written;
         let rests = rest.is_some_and(|rest| is_enough || rest.until > Instant::now());
@@ -68,13 +68,13 @@ impl Parties {
     }
 
     /// A call of this party was taken.
-    pub(super) fn taken(&mut self, party: u64, turn: &mut Turn) {
+    pub(super) fn on_success(&mut self, party: u64, turn: &mut WriteBackPass) {
         self.0.remove(&party);
         (turn.failures, turn.has_written) = (0, true);
     }
 
     /// A call of this party was not taken, and is left.
-    pub(super) fn failed(&mut self, party: u64, turn: &mut Turn) {
+    pub(super) fn on_failure(&mut self, party: u64, turn: &mut WriteBackPass) {
         let before = self.0.get(&party).map(|rest| rest.pause);
         if before.is_none() {
             turn.failures += 1;
@@ -95,17 +95,17 @@ mod tests {
 
     /// A turn with one call of each party in `left`, which keeps those that are not taken. Returns how many were
     /// tried.
-    fn turn(parties: &mut Parties, left: &mut Vec<u64>, takes: impl Fn(u64) -> bool) -> usize {
-        let (mut turn, mut tried) = (Turn::default(), 0);
+    fn turn(parties: &mut PartyBackoff, left: &mut Vec<u64>, takes: impl Fn(u64) -> bool) -> usize {
+        let (mut turn, mut tried) = (WriteBackPass::default(), 0);
         left.retain(|party| {
-            if turn.is_over() || !parties.may_try(*party, &mut turn) {
+            if turn.is_over() || !parties.should_try(*party, &mut turn) {
                 return true;
             }
             tried += 1;
             if takes(*party) {
-                parties.taken(*party, &mut turn);
+                parties.on_success(*party, &mut turn);
             } else {
-                parties.failed(*party, &mut turn);
+                parties.on_failure(*party, &mut turn);
             }
             !takes(*party)
         });
@@ -114,7 +114,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn calls_that_are_never_taken_hold_back_no_others() {
-        let (mut parties, mut left) = (Parties::default(), (1..=20).collect());
+        let (mut parties, mut left) = (PartyBackoff::default(), (1..=20).collect());
         for _ in 0..5 {
             turn(&mut parties, &mut left, |party| party > 10);
             sleep(limits::WEBHOOK_REST).await;
@@ -124,7 +124,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_system_that_is_down_gets_few_calls_and_all_later() {
-        let (mut parties, mut left) = (Parties::default(), (1..=100).collect());
+        let (mut parties, mut left) = (PartyBackoff::default(), (1..=100).collect());
         for _ in 0..60 {
             let tried = turn(&mut parties, &mut left, |_| false);
             assert!(tried <= 4, "{tried} in one turn");

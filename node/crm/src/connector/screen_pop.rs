@@ -9,21 +9,21 @@ use std::sync::Arc;
 use strowger_actors::command_client::CommandClient;
 use strowger_actors::wake::WakeHub;
 use strowger_core::call::CallRow;
-use strowger_core::crm::{CallerCard, Card, CardAnswer};
+use strowger_core::crm::{ExternalContact, ScreenPop, ScreenPopResponse};
 use strowger_core::ids::{CallId, CrmName, NodeId, TenantId};
 use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::ivr::flow::lookup::Question;
+use strowger_core::ivr::flow::lookup::LookupRequest;
 use strowger_core::site::Site;
 use strowger_core::state::command::{Command, CrmChange};
 use strowger_core::state::{SharedState, Wake};
-use strowger_lookup::LookUps;
+use strowger_lookup::Lookups;
 
-use super::mapping::mapped;
+use super::mapping::map_customer;
 use crate::limits;
 
 /// Everything that this takes. Cheap to clone.
 #[derive(Clone)]
-pub struct Cards {
+pub struct ScreenPopLookup {
     /// This node. It asks about its own calls only.
     pub node: NodeId,
     /// The replicated state.
@@ -31,20 +31,20 @@ pub struct Cards {
     /// Proposes commands.
     pub commands: CommandClient,
     /// The ways to other hosts.
-    pub look_ups: Arc<LookUps>,
+    pub look_ups: Arc<Lookups>,
 }
 
 /// A question about the caller of a call.
-struct Asked {
+struct PopRequest {
     tenant: TenantId,
     site: Arc<Site>,
     call: CallId,
-    card: CallerCard,
+    card: ScreenPop,
 }
 
 /// Asks about the calls of this node, for ever.
-pub async fn run(cards: Cards, wakes: WakeHub) {
-    let (mut reader, mut cluster) = (wakes.cards(), wakes.cluster());
+pub async fn run(cards: ScreenPopLookup, wakes: WakeHub) {
+    let (mut reader, mut cluster) = (wakes.screen_pops(), wakes.cluster());
     let mut asked = BTreeSet::new();
     loop {
         let woken = tokio::select! {
@@ -61,13 +61,13 @@ pub async fn run(cards: Cards, wakes: WakeHub) {
     }
 }
 
-impl Cards {
+impl ScreenPopLookup {
     /// The questions that are to be asked now. `asked` has those that were, as long as their calls last.
     fn wanted(
         &self,
         woken: &BTreeSet<Wake>,
         asked: &mut BTreeSet<(CallId, CrmName)>,
-    ) -> Vec<Asked> {
+    ) -> Vec<PopRequest> {
         let state = self.state.read();
         asked.retain(|(call, _)| state.calls.contains_key(call));
         let mut calls: Vec<&CallRow> = Vec::new();
@@ -84,7 +84,7 @@ impl Cards {
             let card = call.card.clone().filter(|card| card.is_wanted)?;
             let site = state.site(&call.tenant).cloned()?;
             let is_new = asked.insert((call.id, card.from.clone()));
-            is_new.then(|| Asked {
+            is_new.then(|| PopRequest {
                 tenant: call.tenant.clone(),
                 site,
                 call: call.id,
@@ -94,12 +94,12 @@ impl Cards {
         calls.into_iter().filter_map(question).collect()
     }
 
-    async fn ask(self, asked: Asked) {
+    async fn ask(self, asked: PopRequest) {
         let card = self.answer(&asked).await;
         if card.is_none() && asked.card.until.is_none() {
             return;
         }
-        let answer = CardAnswer {
+        let answer = ScreenPopResponse {
             crm: asked.card.from,
             number: asked.card.number,
             call: asked.call,
@@ -121,19 +121,19 @@ impl Cards {
     }
 
     /// The customer as the company's own system has it; `None` if it knows none, or does not answer.
-    async fn answer(&self, asked: &Asked) -> Option<Card> {
+    async fn answer(&self, asked: &PopRequest) -> Option<ExternalContact> {
         let name = &asked.card.from;
         let spec = asked.site.crms.get(name)?;
-        let question = Question {
+        let question = LookupRequest {
             look_up: spec.card.clone()?,
             key: asked.card.number.to_string(),
             timeout_ms: limits::CARD_MS,
         };
         let look_ups = Arc::clone(&self.look_ups);
-        let MenuAnswer::Found(found) = look_ups.answer(asked.tenant.clone(), question).await else {
+        let MenuAnswer::Found(found) = look_ups.query(asked.tenant.clone(), question).await else {
             return None;
         };
-        match mapped(&asked.site, (name, spec), &found) {
+        match map_customer(&asked.site, (name, spec), &found) {
             Ok(mapped) => Some(mapped.card),
             Err(why) => {
                 let crm = name.as_str();

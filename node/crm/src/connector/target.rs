@@ -7,36 +7,36 @@ use futures_util::SinkExt;
 use rustls_pki_types::CertificateDer;
 use serde_json::{Value, json};
 use strowger_core::ids::CrmName;
-use strowger_core::site::{CallsTo, CrmSpec, LookUpSpec};
-use strowger_delivery::http_post::{Answer, Message, Post};
-use strowger_lookup::line::{Line, Lines, STRANGE, hear};
+use strowger_core::site::{CallLogTarget, CrmSpec, LookupSpec};
+use strowger_delivery::http_post::{WebhookClient, WebhookMessage, WebhookResponse};
+use strowger_lookup::line::{LineConnection, LineLookup, STRANGE, read_reply};
 use strowger_platform::egress::signing_key;
-use strowger_platform::http_client::{Credential, LATE, authorities};
+use strowger_platform::http_client::{Credential, LATE, parse_ca_certificates};
 use tokio::time::timeout;
 
 use crate::limits;
 
 /// Such a place.
-pub(super) enum Place {
-    Http(Arc<Post>),
-    Line(Box<Writer>),
+pub(super) enum WriteBackTarget {
+    Http(Arc<WebhookClient>),
+    Line(Box<ProgramWriter>),
 }
 
 /// A program, with the connection to it while that stands.
-pub(super) struct Writer {
-    host: Line,
+pub(super) struct ProgramWriter {
+    host: LineLookup,
     name: CrmName,
-    lines: Option<Lines>,
+    lines: Option<LineConnection>,
     /// The number of the last message.
     last: u64,
 }
 
-impl Place {
+impl WriteBackTarget {
     /// The place of a system.
     ///
     /// # Errors
     /// Why nothing can be written there.
-    pub(super) fn of(
+    pub(super) fn from_spec(
         name: &CrmName,
         spec: &CrmSpec,
         secret: Option<&str>,
@@ -44,18 +44,19 @@ impl Place {
     ) -> Result<Self, String> {
         let secret = secret.ok_or("secret missing; reapply the site file with its secret files")?;
         let vouching: Vec<CertificateDer<'_>> =
-            authorities(spec.authorities.as_deref().unwrap_or_default())?;
+            parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default())?;
         match &spec.calls {
             None => Err("no write-back destination (`calls`) is configured".to_owned()),
-            Some(CallsTo::Url(url)) => {
+            Some(CallLogTarget::Url(url)) => {
                 let key = signing_key(secret).ok_or("invalid signing secret")?;
-                let post = Post::new(url, key, spec.inside, &vouching).with_credential(credential);
+                let post = WebhookClient::new(url, key, spec.inside, &vouching)
+                    .with_credential(credential);
                 Ok(Self::Http(Arc::new(post)))
             }
-            Some(CallsTo::Line(address)) => {
-                let asks = LookUpSpec::default();
-                let host = Line::new(address, &name.secret(), &asks, secret, &vouching)?;
-                Ok(Self::Line(Box::new(Writer {
+            Some(CallLogTarget::Line(address)) => {
+                let asks = LookupSpec::default();
+                let host = LineLookup::new(address, &name.secret(), &asks, secret, &vouching)?;
+                Ok(Self::Line(Box::new(ProgramWriter {
                     host,
                     name: name.clone(),
                     lines: None,
@@ -69,7 +70,10 @@ impl Place {
     ///
     /// # Errors
     /// Why it is to be written again.
-    pub(super) async fn write(&mut self, message: Message) -> Result<Answer, String> {
+    pub(super) async fn write(
+        &mut self,
+        message: WebhookMessage,
+    ) -> Result<WebhookResponse, String> {
         match self {
             Self::Http(post) => {
                 let post = Arc::clone(post);
@@ -84,8 +88,8 @@ impl Place {
     }
 }
 
-impl Writer {
-    async fn write(&mut self, call: &str) -> Result<Answer, String> {
+impl ProgramWriter {
+    async fn write(&mut self, call: &str) -> Result<WebhookResponse, String> {
         let was_open = self.lines.is_some();
         match self.write_once(call).await {
             // The program may have been started anew since the last call.
@@ -94,7 +98,7 @@ impl Writer {
         }
     }
 
-    async fn write_once(&mut self, call: &str) -> Result<Answer, String> {
+    async fn write_once(&mut self, call: &str) -> Result<WebhookResponse, String> {
         // It stays only if the answer can be understood.
         let mut lines = match self.lines.take() {
             Some(lines) => lines,
@@ -105,12 +109,14 @@ impl Writer {
         let line = format!("{{\"id\": {number}, \"write\": {name}, \"call\": {call}}}");
         let sent = lines.send(line).await;
         sent.map_err(|why| why.to_string())?;
-        let said = hear(&mut lines).await?;
+        let said = read_reply(&mut lines).await?;
         let is_meant = said.get("id").and_then(Value::as_u64) == Some(number);
         let refused = said.get("refused").and_then(Value::as_str);
         let answer = match (said.get("written"), refused) {
-            (Some(Value::Bool(true)), _) if is_meant => Answer::Taken,
-            (_, Some(why)) if is_meant => Answer::Rejected(why.replace(char::is_control, " ")),
+            (Some(Value::Bool(true)), _) if is_meant => WebhookResponse::Taken,
+            (_, Some(why)) if is_meant => {
+                WebhookResponse::Rejected(why.replace(char::is_control, " "))
+            }
             _ => return Err(STRANGE.to_owned()),
         };
         self.lines = Some(lines);

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_core::call::cdr::CdrRow;
-use strowger_core::crm::{Owed, keys};
+use strowger_core::crm::{WriteBack, keys};
 use strowger_core::ids::{CrmName, TenantId};
 use strowger_core::limits::{DAY_MS, OWED_WRITTEN};
 use strowger_core::operations::dead_letter::Delivery;
@@ -18,10 +18,10 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::CrmSpec;
 use strowger_core::state::command::{Command, CrmChange};
 use strowger_core::state::decode_row;
-use strowger_core::state::engine::store::{look_up_secret, secret_key};
+use strowger_core::state::engine::store::{lookup_secret, secret_key};
 use strowger_core::time::TimeMs;
 use strowger_delivery::dead_letters;
-use strowger_delivery::http_post::{Answer, Message};
+use strowger_delivery::http_post::{WebhookMessage, WebhookResponse};
 use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
@@ -32,8 +32,8 @@ use tokio::time::{Instant, MissedTickBehavior, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::message::{self, message};
-use super::retries::{Parties, Turn};
-use super::target::Place;
+use super::retries::{PartyBackoff, WriteBackPass};
+use super::target::WriteBackTarget;
 use crate::limits;
 
 /// A system of the site in force to which calls are written.
@@ -86,7 +86,7 @@ pub async fn run(context: Arc<NodeContext>) {
 
 /// True while this node may write: no other one does.
 fn leads(context: &NodeContext) -> bool {
-    context.cluster.leads_up_to_date() && context.cluster.lease_valid()
+    context.cluster.is_caught_up_leader() && context.cluster.lease_valid()
 }
 
 /// The systems to which this node writes.
@@ -117,11 +117,11 @@ fn targets(context: &NodeContext) -> Vec<Target> {
     } in &mut targets
     {
         let own = name.secret();
-        let sealed = rows.get(Table::Secret, &secret_key(tenant, &look_up_secret(&own)));
+        let sealed = rows.get(Table::Secret, &secret_key(tenant, &lookup_secret(&own)));
         let host = spec.calls.as_ref().map(|calls| calls.host());
         *secret = sealed.zip(host).and_then(|(sealed, host)| {
             let vault = &context.vault;
-            vault.open_look_up(tenant, (&own, &host), &sealed)
+            vault.open_lookup(tenant, (&own, &host), &sealed)
         });
     }
     targets
@@ -138,12 +138,12 @@ pub fn writers(context: &Arc<NodeContext>) -> Vec<Writer> {
 pub struct Writer {
     context: Arc<NodeContext>,
     target: Target,
-    place: Result<Place, String>,
+    place: Result<WriteBackTarget, String>,
     /// All calls up to this key are written.
     done: Option<Vec<u8>>,
     /// Calls that are written, which the state does not know yet.
     taken: BTreeSet<u64>,
-    parties: Parties,
+    parties: PartyBackoff,
     /// The pause after a turn in which nothing was taken.
     pause: Duration,
 }
@@ -159,7 +159,7 @@ impl Drop for Writer {
 impl Writer {
     fn new(context: Arc<NodeContext>, target: Target) -> Self {
         let credential = context.credential(&target.tenant, format!("crm:{}", target.name));
-        let place = Place::of(
+        let place = WriteBackTarget::from_spec(
             &target.name,
             &target.spec,
             target.secret.as_deref(),
@@ -171,7 +171,7 @@ impl Writer {
             place,
             done: None,
             taken: BTreeSet::new(),
-            parties: Parties::default(),
+            parties: PartyBackoff::default(),
             pause: limits::WEBHOOK_REST,
         }
     }
@@ -179,14 +179,14 @@ impl Writer {
     async fn run(mut self) {
         loop {
             let now = self.context.now();
-            let rest = self.turn(now).await;
+            let rest = self.run_once(now).await;
             sleep(rest).await;
         }
     }
 
     /// Writes the calls that are due at the time `now`. Returns how long to rest then.
-    pub async fn turn(&mut self, now: TimeMs) -> Duration {
-        let mut turn = Turn::default();
+    pub async fn run_once(&mut self, now: TimeMs) -> Duration {
+        let mut turn = WriteBackPass::default();
         let mut after = self.done.clone();
         while let Some(last) = self.page(after.take(), now, &mut turn).await {
             after = Some(last);
@@ -194,7 +194,7 @@ impl Writer {
             yield_now().await;
         }
         self.note().await;
-        if turn.leaves_none() {
+        if turn.is_drained() {
             let name = self.target.name.as_str();
             self.context.conditions.clear(code::CALLS_UNWRITTEN, name);
         } else if let Some((since, why)) = &turn.oldest
@@ -216,16 +216,16 @@ impl Writer {
         &mut self,
         after: Option<Vec<u8>>,
         now: TimeMs,
-        turn: &mut Turn,
+        turn: &mut WriteBackPass,
     ) -> Option<Vec<u8>> {
-        let prefix = keys::all_owed(&self.target.tenant, &self.target.name);
+        let prefix = keys::write_backs(&self.target.tenant, &self.target.name);
         let rows = self.context.cluster.rows();
         let page = rows.scan(Table::Owed, &prefix, after.as_deref(), limits::OWED_PAGE);
         drop(rows);
         let is_full = page.len() == limits::OWED_PAGE;
         let mut last = None;
         for (key, value) in page {
-            let parts = keys::owed_parts(&key).zip(decode_row::<Owed>(&value));
+            let parts = keys::parse_write_back(&key).zip(decode_row::<WriteBack>(&value));
             let Some(((.., number), owed)) = parts else {
                 continue;
             };
@@ -236,7 +236,7 @@ impl Writer {
             }
             if self.taken.contains(&number) || self.try_write(&owed, turn).await {
                 self.taken.insert(number);
-                if turn.leaves_none() {
+                if turn.is_drained() {
                     self.done = Some(key.clone());
                 }
                 if self.taken.len() >= OWED_WRITTEN {
@@ -249,12 +249,12 @@ impl Writer {
     }
 
     /// Writes a call, unless an earlier one of the same party has to come first. True if it is taken.
-    async fn try_write(&mut self, owed: &Owed, turn: &mut Turn) -> bool {
-        if !self.parties.may_try(owed.party, turn) {
+    async fn try_write(&mut self, owed: &WriteBack, turn: &mut WriteBackPass) -> bool {
+        if !self.parties.should_try(owed.party, turn) {
             return false;
         }
         let Err(why) = self.write(owed).await else {
-            self.parties.taken(owed.party, turn);
+            self.parties.on_success(owed.party, turn);
             return true;
         };
         tracing::debug!(
@@ -262,20 +262,20 @@ impl Writer {
             why,
             "retrying CRM write-back"
         );
-        self.parties.failed(owed.party, turn);
+        self.parties.on_failure(owed.party, turn);
         turn.oldest.get_or_insert((owed.since, why));
         false
     }
 
-    async fn write(&mut self, owed: &Owed) -> Result<(), String> {
-        let record = cdr_search::of_call(&*self.context.cluster.rows(), owed.call);
+    async fn write(&mut self, owed: &WriteBack) -> Result<(), String> {
+        let record = cdr_search::find_by_call(&*self.context.cluster.rows(), owed.call);
         let Some((_, record)) = record else {
             // It is deleted by now, and nothing else is known of the call.
             return Ok(());
         };
         let message = self.message(&record);
         let place = self.place.as_mut().map_err(|why| why.clone())?;
-        let Answer::Rejected(reason) = place.write(message).await? else {
+        let WebhookResponse::Rejected(reason) = place.write(message).await? else {
             return Ok(());
         };
         let delivery = Delivery::Call {
@@ -285,7 +285,7 @@ impl Writer {
         dead_letters::add(&self.context, &self.target.tenant, delivery, &reason).await
     }
 
-    fn message(&self, record: &CdrRow) -> Message {
+    fn message(&self, record: &CdrRow) -> WebhookMessage {
         let (context, name, spec) = (&self.context, &self.target.name, &self.target.spec);
         let site = context.state.read().site(&self.target.tenant).cloned();
         let ends_at = context.now().plus(u64::from(spec.link_days) * DAY_MS);
@@ -298,7 +298,7 @@ impl Writer {
                 (format!("{links}{path}"), ends_at)
             },
         );
-        Message {
+        WebhookMessage {
             id: message::id(record),
             body: body.to_string(),
         }
@@ -324,7 +324,7 @@ impl Writer {
 
     /// Raises the alarm, which says how many calls wait.
     async fn tell(&mut self, why: &str) {
-        let prefix = keys::all_owed(&self.target.tenant, &self.target.name);
+        let prefix = keys::write_backs(&self.target.tenant, &self.target.name);
         let (rows, done) = (self.context.cluster.rows(), self.done.clone());
         let counting = strowger_supervisor::blocking(move || waiting(&*rows, &prefix, done));
         let count = counting.await;
@@ -373,11 +373,13 @@ async fn sweep(context: &NodeContext, targets: &[Target]) {
     loop {
         let first = context.cluster.rows();
         let first = first.scan(Table::Owed, &[], after.as_deref(), 1);
-        let first = first.first().and_then(|(key, _)| keys::owed_parts(key));
+        let first = first
+            .first()
+            .and_then(|(key, _)| keys::parse_write_back(key));
         let Some((tenant, crm, _)) = first else {
             return;
         };
-        let prefix = keys::all_owed(&tenant, &crm);
+        let prefix = keys::write_backs(&tenant, &crm);
         // Behind all of its calls: a number has eight bytes.
         after = Some([prefix.as_slice(), &[u8::MAX; 9]].concat());
         let is_written = |one: &Target| one.tenant == tenant && one.name == crm;
@@ -395,9 +397,9 @@ async fn sweep(context: &NodeContext, targets: &[Target]) {
 fn gone(rows: &dyn RowsRead, prefix: &[u8]) -> Vec<u64> {
     let page = rows.scan(Table::Owed, prefix, None, OWED_WRITTEN);
     let gone = page.iter().filter_map(|(key, value)| {
-        let owed: Owed = decode_row(value)?;
-        let is_there = cdr_search::of_call(rows, owed.call).is_some();
-        let (.., number) = keys::owed_parts(key)?;
+        let owed: WriteBack = decode_row(value)?;
+        let is_there = cdr_search::find_by_call(rows, owed.call).is_some();
+        let (.., number) = keys::parse_write_back(key)?;
         (!is_there).then_some(number)
     });
     gone.collect()

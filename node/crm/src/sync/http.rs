@@ -7,21 +7,21 @@ use rustls_pki_types::CertificateDer;
 use serde_json::{Map, Value};
 use strowger_core::site::JsonSource;
 use strowger_lookup::answers::field;
-use strowger_platform::http_client::{Client, Destinations, Response, parse_json, words};
+use strowger_platform::http_client::{Client, Destinations, Response, describe_error, parse_json};
 use url::Url;
 
-use super::import::{Stop, Taking};
+use super::import::{SyncAbort, SyncImporter};
 use super::pagination::{items, next_link, next_page, resolve};
-use super::sources::{JsonRows, download, rows_of};
+use super::sources::{JsonRows, download, import_file};
 use crate::limits;
 
 /// Imports all pages. A single file is requested only if it has changed (RFC 9110 §13.1).
 pub(super) fn sync(
-    mut taking: Taking<'_>,
+    mut taking: SyncImporter<'_>,
     url: &str,
     secret: Option<&str>,
     authorities: &[CertificateDer<'_>],
-) -> Result<(), Stop> {
+) -> Result<(), SyncAbort> {
     let (job, deadline) = (taking.job, Instant::now() + limits::COPY_TIME);
     let (source, is_json) = (&job.spec.json, job.spec.json.items.is_some());
     let mut client = Client::new(authorities, Destinations::Any);
@@ -36,11 +36,12 @@ pub(super) fn sync(
     } else {
         "text/csv, */*;q=0.1"
     };
-    let mut url = Url::parse(url).map_err(|why| Stop::Failed(format!("invalid URL: {why}")))?;
+    let mut url =
+        Url::parse(url).map_err(|why| SyncAbort::Failed(format!("invalid URL: {why}")))?;
     let (mut rows, mut count, mut visited) = (JsonRows::new(), 0, HashSet::new());
     for page in 1..=limits::COPY_PAGES {
         let failed = |why: String| {
-            Stop::Failed(if page == 1 {
+            SyncAbort::Failed(if page == 1 {
                 why
             } else {
                 format!("page {page}: {why}")
@@ -64,8 +65,8 @@ pub(super) fn sync(
         })?;
         match (response.status().as_u16(), previous) {
             (200, _) => {}
-            (204, _) if is_json => return taking.end("", None),
-            (304, Some(mark)) => return taking.end(mark, None),
+            (204, _) if is_json => return taking.finish("", None),
+            (304, Some(mark)) => return taking.finish(mark, None),
             (status @ 300..=399, _) => {
                 return Err(failed(format!("redirect not followed (HTTP {status})")));
             }
@@ -87,23 +88,26 @@ pub(super) fn sync(
             next = next_page(source, &url, &body, next).map_err(failed)?;
         } else {
             let file = download(taking.context, response.into_body().into_reader());
-            rows_of(&mut taking, file.map_err(|why| failed(why.to_string()))?)?;
+            import_file(&mut taking, file.map_err(|why| failed(why.to_string()))?)?;
         }
         match next {
             Some(next) => url = resolve(&url, &next).map_err(failed)?,
-            None => return taking.end(&mark.unwrap_or_default(), None),
+            None => return taking.finish(&mark.unwrap_or_default(), None),
         }
     }
-    Err(Stop::Failed(format!(
+    Err(SyncAbort::Failed(format!(
         "the source has more than {} pages",
         limits::COPY_PAGES
     )))
 }
 
 /// Waits out rate limits: a sync that restarted instead would hit the limit at the same page again.
-fn fetch(taking: &Taking<'_>, send: impl Fn() -> Result<Response, Stop>) -> Result<Response, Stop> {
+fn fetch(
+    taking: &SyncImporter<'_>,
+    send: impl Fn() -> Result<Response, SyncAbort>,
+) -> Result<Response, SyncAbort> {
     if taking.context.stop.is_cancelled() {
-        return Err(Stop::Left);
+        return Err(SyncAbort::Left);
     }
     for attempt in 0..limits::COPY_PAGE_RETRIES {
         let response = send()?;
@@ -115,7 +119,7 @@ fn fetch(taking: &Taking<'_>, send: impl Fn() -> Result<Response, Stop>) -> Resu
         if pause >= limits::COPY_SILENCE {
             return Ok(response);
         }
-        taking.wait(limits::COPY_SILENCE, async {
+        taking.block_on_source(limits::COPY_SILENCE, async {
             tokio::time::sleep(pause).await;
             Ok(())
         })?;
@@ -143,7 +147,7 @@ fn read_json(response: &mut Response) -> Result<Value, String> {
         .with_config()
         .limit(limits::COPY_PAGE_BYTES)
         .read_to_vec();
-    parse_json(&body.map_err(|why| words(&why))?)
+    parse_json(&body.map_err(|why| describe_error(&why))?)
 }
 
 /// The mapped fields of an item, or all of them without a mapping. A mistyped path must not clear a column.

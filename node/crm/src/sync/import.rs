@@ -9,23 +9,23 @@ use std::time::{Duration, Instant};
 use strowger_api::CustomerLine;
 use strowger_core::crm::merge::read_merged;
 use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{Profile, Reject};
+use strowger_core::crm::{Profile, RejectedRow};
 use strowger_core::limits::{IMPORT_COLUMNS, IMPORT_TEXT_BYTES};
 use strowger_core::number::E164;
 use strowger_core::ports::RowsRead;
 use strowger_core::state::command::{Command, CrmChange, ImportBatch, Reply};
 use strowger_service::NodeContext;
-use strowger_service::cluster::quorum::leads;
-use strowger_service::crm::customers::line_profile;
+use strowger_service::cluster::quorum::is_active_leader;
+use strowger_service::crm::customers::profile_from_line;
 use strowger_service::outbound::do_not_call;
 use tokio::runtime::Handle;
 
-use super::Job;
+use super::SyncJob;
 use crate::limits;
 
 /// The reason why a copy has ended early.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Stop {
+pub enum SyncAbort {
     /// It came to nothing, for this reason.
     Failed(String),
     /// Another node goes on, or this one later.
@@ -33,9 +33,9 @@ pub enum Stop {
 }
 
 /// A copy under way, on a thread that may block.
-pub struct Taking<'o> {
+pub struct SyncImporter<'o> {
     pub context: &'o NodeContext,
-    pub job: &'o Job,
+    pub job: &'o SyncJob,
     runtime: Handle,
     rows: Arc<dyn RowsRead + Send + Sync>,
     until: Instant,
@@ -49,9 +49,9 @@ pub struct Taking<'o> {
     batch: ImportBatch,
 }
 
-impl<'o> Taking<'o> {
+impl<'o> SyncImporter<'o> {
     /// Nothing of the table has come yet.
-    pub fn new(context: &'o NodeContext, job: &'o Job) -> Self {
+    pub fn new(context: &'o NodeContext, job: &'o SyncJob) -> Self {
         Self {
             context,
             job,
@@ -63,7 +63,7 @@ impl<'o> Taking<'o> {
             refused: 0,
             opt_outs: Vec::new(),
             batch: ImportBatch {
-                import: job.name.import(),
+                import: job.name.import_id(),
                 offset: 0,
                 count: 0,
                 restart: true,
@@ -82,11 +82,11 @@ impl<'o> Taking<'o> {
 
     /// Waits for something that the source does, at most as long as `most`, and not beyond the time of the copy: a
     /// source that sends a row now and then would keep all others from their turn.
-    pub fn wait<T>(
+    pub fn block_on_source<T>(
         &self,
         most: Duration,
         doing: impl Future<Output = Result<T, String>>,
-    ) -> Result<T, Stop> {
+    ) -> Result<T, SyncAbort> {
         let stop = &self.context.stop;
         let most = most.min(self.until.saturating_duration_since(Instant::now()));
         let waiting = async {
@@ -94,24 +94,24 @@ impl<'o> Taking<'o> {
             stop.run_until_cancelled(doing).await
         };
         match self.runtime.block_on(waiting) {
-            None => Err(Stop::Left),
-            Some(Err(_)) => Err(Stop::Failed("the source timed out".to_owned())),
-            Some(Ok(done)) => done.map_err(Stop::Failed),
+            None => Err(SyncAbort::Left),
+            Some(Err(_)) => Err(SyncAbort::Failed("the source timed out".to_owned())),
+            Some(Ok(done)) => done.map_err(SyncAbort::Failed),
         }
     }
 
     /// Takes the next row, or the reason why it cannot be read. `columns` says what the source knows of
     /// customers.
-    pub fn row(
+    pub fn add_row(
         &mut self,
         columns: &BTreeSet<String>,
         line: u64,
         row: Result<CustomerLine, String>,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), SyncAbort> {
         if self.batch.columns != *columns {
             if columns.len() > IMPORT_COLUMNS {
                 let what = format!("the source has more than {IMPORT_COLUMNS} columns");
-                return Err(Stop::Failed(what));
+                return Err(SyncAbort::Failed(what));
             }
             if self.batch.count > 0 {
                 self.commit(None)?;
@@ -124,7 +124,7 @@ impl<'o> Taking<'o> {
             Err(reason) => {
                 let mut reason = reason.replace(char::is_control, " ");
                 reason.truncate(reason.floor_char_boundary(IMPORT_TEXT_BYTES));
-                self.batch.rejects.push(Reject { line, reason });
+                self.batch.rejects.push(RejectedRow { line, reason });
                 self.refused += 1;
             }
         }
@@ -142,7 +142,7 @@ impl<'o> Taking<'o> {
         } else {
             return Ok(());
         };
-        Err(Stop::Failed(what))
+        Err(SyncAbort::Failed(what))
     }
 
     /// The customer in a row; `None` if the source had the row like this before, or if the customer was merged into
@@ -159,8 +159,8 @@ impl<'o> Taking<'o> {
         if !self.seen.insert(self.hasher.hash_one(&id)) && !id.is_empty() {
             return Err(about("duplicate ID".to_owned()));
         }
-        let profile = line_profile(&self.job.site, row).map_err(about)?;
-        self.opt_outs.extend(do_not_call::unlisted(
+        let profile = profile_from_line(&self.job.site, row).map_err(about)?;
+        self.opt_outs.extend(do_not_call::unlisted_numbers(
             &*self.rows,
             &self.job.tenant,
             &profile,
@@ -170,7 +170,7 @@ impl<'o> Taking<'o> {
             if known.copied.get(&self.batch.import) == Some(&profile.digest()) {
                 return Ok(None);
             }
-            let whole = profile.clone().over(&known.profile, &self.batch.columns);
+            let whole = profile.clone().overlay(&known.profile, &self.batch.columns);
             whole.check().map_err(about)?;
         } else if read_merged(&*self.rows, &self.job.tenant, &profile.id).is_some() {
             return Ok(None);
@@ -182,7 +182,7 @@ impl<'o> Taking<'o> {
     ///
     /// While a row is refused, that one stays: otherwise the row would be in no list of refused ones any more, and
     /// would not come again when the exchange could take it.
-    pub fn end(mut self, mark: &str, before: Option<&str>) -> Result<(), Stop> {
+    pub fn finish(mut self, mark: &str, before: Option<&str>) -> Result<(), SyncAbort> {
         let mark = if self.refused == 0 {
             mark
         } else {
@@ -192,17 +192,17 @@ impl<'o> Taking<'o> {
     }
 
     /// Commits the rows that have come. With the last of them comes the state of the source.
-    fn commit(&mut self, mark: Option<String>) -> Result<(), Stop> {
+    fn commit(&mut self, mark: Option<String>) -> Result<(), SyncAbort> {
         let context = self.context;
-        if context.stop.is_cancelled() || !leads(context) {
-            return Err(Stop::Left);
+        if context.stop.is_cancelled() || !is_active_leader(context) {
+            return Err(SyncAbort::Left);
         }
         if Instant::now() > self.until {
-            return Err(Stop::Failed("the sync timed out".to_owned()));
+            return Err(SyncAbort::Failed("the sync timed out".to_owned()));
         }
-        if !context.gauges.has_room() {
+        if !context.gauges.has_disk_space() {
             let why = "the nodes' disks are nearly full, so writes are rejected";
-            return Err(Stop::Failed(why.to_owned()));
+            return Err(SyncAbort::Failed(why.to_owned()));
         }
         let next = ImportBatch {
             import: self.batch.import.clone(),
@@ -222,15 +222,16 @@ impl<'o> Taking<'o> {
         let mut batch = std::mem::replace(&mut self.batch, next);
         batch.last = mark.is_some();
         batch.mark = mark.unwrap_or_default();
-        for change in
-            do_not_call::changes(&std::mem::take(&mut self.opt_outs), do_not_call::FLAGGED)
-        {
+        for change in do_not_call::global_list_changes(
+            &std::mem::take(&mut self.opt_outs),
+            do_not_call::FLAGGED,
+        ) {
             self.propose(change)?;
         }
         self.propose(CrmChange::Import(batch))
     }
 
-    fn propose(&self, change: CrmChange) -> Result<(), Stop> {
+    fn propose(&self, change: CrmChange) -> Result<(), SyncAbort> {
         let context = self.context;
         let command = Command::Crm {
             id: String::new(),
@@ -248,11 +249,11 @@ impl<'o> Taking<'o> {
         };
         let committing = context.stop.run_until_cancelled(committing);
         match self.runtime.block_on(committing) {
-            Some(Ok(Reply::Refused(why))) => Err(Stop::Failed(why.to_string())),
+            Some(Ok(Reply::Refused(why))) => Err(SyncAbort::Failed(why.to_string())),
             // The source is asked again after a pause, not at once: the cluster is busy.
-            Some(Err(why)) => Err(Stop::Failed(why.to_string())),
+            Some(Err(why)) => Err(SyncAbort::Failed(why.to_string())),
             Some(Ok(_)) => Ok(()),
-            None => Err(Stop::Left),
+            None => Err(SyncAbort::Left),
         }
     }
 }

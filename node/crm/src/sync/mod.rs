@@ -17,38 +17,38 @@ use strowger_core::encoding::encode;
 use strowger_core::ids::{CopyName, TenantId};
 use strowger_core::limits::IMPORT_TEXT_BYTES;
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{CopySpec, Site};
-use strowger_core::state::command::{Command, CopyNote, CrmChange};
+use strowger_core::site::{Site, SyncSpec};
+use strowger_core::state::command::{Command, CrmChange, SyncUpdate};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
-use strowger_service::cluster::quorum::leads;
+use strowger_service::cluster::quorum::is_active_leader;
 use tokio::time::MissedTickBehavior;
 
-use self::import::Stop;
+use self::import::SyncAbort;
 use crate::limits;
 
 /// A table that the site wants copied.
-pub struct Job {
+pub struct SyncJob {
     tenant: TenantId,
     /// Its name in the site.
     pub name: CopyName,
-    spec: CopySpec,
+    spec: SyncSpec,
     /// Says how its rows are read.
     site: Arc<Site>,
     /// The copy under way, or the last one.
     pub row: Option<ImportRow>,
 }
 
-impl Job {
+impl SyncJob {
     /// All tables that a site wants copied.
     pub fn all(site: &Arc<Site>, rows: &(impl RowsRead + ?Sized)) -> Vec<Self> {
         let jobs = site.copies.iter().map(|(name, spec)| {
             let row = rows.get(
                 Table::CustomerImport,
-                &keys::import(&site.tenant, &name.import()),
+                &keys::import(&site.tenant, &name.import_id()),
             );
             Self {
                 tenant: site.tenant.clone(),
@@ -117,25 +117,25 @@ pub async fn run(context: Arc<NodeContext>) {
                 .await;
         }
         every.tick().await;
-        turn(&context, context.now(), &mut told).await;
+        run_once(&context, context.now(), &mut told).await;
     }
 }
 
 /// Copies the table that is due longest at the time `now`, if this node leads and there is one. `told` has the
 /// tables with an alarm.
-pub async fn turn(context: &Arc<NodeContext>, now: TimeMs, told: &mut BTreeSet<CopyName>) {
+pub async fn run_once(context: &Arc<NodeContext>, now: TimeMs, told: &mut BTreeSet<CopyName>) {
     let jobs = jobs(context);
     tell(context, &jobs, told);
     let due = jobs.into_iter().filter(|job| job.due_at() <= now);
     // One that fails again and again does not keep the others from their turn.
-    if let Some(job) = due.min_by_key(Job::due_at) {
+    if let Some(job) = due.min_by_key(SyncJob::due_at) {
         copy(context, job).await;
     }
 }
 
 /// The tables that this node has to copy.
-fn jobs(context: &NodeContext) -> Vec<Job> {
-    if !leads(context) {
+fn jobs(context: &NodeContext) -> Vec<SyncJob> {
+    if !is_active_leader(context) {
         return Vec::new();
     }
     let sites: Vec<Arc<Site>> = {
@@ -146,22 +146,22 @@ fn jobs(context: &NodeContext) -> Vec<Job> {
     let rows = context.cluster.rows();
     sites
         .iter()
-        .flat_map(|site| Job::all(site, &*rows))
+        .flat_map(|site| SyncJob::all(site, &*rows))
         .collect()
 }
 
 /// Copies a table once.
-async fn copy(context: &Arc<NodeContext>, job: Job) {
+async fn copy(context: &Arc<NodeContext>, job: SyncJob) {
     let (tenant, name) = (job.tenant.clone(), job.name.clone());
     let own = Arc::clone(context);
     // It takes long, and most of it waits for files and hosts.
-    let copying = tokio::task::spawn_blocking(move || sources::copy(&own, &job));
+    let copying = tokio::task::spawn_blocking(move || sources::sync_table(&own, &job));
     let why = match copying.await {
-        Ok(Ok(()) | Err(Stop::Left)) => return,
-        Ok(Err(Stop::Failed(why))) => why,
+        Ok(Ok(()) | Err(SyncAbort::Left)) => return,
+        Ok(Err(SyncAbort::Failed(why))) => why,
         Err(why) => why.to_string(),
     };
-    if !leads(context) {
+    if !is_active_leader(context) {
         return;
     }
     // The host may have written anything into it.
@@ -169,7 +169,7 @@ async fn copy(context: &Arc<NodeContext>, job: Job) {
     tracing::warn!(copy = name.as_str(), why, "CRM sync failed");
     let change = CrmChange::Copy {
         copy: name,
-        note: CopyNote::Failed(why),
+        note: SyncUpdate::Failed(why),
     };
     let command = Command::Crm {
         id: String::new(),
@@ -184,12 +184,12 @@ async fn copy(context: &Arc<NodeContext>, job: Job) {
 }
 
 /// Raises an alarm for each table that could not be copied several times, and ends those that are over.
-fn tell(context: &NodeContext, jobs: &[Job], told: &mut BTreeSet<CopyName>) {
-    let failing = |job: &&Job| {
+fn tell(context: &NodeContext, jobs: &[SyncJob], told: &mut BTreeSet<CopyName>) {
+    let failing = |job: &&SyncJob| {
         let row = job.row.as_ref();
         row.is_some_and(|row| row.failures >= limits::COPY_FAILURES_TOLD)
     };
-    let failing: Vec<&Job> = jobs.iter().filter(failing).collect();
+    let failing: Vec<&SyncJob> = jobs.iter().filter(failing).collect();
     told.retain(|name| {
         let fails = failing.iter().any(|job| job.name == *name);
         if !fails {
@@ -218,10 +218,10 @@ mod tests {
             ended_at: ended_s.map(|s| TimeMs(s * 1_000)),
             ..ImportRow::new("t".into(), "copy:people".to_owned(), TimeMs(1_000_000))
         };
-        let job = Job {
+        let job = SyncJob {
             tenant: "t".into(),
             name: "people".into(),
-            spec: CopySpec::default(),
+            spec: SyncSpec::default(),
             site: Arc::default(),
             row: Some(row),
         };
@@ -239,10 +239,10 @@ mod tests {
 
     #[test]
     fn a_mark_of_another_source_is_none() {
-        let mut job = Job {
+        let mut job = SyncJob {
             tenant: "t".into(),
             name: "people".into(),
-            spec: CopySpec::default(),
+            spec: SyncSpec::default(),
             site: Arc::default(),
             row: None,
         };
@@ -250,7 +250,7 @@ mod tests {
         (row.mark, row.ended_at) = (job.kept("monday"), Some(TimeMs(2)));
         job.row = Some(row);
         assert_eq!(job.mark(), Some("monday"));
-        job.spec.from = strowger_core::site::CopyFrom::File("other.csv".to_owned());
+        job.spec.from = strowger_core::site::SyncSource::File("other.csv".to_owned());
         assert_eq!(job.mark(), None);
         assert_eq!(job.kept(&"x".repeat(IMPORT_TEXT_BYTES)), "");
     }

@@ -10,9 +10,9 @@ use std::time::UNIX_EPOCH;
 use futures_util::SinkExt;
 use serde_json::{Map, Value, json};
 use strowger_api::CustomerLine;
-use strowger_core::site::{CopyFrom, LookUpSpec};
-use strowger_lookup::line::{Line, STRANGE, hear};
-use strowger_platform::http_client::authorities;
+use strowger_core::site::{LookupSpec, SyncSource};
+use strowger_lookup::line::{LineLookup, STRANGE, read_reply};
+use strowger_platform::http_client::parse_ca_certificates;
 use strowger_service::NodeContext;
 use strowger_service::crm::fields::locale;
 use strowger_site::record_kind::customer_kind;
@@ -20,33 +20,33 @@ use strowger_table::crm::{CustomerColumns, customer_schema};
 use strowger_table::number::canonical;
 use strowger_table::{Options, Row, Source};
 
-use super::Job;
-use super::import::{Stop, Taking};
+use super::SyncJob;
+use super::import::{SyncAbort, SyncImporter};
 use crate::limits;
 
 /// The folder beside the data of the exchange that has the files to be copied.
 pub const FOLDER: &str = "copies";
 
 /// Copies a table once, on a thread that may block.
-pub fn copy(context: &NodeContext, job: &Job) -> Result<(), Stop> {
+pub fn sync_table(context: &NodeContext, job: &SyncJob) -> Result<(), SyncAbort> {
     let secret = secret(context, job)?;
     let vouching = job.spec.authorities.as_deref().unwrap_or_default();
-    let vouching = authorities(vouching).map_err(Stop::Failed)?;
-    let taking = Taking::new(context, job);
+    let vouching = parse_ca_certificates(vouching).map_err(SyncAbort::Failed)?;
+    let taking = SyncImporter::new(context, job);
     match &job.spec.from {
-        CopyFrom::Url(url) => super::http::sync(taking, url, secret.as_deref(), &vouching),
-        CopyFrom::File(name) => from_file(taking, name),
-        CopyFrom::Line(address) => {
-            let (name, spec) = (job.name.secret(), LookUpSpec::default());
+        SyncSource::Url(url) => super::http::sync(taking, url, secret.as_deref(), &vouching),
+        SyncSource::File(name) => from_file(taking, name),
+        SyncSource::Line(address) => {
+            let (name, spec) = (job.name.secret(), LookupSpec::default());
             let secret = secret.unwrap_or_default();
-            let line = Line::new(address, &name, &spec, &secret, &vouching);
-            from_line(taking, &line.map_err(Stop::Failed)?)
+            let line = LineLookup::new(address, &name, &spec, &secret, &vouching);
+            from_line(taking, &line.map_err(SyncAbort::Failed)?)
         }
     }
 }
 
 /// The secret for the host of a table, if the site has one.
-fn secret(context: &NodeContext, job: &Job) -> Result<Option<String>, Stop> {
+fn secret(context: &NodeContext, job: &SyncJob) -> Result<Option<String>, SyncAbort> {
     if !job.spec.has_secret {
         return Ok(None);
     }
@@ -56,18 +56,18 @@ fn secret(context: &NodeContext, job: &Job) -> Result<Option<String>, Stop> {
         .host_secret(&*context.cluster.rows(), &job.site, &job.name.secret())
     {
         Some(secret) => Ok(Some(secret)),
-        None => Err(Stop::Failed(missing.to_owned())),
+        None => Err(SyncAbort::Failed(missing.to_owned())),
     }
 }
 
 /// Copies a file on this machine if it has changed.
-fn from_file(mut taking: Taking<'_>, name: &str) -> Result<(), Stop> {
-    let folder = taking.context.gauges.data().unwrap_or_default();
+fn from_file(mut taking: SyncImporter<'_>, name: &str) -> Result<(), SyncAbort> {
+    let folder = taking.context.gauges.data_dir().unwrap_or_default();
     let path = folder.join(FOLDER).join(name);
     let node = taking.context.cluster.node();
     let missing = |why: Error| {
         let path = path.display();
-        Stop::Failed(format!("{path} on node {node}: {why}"))
+        SyncAbort::Failed(format!("{path} on node {node}: {why}"))
     };
     let about = std::fs::metadata(&path).map_err(missing)?;
     if !about.is_file() {
@@ -77,18 +77,19 @@ fn from_file(mut taking: Taking<'_>, name: &str) -> Result<(), Stop> {
     let changed = changed.duration_since(UNIX_EPOCH).unwrap_or_default();
     let mark = format!("{} {}", about.len(), changed.as_nanos());
     if taking.job.mark() != Some(mark.as_str()) {
-        rows_of(&mut taking, File::open(&path).map_err(missing)?)?;
+        import_file(&mut taking, File::open(&path).map_err(missing)?)?;
     }
-    taking.end(&mark, None)
+    taking.finish(&mark, None)
 }
 
 /// Spools a response to an unnamed file, because the reader makes several passes.
 pub(super) fn download(context: &NodeContext, mut body: impl Read) -> Result<File, Error> {
-    let mut file = tempfile::tempfile_in(context.gauges.data().unwrap_or_else(std::env::temp_dir))?;
+    let mut file =
+        tempfile::tempfile_in(context.gauges.data_dir().unwrap_or_else(std::env::temp_dir))?;
     while std::io::copy(&mut body.by_ref().take(1 << 20), &mut file)? > 0
         && file.metadata()?.len() <= limits::COPY_BYTES
     {
-        if context.stop.is_cancelled() || !context.gauges.has_room() {
+        if context.stop.is_cancelled() || !context.gauges.has_disk_space() {
             return Err(Error::other(
                 "the node is stopping, or the disks are nearly full",
             ));
@@ -98,14 +99,16 @@ pub(super) fn download(context: &NodeContext, mut body: impl Read) -> Result<Fil
 }
 
 /// Imports the rows of a CSV file or workbook.
-pub(super) fn rows_of(taking: &mut Taking<'_>, file: File) -> Result<(), Stop> {
+pub(super) fn import_file(taking: &mut SyncImporter<'_>, file: File) -> Result<(), SyncAbort> {
     if file
         .metadata()
         .is_ok_and(|file| file.len() > limits::COPY_BYTES)
     {
-        return Err(Stop::Failed("the source exceeds the size limit".to_owned()));
+        return Err(SyncAbort::Failed(
+            "the source exceeds the size limit".to_owned(),
+        ));
     }
-    let failed = |error: strowger_table::Error| Stop::Failed(error.to_string());
+    let failed = |error: strowger_table::Error| SyncAbort::Failed(error.to_string());
     let options = Options {
         locale: locale(&taking.job.site),
         ..Options::default()
@@ -115,7 +118,7 @@ pub(super) fn rows_of(taking: &mut Taking<'_>, file: File) -> Result<(), Stop> {
         .map_err(failed)?;
     table
         .require(&["id"])
-        .map_err(|_| Stop::Failed("missing column id".to_owned()))?;
+        .map_err(|_| SyncAbort::Failed("missing column id".to_owned()))?;
     for note in &table.notes {
         tracing::info!(
             copy = taking.job.name.as_str(),
@@ -123,18 +126,18 @@ pub(super) fn rows_of(taking: &mut Taking<'_>, file: File) -> Result<(), Stop> {
             "CRM sync file notice"
         );
     }
-    let columns = CustomerColumns::of_table(&table, &options.locale);
+    let columns = CustomerColumns::from_table(&table, &options.locale);
     let names = columns.names();
     for row in table.rows() {
         let row = row.map_err(failed)?;
-        taking.row(&names, row.line, columns.line(&row))?;
+        taking.add_row(&names, row.line, columns.line(&row))?;
     }
     Ok(())
 }
 
 /// Copies a table from a program that speaks the line protocol: the rows that were changed since the last copy,
 /// if the program knows them.
-fn from_line(mut taking: Taking<'_>, host: &Line) -> Result<(), Stop> {
+fn from_line(mut taking: SyncImporter<'_>, host: &LineLookup) -> Result<(), SyncAbort> {
     let before = taking.job.mark();
     let question = json!({"id": 1, "copy": taking.job.name.as_str(), "since": before}).to_string();
     let asking = async {
@@ -142,18 +145,18 @@ fn from_line(mut taking: Taking<'_>, host: &Line) -> Result<(), Stop> {
         let asked = lines.send(question).await;
         asked.map(|()| lines).map_err(|why| why.to_string())
     };
-    let mut lines = taking.wait(limits::COPY_REACHED, asking)?;
+    let mut lines = taking.block_on_source(limits::COPY_REACHED, asking)?;
     let mut rows = JsonRows::new();
     for number in 1.. {
-        let said = taking.wait(limits::COPY_SILENCE, hear(&mut lines))?;
+        let said = taking.block_on_source(limits::COPY_SILENCE, read_reply(&mut lines))?;
         if let Some(end) = said.get("end").and_then(Value::as_str) {
-            return taking.end(end, before);
+            return taking.finish(end, before);
         }
         let refused = said.get("refused").and_then(Value::as_str);
         match (said.get("row").and_then(Value::as_object), refused) {
             (Some(row), _) => rows.import(&mut taking, number, row)?,
-            (None, Some(why)) => taking.row(&rows.names, number, Err(why.to_owned()))?,
-            (None, None) => return Err(Stop::Failed(STRANGE.to_owned())),
+            (None, Some(why)) => taking.add_row(&rows.names, number, Err(why.to_owned()))?,
+            (None, None) => return Err(SyncAbort::Failed(STRANGE.to_owned())),
         }
     }
     Ok(())
@@ -177,18 +180,18 @@ impl JsonRows {
 
     pub(super) fn import(
         &mut self,
-        taking: &mut Taking<'_>,
+        taking: &mut SyncImporter<'_>,
         number: u64,
         row: &Map<String, Value>,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), SyncAbort> {
         let keys: Vec<String> = row.keys().cloned().collect();
         self.layouts.retain(|known, _| *known == keys);
         let columns = self.layouts.entry(keys).or_insert_with(|| {
-            CustomerColumns::of_names(row.keys(), &customer_kind(&taking.job.site))
+            CustomerColumns::from_names(row.keys(), &customer_kind(&taking.job.site))
         });
-        let columns = columns.clone().map_err(Stop::Failed)?;
+        let columns = columns.clone().map_err(SyncAbort::Failed)?;
         self.names.extend(columns.names());
-        taking.row(&self.names, number, line_of(&columns, number, row))
+        taking.add_row(&self.names, number, line_of(&columns, number, row))
     }
 }
 

@@ -54,7 +54,7 @@ impl Manager {
                     .into(),
             );
         }
-        if !self.session.may_transfer_as(by.leg)? {
+        if !self.session.can_transfer_as(by.leg)? {
             return Err("Permission denied".into());
         }
         let (call, by) = (
@@ -83,7 +83,7 @@ impl Manager {
     }
 
     pub(super) fn status(&self, request: &Request, response: &mut Response) -> Outcome {
-        self.session.permit(ops::call_list::OPERATION)?;
+        self.session.authorize(ops::call_list::OPERATION)?;
         let (calls, now) = (self.session.calls(), self.cti.context.now());
         let listed = match request.get("Channel") {
             Some(_) => vec![named(&calls, request)?],
@@ -125,7 +125,7 @@ impl Manager {
     }
 
     pub(super) fn show_channels(&self, response: &mut Response) -> Outcome {
-        self.session.permit(ops::call_list::OPERATION)?;
+        self.session.authorize(ops::call_list::OPERATION)?;
         let (calls, now) = (self.session.calls(), self.cti.context.now());
         response.start_list("Channels will follow");
         for channel in all(&calls) {
@@ -149,7 +149,7 @@ impl Manager {
     }
 
     pub(super) fn get_variable(&self, request: &Request, response: &mut Response) -> Outcome {
-        self.session.permit(ops::call_list::OPERATION)?;
+        self.session.authorize(ops::call_list::OPERATION)?;
         let name = request.get("Variable").ok_or("No variable specified")?;
         let value = variable(named(&self.session.calls(), request)?, name);
         response.success().put("Variable", name).put("Value", value);

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::call::{Cause, Disposition, Visit};
+use strowger_core::call::{Cause, Disposition, QueueEntry};
 use strowger_core::ids::LegId;
-use strowger_core::pbx::transfer::{Progress, Transfer};
+use strowger_core::pbx::transfer::{Transfer, TransferProgress};
 use strowger_core::time::TimeMs;
 
 use super::channel::{
@@ -395,9 +395,9 @@ fn new_channel(channel: Channel<'_>, events: &mut Events) {
     let fresh = match channel.leg.is_outgoing {
         true => Channel {
             exten: "s",
-            ..channel.with(ChannelState::Down)
+            ..channel.with_state(ChannelState::Down)
         },
-        false => channel.with(ChannelState::Ring),
+        false => channel.with_state(ChannelState::Ring),
     };
     events.add(Class::Call, "Newchannel").channel("", fresh);
 }
@@ -412,7 +412,7 @@ fn application(channel: Channel<'_>, name: &str, argument: &str, events: &mut Ev
 }
 
 fn begin_dial(channel: Channel<'_>, events: &mut Events) {
-    let (caller, fresh) = (channel.dialled_by(), channel.with(ChannelState::Down));
+    let (caller, fresh) = (channel.dialled_by(), channel.with_state(ChannelState::Down));
     // Queue() dials a member's interface.
     let technology = agent_event("AgentCalled", fresh, events).map_or("", |_| "PJSIP/");
     events
@@ -426,7 +426,7 @@ fn begin_dial(channel: Channel<'_>, events: &mut Events) {
     // A 180 is not replicated, so a channel counts as ringing from its INVITE on.
     events
         .add(Class::Call, "Newstate")
-        .channel("", channel.with(ChannelState::Ringing));
+        .channel("", channel.with_state(ChannelState::Ringing));
 }
 
 /// Begins an event if the channel is that of a queue's agent.
@@ -456,7 +456,7 @@ fn missing<'u>(channels: &[Channel<'u>], from: &[Channel<'_>]) -> Vec<Channel<'u
         .collect()
 }
 
-fn waiting(call: &Call) -> Option<&Visit> {
+fn waiting(call: &Call) -> Option<&QueueEntry> {
     call.row.visit.as_ref().filter(|_| call.queue.is_some())
 }
 
@@ -471,10 +471,10 @@ fn wait_s(call: &Call) -> u64 {
 
 fn handed_over(call: &Call) -> Option<&Transfer> {
     call.row.transfers.last().filter(|last| {
-        call.row.asking().is_none()
+        call.row.consulting_leg().is_none()
             && matches!(
                 last.progress,
-                Progress::Rings | Progress::Over(Cause::NORMAL)
+                TransferProgress::Rings | TransferProgress::Over(Cause::NORMAL)
             )
     })
 }

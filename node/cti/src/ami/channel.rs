@@ -1,7 +1,7 @@
 //! A leg as an Asterisk channel, and a conversation as a bridge.
 
 use strowger_core::call::data::Variables;
-use strowger_core::call::{Cause, Desired, LegRole, LegRow};
+use strowger_core::call::{Cause, DesiredLegState, LegRole, LegRow};
 use strowger_core::ids::LegId;
 use strowger_service::statistics::queue_log::unique_id;
 
@@ -34,7 +34,7 @@ pub(super) struct Channel<'c> {
 
 /// All channels of a call, including ended ones.
 pub(super) fn channels(call: &Call) -> impl Iterator<Item = Channel<'_>> {
-    let rows = call.row.legs.iter().filter(|row| !row.is_supervisors());
+    let rows = call.row.legs.iter().filter(|row| !row.is_monitor());
     let is_transferred = call
         .row
         .transfers
@@ -49,7 +49,7 @@ pub(super) fn channels(call: &Call) -> impl Iterator<Item = Channel<'_>> {
         let state = match leg.is_outgoing {
             _ if leg.is_answered => ChannelState::Up,
             true => ChannelState::Ringing,
-            false if row.want == Desired::Answer => ChannelState::Up,
+            false if row.want == DesiredLegState::Answer => ChannelState::Up,
             false => ChannelState::Ring,
         };
         Channel {
@@ -105,7 +105,7 @@ pub(super) fn variables(call: &Call) -> Variables {
 
 /// The channels in a call's bridge. During a consult, these are still the first two parties.
 pub(super) fn bridged(call: &Call) -> Vec<Channel<'_>> {
-    let legs: Vec<LegId> = match call.row.asking() {
+    let legs: Vec<LegId> = match call.row.consulting_leg() {
         Some(consulting) => call
             .row
             .caller()
@@ -115,8 +115,8 @@ pub(super) fn bridged(call: &Call) -> Vec<Channel<'_>> {
             .collect(),
         None => call
             .row
-            .talking()
-            .chain(call.row.apart())
+            .connected_legs()
+            .chain(call.row.secure_dtmf_legs())
             .map(|leg| leg.id)
             .collect(),
     };
@@ -141,7 +141,7 @@ pub(super) fn endpoint_in(interface: &str) -> &str {
 }
 
 impl<'c> Channel<'c> {
-    pub(super) fn with(self, state: ChannelState) -> Self {
+    pub(super) fn with_state(self, state: ChannelState) -> Self {
         Self { state, ..self }
     }
 
@@ -194,8 +194,8 @@ impl<'c> Channel<'c> {
     /// The cause with which we are ending it; `None` also if its party hung up first.
     pub(super) fn cleared_with(self) -> Option<Cause> {
         match self.row.want {
-            Desired::End(cause) => Some(cause),
-            Desired::Alert | Desired::Answer => None,
+            DesiredLegState::End(cause) => Some(cause),
+            DesiredLegState::Alert | DesiredLegState::Answer => None,
         }
     }
 
@@ -204,7 +204,7 @@ impl<'c> Channel<'c> {
     }
 
     pub(super) fn is_holding(self) -> bool {
-        self.leg.is_held || self.call.row.asking() == Some(self.leg.id)
+        self.leg.is_held || self.call.row.consulting_leg() == Some(self.leg.id)
     }
 
     /// The channel for which this one was dialled.
@@ -212,7 +212,11 @@ impl<'c> Channel<'c> {
         if !self.leg.is_outgoing || self.is_originating() {
             return None;
         }
-        let consulting = self.call.row.asking().and_then(|leg| find(self.call, leg));
+        let consulting = self
+            .call
+            .row
+            .consulting_leg()
+            .and_then(|leg| find(self.call, leg));
         let mut candidates = consulting.into_iter().chain(channels(self.call));
         candidates.find(|other| other.leg.id != self.leg.id && other.state != ChannelState::Ringing)
     }

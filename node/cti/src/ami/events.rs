@@ -12,7 +12,7 @@ pub(crate) struct Events {
 }
 
 impl Events {
-    pub(super) fn of(update: &Update) -> &Self {
+    pub(super) fn from_update(update: &Update) -> &Self {
         update.ami.get_or_init(|| Self::serialise(update))
     }
 

@@ -2,7 +2,7 @@
 
 use strowger_api::ops;
 use strowger_core::ids::Extension;
-use strowger_service::security::access_scope::Thing;
+use strowger_service::security::access_scope::ScopedResource;
 
 use super::Manager;
 use super::channel::INTERNAL;
@@ -56,17 +56,17 @@ impl Manager {
 
     /// The extensions in scope, or only one of them.
     fn presences(&self, only: Option<&str>) -> Outcome<Vec<(Extension, Presence)>> {
-        let scope = self.session.permit(ops::call_list::OPERATION)?.scope;
+        let scope = self.session.authorize(ops::call_list::OPERATION)?.scope;
         let state = self.cti.context.state.read();
         let mut presences = Vec::new();
         for (tenant, row) in state.sites.iter() {
             for number in row.site.extensions.keys() {
                 if only.is_none_or(|only| only == number.as_str())
-                    && scope.sees(&state, Thing::Extension(number.as_str()))
+                    && scope.sees(&state, ScopedResource::Extension(number.as_str()))
                 {
                     presences.push((
                         number.clone(),
-                        Presence::of(&state, &(tenant.clone(), number.clone())),
+                        Presence::for_extension(&state, &(tenant.clone(), number.clone())),
                     ));
                 }
             }

@@ -108,7 +108,7 @@ async fn converse(cti: Arc<Cti>, connection: &mut Connection) -> io::Result<()> 
             }
             request = next_request(connection, &mut input) => {
                 let Some(request) = request? else { return Ok(()) };
-                let mut response = Response::to(&request);
+                let mut response = Response::for_request(&request);
                 if action(&request) == "logoff" {
                     return log_off(connection, response).await;
                 }
@@ -149,7 +149,7 @@ async fn log_in(
     input: &mut BytesMut,
 ) -> io::Result<Option<Manager>> {
     while let Some(request) = next_request(connection, input).await? {
-        let mut response = Response::to(&request);
+        let mut response = Response::for_request(&request);
         match action(&request).as_str() {
             "login" => {
                 let login = cti.login(connection, request.get("Secret").unwrap_or_default());
@@ -210,14 +210,14 @@ impl Manager {
             batch
                 .updates
                 .iter()
-                .map(|update| Events::of(update).bytes())
+                .map(|update| Events::from_update(update).bytes())
                 .sum(),
         );
         for update in &batch.updates {
             for call in &update.originated {
                 self.finish_originate(call, &mut output);
             }
-            Events::of(update).select(&self.filters, &mut output);
+            Events::from_update(update).select(&self.filters, &mut output);
         }
         output
     }

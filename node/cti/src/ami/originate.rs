@@ -63,7 +63,7 @@ impl Manager {
                 .then(|| Instant::now() + Duration::from_millis(timeout_ms)),
             is_async,
             headers: [channel, request.get("Context").unwrap_or(INTERNAL), to].map(str::to_owned),
-            response: Response::to(request),
+            response: Response::for_request(request),
         });
         if is_async {
             response.done(QUEUED)
@@ -86,7 +86,7 @@ impl Manager {
                     .session
                     .calls()
                     .iter()
-                    .any(|call| call.row.is_prompting() && call.id.to_string() == id)
+                    .any(|call| call.row.is_originating() && call.id.to_string() == id)
             {
                 // If this fails, the call's own ring timeout ends it.
                 let _ = self.session.command(Action::CallHangup { call: id }).await;

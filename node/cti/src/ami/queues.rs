@@ -7,9 +7,9 @@ use strowger_api::{Action, ops};
 use strowger_core::acd::agent::AgentState;
 use strowger_core::ids::QueueName;
 use strowger_core::time::TimeMs;
-use strowger_service::crm::customers::desk;
+use strowger_service::crm::customers::tenant_and_site;
 use strowger_service::view;
-use strowger_statistics::Of;
+use strowger_statistics::StatsGrouping;
 
 use super::Manager;
 use super::channel::{channels, endpoint_in, or_unknown};
@@ -68,7 +68,7 @@ impl Manager {
         if !self.knows_queue(&queue, &agent)? {
             return Err("Unable to remove interface from queue: No such queue".into());
         }
-        let (_, site) = desk(&self.cti.context)?;
+        let (_, site) = tenant_and_site(&self.cti.context)?;
         let is_permanent = site
             .agents
             .get(&agent.id)
@@ -114,7 +114,7 @@ impl Manager {
     }
 
     pub(super) fn queue_status(&self, request: &Request, response: &mut Response) -> Outcome {
-        let (queues, (_, site)) = (self.queues(request)?, desk(&self.cti.context)?);
+        let (queues, (_, site)) = (self.queues(request)?, tenant_and_site(&self.cti.context)?);
         let (agents, calls) = (self.session.agents(), self.session.calls());
         response.start_list("Queue status will follow");
         for (queue, figures) in queues {
@@ -177,8 +177,13 @@ impl Manager {
             let own = calls
                 .iter()
                 .filter(|call| call.queue.as_ref() == Some(queue));
-            own.map(|call| (state.position(&call.row).unwrap_or(call.position), call))
-                .collect()
+            own.map(|call| {
+                (
+                    state.queue_position(&call.row).unwrap_or(call.position),
+                    call,
+                )
+            })
+            .collect()
         };
         waiting.sort_by_key(|(position, _)| *position);
         for (position, call) in waiting {
@@ -218,13 +223,13 @@ impl Manager {
     }
 
     /// The requested queues in scope, with their statistics.
-    fn queues(&self, request: &Request) -> Outcome<Vec<(api::Queue, api::Figures)>> {
+    fn queues(&self, request: &Request) -> Outcome<Vec<(api::Queue, api::CallStats)>> {
         let (scope, now) = (
-            self.session.permit(ops::queue_list::OPERATION)?.scope,
+            self.session.authorize(ops::queue_list::OPERATION)?.scope,
             self.cti.context.now(),
         );
         let state = self.cti.context.state.read();
-        let figures = strowger_statistics::live_for(&state, Of::Queue, now, &scope);
+        let figures = strowger_statistics::live_for(&state, StatsGrouping::Queue, now, &scope);
         let mut queues = view::acd::queues(&state, now);
         queues.retain(|queue| {
             is_selected(request, &queue.name)
@@ -241,9 +246,9 @@ impl Manager {
     }
 
     fn knows_queue(&self, queue: &QueueName, agent: &Agent) -> Outcome<bool> {
-        let (_, site) = desk(&self.cti.context)?;
+        let (_, site) = tenant_and_site(&self.cti.context)?;
         Ok(agent.queues.contains(queue)
-            || site.queues.contains_key(queue) && self.session.bearer()?.scope.has_queue(queue))
+            || site.queues.contains_key(queue) && self.session.principal()?.scope.has_queue(queue))
     }
 
     /// The agent behind `Interface`. Of several who share a phone, it is the one signed in, or else the `MemberName`.
@@ -416,6 +421,6 @@ fn strategy(name: &str) -> String {
     }
 }
 
-fn talk_s(figures: &api::Figures) -> u64 {
+fn talk_s(figures: &api::CallStats) -> u64 {
     (figures.talk_ms + figures.hold_ms) / figures.answered.max(1) / 1_000
 }

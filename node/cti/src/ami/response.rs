@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use strowger_platform::fault::code;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 
 use super::message::{Message, Request};
 
@@ -18,8 +18,8 @@ impl From<&str> for Failure {
     }
 }
 
-impl From<Refused> for Failure {
-    fn from(Refused(fault): Refused) -> Self {
+impl From<ApiError> for Failure {
+    fn from(ApiError(fault): ApiError) -> Self {
         match fault.code == code::FORBIDDEN {
             true => "Permission denied".into(),
             false => Self(format!("{}; {} ({})", fault.what, fault.next, fault.code)),
@@ -35,7 +35,7 @@ pub(super) struct Response {
 }
 
 impl Response {
-    pub(super) fn to(request: &Request) -> Self {
+    pub(super) fn for_request(request: &Request) -> Self {
         Self {
             action_id: request.get("ActionID").map(str::to_owned),
             ..Self::default()

@@ -7,7 +7,7 @@ use strowger_core::acd::agent::AgentState;
 
 use super::events::{Event, Kind};
 use super::failure::{Failure, Response, reject_unsupported, required};
-use super::model::{QUEUE, private, subject};
+use super::model::{QUEUE, private_data, subject};
 use super::services::Services;
 use super::xml::Element;
 use crate::view::{Agent, Change};
@@ -24,7 +24,7 @@ pub(super) const KINDS: [Kind; 6] = [BUSY, LOGGED_OFF, LOGGED_ON, NOT_READY, REA
 
 impl Services {
     pub fn agent_state(&self, request: &Element) -> Response {
-        self.session.permit(ops::agent_list::OPERATION)?;
+        self.session.authorize(ops::agent_list::OPERATION)?;
         let agent = self.agent_at(self.device(request, "device")?);
         let state = agent.as_deref().and_then(state);
         let entry = Element::new("agentStateEntry")
@@ -165,5 +165,5 @@ fn reason(agent: &Agent) -> Option<Element> {
     agent
         .paused
         .as_ref()
-        .map(|reason| private(Element::leaf("reasonCode", reason)))
+        .map(|reason| private_data(Element::leaf("reasonCode", reason)))
 }

@@ -112,7 +112,7 @@ impl Services {
         let leg = by.leg.and_then(|leg| call.source.leg(leg)).ok_or_else(|| {
             Failure::state("invalidConnectionState", "a queue cannot transfer a call")
         })?;
-        if !self.session.may_transfer_as(leg)? {
+        if !self.session.can_transfer_as(leg)? {
             return Err(Failure::operation(
                 "privilegeViolationSpecifiedDevice",
                 format!("{name} must name the agent's own connection"),
@@ -129,7 +129,9 @@ impl Services {
                 return Ok(clear(&call));
             }
             // The consulting party has one leg for both calls, so the held party's leg ends instead.
-            (LegAction::Hangup, leg) if row.asking() == leg => row.caller().map(|held| held.id),
+            (LegAction::Hangup, leg) if row.consulting_leg() == leg => {
+                row.caller().map(|held| held.id)
+            }
             (LegAction::Answer, _)
                 if !matches!(connection.state, State::Alerting | State::Initiated) =>
             {

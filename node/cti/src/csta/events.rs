@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::call::{Cause, Desired, Disposition};
-use strowger_core::pbx::transfer::Progress;
+use strowger_core::call::{Cause, DesiredLegState, Disposition};
+use strowger_core::pbx::transfer::TransferProgress;
 
-use super::model::{Call, Connection, State, connection_id, has_transferred, known, subject};
+use super::model::{
+    Call, Connection, State, connection_id, has_transferred, number_or_unknown, subject,
+};
 use super::xml::Element;
 use crate::view::{self, Change};
 
@@ -55,7 +57,7 @@ pub(super) struct Event {
 }
 
 /// The events of one log entry, for calls with a monitored device.
-pub(super) fn of_calls(
+pub(super) fn from_call_changes(
     changes: &[Change<view::Call>],
     is_monitored: impl Fn(&str) -> bool,
 ) -> Vec<Event> {
@@ -138,16 +140,16 @@ impl Events {
             .connections
             .iter()
             .cloned()
-            .partition(|one| call.at(&one.device).is_some());
+            .partition(|one| call.connection_at(&one.device).is_some());
         let added = consulted
             .iter()
-            .find(|one| target.at(&one.device).is_some());
+            .find(|one| target.connection_at(&one.device).is_some());
         if let Some((by, added)) = by.first().zip(added) {
             self.release(call, target);
             return self.merge(CONFERENCED, call, Some(consult), (by, &added.number));
         }
         let progress = target.source.row.transfers.last().map(|last| last.progress);
-        if let Some(Progress::Over(cause)) = progress {
+        if let Some(TransferProgress::Over(cause)) = progress {
             self.fail(&mut consult, cause);
         }
         for connection in consulted.iter().chain(&by) {
@@ -193,11 +195,11 @@ impl Events {
         let items = call.connections.iter().map(|one| {
             let old = secondary
                 .as_ref()
-                .filter(|old| old.at(&one.device).is_some());
+                .filter(|old| old.connection_at(&one.device).is_some());
             Element::new("connectionListItem")
                 .with(connection_id("newConnection", &call.id, &one.device))
                 .with_all(old.map(|old| connection_id("oldConnection", &old.id, &one.device)))
-                .with(known("deviceID", &one.number).inside(&["endpoint"]))
+                .with(number_or_unknown("deviceID", &one.number).inside(&["endpoint"]))
         });
         head.extend([
             subject(names[0], &by.number),
@@ -229,11 +231,14 @@ impl Events {
         }
         // A queue's monitor learns who answered before the call leaves it.
         for new in &target.connections {
-            let (kind, cause) = match (call.at(&new.device).map(|old| old.state), new.state) {
+            let (kind, cause) = match (
+                call.connection_at(&new.device).map(|old| old.state),
+                new.state,
+            ) {
                 (Some(State::Initiated), State::Connected) => (ORIGINATED, "makeCall"),
                 (Some(State::Alerting), State::Connected) => (ESTABLISHED, "normal"),
                 (Some(State::Hold), State::Connected) => (RETRIEVED, "normal"),
-                (Some(State::Connected), State::Hold) if row.asking() == new.leg => {
+                (Some(State::Connected), State::Hold) if row.consulting_leg() == new.leg => {
                     (HELD, "consultation")
                 }
                 (Some(State::Connected), State::Hold) => (HELD, "normal"),
@@ -245,7 +250,7 @@ impl Events {
         let is_queued = target.source.queue.is_some();
         for new in &target.connections {
             if call
-                .at(&new.device)
+                .connection_at(&new.device)
                 .is_some_and(|old| old.state == new.state)
             {
                 continue;
@@ -293,12 +298,12 @@ impl Events {
     /// Reports the connections that the target lacks, beginning with the party that hung up.
     fn release(&mut self, call: &mut Call, target: &Call) {
         let mut gone = call.connections.clone();
-        gone.retain(|one| target.at(&one.device).is_none());
+        gone.retain(|one| target.connection_at(&one.device).is_none());
         let row = &target.source.row;
         gone.sort_by_key(|one| {
             one.leg.is_none_or(|leg| {
                 row.leg(leg)
-                    .is_some_and(|leg| matches!(leg.want, Desired::End(_)))
+                    .is_some_and(|leg| matches!(leg.want, DesiredLegState::End(_)))
             })
         });
         for connection in &gone {
@@ -309,7 +314,7 @@ impl Events {
                 State::Alerting => (
                     others.find(|one| {
                         matches!(one.state, State::Alerting | State::Queued)
-                            && call.at(&one.device).is_none()
+                            && call.connection_at(&one.device).is_none()
                     }),
                     "redirected",
                 ),

@@ -1,7 +1,7 @@
 //! Negative acknowledgements: `CSTAErrorCode`.
 
 use strowger_platform::fault::code;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 
 use super::xml::Element;
 
@@ -63,8 +63,8 @@ impl Failure {
     }
 }
 
-impl From<Refused> for Failure {
-    fn from(Refused(fault): Refused) -> Self {
+impl From<ApiError> for Failure {
+    fn from(ApiError(fault): ApiError) -> Self {
         let detail = format!("{}: {}; {}", fault.code, fault.what, fault.next);
         match &*fault.code {
             code::UNAUTHORIZED => Self::operation("securityViolation", detail),

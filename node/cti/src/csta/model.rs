@@ -5,9 +5,9 @@
 
 use std::sync::Arc;
 
-use strowger_core::call::{CallRow, Cause, Desired};
+use strowger_core::call::{CallRow, Cause, DesiredLegState};
 use strowger_core::ids::LegId;
-use strowger_core::pbx::transfer::Progress;
+use strowger_core::pbx::transfer::TransferProgress;
 
 use super::xml::Element;
 use crate::limits::CSTA_CALL_DATA_BYTES;
@@ -70,7 +70,8 @@ impl Call {
     pub fn project(source: &Arc<view::Call>) -> Vec<Self> {
         let row = &source.row;
         let first = source.legs.first();
-        let caller = first.filter(|leg| !leg.is_outgoing || leg.is_answered || row.is_prompting());
+        let caller =
+            first.filter(|leg| !leg.is_outgoing || leg.is_answered || row.is_originating());
         let mut main = Self {
             id: source.id.to_string(),
             source: Arc::clone(source),
@@ -80,8 +81,8 @@ impl Call {
             connections: Vec::new(),
         };
         let consulting = row
-            .asking()
-            .filter(|leg| !source.is_over && !row.dials_number(*leg));
+            .consulting_leg()
+            .filter(|leg| !source.is_over && !row.is_dialling_consult(*leg));
         let mut consult = consulting.and_then(|leg| source.leg(leg)).map(|leg| Self {
             id: consult_id(row),
             is_consult: true,
@@ -91,12 +92,12 @@ impl Call {
         });
         for leg in source.legs.iter().filter(|leg| is_party(row, leg)) {
             let state = match leg.is_outgoing && !leg.is_answered {
-                true if row.is_prompting() => State::Initiated,
+                true if row.is_originating() => State::Initiated,
                 true => State::Alerting,
                 false if leg.is_held => State::Hold,
                 false => State::Connected,
             };
-            if row.asking() == Some(leg.id) {
+            if row.consulting_leg() == Some(leg.id) {
                 main.add(leg, State::Hold);
             }
             let is_first = first.is_some_and(|first| first.id == leg.id);
@@ -126,7 +127,7 @@ impl Call {
             .extension
             .as_ref()
             .map_or_else(|| leg.id.to_string(), ToString::to_string);
-        if self.at(&device).is_none() {
+        if self.connection_at(&device).is_none() {
             self.connections.push(Connection {
                 device,
                 number: number(leg),
@@ -137,7 +138,7 @@ impl Call {
     }
 
     /// The connection of a device.
-    pub fn at(&self, device: &str) -> Option<&Connection> {
+    pub fn connection_at(&self, device: &str) -> Option<&Connection> {
         self.connections
             .iter()
             .find(|connection| connection.device == device)
@@ -170,7 +171,7 @@ impl Call {
         });
         let data = (!variables.is_empty()).then(|| Element::new("callData").with_all(items))?;
         let fits = data.document().len() <= CSTA_CALL_DATA_BYTES;
-        Some(private(if fits {
+        Some(private_data(if fits {
             data
         } else {
             Element::new("callDataTooLarge")
@@ -187,9 +188,9 @@ pub(super) fn consult_id(row: &CallRow) -> String {
 pub(super) fn has_transferred(row: &CallRow, leg: LegId) -> bool {
     let last = row.transfers.iter().rfind(|transfer| transfer.leg == leg);
     last.is_some_and(|transfer| match transfer.progress {
-        Progress::Rings => row.asking() != Some(leg),
-        Progress::Over(cause) => cause == Cause::NORMAL,
-        Progress::Returns(_) => false,
+        TransferProgress::Rings => row.consulting_leg() != Some(leg),
+        TransferProgress::Over(cause) => cause == Cause::NORMAL,
+        TransferProgress::Returns(_) => false,
     })
 }
 
@@ -198,10 +199,11 @@ fn is_party(row: &CallRow, leg: &Leg) -> bool {
         .legs
         .iter()
         .filter(|one| one.id == leg.id)
-        .all(|one| matches!(one.want, Desired::End(_)));
+        .all(|one| matches!(one.want, DesiredLegState::End(_)));
     // The end of a leg in a consult decides what becomes of both calls, so it is reported with that result.
-    let is_held = row.asking().is_some() && row.caller().is_some_and(|held| held.id == leg.id);
-    let decides = is_held || row.counterpart(leg.id).is_some();
+    let is_held =
+        row.consulting_leg().is_some() && row.caller().is_some_and(|held| held.id == leg.id);
+    let decides = is_held || row.consult_peer(leg.id).is_some();
     leg.is_live() && (decides || !is_ending) && !has_transferred(row, leg.id)
 }
 
@@ -220,16 +222,16 @@ pub(super) fn connection_id(name: &'static str, call: &str, device: &str) -> Ele
 
 /// A `SubjectDeviceID` parameter.
 pub(super) fn subject(name: &'static str, number: &str) -> Element {
-    Element::new(name).with(known("deviceIdentifier", number))
+    Element::new(name).with(number_or_unknown("deviceIdentifier", number))
 }
 
 /// A number under this name, or `notKnown`.
-pub(super) fn known(name: &'static str, number: &str) -> Element {
+pub(super) fn number_or_unknown(name: &'static str, number: &str) -> Element {
     Element::leaf(if number.is_empty() { "notKnown" } else { name }, number)
 }
 
 /// The `extensions` parameter with our private data.
-pub(super) fn private(content: Element) -> Element {
+pub(super) fn private_data(content: Element) -> Element {
     content
         .in_namespace("urn:strowger:csta")
         .inside(&["extensions", "privateData", "private"])

@@ -72,7 +72,8 @@ impl Monitors {
 
     /// The event reports of one log entry.
     pub fn reports(&self, update: &Update) -> Vec<Element> {
-        let calls = events::of_calls(&update.calls, |device| self.by_device.contains_key(device));
+        let calls =
+            events::from_call_changes(&update.calls, |device| self.by_device.contains_key(device));
         let mut reports = Vec::new();
         for event in calls
             .into_iter()

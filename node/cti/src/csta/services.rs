@@ -5,7 +5,7 @@ use std::sync::Arc;
 use strowger_api::ops;
 use strowger_core::ids::{CallId, QueueName};
 use strowger_service::NodeContext;
-use strowger_service::security::access_scope::Thing;
+use strowger_service::security::access_scope::ScopedResource;
 
 use super::agents;
 use super::events::{self, Kind};
@@ -68,7 +68,7 @@ impl Services {
             "GetCSTAFeatures" => response.with_all(features()),
             "SystemStatus" => response,
             "RequestSystemStatus" => {
-                let is_ready = self.context.unready().is_empty();
+                let is_ready = self.context.unready_reasons().is_empty();
                 response.with_text("systemStatus", if is_ready { "normal" } else { "disabled" })
             }
             "MonitorStart" => self.start_monitor(request)?,
@@ -90,7 +90,7 @@ impl Services {
     }
 
     fn start_monitor(&mut self, request: &Element) -> Response {
-        self.session.permit(ops::events::OPERATION)?;
+        self.session.authorize(ops::events::OPERATION)?;
         if request.find("callObject").is_some()
             || request
                 .value("monitorType")
@@ -106,12 +106,12 @@ impl Services {
     }
 
     fn snapshot_device(&self, request: &Element) -> Response {
-        self.session.permit(ops::call_list::OPERATION)?;
+        self.session.authorize(ops::call_list::OPERATION)?;
         let device = self.device(request, "snapshotObject")?;
         let calls = self.session.calls();
         let items = calls.iter().flat_map(Call::project).filter_map(|call| {
             let others = call.connections.iter().filter(|one| one.device != device);
-            let states = std::iter::once(call.at(device)?).chain(others);
+            let states = std::iter::once(call.connection_at(device)?).chain(others);
             let states =
                 states.map(|one| Element::leaf("localConnectionState", one.state.as_str()));
             let item = Element::new("snapshotDeviceResponseInfo")
@@ -127,7 +127,7 @@ impl Services {
     }
 
     fn snapshot_call(&self, request: &Element) -> Result<Vec<Element>, Failure> {
-        self.session.permit(ops::call_list::OPERATION)?;
+        self.session.authorize(ops::call_list::OPERATION)?;
         let call = self.call(request, "snapshotObject")?;
         let items = call.connections.iter().map(|one| {
             Element::new("snapshotCallResponseInfo")
@@ -147,15 +147,15 @@ impl Services {
         let device = required(request, name)?;
         let is_visible = match device.strip_prefix(QUEUE) {
             Some(queue) => {
-                let scope = self.session.bearer()?.scope;
+                let scope = self.session.principal()?.scope;
                 let state = self.context.state.read();
                 let exists = state
                     .sites
                     .values()
                     .any(|row| row.site.queues.contains_key(&QueueName::from(queue)));
-                exists && scope.sees(&state, Thing::Queue(queue))
+                exists && scope.sees(&state, ScopedResource::Queue(queue))
             }
-            None => self.session.sees_extension(device) || self.agent_at(device).is_some(),
+            None => self.session.can_see_extension(device) || self.agent_at(device).is_some(),
         };
         let unknown = || {
             Failure::operation(
@@ -195,7 +195,7 @@ impl Services {
             "deviceID",
         )?;
         let by_number = || call.connections.iter().find(|one| one.number == device);
-        match call.at(device).or_else(by_number).cloned() {
+        match call.connection_at(device).or_else(by_number).cloned() {
             Some(connection) => Ok((call, connection)),
             None => Err(Failure::operation(
                 "invalidConnectionID",

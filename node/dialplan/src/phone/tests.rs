@@ -5,7 +5,7 @@ use super::*;
 /// The numbering of a site such as `DE` or, with an area, `DE 30`.
 fn site(name: &str) -> Numbering {
     let (letters, area) = name.split_once(' ').unwrap_or((name, ""));
-    countries::named(letters).map_or_else(Numbering::default, |country| Numbering {
+    countries::lookup(letters).map_or_else(Numbering::default, |country| Numbering {
         country: country.code.to_owned(),
         area: area.to_owned(),
         trunk_prefix: country.trunk.to_owned(),

@@ -1,7 +1,7 @@
 //! Separates a written phone number from labels, extensions and spreadsheet artefacts.
 
 use super::{EXTENSION_DIGITS_MAX, Invalid};
-use crate::numbering::narrow;
+use crate::numbering::to_half_width;
 
 /// Words that introduce an extension.
 const EXTENSION_MARKERS: &[&str] = &[
@@ -47,7 +47,7 @@ pub(super) fn normalise(text: &str) -> String {
         }
         '\u{2010}'..='\u{2015}' | '\u{2212}' | '\u{30fc}' => Some('-'),
         '\t' | '\u{a0}' | '\u{2000}'..='\u{200a}' | '\u{202f}' | '\u{3000}' => Some(' '),
-        _ => Some(narrow(letter)),
+        _ => Some(to_half_width(letter)),
     };
     text.chars().filter_map(ascii).collect()
 }

@@ -12,13 +12,15 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use strowger_api::ops;
 use strowger_core::security::access::{Author, Role};
-use strowger_core::site::Shows;
+use strowger_core::site::PrivacyLevel;
 use strowger_platform::masking::Mask;
 use strowger_service::NodeContext;
-use strowger_service::error::Refused;
-use strowger_service::security::principal::{Bearer, Deed, unauthorized, within};
+use strowger_service::error::ApiError;
+use strowger_service::security::principal::{
+    AuditedAction, Principal, unauthorized, with_principal,
+};
 
-use super::listen::{Peer, Proven};
+use super::listen::{ConnectionAuth, Peer};
 use super::security::login;
 
 /// Lets a request through or refuses it.
@@ -39,15 +41,15 @@ pub async fn admit(
         },
     };
     let is_without = presented.is_none();
-    let bearer = presented.and_then(|token| context.bearer(token));
+    let bearer = presented.and_then(|token| context.authenticate(token));
     if let Some(bearer) = &bearer
-        && let Some(connection) = request.extensions().get::<Proven>()
+        && let Some(connection) = request.extensions().get::<ConnectionAuth>()
     {
-        connection.prove(match bearer.role {
+        connection.mark_authenticated(match bearer.role {
             Role::Agent => 1,
-            Role::Admin | Role::Supervisor | Role::Reader => Proven::KEPT,
+            Role::Admin | Role::Supervisor | Role::Reader => ConnectionAuth::KEPT,
         });
-        connection.belongs_to(match bearer.author {
+        connection.set_token(match bearer.author {
             Author::Token(id) if bearer.role != Role::Admin => Some(id),
             Author::Token(_) | Author::Admin { .. } => None,
         });
@@ -65,37 +67,37 @@ pub async fn admit(
     };
     // All answers pass here, and so do refusals, which may name what was asked for.
     let mask = match wanted(request.uri()) {
-        Shows::Full => bearer.mask.clone(),
-        less => Mask::of_role(&context.state.read(), bearer.role)
+        PrivacyLevel::Full => bearer.mask.clone(),
+        less => Mask::for_role(&context.state.read(), bearer.role)
             .at_most(less)
             .hiding_content(bearer.mask.hides_content()),
     };
     let answer = match permit(&context, &bearer, &mut request).await {
-        Ok(deed) => within(bearer, deed, next.run(request)).await,
+        Ok(deed) => with_principal(bearer, deed, next.run(request)).await,
         Err(refused) => refused.into_response(),
     };
-    mask.answer(answer).await
+    mask.mask_response(answer).await
 }
 
 /// How much of people outside the answer may show. Somebody who passes it on to others may want less than the
 /// token permits: `numbers=last4`.
-fn wanted(uri: &Uri) -> Shows {
+fn wanted(uri: &Uri) -> PrivacyLevel {
     let mut fields = uri.query().unwrap_or_default().split('&');
     match fields.any(|field| field == "numbers=last4") {
-        true => Shows::LastFour,
-        false => Shows::Full,
+        true => PrivacyLevel::LastFour,
+        false => PrivacyLevel::Full,
     }
 }
 
 /// Checks that the bearer may do what the request asks for.
 async fn permit(
     context: &NodeContext,
-    bearer: &Bearer,
+    bearer: &Principal,
     request: &mut Request,
-) -> Result<Deed, Refused> {
+) -> Result<AuditedAction, ApiError> {
     let named = request.extract_parts::<RawPathParams>().await;
-    let named =
-        named.map_err(|error| Refused::bad_request(error.to_string(), "send the path as UTF-8"))?;
+    let named = named
+        .map_err(|error| ApiError::bad_request(error.to_string(), "send the path as UTF-8"))?;
     let named: Vec<(String, String)> = named
         .iter()
         .map(|(name, value)| (name.to_owned(), value.to_owned()))

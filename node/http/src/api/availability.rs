@@ -10,7 +10,7 @@ use axum::response::Response;
 use futures_util::{StreamExt, stream};
 use strowger_api::ops;
 use strowger_service::cluster::availability::catch_read_error;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::{NodeContext, commit};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -21,22 +21,22 @@ pub async fn gate(
     State(context): State<Arc<NodeContext>>,
     request: Request,
     next: Next,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     let path = request.uri().path();
     if path == ops::metrics::OPERATION.path || path.starts_with("/health/") {
         return Ok(next.run(request).await);
     }
-    context.cluster.started().await;
+    context.cluster.wait_started().await;
     let guard = context.cluster.read_guard();
     context.check_available()?;
     if request.method().is_safe() {
-        let response = context.guarded(next.run(request)).await?;
+        let response = context.while_available(next.run(request)).await?;
         return Ok(response.map(|body| guarded(body, guard)));
     }
     match catch_read_error(next.run(request)).await {
         Ok(response) if response.status().is_success() => Ok(response),
         // Clients repeat a change after 503, but this one may have been committed.
-        _ if guard.is_cancelled() => Err(commit::unknown()),
+        _ if guard.is_cancelled() => Err(commit::outcome_unknown()),
         result => result,
     }
 }

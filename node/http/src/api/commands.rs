@@ -2,20 +2,20 @@
 
 use axum::Json;
 use strowger_api as api;
-use strowger_core::acd::agent::Activity;
-use strowger_core::acd::monitoring::Listens;
+use strowger_core::acd::agent::AgentActivity;
+use strowger_core::acd::monitoring::MonitorMode;
 use strowger_core::call::CallRow;
 use strowger_core::ids::{AgentId, CallId, CustomerId, Extension, HoursName, NodeId, TrunkName};
 use strowger_core::state::command::{Action, Command};
 use strowger_core::time::TimeMs;
 use strowger_service::commit::WORDS_MAX;
-use strowger_service::error::{Body, Refused};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::{Reader, Unscoped};
 
 use super::acd::board::permit_callback;
-use super::acd::callbacks::callback_named;
+use super::acd::callbacks::parse_callback_id;
 use super::call::dial;
-use super::call::transfer::{passed_on, permit_answer};
+use super::call::transfer::{normalise_transfer, permit_consult_action};
 use super::cluster::nodes::remove;
 use super::desktop::{current_customer, session};
 use super::outbound::tasks;
@@ -28,10 +28,10 @@ routes! {
 pub async fn command(
     reader: Reader,
     Body(command): Body<api::Command>,
-) -> Result<Json<api::CommandOutcome>, Refused> {
+) -> Result<Json<api::CommandOutcome>, ApiError> {
     let api::Command { id, action } = command;
     if id.is_empty() || id.chars().count() > WORDS_MAX {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "the command id is empty or too long",
             "use 1 to 128 characters",
         ));
@@ -41,8 +41,8 @@ pub async fn command(
     super::call::data::validate(&reader, &action)?;
     let tenant = reader.tenant();
     if let api::Action::CallCustomer { call, customer } = action {
-        let with = (call_named(call)?, customer.map(CustomerId::from));
-        session::attach(&reader, (id.clone(), tenant), with).await?;
+        let with = (parse_call_id(call)?, customer.map(CustomerId::from));
+        session::attach_customer(&reader, (id.clone(), tenant), with).await?;
         return Ok(done(id));
     }
     if let api::Action::CallDial {
@@ -54,32 +54,32 @@ pub async fn command(
     {
         return dial::dial(&reader, (id, tenant), (extension, to), auto_answer, data).await;
     }
-    if session::writes(&action) {
-        session::write(&reader, (id.clone(), tenant), action).await?;
+    if session::is_call_annotation(&action) {
+        session::annotate_call(&reader, (id.clone(), tenant), action).await?;
         return Ok(done(id));
     }
-    if tasks::works_off(&action) || current_customer::serves(&action) {
+    if tasks::is_task_command(&action) || current_customer::handles(&action) {
         let given = (id.clone(), tenant);
-        let begun = match tasks::works_off(&action) {
-            true => tasks::work_off(&reader, given, action).await?,
-            false => current_customer::serve(&reader, given, action).await?,
+        let begun = match tasks::is_task_command(&action) {
+            true => tasks::run_task_command(&reader, given, action).await?,
+            false => current_customer::execute(&reader, given, action).await?,
         };
         let mut answer = done(id);
         answer.0.call = begun.map(|call| call.to_string());
         return Ok(answer);
     }
-    permit_answer(&reader, &action)?;
+    permit_consult_action(&reader, &action)?;
     permit_callback(&reader, &action)?;
     let later = begins_later(&reader, &action);
     reader.describe_monitoring(&action);
-    let action = forwarding::dialled(&reader, action).await;
+    let action = forwarding::normalise_action(&reader, action).await;
     reader.permit_forward(&action)?;
-    let action = passed_on(&reader, action).await?;
+    let action = normalise_transfer(&reader, action).await?;
     let action = wanted(action, reader.now())?;
     if let Action::Forget { node } = action {
         // The group is changed before the command below could refuse a revoked token.
         reader.audit().await?;
-        remove(&*Unscoped::of(&reader)?, node).await?;
+        remove(&*Unscoped::from_reader(&reader)?, node).await?;
     }
     let parked = match &action {
         Action::Park { call, .. } => Some(*call),
@@ -93,8 +93,10 @@ pub async fn command(
     reader.commit(&act).await?;
     if let Some(call) = parked {
         // The next question is where.
-        let is_there = |row: &CallRow| row.parked_at().is_some();
-        reader.applied(&call, |row| row.is_none_or(is_there)).await;
+        let is_there = |row: &CallRow| row.parked_slot().is_some();
+        reader
+            .wait_applied(&call, |row| row.is_none_or(is_there))
+            .await;
     }
     let mut answer = done(id);
     answer.0.later = later;
@@ -121,21 +123,21 @@ fn begins_later(reader: &Reader, action: &api::Action) -> bool {
     reader
         .agent_row(name)
         .is_some_and(|row| match row.activity {
-            Activity::Offered(_) | Activity::Talking(_) => true,
-            Activity::WrapUp(_) => is_pause,
-            Activity::Idle => false,
+            AgentActivity::Offered(_) | AgentActivity::Talking(_) => true,
+            AgentActivity::WrapUp(_) => is_pause,
+            AgentActivity::Idle => false,
         })
 }
 
-pub(super) fn call_named(call: String) -> Result<CallId, Refused> {
+pub(super) fn parse_call_id(call: String) -> Result<CallId, ApiError> {
     call.parse()
-        .map_err(|_| Refused::not_found(format!("live call {call}")))
+        .map_err(|_| ApiError::not_found(format!("live call {call}")))
 }
 
-fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
+fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
     let node = |text: String| {
         text.parse::<NodeId>()
-            .map_err(|_| Refused::not_found(format!("node {text}")))
+            .map_err(|_| ApiError::not_found(format!("node {text}")))
     };
     Ok(match action {
         api::Action::AgentSignIn { agent, extension } => Action::SignIn {
@@ -158,7 +160,7 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
             by,
             consult,
         } => {
-            let (call, by) = (call_named(call)?, by.map(Extension::from));
+            let (call, by) = (parse_call_id(call)?, by.map(Extension::from));
             if consult {
                 Action::Consult { call, to, by }
             } else {
@@ -170,32 +172,32 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
             consult,
             extension,
         } => Action::Connect {
-            call: call_named(call)?,
-            consult: call_named(consult)?,
+            call: parse_call_id(call)?,
+            consult: parse_call_id(consult)?,
             by: Extension::from(extension),
         },
         api::Action::CallComplete { call } => Action::Complete {
-            call: call_named(call)?,
+            call: parse_call_id(call)?,
         },
         api::Action::CallReconnect { call } => Action::Reconnect {
-            call: call_named(call)?,
+            call: parse_call_id(call)?,
         },
         api::Action::CallListen { call, at, mode } => Action::Listen {
-            call: call_named(call)?,
+            call: parse_call_id(call)?,
             at: Extension::from(at),
             mode: monitoring_mode(mode.as_deref())?,
         },
         api::Action::CallJoin { call, to, by } => Action::Join {
-            call: call_named(call)?,
+            call: parse_call_id(call)?,
             to,
             by: by.map(Extension::from),
         },
         api::Action::CallRecord { call, on } => Action::Record {
-            call: call_named(call)?,
+            call: parse_call_id(call)?,
             on,
         },
         api::Action::CallPark { call, place, by } => Action::Park {
-            call: call_named(call)?,
+            call: parse_call_id(call)?,
             place,
             by: by.map(Extension::from),
         },
@@ -210,7 +212,7 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
         | api::Action::LeadCall { .. }
         | api::Action::FaqOpened { .. }
         | api::Action::CaseCall { .. } => {
-            return Err(Refused::bad_request(
+            return Err(ApiError::bad_request(
                 "this command is not supported here",
                 "see /v1/openapi.json",
             ));
@@ -220,15 +222,15 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
             by_ms: by_s.saturating_mul(1_000),
         },
         api::Action::CallPrioritize { call, weight } => Action::Prioritize {
-            call: call_named(call)?,
+            call: parse_call_id(call)?,
             weight,
         },
         api::Action::CallData { call, data } => Action::SetData {
-            call: call_named(call)?,
+            call: parse_call_id(call)?,
             data,
         },
         api::Action::CallPrefer { call, agent } => Action::Prefer {
-            call: call_named(call)?,
+            call: parse_call_id(call)?,
             agent: AgentId::from(agent),
         },
         api::Action::NodeDrain { node: id } => Action::Drain {
@@ -245,7 +247,7 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
             for_s: None,
             ..
         } => {
-            return Err(Refused::bad_request(
+            return Err(ApiError::bad_request(
                 "a business hours override needs a duration",
                 "set for_s, in seconds",
             ));
@@ -256,12 +258,12 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
             until: now.plus(for_s.unwrap_or(0).saturating_mul(1_000)),
         },
         api::Action::CallbackCancel { callback } => Action::Withdraw {
-            callback: callback_named(&callback)?,
+            callback: parse_callback_id(&callback)?,
         },
         api::Action::CallbackTake { caller } => Action::CallBack {
             caller: caller
                 .parse()
-                .map_err(|_| Refused::not_found(format!("caller {caller}")))?,
+                .map_err(|_| ApiError::not_found(format!("caller {caller}")))?,
         },
         api::Action::TrunkUse { trunk, on } => Action::UseTrunk {
             trunk: TrunkName::from(trunk),
@@ -277,7 +279,11 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
             no_answer_s,
         } => Action::Forward {
             extension: Extension::from(extension),
-            wish: forwarding::wish(anew, [always, busy, no_answer, unreachable], no_answer_s),
+            wish: forwarding::forward_request(
+                anew,
+                [always, busy, no_answer, unreachable],
+                no_answer_s,
+            ),
         },
         api::Action::ExtensionDnd { extension, on } => Action::DoNotDisturb {
             extension: Extension::from(extension),
@@ -299,16 +305,16 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
         | api::Action::WrapUpDone { .. }
         | api::Action::Help { .. }
         | api::Action::HelpSeen { .. }
-        | api::Action::Message { .. } => session::wanted(action)?,
+        | api::Action::Message { .. } => session::to_core_action(action)?,
     })
 }
 
 /// The way to take part that a command names.
-fn monitoring_mode(word: Option<&str>) -> Result<Listens, Refused> {
-    let word = word.unwrap_or(Listens::Hears.as_str());
-    Listens::from_word(word).ok_or_else(|| {
-        let words = Listens::ALL.map(Listens::as_str).join(", ");
+fn monitoring_mode(word: Option<&str>) -> Result<MonitorMode, ApiError> {
+    let word = word.unwrap_or(MonitorMode::Hears.as_str());
+    MonitorMode::from_name(word).ok_or_else(|| {
+        let words = MonitorMode::ALL.map(MonitorMode::as_str).join(", ");
         let what = format!("invalid monitoring mode \"{word}\"");
-        Refused::bad_request(what, &format!("use one of {words}"))
+        ApiError::bad_request(what, &format!("use one of {words}"))
     })
 }

@@ -42,10 +42,10 @@ use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use self::eviction::{clear_a_place, end_of_many};
+use self::eviction::{evict_lowest_rank, evict_over_quota};
 use crate::limits;
 
-pub use self::eviction::Proven;
+pub use self::eviction::ConnectionAuth;
 
 /// The interface cannot listen.
 #[derive(Debug, thiserror::Error)]
@@ -72,7 +72,7 @@ pub enum ListenError {
 pub struct Peer(pub SocketAddr);
 
 /// The bound socket, which does not accept yet.
-pub struct Listening {
+pub struct ApiListener {
     listener: TcpListener,
     acceptor: Option<TlsAcceptor>,
     bounds: Bounds,
@@ -83,7 +83,7 @@ pub struct Listening {
 #[derive(Clone, Default)]
 pub struct ConnectionBudget(Arc<OnceLock<Mutex<Places>>>);
 
-impl Listening {
+impl ApiListener {
     /// Binds `address`. On loopback no certificate is used.
     ///
     /// # Errors
@@ -182,9 +182,9 @@ struct Bounds {
 impl Default for Bounds {
     fn default() -> Self {
         Self {
-            connections: descriptors::shares().http,
-            per_source: descriptors::shares().http.div_ceil(4),
-            per_token: descriptors::shares().http.div_ceil(8),
+            connections: descriptors::fd_budget().http,
+            per_source: descriptors::fd_budget().http.div_ceil(4),
+            per_token: descriptors::fd_budget().http.div_ceil(8),
             kept: limits::CONNECTIONS_KEPT,
             first_request: limits::FIRST_REQUEST_TIMEOUT,
             idle: limits::IDLE_TIMEOUT,
@@ -248,7 +248,7 @@ type Connections = BTreeMap<u64, Held>;
 #[derive(Debug)]
 struct Held {
     permit: OwnedSemaphorePermit,
-    proven: Proven,
+    proven: ConnectionAuth,
     /// Ends the connection.
     gone: CancellationToken,
 }
@@ -272,7 +272,7 @@ struct Places {
 /// A place; free when dropped.
 #[derive(Debug)]
 struct Place {
-    proven: Proven,
+    proven: ConnectionAuth,
     /// Cancelled when a newcomer gets the place.
     gone: CancellationToken,
     hold: Hold,
@@ -345,7 +345,7 @@ impl Places {
         let is_here = own || source.is_loopback();
         let kept = is_here.then(|| Arc::clone(&self.kept).try_acquire_owned());
         Some(Place {
-            proven: Proven::default(),
+            proven: ConnectionAuth::default(),
             gone: CancellationToken::new(),
             hold: Hold::Kept {
                 _permit: kept?.ok()?,
@@ -358,16 +358,16 @@ impl Places {
         let mut held = self.held.lock();
         let own = held.get(&source).map_or(0, BTreeMap::len);
         let permit = if own >= self.per_source {
-            end_of_many(&mut held, Some(source), self.per_token)?
+            evict_over_quota(&mut held, Some(source), self.per_token)?
         } else if let Ok(permit) = Arc::clone(&self.common).try_acquire_owned() {
             permit
         } else {
-            let ended = end_of_many(&mut held, None, self.per_token);
-            ended.or_else(|| clear_a_place(&mut held, own))?
+            let ended = evict_over_quota(&mut held, None, self.per_token);
+            ended.or_else(|| evict_lowest_rank(&mut held, own))?
         };
         self.accepted += 1;
         let number = self.accepted;
-        let (proven, gone) = (Proven::default(), CancellationToken::new());
+        let (proven, gone) = (ConnectionAuth::default(), CancellationToken::new());
         let connection = Held {
             permit,
             proven: proven.clone(),
@@ -419,7 +419,7 @@ impl Host {
             request.extensions_mut().insert(ConnectInfo(peer.0));
             request.extensions_mut().insert(proven.clone());
             request.extensions_mut().insert(slot.clone());
-            proven.clone().during(router.call(request))
+            proven.clone().track_request(router.call(request))
         });
         let mut http = http1::Builder::new();
         // hyper starts this timer when it has sent a response, not only at the first byte of the
@@ -559,7 +559,7 @@ mod tests {
     impl Open {
         async fn new(bounds: Bounds, app: Router) -> Self {
             let free = SocketAddr::from(([127, 0, 0, 1], 0));
-            let mut listening = Listening::bind(free, None).await.expect("a free port");
+            let mut listening = ApiListener::bind(free, None).await.expect("a free port");
             listening.bounds = bounds;
             let address = listening.listener.local_addr().expect("bound");
             let stop = CancellationToken::new();
@@ -713,8 +713,9 @@ mod tests {
 
     #[tokio::test]
     async fn strangers_from_many_addresses_keep_nobody_out() {
-        let prove =
-            |Extension(proven): Extension<Proven>| async move { proven.prove(Proven::KEPT) };
+        let prove = |Extension(proven): Extension<ConnectionAuth>| async move {
+            proven.mark_authenticated(ConnectionAuth::KEPT)
+        };
         let bounds = Bounds {
             connections: 4,
             ..ROOMY
@@ -734,9 +735,9 @@ mod tests {
 
     #[tokio::test]
     async fn idle_connections_of_one_token_keep_nobody_out() {
-        let prove = |Extension(proven): Extension<Proven>| async move {
-            proven.prove(Proven::KEPT);
-            proven.belongs_to(Some(strowger_core::ids::TokenId(1)));
+        let prove = |Extension(proven): Extension<ConnectionAuth>| async move {
+            proven.mark_authenticated(ConnectionAuth::KEPT);
+            proven.set_token(Some(strowger_core::ids::TokenId(1)));
         };
         let bounds = Bounds {
             connections: 4,

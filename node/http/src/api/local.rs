@@ -6,13 +6,13 @@ use std::sync::Arc;
 use axum::extract::Path;
 use strowger_api as api;
 use strowger_service::NodeContext;
-use strowger_service::error::{Body, Refused};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
 
 use super::acd::loans;
 use super::commands;
 
-type Pending<T> = Pin<Box<dyn Future<Output = Result<T, Refused>> + Send>>;
+type Pending<T> = Pin<Box<dyn Future<Output = Result<T, ApiError>> + Send>>;
 
 /// `POST /v1/commands`.
 pub fn command(context: Arc<NodeContext>, command: api::Command) -> Pending<api::CommandOutcome> {

@@ -66,13 +66,13 @@ pub async fn serve(
     address: SocketAddr,
 ) -> Result<tokio::task::JoinHandle<()>, ListenError> {
     let certificate = context.certificates.https.clone();
-    let listening = listen::Listening::bind(address, certificate).await?;
+    let listening = listen::ApiListener::bind(address, certificate).await?;
     let budget = listening.budget.clone();
     context.spawn("web", move |context| web::run(context, budget.clone()));
     let serving = listening.serve(router(Arc::clone(context)), context.stop.clone());
     if !address.ip().is_loopback() {
         let near = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), address.port());
-        match listen::Listening::bind(near, None).await {
+        match listen::ApiListener::bind(near, None).await {
             Ok(near) => {
                 tokio::spawn(near.serve(router(Arc::clone(context)), context.stop.clone()));
             }
@@ -86,13 +86,13 @@ pub async fn serve(
         )
     });
     context.spawn("invariants", watch_state);
-    context.spawn("alarms", alarms::watch);
-    context.spawn("joining-nodes", alarms::watch_newcomers);
+    context.spawn("alarms", alarms::log_transitions);
+    context.spawn("joining-nodes", alarms::watch_unstarted_nodes);
     context.spawn("quorum", quorum::watch);
-    context.spawn("token-file", security::tokens::keep_file);
+    context.spawn("token-file", security::tokens::sync_admin_token_file);
     if let Some(certificate) = context.certificates.https.clone() {
         context.spawn("https-certificate", move |context| {
-            Arc::clone(&certificate).keep(context.conditions.clone())
+            Arc::clone(&certificate).run_renewal(context.conditions.clone())
         });
     }
     context.spawn("crash-alarms", |context| {
@@ -116,7 +116,7 @@ pub async fn serve(
 /// Checks the invariants of the committed state after a change, at most every second. If there are many calls and
 /// agents, only the counts are checked, so that `apply` never waits long.
 async fn watch_state(context: Arc<NodeContext>) {
-    let mut every = beat::every(limits::CHECK_INTERVAL);
+    let mut every = beat::aligned_interval(limits::CHECK_INTERVAL);
     let mut checked = 0;
     loop {
         every.tick().await;
@@ -125,9 +125,9 @@ async fn watch_state(context: Arc<NodeContext>) {
             let state = context.state.read();
             checked = state.meta.index;
             if state.calls.len() + state.agents.len() <= limits::CHECKED_WHOLE_MAX {
-                state.check()
+                state.check_invariants()
             } else {
-                state.check_figures()
+                state.check_stats()
             }
         };
         found.truncate(limits::BREACHES_SHOWN_MAX);

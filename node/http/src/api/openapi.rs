@@ -18,8 +18,8 @@ use utoipa::OpenApi;
     components(schemas(
         strowger_api::ErrorBody,
         strowger_api::Event,
-        ops::Of,
-        ops::By,
+        ops::StatsGrouping,
+        ops::StatsInterval,
         ops::Format
     ))
 )]
@@ -135,7 +135,7 @@ mod tests {
         let mut commands = Vec::new();
         types(&description["components"]["schemas"], &mut commands);
         assert!(commands.len() > 10, "{commands:?}");
-        commands.retain(|command| permissions::of_command(command).is_none());
+        commands.retain(|command| permissions::for_command(command).is_none());
         commands.retain(|command| !conversation_commands(&description).contains(command));
         assert!(commands.is_empty(), "add to COMMANDS: {commands:?}");
     }
@@ -161,9 +161,9 @@ mod tests {
                     .iter()
                     .any(|one| one == command)
                 {
-                    permissions::of_request("POST", "/v1/interactions/{id}/commands").next()
+                    permissions::for_request("POST", "/v1/interactions/{id}/commands").next()
                 } else {
-                    permissions::of_command(command)
+                    permissions::for_command(command)
                 };
                 let may = operation.is_some_and(|one| one.grant(agent) != Grant::No);
                 if !may || !known.iter().any(|one| one == command) {

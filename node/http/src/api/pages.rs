@@ -2,7 +2,7 @@
 //! because they hold no data: a page asks for that with the token of the person who logs in at it.
 //!
 //! When its node dies, a page goes on with another one. So its security policy names the addresses of
-//! all nodes, and [`answer_pages`] lets the pages of one node ask another.
+//! all nodes, and [`cors`] lets the pages of one node ask another.
 
 use std::net::IpAddr;
 
@@ -13,11 +13,11 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header}
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use strowger_service::NodeContext;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Bypass;
 
 /// A file of the pages.
-pub(super) struct File {
+pub(super) struct StaticAsset {
     /// Its path below `/page/`.
     pub name: &'static str,
     /// Its text.
@@ -26,12 +26,12 @@ pub(super) struct File {
 
 macro_rules! files {
     ($($name:literal)*) => {
-        &[$(File { name: $name, text: include_str!(concat!("page/", $name)) }),*]
+        &[$(StaticAsset { name: $name, text: include_str!(concat!("page/", $name)) }),*]
     };
 }
 
 /// The pages' own files.
-pub(super) static FILES: &[File] = files![
+pub(super) static FILES: &[StaticAsset] = files![
     "agent.html"
     "agent.js"
     "desk/actions.js"
@@ -93,14 +93,14 @@ pub(super) static FILES: &[File] = files![
 ];
 
 /// Vendored libraries as their authors built them, each beside its licence. JsSIP has one added line, its export.
-static LIBRARIES: &[File] = files![
+static LIBRARIES: &[StaticAsset] = files![
     "jssip.js"
     "vendor/htm.js"
     "vendor/lucide.js"
     "vendor/preact.js"
 ];
 
-impl File {
+impl StaticAsset {
     fn kind(&self) -> &'static str {
         match self.name.rsplit('.').next() {
             Some("html") => "text/html; charset=utf-8",
@@ -111,22 +111,22 @@ impl File {
 }
 
 /// The page of an agent.
-pub async fn agent(Bypass(context): Bypass, headers: HeaderMap) -> Response {
+pub async fn agent_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
     answer(&context, &headers, "agent.html")
 }
 
 /// The wallboard.
-pub async fn wall(Bypass(context): Bypass, headers: HeaderMap) -> Response {
+pub async fn wallboard_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
     answer(&context, &headers, "wall.html")
 }
 
 /// The quality review page.
-pub async fn review(Bypass(context): Bypass, headers: HeaderMap) -> Response {
+pub async fn review_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
     answer(&context, &headers, "review.html")
 }
 
 /// A file that the pages use.
-pub async fn part(
+pub async fn serve_asset(
     Bypass(context): Bypass,
     headers: HeaderMap,
     Path(name): Path<String>,
@@ -137,12 +137,12 @@ pub async fn part(
 fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Response {
     let mut files = FILES.iter().chain(LIBRARIES);
     let Some(file) = files.find(|file| file.name == name) else {
-        return Refused::not_found(format!("file {name}")).into_response();
+        return ApiError::not_found(format!("file {name}")).into_response();
     };
-    let policy = policy(
+    let policy = content_security_policy(
         &node_addresses(context),
-        port(asked),
-        &context.web_servers(),
+        request_port(asked),
+        &context.websocket_urls(),
     );
     let opener = HeaderName::from_static("cross-origin-opener-policy");
     let headers = [
@@ -159,14 +159,18 @@ fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Response {
 }
 
 /// The port by which a browser has reached this node. The other nodes serve the same one.
-pub(super) fn port(asked: &HeaderMap) -> Option<u16> {
+pub(super) fn request_port(asked: &HeaderMap) -> Option<u16> {
     let host = asked.get(header::HOST)?.to_str().ok()?;
     host.parse::<Authority>().ok()?.port_u16()
 }
 
 /// Says what a page may do: run and show the files of this node only, ask these nodes, signal at these
 /// addresses if it is a phone, and be part of no other page (CSP level 3).
-pub(super) fn policy(nodes: &[IpAddr], port: Option<u16>, phones: &[String]) -> String {
+pub(super) fn content_security_policy(
+    nodes: &[IpAddr],
+    port: Option<u16>,
+    phones: &[String],
+) -> String {
     let port = port.map(|port| format!(":{port}")).unwrap_or_default();
     let mut asks = "'self'".to_owned();
     // A policy cannot name an address of IPv6.
@@ -203,7 +207,7 @@ pub async fn addresses(Bypass(context): Bypass) -> Json<Vec<String>> {
 
 /// Lets pages that this node has not served ask it (CORS). They need a token like everybody else, and a
 /// browser adds none by itself. Paths outside `/v1/` are left out, since some of them need no token.
-pub async fn answer_pages(request: Request, next: Next) -> Response {
+pub async fn cors(request: Request, next: Next) -> Response {
     let headers = request.headers();
     if !headers.contains_key(header::ORIGIN) || !request.uri().path().starts_with("/v1/") {
         return next.run(request).await;
@@ -247,7 +251,7 @@ mod tests {
 
     #[test]
     fn pages_name_no_other_host_and_run_no_text() {
-        for File { name, text } in FILES {
+        for StaticAsset { name, text } in FILES {
             for (at, _) in text.match_indices("://") {
                 let rest = &text[at + 3..];
                 assert!(rest.starts_with("${"), "{name} names a host: {rest:.40}");
@@ -275,7 +279,7 @@ mod tests {
         let files = FILES.iter().chain(LIBRARIES);
         let known: BTreeSet<&str> = files.map(|file| file.name).collect();
         let mut used = BTreeSet::new();
-        for File { name, text } in FILES {
+        for StaticAsset { name, text } in FILES {
             let directory = &name[..name.rfind('/').map_or(0, |slash| slash + 1)];
             let code = text.lines().filter(|line| !line.contains("@import"));
             for line in code {
@@ -306,7 +310,7 @@ mod tests {
         let known = names("en.js");
         assert!(known.len() > 50, "{known:?}");
         assert_eq!(known, names("zh.js"));
-        for File { name, text } in FILES {
+        for StaticAsset { name, text } in FILES {
             for mark in ["say('", "data-say=\"", "data-hint=\""] {
                 for rest in text.split(mark).skip(1) {
                     let wanted = rest.split(['"', '\'']).next().unwrap_or_default();
@@ -320,7 +324,7 @@ mod tests {
     fn policy_lets_a_page_ask_all_nodes_and_nobody_else() {
         let nodes: [IpAddr; 2] = [[127, 0, 0, 2].into(), [192, 0, 2, 12].into()];
         let phones = ["wss://192.0.2.20:5443", "wss://[2001:db8::1]:5443"].map(str::to_owned);
-        let policy = policy(&nodes, Some(8080), &phones);
+        let policy = content_security_policy(&nodes, Some(8080), &phones);
         let wanted = "connect-src 'self' http://127.0.0.2:8080 ws://127.0.0.2:8080 \
                       https://192.0.2.12:8080 wss://192.0.2.12:8080 wss://192.0.2.20:5443;";
         assert!(policy.contains(wanted), "{policy}");

@@ -67,7 +67,7 @@ pub(super) fn router(context: Arc<NodeContext>) -> Router {
     };
     let limit = DefaultBodyLimit::max;
     let closed = of(Class::Account)
-        .route_layer(middleware::map_response(security::login::private))
+        .route_layer(middleware::map_response(security::login::mark_private))
         .merge(of(Class::Standard))
         .layer(limit(limits::BODY_BYTES_MAX))
         // JSON may escape a byte as six.
@@ -76,11 +76,11 @@ pub(super) fn router(context: Arc<NodeContext>) -> Router {
         .merge(of(Class::Upload).layer(limit(limits::UPLOAD_BYTES_MAX)))
         .layer(middleware::from_fn_with_state(
             Arc::clone(&context),
-            cluster::host_checks::with_room,
+            cluster::host_checks::require_disk_space,
         ))
-        .layer(middleware::from_fn(error::timed))
+        .layer(middleware::from_fn(error::enforce_timeout))
         .merge(of(Class::Untimed))
-        .layer(middleware::map_response(error::as_json))
+        .layer(middleware::map_response(error::rejection_to_json))
         .layer(middleware::from_fn_with_state(
             Arc::clone(&context),
             auth::admit,
@@ -90,12 +90,12 @@ pub(super) fn router(context: Arc<NodeContext>) -> Router {
         .route("/listen/{pass}", get(recording::link::open))
         .merge(conversation::connectors::public_routes())
         // Files without data.
-        .route("/agent", get(pages::agent))
-        .route("/wall", get(pages::wall))
-        .route("/review", get(pages::review))
-        .route("/review/", get(pages::review))
-        .route("/review/{id}", get(pages::review))
-        .route("/page/{*name}", get(pages::part))
+        .route("/agent", get(pages::agent_page))
+        .route("/wall", get(pages::wallboard_page))
+        .route("/review", get(pages::review_page))
+        .route("/review/", get(pages::review_page))
+        .route("/review/{id}", get(pages::review_page))
+        .route("/page/{*name}", get(pages::serve_asset))
         .merge(conversation::chat::routes())
         .merge(conversation::sms::public_routes())
         .merge(security::login::public_routes(of(Class::Login)))
@@ -106,6 +106,6 @@ pub(super) fn router(context: Arc<NodeContext>) -> Router {
             Arc::clone(&context),
             availability::gate,
         ))
-        .layer(middleware::from_fn(pages::answer_pages))
+        .layer(middleware::from_fn(pages::cors))
         .with_state(context.into())
 }

@@ -13,7 +13,7 @@ use strowger_platform::limits::{CERTIFICATE_ENDS_MS, CERTIFICATE_LOOK};
 use strowger_service::NodeContext;
 use tokio_util::sync::DropGuard;
 
-use super::listen::{ConnectionBudget, Listening};
+use super::listen::{ApiListener, ConnectionBudget};
 use super::security::certificate::installed;
 
 /// The subject of both alarms.
@@ -79,7 +79,7 @@ pub(super) async fn run(context: Arc<NodeContext>, budget: ConnectionBudget) {
             if listeners.contains_key(address) {
                 continue;
             }
-            match Listening::bind_floating(*address, Arc::clone(&resolver), budget.clone()) {
+            match ApiListener::bind_floating(*address, Arc::clone(&resolver), budget.clone()) {
                 Ok(listening) => {
                     let stop = context.stop.child_token();
                     tokio::spawn(
@@ -102,7 +102,7 @@ pub(super) async fn run(context: Arc<NodeContext>, budget: ConnectionBudget) {
             context.until_configured(|site| site.web.is_some()).await;
         }
         // The timeout retries failed binds and rechecks the expiry.
-        let changed = context.cluster.until(|| desired(&context) != current);
+        let changed = context.cluster.wait_until(|| desired(&context) != current);
         let _ = tokio::time::timeout(CERTIFICATE_LOOK, changed).await;
     }
 }
@@ -122,7 +122,7 @@ fn load_certificate(
             .covers(name)
             .then(|| (name.clone(), Arc::clone(&certificate.key))),
     );
-    if let Some(what) = certificate.defect(name, wall()) {
+    if let Some(what) = certificate.rejection_reason(name, wall()) {
         return Some((Severity::Critical, what));
     }
     // ACME clients renew with a third of the lifetime left, which may be less than two weeks.

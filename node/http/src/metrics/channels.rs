@@ -1,10 +1,10 @@
 //! Metrics of digital channels, per queue and per account.
 
-use strowger_api::Figures;
+use strowger_api::CallStats;
 use strowger_core::conversation::AccountRow;
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
-use strowger_statistics::Of;
+use strowger_statistics::StatsGrouping;
 
 use super::{head, line};
 
@@ -12,7 +12,7 @@ use super::{head, line};
 type Metric<T> = (&'static str, &'static str, fn(&T) -> Option<u64>);
 
 #[rustfmt::skip]
-const QUEUES: [Metric<Figures>; 9] = [
+const QUEUES: [Metric<CallStats>; 9] = [
     ("strowger_conversations_waiting", "Conversations waiting or offered.", |one| Some(one.waiting)),
     ("strowger_conversations_offered_total", "Conversations that entered the queue.", |one| Some(one.offered)),
     ("strowger_conversations_answered_total", "Conversations accepted by an agent.", |one| Some(one.answered)),
@@ -32,7 +32,7 @@ const ACCOUNTS: [Metric<AccountRow>; 2] = [
 
 /// Appends them. They are cluster-wide, so every node reports the same values.
 pub fn append(out: &mut String, state: &State, now: TimeMs) {
-    let queues = strowger_statistics::live(state, Of::Channel, now);
+    let queues = strowger_statistics::live(state, StatsGrouping::Channel, now);
     for (name, help, value) in QUEUES {
         head(
             out,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use strowger_cluster::commits::CommitFigures;
+use strowger_cluster::commits::CommitStats;
 
 use super::*;
 
@@ -16,32 +16,32 @@ fn trunk(state: &str) -> api::Trunk {
 
 /// The metrics of an exchange that has one of everything.
 fn sample() -> String {
-    let figures = [api::Figures {
+    let figures = [api::CallStats {
         tenant: "a\"b\\c\nd".to_owned(),
         name: "main".to_owned(),
         offered: 3,
         answered: 2,
         answered_wait_ms: 20_250,
         waits: [(100, 1), (23_782, 1)]
-            .map(|(le_ms, count)| api::WaitClass {
+            .map(|(le_ms, count)| api::WaitBucket {
                 le_ms: Some(le_ms),
                 count,
             })
             .to_vec(),
         waiting: 1,
-        ..api::Figures::default()
+        ..api::CallStats::default()
     }];
-    let cluster = ClusterFigures {
+    let cluster = ClusterStats {
         term: 4,
         applied: 99,
         clock_offset_ms: -1_250,
-        commits: CommitFigures {
+        commits: CommitStats {
             classes: [3, 2, 0, 0, 0, 0, 0, 0, 0, 0, 1],
             sum_us: 9_012_345,
         },
-        ..ClusterFigures::default()
+        ..ClusterStats::default()
     };
-    text(&Readings {
+    render(&MetricsSnapshot {
         figures: &figures,
         task_restarts: &[("blf".to_owned(), 0)],
         trunks: &["up", "down", "unknown"].map(trunk),
@@ -74,7 +74,7 @@ fn sample() -> String {
         banned_sources: 14,
         scores: &[(
             "trunk",
-            ScoreCounts {
+            MosHistogram {
                 classes: [1, 0, 0, 0, 2, 4],
                 sum: 2_875,
                 packets: 1_750,
@@ -86,7 +86,7 @@ fn sample() -> String {
         )],
         one_way_calls: 16,
         phone_files: &[("password", 15)],
-        look_ups: &[LookUpCounts {
+        look_ups: &[LookupCounts {
             name: "orders".to_owned(),
             outcomes: [
                 ("found", 17),
@@ -187,7 +187,7 @@ fn named(text: &str) -> BTreeSet<&str> {
 #[test]
 fn alerts_and_dashboard_use_metrics_that_exist() {
     let mut exported = sample();
-    backup_lag(&mut exported, 0);
+    append_backup_lag(&mut exported, 0);
     channels::append(&mut exported, &Default::default(), Default::default());
     let exported = named(&exported);
     let files = [

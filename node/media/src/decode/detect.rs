@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::ClipError;
-use super::raw::Raw;
+use super::raw::RawEncoding;
 
 /// A supported container.
 #[derive(Debug, Clone, Copy)]
@@ -15,7 +15,7 @@ pub(super) enum Container {
     Flac,
     /// MP3 frames, or any stream that starts with an ID3 tag.
     Mp3,
-    Raw(Raw),
+    Raw(RawEncoding),
 }
 
 /// Signatures of unsupported containers.
@@ -54,7 +54,7 @@ pub(super) fn container(name: &str, bytes: &[u8]) -> Result<Container, ClipError
     }
     let extension = Path::new(name).extension().unwrap_or_default();
     let extension = extension.to_string_lossy().to_ascii_lowercase();
-    if let Some(raw) = Raw::from_extension(&extension) {
+    if let Some(raw) = RawEncoding::from_extension(&extension) {
         return Ok(Container::Raw(raw));
     }
     match (extension.as_str(), bytes) {

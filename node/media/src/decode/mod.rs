@@ -48,15 +48,15 @@ pub(crate) fn read(name: &str, bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
     }));
     match decoded {
         Ok(Ok(pcm)) if pcm.is_empty() && matches!(container, Container::Raw(_)) => {
-            Err(damaged(0, 1, "no audio found"))
+            Err(damaged_error(0, 1, "no audio found"))
         }
         Ok(result) => result,
-        Err(_) => Err(damaged(0, 1, "unreadable")),
+        Err(_) => Err(damaged_error(0, 1, "unreadable")),
     }
 }
 
 /// A fault behind so many samples.
-pub(crate) fn damaged(samples: usize, rate: u32, why: &str) -> ClipError {
+pub(crate) fn damaged_error(samples: usize, rate: u32, why: &str) -> ClipError {
     let rate = usize::try_from(rate.max(1)).unwrap_or(1);
     let ms = samples % rate * 1_000 / rate;
     ClipError::Damaged {
@@ -75,7 +75,7 @@ pub(crate) fn check_length(samples: usize, rate: u32) -> Result<(), ClipError> {
 }
 
 fn check_rate(rate: u32) -> Result<(), ClipError> {
-    if resample::supported(rate) {
+    if resample::is_supported(rate) {
         return Ok(());
     }
     Err(ClipError::UnsupportedFormat(format!(
@@ -128,7 +128,7 @@ fn decode_container(
 ) -> Result<Vec<i16>, ClipError> {
     let open_error = |error: Error| match error {
         Error::Unsupported(_) => container.unsupported(),
-        other => damaged(0, 1, &reason(&other)),
+        other => damaged_error(0, 1, &reason(&other)),
     };
     let source = MediaSourceStream::new(source, Default::default());
     let (format, metadata) = (FormatOptions::default(), MetadataOptions::default());
@@ -177,7 +177,7 @@ fn decode_packets(
     track: &Track,
 ) -> Result<Vec<i16>, ClipError> {
     let (mut mono, mut frames) = (Resampler::new(track.rate), Vec::new());
-    let fault = |samples: usize, why: &str| damaged(samples, track.rate, why);
+    let fault = |samples: usize, why: &str| damaged_error(samples, track.rate, why);
     // Samples so far, at the rate of the file.
     let mut samples = 0;
     let mut broken = None;
@@ -215,5 +215,5 @@ fn decode_packets(
     if samples < track.samples {
         return Err(fault(samples, "the file is truncated"));
     }
-    Ok(mono.end())
+    Ok(mono.finish())
 }

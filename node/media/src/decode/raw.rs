@@ -11,14 +11,14 @@ const CHUNK_BYTES: usize = 8_192;
 
 /// The encoding of headerless audio.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Raw {
+pub(super) enum RawEncoding {
     G711(Law),
     G722,
     /// Signed 16-bit little-endian PCM at this sample rate.
     Linear(u32),
 }
 
-impl Raw {
+impl RawEncoding {
     /// The encoding that Asterisk assumes for a lower-case file extension.
     pub(super) fn from_extension(extension: &str) -> Option<Self> {
         Some(match extension {
@@ -52,7 +52,7 @@ impl Raw {
                     let samples = chunk.iter().flat_map(|byte| decoder.decode(*byte));
                     mono.push(samples.map(f32::from));
                 }
-                Ok(mono.end())
+                Ok(mono.finish())
             }
             Self::Linear(rate) => {
                 check_length(bytes.len() / 2, rate)?;
@@ -61,7 +61,7 @@ impl Raw {
                     let pairs = chunk.as_chunks::<2>().0.iter();
                     mono.push(pairs.map(|pair| f32::from(i16::from_le_bytes(*pair))));
                 }
-                Ok(mono.end())
+                Ok(mono.finish())
             }
         }
     }

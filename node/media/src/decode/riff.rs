@@ -9,8 +9,8 @@ use std::io::{Cursor, Read, repeat};
 use symphonia::core::io::ReadOnlySource;
 
 use super::detect::Container;
-use super::raw::Raw;
-use super::{ClipError, check_length, check_rate, damaged, decode_container};
+use super::raw::RawEncoding;
+use super::{ClipError, check_length, check_rate, damaged_error, decode_container};
 use crate::clip::SAMPLE_RATE;
 use crate::g711::Law;
 use crate::limits;
@@ -51,7 +51,7 @@ impl<'a> Riff<'a> {
                 let why = format!("the WAV file is truncated by {} bytes", length - body.len());
                 let bytes_per_second = u32::from_le_bytes(field(format, 8));
                 let present = if is_data { body.len() } else { 0 };
-                return Err(damaged(present, bytes_per_second, &why));
+                return Err(damaged_error(present, bytes_per_second, &why));
             };
             if is_data && format.len() >= 16 {
                 return Ok(Self {
@@ -66,7 +66,11 @@ impl<'a> Riff<'a> {
             // Chunks are padded to even lengths.
             rest = body.get(length + length % 2..).unwrap_or_default();
         }
-        Err(damaged(0, 1, "the WAV file lacks a `fmt ` or `data` chunk"))
+        Err(damaged_error(
+            0,
+            1,
+            "the WAV file lacks a `fmt ` or `data` chunk",
+        ))
     }
 
     /// True for integer PCM or G.711 with an exact length.
@@ -86,18 +90,18 @@ impl<'a> Riff<'a> {
         check_rate(rate)?;
         if channels == 0 || block == 0 || (!is_adpcm && block != channels * bits / 8) {
             let why = format!("invalid WAV header: {channels} channels in blocks of {block} bytes");
-            return Err(damaged(0, 1, &why));
+            return Err(damaged_error(0, 1, &why));
         }
         let length = self.samples.len();
         if length < block && !is_adpcm {
-            return Err(damaged(0, 1, "no audio found"));
+            return Err(damaged_error(0, 1, "no audio found"));
         }
         check_length(length / block, rate)?;
         // Fast path for system prompts and stored audio, which are decoded while a caller waits.
         match (self.tag(), bits, channels, rate) {
-            (A_LAW, 8, 1, SAMPLE_RATE) => return Raw::G711(Law::A).decode(self.samples),
-            (MU_LAW, 8, 1, SAMPLE_RATE) => return Raw::G711(Law::Mu).decode(self.samples),
-            (PCM, 16, 1, _) => return Raw::Linear(rate).decode(self.samples),
+            (A_LAW, 8, 1, SAMPLE_RATE) => return RawEncoding::G711(Law::A).decode(self.samples),
+            (MU_LAW, 8, 1, SAMPLE_RATE) => return RawEncoding::G711(Law::Mu).decode(self.samples),
+            (PCM, 16, 1, _) => return RawEncoding::Linear(rate).decode(self.samples),
             _ => {}
         }
         // Symphonia skips a short final ADPCM block, so it is padded and the excess audio trimmed.

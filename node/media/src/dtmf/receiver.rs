@@ -22,7 +22,7 @@ pub(crate) type ReceivedDigit = (Digit, u32);
 
 /// Where a packet belongs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Position {
+pub(crate) enum EventPosition {
     /// It begins a press.
     Start,
     /// It begins another segment of a long press.
@@ -62,29 +62,31 @@ struct Report {
 impl DigitReceiver {
     /// Events have this clock rate from now on.
     pub(crate) fn set_clock_rate(&mut self, clock_rate: u32) {
-        self.units = clock::steps(clock_rate);
+        self.units = clock::rate_ratio(clock_rate);
     }
 
     /// Reads an event packet. It can end two digits: the one before, if its end packets were lost, and its own.
-    pub(crate) fn note(
+    pub(crate) fn receive(
         &mut self,
         packet: &Packet<'_>,
         now: Instant,
-    ) -> (Position, [Option<ReceivedDigit>; 2]) {
+    ) -> (EventPosition, [Option<ReceivedDigit>; 2]) {
         let Some(mut report) = Report::parse(packet, now) else {
-            return (Position::Stray, [None, None]);
+            return (EventPosition::Stray, [None, None]);
         };
         let latest = self.latest.unwrap_or(report);
         let position = self.position(&report);
         let mut before = None;
         match position {
-            Position::Stray => return (position, [None, None]),
-            Position::Start => {
+            EventPosition::Stray => return (position, [None, None]),
+            EventPosition::Start => {
                 before = self.finish();
                 (self.previous, self.pending) = (self.latest, Some(0));
             }
-            Position::Segment => self.pending = self.pending.map(|sum| sum.saturating_add(SEGMENT)),
-            Position::Within => {
+            EventPosition::Segment => {
+                self.pending = self.pending.map(|sum| sum.saturating_add(SEGMENT))
+            }
+            EventPosition::Within => {
                 report.duration = report.duration.max(latest.duration);
                 report.end |= latest.end;
                 if !report.follows(&latest) {
@@ -98,7 +100,7 @@ impl DigitReceiver {
     }
 
     /// True while a key is pressed. Other events, such as fax tones, do not count.
-    pub(crate) fn is_key_pressed(&self) -> bool {
+    pub(crate) fn is_digit_active(&self) -> bool {
         let pressed = self.pending.and(self.latest);
         pressed.is_some_and(|pressed| Digit::from_event(pressed.event).is_some())
     }
@@ -119,19 +121,19 @@ impl DigitReceiver {
         UNITS_PER_MS * self.units.max(1)
     }
 
-    fn position(&self, report: &Report) -> Position {
+    fn position(&self, report: &Report) -> EventPosition {
         let Some(latest) = &self.latest else {
-            return Position::Start;
+            return EventPosition::Start;
         };
         // Test tools replay one capture for each digit, with all its numbers.
         if report.marker && latest.end && latest.has_timed_out(report.at) {
-            return Position::Start;
+            return EventPosition::Start;
         }
         if report.identity() == latest.identity() {
             return if report.presses_again(latest) {
-                Position::Start
+                EventPosition::Start
             } else {
-                Position::Within
+                EventPosition::Within
             };
         }
         let step = report.timestamp.wrapping_sub(latest.timestamp);
@@ -142,13 +144,13 @@ impl DigitReceiver {
         let is_reordered = !report.follows(latest) && (step as i32) <= 0;
         let is_full = !latest.end && latest.duration > SEGMENT / 2;
         if is_repeated || is_reordered {
-            Position::Stray
+            EventPosition::Stray
         } else if report.event == latest.event && step == SEGMENT && is_full {
-            Position::Segment
+            EventPosition::Segment
         } else if report.continues(latest, DRIFT_MS_MAX * self.units_per_ms()) {
-            Position::Within
+            EventPosition::Within
         } else {
-            Position::Start
+            EventPosition::Start
         }
     }
 }

@@ -54,7 +54,7 @@ impl From<i32> for Operand {
 
 /// A number in memory: the register with the address, an offset, and its width.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place(pub(super) Register, pub(super) i16, pub(super) Width);
+pub(super) struct MemoryOperand(pub(super) Register, pub(super) i16, pub(super) Width);
 
 /// Widths of 8, 16, 32 and 64 bits, with their codes.
 #[derive(Clone, Copy, Debug)]
@@ -114,27 +114,36 @@ impl Assembler {
         self.with_operand(how as u8, to, operand.into());
     }
 
-    pub(super) fn load(&mut self, to: Register, Place(base, offset, width): Place) {
+    pub(super) fn load(&mut self, to: Register, MemoryOperand(base, offset, width): MemoryOperand) {
         self.push(0x61 | width as u8, (to, base), offset, 0);
     }
 
-    pub(super) fn store(&mut self, Place(base, offset, width): Place, from: Register) {
+    pub(super) fn store(
+        &mut self,
+        MemoryOperand(base, offset, width): MemoryOperand,
+        from: Register,
+    ) {
         self.push(0x63 | width as u8, (base, from), offset, 0);
     }
 
     /// Loads a number that stands in the byte order of the network.
-    pub(super) fn load_from_wire(&mut self, to: Register, place: Place) {
+    pub(super) fn load_be(&mut self, to: Register, place: MemoryOperand) {
         self.load(to, place);
         self.swap(to, place.2);
     }
 
     /// Stores a number in the byte order of the network. This changes the register.
-    pub(super) fn store_for_wire(&mut self, place: Place, from: Register) {
+    pub(super) fn store_be(&mut self, place: MemoryOperand, from: Register) {
         self.swap(from, place.2);
         self.store(place, from);
     }
 
-    pub(super) fn atomic(&mut self, how: Atomic, Place(base, offset, _): Place, with: Register) {
+    pub(super) fn atomic(
+        &mut self,
+        how: Atomic,
+        MemoryOperand(base, offset, _): MemoryOperand,
+        with: Register,
+    ) {
         self.push(0xdb, (base, with), offset, how as i32);
     }
 
@@ -154,7 +163,7 @@ impl Assembler {
         self.push(0x85, (R0, R0), 0, helper);
     }
 
-    pub(super) fn leave_if(&mut self, left: Register, is: Comparison, right: impl Into<Operand>) {
+    pub(super) fn exit_if(&mut self, left: Register, is: Comparison, right: impl Into<Operand>) {
         self.with_operand(is as u8, left, right.into());
         self.leaving.push(self.instructions.len() - 1);
     }

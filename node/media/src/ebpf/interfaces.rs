@@ -24,7 +24,7 @@ use rtnetlink::packet_route::{AddressFamily, RouteNetlinkMessage};
 use rtnetlink::sys::Socket;
 use rtnetlink::sys::protocols::NETLINK_ROUTE;
 
-use super::Ends;
+use super::RtpEndpoints;
 use crate::limits;
 use crate::socket::TOS_VOICE;
 
@@ -63,7 +63,7 @@ impl Interfaces {
     }
 
     /// The interface by which the socket of a leg sends to its phone.
-    pub(super) fn route(&self, ends: Ends) -> io::Result<u32> {
+    pub(super) fn route(&self, ends: RtpEndpoints) -> io::Result<u32> {
         let mut question = RouteMessage::default();
         question.header.address_family = AddressFamily::Inet;
         question.header.source_prefix_length = 32;
@@ -95,7 +95,7 @@ impl Interfaces {
 
     /// Gives an interface the queueing discipline that filters need. That one queues nothing and is never removed, since
     /// others may use it too. While it is added, the interface sends nothing for a few milliseconds.
-    pub(super) fn prepare(&self, interface: u32) -> io::Result<()> {
+    pub(super) fn add_qdisc(&self, interface: u32) -> io::Result<()> {
         let mut discipline = TcMessage::with_index(interface as i32);
         discipline.header.parent = TcHandle::CLSACT;
         discipline.header.handle = TcHandle {
@@ -115,7 +115,7 @@ impl Interfaces {
         if self.attached.contains(&interface) {
             return Ok(());
         }
-        self.prepare(interface)?;
+        self.add_qdisc(interface)?;
         let options = [
             TcFilterBpfOption::ProgFd(self.program.as_raw_fd() as u32),
             TcFilterBpfOption::ProgName("strowgerd".to_owned()),

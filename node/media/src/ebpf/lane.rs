@@ -1,6 +1,6 @@
 //! A lane: the way of one phone's packets through the kernel, to another phone.
 //!
-//! A worker and the kernel share its [`Record`] without a lock. The kernel sends a packet only after it has raised the
+//! A worker and the kernel share its [`RelayRecord`] without a lock. The kernel sends a packet only after it has raised the
 //! count in `state` by compare-and-swap, and the worker closes the lane in the same word. So the count at the close is
 //! final. The worker changes the description of the packets only while the lane is closed.
 
@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicU32, AtomicU64};
 use std::time::Instant;
 
-use super::{Ends, KernelRelay, Request, key};
+use super::{KernelRelay, Request, RtpEndpoints, key};
 use crate::limits;
 use crate::rtp::{HEADER, Header};
 
@@ -23,7 +23,7 @@ pub(super) const UDP_HEADER: u32 = 8;
 
 /// A lane in the memory of the kernel. Any bytes are a valid record.
 #[repr(C)]
-pub(super) struct Record {
+pub(super) struct RelayRecord {
     /// [`OPEN`], and the count of packets. It only rises, so no value comes a second time.
     pub(super) state: AtomicU64,
     /// The kernel stops at this count.
@@ -36,8 +36,8 @@ pub(super) struct Record {
     pub(super) length: AtomicU32,
     /// The step of the timestamps.
     pub(super) samples: AtomicU32,
-    pub(super) received: Stream,
-    pub(super) sent: Stream,
+    pub(super) received: RtpBase,
+    pub(super) sent: RtpBase,
     /// Addresses and ports of the packets that are sent, and their interface.
     pub(super) sent_key: [AtomicU32; 3],
     pub(super) sent_by: AtomicU32,
@@ -47,7 +47,7 @@ pub(super) struct Record {
 
 /// The RTP header that a packet with the count 0 would have.
 #[repr(C)]
-pub(super) struct Stream {
+pub(super) struct RtpBase {
     /// The first two bytes: version 2, no options, no marker, and the payload type.
     pub(super) kind: AtomicU32,
     pub(super) sequence: AtomicU32,
@@ -55,7 +55,7 @@ pub(super) struct Stream {
     pub(super) ssrc: AtomicU32,
 }
 
-impl Stream {
+impl RtpBase {
     fn set(&self, first: &Header, count: u64, samples: u32) {
         // Sequence numbers and timestamps wrap, so only the lower bits of the count matter.
         let sequence = first.sequence.wrapping_sub(count as u16);
@@ -69,7 +69,7 @@ impl Stream {
     }
 }
 
-impl Record {
+impl RelayRecord {
     pub(super) fn set_interface(&self, interface: Option<u32>) {
         self.interface.store(interface.unwrap_or(0), Relaxed);
     }
@@ -83,7 +83,7 @@ impl Record {
 
 /// Packets that follow each other without a gap. Each has as many bytes of sound as samples.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Packets {
+pub(crate) struct PacketRun {
     /// The header of the first one as it comes, and as it is sent.
     pub(crate) received: Header,
     pub(crate) sent: Header,
@@ -92,18 +92,18 @@ pub(crate) struct Packets {
 
 /// The lane for the packets of one phone. The kernel forgets the phone when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Lane {
+pub(crate) struct RelayEntry {
     relay: Arc<KernelRelay>,
     number: u32,
-    ends: Ends,
+    ends: RtpEndpoints,
     /// The count up to which the worker knows the packets.
     taken: u64,
     /// Packets that the kernel may send beyond those.
     lead: u64,
 }
 
-impl Lane {
-    pub(super) fn new(relay: Arc<KernelRelay>, number: u32, ends: Ends) -> Self {
+impl RelayEntry {
+    pub(super) fn new(relay: Arc<KernelRelay>, number: u32, ends: RtpEndpoints) -> Self {
         Self {
             relay,
             number,
@@ -113,14 +113,14 @@ impl Lane {
         }
     }
 
-    pub(crate) fn ends(&self) -> Ends {
+    pub(crate) fn endpoints(&self) -> RtpEndpoints {
         self.ends
     }
 
     /// Has the kernel send these packets to the phone of the lane `to`. False if it has not yet seen a packet of each
     /// phone. Such a packet proves that the phone is reached as its addresses say: this machine does not translate
     /// them, and does not encrypt the packets with IPsec.
-    pub(crate) fn open(&mut self, packets: &Packets, to: &Self) -> bool {
+    pub(crate) fn open(&mut self, packets: &PacketRun, to: &Self) -> bool {
         let (Some(_), Some(sent_by)) = (self.proven_interface(), to.proven_interface()) else {
             return false;
         };
@@ -147,17 +147,17 @@ impl Lane {
     }
 
     /// True if the open lane still sends by the interface at which the phone of `to` is reached.
-    pub(crate) fn leads_to(&self, to: &Self) -> bool {
+    pub(crate) fn routes_to(&self, to: &Self) -> bool {
         to.proven_interface() == Some(self.record().sent_by.load(Relaxed))
     }
 
-    /// The kernel sends nothing more. [`Lane::take`] tells the last packets.
+    /// The kernel sends nothing more. [`RelayEntry::pop_arrival`] tells the last packets.
     pub(crate) fn close(&self) {
         self.record().state.fetch_and(!OPEN, AcqRel);
     }
 
     /// The time of arrival of the next packet that the kernel has sent. For each one taken it may send one more.
-    pub(crate) fn take(&mut self) -> Option<Instant> {
+    pub(crate) fn pop_arrival(&mut self) -> Option<Instant> {
         let record = self.relay.record(self.number);
         if record.state.load(Acquire) >> 1 <= self.taken {
             return None;
@@ -169,7 +169,7 @@ impl Lane {
     }
 
     /// Has the route to the phone looked up again.
-    pub(crate) fn check_route(&self) {
+    pub(crate) fn refresh_route(&self) {
         if self.relay.requests.len() < limits::LANES as usize {
             self.relay.request(Request::Route(self.number, self.ends));
         }
@@ -181,12 +181,12 @@ impl Lane {
         (interface != 0 && interface == record.seen_at.load(Relaxed)).then_some(interface)
     }
 
-    fn record(&self) -> &Record {
+    fn record(&self) -> &RelayRecord {
         self.relay.record(self.number)
     }
 }
 
-impl Drop for Lane {
+impl Drop for RelayEntry {
     fn drop(&mut self) {
         self.close();
         self.relay.request(Request::Remove(self.number, self.ends));

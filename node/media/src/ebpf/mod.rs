@@ -3,7 +3,7 @@
 //! That costs less, and it goes on for a moment after this process has died or stopped. The moment
 //! ([`limits::LANE_LEAD`]) is long enough for another node to take the talk over, so nobody hears the death.
 //!
-//! The kernel decides nothing. A worker that has just relayed a packet opens a [`Lane`]: it says exactly which
+//! The kernel decides nothing. A worker that has just relayed a packet opens a [`RelayEntry`]: it says exactly which
 //! packets come next, and how it would have sent them. The kernel sends these and counts them. Every other packet
 //! reaches the socket as always, and the worker closes the lane before it looks at that packet. So a packet is sent
 //! either by the kernel or by the worker, and never by both.
@@ -35,15 +35,15 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 
 use self::interfaces::{Interfaces, interface_with};
-use self::lane::Record;
-pub(crate) use self::lane::{Lane, Packets};
+use self::lane::RelayRecord;
+pub(crate) use self::lane::{PacketRun, RelayEntry};
 use self::program::Maps;
-use self::system::{Records, Table};
+use self::system::{RelayIndexMap, RelayRecordMap};
 use crate::limits;
 
 /// The two addresses of a leg's audio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Ends {
+pub(crate) struct RtpEndpoints {
     pub(crate) phone: SocketAddrV4,
     pub(crate) local: SocketAddrV4,
 }
@@ -63,15 +63,15 @@ fn key(source: SocketAddrV4, destination: SocketAddrV4) -> Key {
 /// Work for the thread of the system calls. Each lane has one `Add` and one `Remove`, and `Route` is left out while
 /// much is waiting, so the queue is bounded.
 enum Request {
-    Add(u32, Ends),
-    Route(u32, Ends),
-    Remove(u32, Ends),
+    Add(u32, RtpEndpoints),
+    Route(u32, RtpEndpoints),
+    Remove(u32, RtpEndpoints),
     Stop,
 }
 
 /// The kernel relay of one engine.
 pub(crate) struct KernelRelay {
-    records: Records,
+    records: RelayRecordMap,
     /// Numbers of the records that no lane has.
     free: Receiver<u32>,
     requests: Sender<Request>,
@@ -102,16 +102,19 @@ impl KernelRelay {
     }
 
     fn load(own: IpAddr) -> io::Result<(Arc<Self>, JoinHandle<()>)> {
-        let (table, records) = (Table::new(limits::LANES)?, Records::new(limits::LANES)?);
-        let scratch = system::scratch()?;
-        let program = system::load(&program::assemble(&Maps {
+        let (table, records) = (
+            RelayIndexMap::new(limits::LANES)?,
+            RelayRecordMap::new(limits::LANES)?,
+        );
+        let scratch = system::create_scratch_map()?;
+        let program = system::load_program(&program::assemble(&Maps {
             table: table.descriptor(),
             records: records.descriptor(),
             scratch: scratch.as_fd(),
         }))?;
         let interfaces = Interfaces::new(program)?;
         if let Some(interface) = interface_with(own) {
-            interfaces.prepare(interface)?;
+            interfaces.add_qdisc(interface)?;
         }
         let (freed, free) = bounded(limits::LANES as usize);
         for number in 0..limits::LANES {
@@ -143,10 +146,10 @@ impl KernelRelay {
     }
 
     /// A closed lane for the packets that a phone sends to a leg. `None` if all lanes are in use.
-    pub(crate) fn lane(self: &Arc<Self>, ends: Ends) -> Option<Lane> {
+    pub(crate) fn allocate_entry(self: &Arc<Self>, ends: RtpEndpoints) -> Option<RelayEntry> {
         let number = self.free.try_recv().ok()?;
         self.request(Request::Add(number, ends));
-        Some(Lane::new(Arc::clone(self), number, ends))
+        Some(RelayEntry::new(Arc::clone(self), number, ends))
     }
 
     fn request(&self, request: Request) {
@@ -154,7 +157,7 @@ impl KernelRelay {
         let _ = self.requests.send(request);
     }
 
-    fn record(&self, number: u32) -> &Record {
+    fn record(&self, number: u32) -> &RelayRecord {
         &self.records.all()[number as usize]
     }
 
@@ -168,7 +171,7 @@ impl KernelRelay {
 /// Makes the system calls that lanes need.
 struct Keeper {
     relay: Arc<KernelRelay>,
-    table: Table,
+    table: RelayIndexMap,
     interfaces: Interfaces,
     /// Interfaces that did not take the program. Each is logged once.
     refused: BTreeSet<u32>,
@@ -197,7 +200,7 @@ impl Keeper {
     }
 
     /// Finds the interface by which the phone is reached, and sees to it that the program runs there.
-    fn route(&mut self, number: u32, ends: Ends) {
+    fn route(&mut self, number: u32, ends: RtpEndpoints) {
         let interface = self.interfaces.route(ends).ok();
         let interface = interface.filter(|interface| self.attach(*interface));
         self.relay.record(number).set_interface(interface);

@@ -11,8 +11,8 @@ use super::assembler::Operand::{Address, Number};
 use super::assembler::Operation::{Add, And, Multiply, Set, ShiftLeft, ShiftRight};
 use super::assembler::Register::{R0, R1, R2, R3, R6, R7, R8, R9, R10};
 use super::assembler::Width::{U8, U16, U32, U64};
-use super::assembler::{Assembler, Atomic, Instruction, Operand, Place, Register, Width};
-use super::lane::{ARRIVALS, IP_HEADER, OPEN, Record, Stream};
+use super::assembler::{Assembler, Atomic, Instruction, MemoryOperand, Operand, Register, Width};
+use super::lane::{ARRIVALS, IP_HEADER, OPEN, RelayRecord, RtpBase};
 use crate::socket::TOS_VOICE;
 
 /// The kernel's description of the packet, the record of its lane, the state of that, and the scratch memory.
@@ -29,7 +29,7 @@ pub(super) type Scratch = [u64; 11];
 /// Places in it: the headers as they came and as they are sent, and the interface for sending.
 const RECEIVED: i16 = 0;
 const SENT: i16 = 40;
-const SENT_BY: Place = Place(SCRATCH, 80, U32);
+const SENT_BY: MemoryOperand = MemoryOperand(SCRATCH, 80, U32);
 
 /// The result `TC_ACT_UNSPEC`: other filters decide, or the packet goes its usual way.
 const NOT_OURS: i32 = -1;
@@ -62,13 +62,13 @@ mod at {
 
 /// Fields of `struct __sk_buff` (linux/bpf.h).
 mod packet {
-    use super::{PACKET, Place, U32};
+    use super::{MemoryOperand, PACKET, U32};
 
-    pub(super) const LEN: Place = Place(PACKET, 0, U32);
-    pub(super) const PKT_TYPE: Place = Place(PACKET, 4, U32);
-    pub(super) const PROTOCOL: Place = Place(PACKET, 16, U32);
-    pub(super) const VLAN_PRESENT: Place = Place(PACKET, 20, U32);
-    pub(super) const IFINDEX: Place = Place(PACKET, 40, U32);
+    pub(super) const LEN: MemoryOperand = MemoryOperand(PACKET, 0, U32);
+    pub(super) const PKT_TYPE: MemoryOperand = MemoryOperand(PACKET, 4, U32);
+    pub(super) const PROTOCOL: MemoryOperand = MemoryOperand(PACKET, 16, U32);
+    pub(super) const VLAN_PRESENT: MemoryOperand = MemoryOperand(PACKET, 20, U32);
+    pub(super) const IFINDEX: MemoryOperand = MemoryOperand(PACKET, 40, U32);
 }
 
 /// Numbers and flags of the kernel's helpers, with the names that they have in bpf-helpers(7).
@@ -93,7 +93,7 @@ mod helper {
 /// A field of the lane's record.
 macro_rules! lane {
     ($width:expr, $($field:tt)+) => {
-        Place(LANE, offset_of!(Record, $($field)+) as i16, $width)
+        MemoryOperand(LANE, offset_of!(RelayRecord, $($field)+) as i16, $width)
     };
 }
 
@@ -123,7 +123,7 @@ fn read_headers(code: &mut Assembler, scratch: BorrowedFd<'_>) {
     expect(code, packet::PROTOCOL, ipv4);
     expect(code, packet::PKT_TYPE, libc::PACKET_HOST.into());
     expect(code, packet::VLAN_PRESENT, 0);
-    let only_key = Place(R10, -4, U32);
+    let only_key = MemoryOperand(R10, -4, U32);
     code.compute(R1, Set, 0);
     code.store(only_key, R1);
     look_up(code, scratch, Address(R10, only_key.1));
@@ -131,13 +131,13 @@ fn read_headers(code: &mut Assembler, scratch: BorrowedFd<'_>) {
     let (from, length) = (Number(ETHERNET_HEADER), Number(at::END.into()));
     let arguments = [PACKET.into(), from, Address(SCRATCH, RECEIVED), length];
     code.call(helper::SKB_LOAD_BYTES, &arguments);
-    code.leave_if(R0, Differs, 0);
+    code.exit_if(R0, Differs, 0);
     // Version 4, without options.
     expect(code, received(at::VERSION, U8), 0x45);
     expect(code, received(at::PROTOCOL, U8), libc::IPPROTO_UDP);
-    code.load_from_wire(R1, received(at::FRAGMENT, U16));
+    code.load_be(R1, received(at::FRAGMENT, U16));
     code.compute(R1, And, FRAGMENTED);
-    code.leave_if(R1, Differs, 0);
+    code.exit_if(R1, Differs, 0);
 }
 
 /// Goes on for a packet from the phone of a lane, and notes that one has come.
@@ -149,10 +149,10 @@ fn find_lane(code: &mut Assembler, maps: &Maps<'_>) {
     let (room, length) = (Address(SCRATCH, SENT), Number(helper::XFRM_STATE));
     let arguments = [PACKET.into(), Number(0), room, length, Number(0)];
     code.call(helper::SKB_GET_XFRM_STATE, &arguments);
-    code.leave_if(R0, Equal, 0);
+    code.exit_if(R0, Equal, 0);
     code.load(R1, packet::IFINDEX);
     code.load(R2, lane!(U32, interface));
-    code.leave_if(R1, Differs, R2);
+    code.exit_if(R1, Differs, R2);
     code.store(lane!(U32, seen_at), R1);
 }
 
@@ -163,21 +163,25 @@ fn expect_next_packet(code: &mut Assembler) {
     code.atomic(Atomic::FetchAdd, lane!(U64, state), STATE);
     code.compute(R1, Set, STATE);
     code.compute(R1, And, OPEN as i32);
-    code.leave_if(R1, Equal, 0);
+    code.exit_if(R1, Equal, 0);
     load_count(code);
     code.load(R1, lane!(U64, allowed));
-    code.leave_if(COUNT, AtLeast, R1);
+    code.exit_if(COUNT, AtLeast, R1);
 
     code.load(R1, lane!(U32, length));
     code.load(R2, packet::LEN);
     code.compute(R2, Add, -ETHERNET_HEADER);
-    code.leave_if(R1, Differs, R2);
+    code.exit_if(R1, Differs, R2);
     expect_on_wire(code, received(at::LENGTH, U16));
     code.compute(R1, Add, -(IP_HEADER as i32));
     expect_on_wire(code, received(at::UDP_LENGTH, U16));
-    each_field_of_rtp(code, offset_of!(Record, received), |code, at, width| {
-        expect_on_wire(code, received(at, width));
-    });
+    each_field_of_rtp(
+        code,
+        offset_of!(RelayRecord, received),
+        |code, at, width| {
+            expect_on_wire(code, received(at, width));
+        },
+    );
 }
 
 /// Writes the new headers to the scratch memory. The checksums are still the old ones.
@@ -193,15 +197,15 @@ fn make_headers(code: &mut Assembler) {
         (sent(at::TTL, U8), TIME_TO_LIVE),
     ] {
         code.compute(R1, Set, value);
-        code.store_for_wire(place, R1);
+        code.store_be(place, R1);
     }
-    let Place(_, sent_key, _) = lane!(U32, sent_key);
+    let MemoryOperand(_, sent_key, _) = lane!(U32, sent_key);
     for at in [0, 4, 8] {
-        code.load(R1, Place(LANE, sent_key + at, U32));
+        code.load(R1, MemoryOperand(LANE, sent_key + at, U32));
         code.store(sent(at::ADDRESSES + at, U32), R1);
     }
-    each_field_of_rtp(code, offset_of!(Record, sent), |code, at, width| {
-        code.store_for_wire(sent(at, width), R1);
+    each_field_of_rtp(code, offset_of!(RelayRecord, sent), |code, at, width| {
+        code.store_be(sent(at, width), R1);
     });
     code.load(R1, lane!(U32, sent_by));
     code.store(SENT_BY, R1);
@@ -215,12 +219,15 @@ fn count(code: &mut Assembler) {
     code.compute(COUNT, ShiftLeft, 3);
     code.compute(R1, Set, LANE);
     code.compute(R1, Add, COUNT);
-    code.store(Place(R1, offset_of!(Record, arrivals) as i16, U64), R0);
+    code.store(
+        MemoryOperand(R1, offset_of!(RelayRecord, arrivals) as i16, U64),
+        R0,
+    );
     code.compute(R0, Set, STATE);
     code.compute(R1, Set, STATE);
     code.compute(R1, Add, 2);
     code.atomic(Atomic::CompareAndSwap, lane!(U64, state), R1);
-    code.leave_if(R0, Differs, STATE);
+    code.exit_if(R0, Differs, STATE);
 }
 
 /// Puts the new headers into the packet, and sends it. The checksums are adjusted and not computed anew (RFC 1624), so
@@ -229,7 +236,7 @@ fn send(code: &mut Assembler) {
     let (to, length) = (Number(ETHERNET_HEADER), Number(at::END.into()));
     let arguments = [PACKET.into(), to, Address(SCRATCH, SENT), length, Number(0)];
     code.call(helper::SKB_STORE_BYTES, &arguments);
-    code.leave_if(R0, Differs, 0);
+    code.exit_if(R0, Differs, 0);
     let ip = (helper::L3_CSUM_REPLACE, at::IP_CHECKSUM);
     let udp = (helper::L4_CSUM_REPLACE, at::UDP_CHECKSUM);
     let optional = helper::F_MARK_MANGLED_0;
@@ -261,20 +268,20 @@ fn each_field_of_rtp(
     stream: usize,
     then: impl Fn(&mut Assembler, i16, Width),
 ) {
-    let field = |offset: usize| Place(LANE, (stream + offset) as i16, U32);
+    let field = |offset: usize| MemoryOperand(LANE, (stream + offset) as i16, U32);
     load_count(code);
-    code.load(R1, field(offset_of!(Stream, kind)));
+    code.load(R1, field(offset_of!(RtpBase, kind)));
     then(code, at::KIND, U16);
-    code.load(R1, field(offset_of!(Stream, sequence)));
+    code.load(R1, field(offset_of!(RtpBase, sequence)));
     code.compute(R1, Add, COUNT);
     code.compute(R1, And, 0xffff);
     then(code, at::SEQUENCE, U16);
     code.load(R1, lane!(U32, samples));
     code.compute(R1, Multiply, COUNT);
-    code.load(R2, field(offset_of!(Stream, timestamp)));
+    code.load(R2, field(offset_of!(RtpBase, timestamp)));
     code.compute(R1, Add, R2);
     then(code, at::TIMESTAMP, U32);
-    code.load(R1, field(offset_of!(Stream, ssrc)));
+    code.load(R1, field(offset_of!(RtpBase, ssrc)));
     then(code, at::SSRC, U32);
 }
 
@@ -287,24 +294,24 @@ fn load_count(code: &mut Assembler) {
 fn look_up(code: &mut Assembler, map: BorrowedFd<'_>, key: Operand) {
     code.load_map(R1, map);
     code.call(helper::MAP_LOOKUP_ELEM, &[R1.into(), key]);
-    code.leave_if(R0, Equal, 0);
+    code.exit_if(R0, Equal, 0);
 }
 
-fn expect(code: &mut Assembler, place: Place, value: i32) {
+fn expect(code: &mut Assembler, place: MemoryOperand, value: i32) {
     code.load(R1, place);
-    code.leave_if(R1, Differs, value);
+    code.exit_if(R1, Differs, value);
 }
 
 /// Goes on if a field of the headers has the value in `R1`.
-fn expect_on_wire(code: &mut Assembler, place: Place) {
-    code.load_from_wire(R2, place);
-    code.leave_if(R2, Differs32, R1);
+fn expect_on_wire(code: &mut Assembler, place: MemoryOperand) {
+    code.load_be(R2, place);
+    code.exit_if(R2, Differs32, R1);
 }
 
-fn received(at: i16, width: Width) -> Place {
-    Place(SCRATCH, RECEIVED + at, width)
+fn received(at: i16, width: Width) -> MemoryOperand {
+    MemoryOperand(SCRATCH, RECEIVED + at, width)
 }
 
-fn sent(at: i16, width: Width) -> Place {
-    Place(SCRATCH, SENT + at, width)
+fn sent(at: i16, width: Width) -> MemoryOperand {
+    MemoryOperand(SCRATCH, SENT + at, width)
 }

@@ -10,9 +10,9 @@ use std::ptr::{self, NonNull};
 
 use super::Key;
 use super::assembler::Instruction;
-use super::lane::Record;
+use super::lane::RelayRecord;
 use super::program::Scratch;
-use crate::socket::own;
+use crate::socket::owned_fd;
 
 // Commands, types and flags, with their names in linux/bpf.h.
 const MAP_CREATE: libc::c_int = 0;
@@ -61,9 +61,9 @@ struct ProgramLoad {
 }
 
 /// The numbers of the records, by the addresses and ports of their packets.
-pub(super) struct Table(OwnedFd);
+pub(super) struct RelayIndexMap(OwnedFd);
 
-impl Table {
+impl RelayIndexMap {
     pub(super) fn new(entries: u32) -> io::Result<Self> {
         map::<Key, u32>(MAP_TYPE_HASH, entries, F_NO_PREALLOC).map(Self)
     }
@@ -92,23 +92,23 @@ impl Table {
 }
 
 /// The records of all lanes, in memory that the kernel shares with this process.
-pub(super) struct Records {
+pub(super) struct RelayRecordMap {
     map: OwnedFd,
-    all: NonNull<[Record]>,
+    all: NonNull<[RelayRecord]>,
 }
 
 // SAFETY: the memory belongs to this value, and a record consists of atomic numbers only.
-unsafe impl Send for Records {}
+unsafe impl Send for RelayRecordMap {}
 // SAFETY: as above.
-unsafe impl Sync for Records {}
+unsafe impl Sync for RelayRecordMap {}
 
-impl Records {
+impl RelayRecordMap {
     pub(super) fn new(entries: u32) -> io::Result<Self> {
         // The kernel puts the values of an array at multiples of eight bytes.
-        const { assert!(size_of::<Record>().is_multiple_of(8)) };
-        let map = map::<u32, Record>(MAP_TYPE_ARRAY, entries, F_MMAPABLE)?;
+        const { assert!(size_of::<RelayRecord>().is_multiple_of(8)) };
+        let map = map::<u32, RelayRecord>(MAP_TYPE_ARRAY, entries, F_MMAPABLE)?;
         let (count, descriptor) = (entries as usize, map.as_raw_fd());
-        let bytes = count * size_of::<Record>();
+        let bytes = count * size_of::<RelayRecord>();
         let (rights, shared) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_SHARED);
         // SAFETY: the kernel chooses the address, so no memory of the process is replaced.
         let start = unsafe { libc::mmap(ptr::null_mut(), bytes, rights, shared, descriptor, 0) };
@@ -121,14 +121,14 @@ impl Records {
         self.map.as_fd()
     }
 
-    pub(super) fn all(&self) -> &[Record] {
+    pub(super) fn all(&self) -> &[RelayRecord] {
         // SAFETY: the memory is mapped until this value is dropped. Any bytes are a valid record, and others may
         // change atomic numbers at any time.
         unsafe { self.all.as_ref() }
     }
 }
 
-impl Drop for Records {
+impl Drop for RelayRecordMap {
     fn drop(&mut self) {
         let bytes = size_of_val(self.all());
         // SAFETY: this is the mapping made in `new`, and no reference to it outlives this value.
@@ -137,12 +137,12 @@ impl Drop for Records {
 }
 
 /// A map with the scratch memory of each processor.
-pub(super) fn scratch() -> io::Result<OwnedFd> {
+pub(super) fn create_scratch_map() -> io::Result<OwnedFd> {
     map::<u32, Scratch>(MAP_TYPE_PERCPU_ARRAY, 1, 0)
 }
 
 /// Has the kernel verify and compile a filter for packets.
-pub(super) fn load(instructions: &[Instruction]) -> io::Result<OwnedFd> {
+pub(super) fn load_program(instructions: &[Instruction]) -> io::Result<OwnedFd> {
     let request = ProgramLoad {
         kind: PROG_TYPE_SCHED_CLS,
         length: instructions.len() as u32,
@@ -155,10 +155,10 @@ pub(super) fn load(instructions: &[Instruction]) -> io::Result<OwnedFd> {
     for _ in 1..LOAD_TRIES {
         match bpf(PROG_LOAD, &request) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-            loaded => return own(loaded?),
+            loaded => return owned_fd(loaded?),
         }
     }
-    own(bpf(PROG_LOAD, &request)?)
+    owned_fd(bpf(PROG_LOAD, &request)?)
 }
 
 /// The present time on the clock that the program reads.
@@ -183,7 +183,7 @@ fn map<K, V>(kind: u32, entries: u32, flags: u32) -> io::Result<OwnedFd> {
         entries,
         flags,
     };
-    own(bpf(MAP_CREATE, &request)?)
+    owned_fd(bpf(MAP_CREATE, &request)?)
 }
 
 fn address<T>(of: *const T) -> u64 {

@@ -3,26 +3,26 @@
 use std::time::{Duration, Instant};
 
 use super::Leg;
-use crate::amd::{AmdPhase, AmdResult, Detector, FRAME};
+use crate::amd::{AmdDetector, AmdPhase, AmdResult, FRAME};
 use crate::coder::Decoder;
 use crate::event::Event;
 use crate::types::Codec;
-use crate::worker::Sink;
+use crate::worker::LegEventSink;
 
 /// Audio that is later than this counts as silence: many carriers send nothing in a pause.
 const JITTER_MAX: Duration = Duration::from_millis(120);
 const SAMPLE: Duration = Duration::from_micros(125);
 
 /// A running detection.
-pub(super) struct Detection {
-    detector: Detector,
+pub(super) struct AmdSession {
+    detector: AmdDetector,
     decoder: Decoder,
     samples: Vec<i16>,
     /// The time up to which audio was analysed.
     position: Instant,
 }
 
-impl Detection {
+impl AmdSession {
     fn analyse(&mut self) -> Option<AmdResult> {
         self.position += SAMPLE * u32::try_from(self.samples.len()).unwrap_or(0);
         self.detector.feed(&self.samples)
@@ -42,8 +42,8 @@ impl Detection {
 
 impl Leg {
     pub(crate) fn start_amd(&mut self, phase: AmdPhase, now: Instant) {
-        self.amd = Some(Box::new(Detection {
-            detector: Detector::new(phase),
+        self.amd = Some(Box::new(AmdSession {
+            detector: AmdDetector::new(phase),
             decoder: Decoder::new(Codec::Pcmu),
             samples: Vec::new(),
             position: now,
@@ -51,13 +51,18 @@ impl Leg {
     }
 
     /// Analyses a packet, or without one, the time in which none has come.
-    pub(super) fn run_amd(&mut self, audio: Option<(Codec, &[u8])>, now: Instant, sink: &mut Sink) {
+    pub(super) fn run_amd(
+        &mut self,
+        audio: Option<(Codec, &[u8])>,
+        now: Instant,
+        sink: &mut LegEventSink,
+    ) {
         let Some(amd) = &mut self.amd else {
             return;
         };
         let result = match audio {
             Some((codec, payload)) => {
-                amd.decoder.read(codec, payload, &mut amd.samples);
+                amd.decoder.decode(codec, payload, &mut amd.samples);
                 let result = amd.analyse();
                 amd.position = now;
                 result

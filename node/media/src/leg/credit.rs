@@ -10,13 +10,13 @@ use crate::limits;
 
 /// The packets that hosts may still get which have sent none.
 #[derive(Debug)]
-pub(super) struct Credit {
+pub(super) struct SendCredit {
     left: u32,
     /// When it rises by one.
     rises_at: Option<Instant>,
 }
 
-impl Default for Credit {
+impl Default for SendCredit {
     fn default() -> Self {
         Self {
             left: limits::UNHEARD_PACKETS,
@@ -25,9 +25,9 @@ impl Default for Credit {
     }
 }
 
-impl Credit {
+impl SendCredit {
     /// True if another packet may be sent.
-    pub(super) fn is_left(&self) -> bool {
+    pub(super) fn is_available(&self) -> bool {
         self.left > 0
     }
 
@@ -37,7 +37,7 @@ impl Credit {
     }
 
     /// Time passes.
-    pub(super) fn rise(&mut self, now: Instant) {
+    pub(super) fn refill(&mut self, now: Instant) {
         let is_due = self.rises_at.is_none_or(|at| at <= now);
         if is_due {
             let has_begun = self.rises_at.replace(now + limits::UNHEARD_EVERY).is_some();
@@ -54,14 +54,14 @@ mod tests {
 
     #[test]
     fn a_minute_of_sound_for_a_silent_host_is_some_hundred_packets() {
-        let (mut credit, start) = (Credit::default(), Instant::now());
+        let (mut credit, start) = (SendCredit::default(), Instant::now());
         let mut sent = 0;
         // A packet each 20 ms, and a slow round each 60 ms.
         for n in 0..3_000_u32 {
             if n % 3 == 0 {
-                credit.rise(start + Duration::from_millis(20) * n);
+                credit.refill(start + Duration::from_millis(20) * n);
             }
-            if credit.is_left() {
+            if credit.is_available() {
                 credit.spend();
                 sent += 1;
             }

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use super::Leg;
 use crate::coder;
-use crate::received::Received;
+use crate::received::ReceivedPacket;
 use crate::socket::SendBatch;
-use crate::worker::Sink;
+use crate::worker::LegEventSink;
 
 /// For so long after the change from sound, packets of RTP may still be under way. A fax machine would
 /// take one for a datagram with a high number, and drop what follows as old.
@@ -30,8 +30,8 @@ impl Leg {
         bytes: &'a [u8],
         source: SocketAddr,
         now: Instant,
-        sink: &mut Sink,
-    ) -> Option<Received<'a>> {
+        sink: &mut LegEventSink,
+    ) -> Option<ReceivedPacket<'a>> {
         // One that is longer than the buffer arrives without any bytes.
         if bytes.is_empty() {
             self.figures.malformed_dropped += 1;
@@ -51,7 +51,7 @@ impl Leg {
         self.last_received = Some(now);
         self.steady = 0;
         self.is_there(now, sink);
-        Some(Received::Fax(bytes))
+        Some(ReceivedPacket::Fax(bytes))
     }
 
     /// Sends a datagram to a far end that has fax.
@@ -60,10 +60,10 @@ impl Leg {
         bytes: &[u8],
         target: SocketAddr,
         batch: &mut SendBatch,
-        sink: &mut Sink,
+        sink: &mut LegEventSink,
     ) {
         let sent = batch.push(target, |buffer| {
-            coder::copy(bytes, buffer.get_mut(..bytes.len())?);
+            coder::copy_payload(bytes, buffer.get_mut(..bytes.len())?);
             Some(bytes.len())
         });
         self.count_sent(sent, bytes.len(), sink);

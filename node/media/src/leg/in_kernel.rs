@@ -7,41 +7,42 @@
 use std::net::SocketAddr;
 use std::time::Instant;
 
-use super::pause::Content;
-use super::{Leg, Rules};
-use crate::ebpf::{Ends, Lane, Packets};
+use super::pause::PacketContent;
+use super::{Leg, LegSettings};
+use crate::ebpf::{PacketRun, RelayEntry, RtpEndpoints};
 use crate::limits;
-use crate::outgoing::Relayed;
-use crate::received::Received;
+use crate::outgoing::RelayedPacket;
+use crate::received::ReceivedPacket;
 use crate::rtp::{Header, Packet};
 use crate::types::Codec;
-use crate::worker::Sink;
+use crate::worker::LegEventSink;
 
 /// Stands for the sound of a packet that the worker has not seen. Longer packets (60 ms) get no lane.
 const UNSEEN: [u8; 480] = [0; 480];
 
 /// The lane of a leg, and the packets that it waits for.
 #[derive(Debug)]
-pub(super) struct InKernel {
-    lane: Lane,
+pub(super) struct KernelOffload {
+    lane: RelayEntry,
     /// The packet before the next one that the kernel sends. `None` while the lane is closed.
-    last: Option<Sound>,
+    last: Option<OffloadPacket>,
     /// The worker knows all packets that came before this time.
     noted_at: Instant,
 }
 
 /// A packet of sound in a codec that has a byte for each sample.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Sound {
+pub(crate) struct OffloadPacket {
     codec: Codec,
     header: Header,
     samples: u16,
 }
 
-impl Sound {
+impl OffloadPacket {
     /// `None` for a packet of a kind that the kernel does not relay.
-    pub(crate) fn of(received: &Received<'_>) -> Option<Self> {
-        let Received::Audio(codec @ (Codec::Pcmu | Codec::Pcma | Codec::G722), packet) = received
+    pub(crate) fn from_received(received: &ReceivedPacket<'_>) -> Option<Self> {
+        let ReceivedPacket::Audio(codec @ (Codec::Pcmu | Codec::Pcma | Codec::G722), packet) =
+            received
         else {
             return None;
         };
@@ -79,20 +80,20 @@ impl Sound {
 
 impl Leg {
     /// True while the kernel may relay this leg's packets.
-    pub(crate) fn is_in_kernel(&self) -> bool {
+    pub(crate) fn is_offloaded(&self) -> bool {
         self.in_kernel
             .as_ref()
             .is_some_and(|own| own.last.is_some())
     }
 
     /// Lets the kernel relay the packets that follow `last`, if it can. That one has just been sent to the phone of `to`.
-    pub(crate) fn open_lane(
+    pub(crate) fn start_offload(
         &mut self,
         to: &mut Self,
-        last: Sound,
+        last: OffloadPacket,
         now: Instant,
-        rules: &Rules,
-        sink: &mut Sink,
+        rules: &LegSettings,
+        sink: &mut LegEventSink,
     ) {
         if self.steady < limits::LANE_AFTER_PACKETS || !self.may_leave_to_kernel(to, now, rules) {
             return;
@@ -102,11 +103,11 @@ impl Leg {
         };
         self.keep_lane(now, rules);
         to.keep_lane(now, rules);
-        let relayed = self.relayed(&last.packet(), last.samples.into());
-        let Some(place) = to.outgoing.behind(&relayed) else {
+        let relayed = self.relayed_packet(&last.packet(), last.samples.into());
+        let Some(place) = to.outgoing.position_after(&relayed) else {
             return;
         };
-        let packets = Packets {
+        let packets = PacketRun {
             received: last.next().header,
             sent: to.header(place, media.payload_type, false),
             samples: last.samples,
@@ -114,7 +115,7 @@ impl Leg {
         let (Some(own), Some(other)) = (&mut self.in_kernel, &to.in_kernel) else {
             return;
         };
-        let is_target = to.target(now) == Some(other.lane.ends().phone.into());
+        let is_target = to.target(now) == Some(other.lane.endpoints().phone.into());
         if is_target && own.lane.open(&packets, &other.lane) {
             (own.last, own.noted_at) = (Some(last), now);
             sink.tally.legs_in_kernel += 1;
@@ -122,12 +123,12 @@ impl Leg {
     }
 
     /// From now on the worker relays this leg's packets. It knows all that the kernel has sent to the phone of `to`.
-    pub(crate) fn close_lane(&mut self, to: &mut Self, now: Instant, sink: &mut Sink) {
+    pub(crate) fn stop_offload(&mut self, to: &mut Self, now: Instant, sink: &mut LegEventSink) {
         let Some(own) = self.in_kernel.as_ref().filter(|own| own.last.is_some()) else {
             return;
         };
         own.lane.close();
-        self.note_lane(to, now, sink);
+        self.sync_offload(to, now, sink);
         if let Some(own) = &mut self.in_kernel {
             own.last = None;
         }
@@ -135,13 +136,13 @@ impl Leg {
     }
 
     /// Takes note of the packets that the kernel has sent to the phone of `to`, and lets it send as many more.
-    pub(crate) fn note_lane(&mut self, to: &mut Self, now: Instant, sink: &mut Sink) {
+    pub(crate) fn sync_offload(&mut self, to: &mut Self, now: Instant, sink: &mut LegEventSink) {
         while let Some((sound, came)) = self.take_from_lane(now) {
             let packet = sound.packet();
             self.count_received(&packet, true, came, sink);
-            let content = Content::Sound(packet.payload.len());
-            self.pauses.note(&packet, content, came);
-            let relayed = self.relayed(&packet, sound.samples.into());
+            let content = PacketContent::Sound(packet.payload.len());
+            self.pauses.observe(&packet, content, came);
+            let relayed = self.relayed_packet(&packet, sound.samples.into());
             to.outgoing.relay(&relayed, came);
             to.count_sent(true, packet.payload.len(), sink);
             sink.tally.packets_in_kernel += 1;
@@ -149,41 +150,41 @@ impl Leg {
     }
 
     /// The slow round of an open lane. The lane is closed if the phone has paused, or if it leads the wrong way.
-    pub(crate) fn watch_lane(
+    pub(crate) fn check_offload(
         &mut self,
         to: &mut Self,
         now: Instant,
-        rules: &Rules,
-        sink: &mut Sink,
+        rules: &LegSettings,
+        sink: &mut LegEventSink,
     ) {
-        self.note_lane(to, now, sink);
+        self.sync_offload(to, now, sink);
         let is_recent = |at: Instant| now.saturating_duration_since(at) < limits::YIELD_AFTER;
         let goes_on = self.last_received.is_some_and(is_recent)
-            && self.pause(now).is_none()
+            && self.poll_dtx(now).is_none()
             && self.may_leave_to_kernel(to, now, rules);
         if !goes_on || !self.lane_leads_to(to) {
-            self.close_lane(to, now, sink);
+            self.stop_offload(to, now, sink);
         }
     }
 
     /// Has the route to the phone looked up again.
-    pub(crate) fn check_route(&self) {
+    pub(crate) fn refresh_route(&self) {
         if let Some(own) = &self.in_kernel {
-            own.lane.check_route();
+            own.lane.refresh_route();
         }
     }
 
     /// The source of the phone's packets, once that is known. A lane to this leg is closed when it changes.
-    pub(crate) fn phone(&self) -> Option<SocketAddr> {
-        self.pin.pinned()
+    pub(crate) fn latched_source(&self) -> Option<SocketAddr> {
+        self.pin.latched_source()
     }
 
     /// Describes a packet of sound that this leg has just received, for the stream of another leg.
-    pub(super) fn relayed(&self, packet: &Packet<'_>, samples: u32) -> Relayed {
-        Relayed {
+    pub(super) fn relayed_packet(&self, packet: &Packet<'_>, samples: u32) -> RelayedPacket {
+        RelayedPacket {
             from: self.key,
             count: self.figures.packets_received - self.stale_dropped,
-            stream: self.continuity.stream(),
+            stream: self.continuity.stream_id(),
             sequence: packet.sequence,
             timestamp: packet.timestamp,
             samples,
@@ -194,11 +195,11 @@ impl Leg {
     /// False if the route to the phone of `to` has changed since the lane was opened.
     fn lane_leads_to(&self, to: &Self) -> bool {
         let both = self.in_kernel.as_ref().zip(to.in_kernel.as_ref());
-        both.is_some_and(|(own, other)| own.lane.leads_to(&other.lane))
+        both.is_some_and(|(own, other)| own.lane.routes_to(&other.lane))
     }
 
     /// True if nobody else needs this leg's sound, and the phone of `to` is to hear it as it comes.
-    fn may_leave_to_kernel(&self, to: &Self, now: Instant, rules: &Rules) -> bool {
+    fn may_leave_to_kernel(&self, to: &Self, now: Instant, rules: &LegSettings) -> bool {
         let is_clear = |leg: &Self| leg.srtp.is_none() && leg.link.is_none();
         let is_needed = self.jitter.is_some() || self.ear.is_some() || self.ringing.is_some();
         let hears = to.media.is_some_and(|media| media.send && !media.fax);
@@ -206,23 +207,23 @@ impl Leg {
             && is_clear(self)
             && is_clear(to)
             && !is_needed
-            && !self.digits_received.is_key_pressed()
+            && !self.digits_received.is_digit_active()
             && hears
             && !to.has_frames()
-            && !to.pin.is_unheard()
+            && !to.pin.is_target_unverified()
             && !to.has_moved(now, rules)
     }
 
     /// Sees to it that this leg has a lane for the present address of its phone, if one can be had.
-    fn keep_lane(&mut self, now: Instant, rules: &Rules) {
+    fn keep_lane(&mut self, now: Instant, rules: &LegSettings) {
         let (Some(kernel), Some(SocketAddr::V4(phone)), SocketAddr::V4(local)) =
-            (&rules.kernel, self.phone(), self.lease.address())
+            (&rules.kernel, self.latched_source(), self.lease.address())
         else {
             return;
         };
-        let ends = Ends { phone, local };
-        if self.in_kernel.as_ref().map(|own| own.lane.ends()) != Some(ends) {
-            self.in_kernel = kernel.lane(ends).map(|lane| InKernel {
+        let ends = RtpEndpoints { phone, local };
+        if self.in_kernel.as_ref().map(|own| own.lane.endpoints()) != Some(ends) {
+            self.in_kernel = kernel.allocate_entry(ends).map(|lane| KernelOffload {
                 lane,
                 last: None,
                 noted_at: now,
@@ -231,10 +232,10 @@ impl Leg {
     }
 
     /// The next packet that the kernel has sent, and when it came.
-    fn take_from_lane(&mut self, now: Instant) -> Option<(Sound, Instant)> {
+    fn take_from_lane(&mut self, now: Instant) -> Option<(OffloadPacket, Instant)> {
         let own = self.in_kernel.as_mut()?;
         let sound = own.last?.next();
-        let Some(came) = own.lane.take() else {
+        let Some(came) = own.lane.pop_arrival() else {
             own.noted_at = now;
             return None;
         };

@@ -5,12 +5,12 @@ use std::time::Instant;
 
 use super::{Leg, put};
 use crate::clip::SAMPLE_RATE;
-use crate::dtmf::{Frame, Position, ReceivedDigit};
+use crate::dtmf::{DtmfFrame, EventPosition, ReceivedDigit};
 use crate::event::Event;
 use crate::rtp::Packet;
 use crate::socket::SendBatch;
 use crate::types::{Codec, Digit, LegKey, LegMedia};
-use crate::worker::Sink;
+use crate::worker::LegEventSink;
 use crate::{clock, inband_dtmf, limits, outgoing};
 
 /// The key with which every code of the exchange begins.
@@ -19,7 +19,7 @@ const STAR: char = '*';
 /// Tells keys that may belong to a code of the exchange: a press of `*` after a pause, and all keys that follow
 /// without one.
 #[derive(Debug, Default)]
-pub(super) struct CodeGuard {
+pub(super) struct FeatureCodeGuard {
     /// The far end may dial codes.
     is_on: bool,
     /// The keys that are pressed one after the other now are held back.
@@ -30,7 +30,7 @@ pub(super) struct CodeGuard {
     is_over: bool,
 }
 
-impl CodeGuard {
+impl FeatureCodeGuard {
     /// True if a key that sounds now is held back.
     fn would_hold(&self, digit: Digit, now: Instant) -> bool {
         let is_near = |last: Instant| now.saturating_duration_since(last) < limits::KEYS_APART;
@@ -65,7 +65,8 @@ impl EventStart {
             && (previous.stream == self.stream || previous.timestamp == self.timestamp)
             && (self.timestamp.wrapping_sub(previous.timestamp) as i32) <= 0
         {
-            let elapsed = outgoing::samples(self.at.saturating_duration_since(previous.at));
+            let elapsed =
+                outgoing::duration_to_samples(self.at.saturating_duration_since(previous.at));
             self.timestamp = previous.timestamp.wrapping_add(elapsed.max(1));
         }
         self
@@ -74,7 +75,7 @@ impl EventStart {
 
 /// The key that sounds in a packet of audio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum KeyTone {
+pub(super) enum InbandDtmf {
     /// There is none.
     Absent,
     /// It is one for the other party.
@@ -103,16 +104,16 @@ fn ended(leg: LegKey, (digit, duration_ms): ReceivedDigit, is_held: bool) -> Eve
 impl Leg {
     /// Says whether the far end may dial codes of the exchange during the talk that begins now. Keys before it
     /// are forgotten: they were for somebody else.
-    pub(crate) fn hold_codes(&mut self, is_on: bool) {
-        self.codes = CodeGuard {
+    pub(crate) fn intercept_feature_codes(&mut self, is_on: bool) {
+        self.codes = FeatureCodeGuard {
             is_on,
-            is_over: !self.digits_received.is_key_pressed(),
-            ..CodeGuard::default()
+            is_over: !self.digits_received.is_digit_active(),
+            ..FeatureCodeGuard::default()
         };
     }
 
     /// Queues a digit.
-    pub(crate) fn send_digit(&mut self, digit: Digit, ms: u32, sink: &mut Sink) {
+    pub(crate) fn send_digit(&mut self, digit: Digit, ms: u32, sink: &mut LegEventSink) {
         if !self.digits.push(digit, ms) {
             sink.tally.digits_dropped += 1;
         }
@@ -120,14 +121,14 @@ impl Leg {
 
     /// Takes in a telephone event, whose timestamp on the wire was `timestamp`, and repairs it for relaying. True if
     /// it must not be relayed: it is stray, may belong to a feature code, or predates this bridge.
-    pub(super) fn take_event(
+    pub(super) fn receive_dtmf_event(
         &mut self,
         packet: &mut Packet<'_>,
         timestamp: u32,
         now: Instant,
-        sink: &mut Sink,
+        sink: &mut LegEventSink,
     ) -> bool {
-        let (position, presses) = self.digits_received.note(
+        let (position, presses) = self.digits_received.receive(
             &Packet {
                 timestamp,
                 ..*packet
@@ -135,12 +136,12 @@ impl Leg {
             now,
         );
         match position {
-            Position::Stray => return true,
-            Position::Within if self.codes.is_over => return true,
-            Position::Within => {}
-            Position::Start | Position::Segment => {
+            EventPosition::Stray => return true,
+            EventPosition::Within if self.codes.is_over => return true,
+            EventPosition::Within => {}
+            EventPosition::Start | EventPosition::Segment => {
                 let start = EventStart {
-                    stream: self.continuity.stream(),
+                    stream: self.continuity.stream_id(),
                     timestamp: packet.timestamp,
                     at: now,
                 };
@@ -151,7 +152,7 @@ impl Leg {
         packet.timestamp = self
             .event_start
             .map_or(packet.timestamp, |start| start.timestamp);
-        packet.marker = position == Position::Start;
+        packet.marker = position == EventPosition::Start;
         let event = packet.payload.first();
         let digit = event.and_then(|event| Digit::from_event(*event));
         let is_held = digit.is_some_and(|digit| self.codes.note(digit, now));
@@ -162,7 +163,7 @@ impl Leg {
     }
 
     /// Reports a press whose end was lost.
-    pub(super) fn expire_key(&mut self, now: Instant, sink: &mut Sink) {
+    pub(super) fn expire_dtmf(&mut self, now: Instant, sink: &mut LegEventSink) {
         let press = self.digits_received.expire(now);
         let press = press.or_else(|| self.ear.as_mut()?.expire(now));
         if let Some(press) = press {
@@ -171,29 +172,29 @@ impl Leg {
     }
 
     /// Listens for keys in audio, if the far end sends them so.
-    pub(super) fn listen(
+    pub(super) fn detect_inband_dtmf(
         &mut self,
         codec: Codec,
         packet: &Packet<'_>,
         now: Instant,
-        sink: &mut Sink,
-    ) -> KeyTone {
+        sink: &mut LegEventSink,
+    ) -> InbandDtmf {
         let Some(ear) = &mut self.ear else {
-            return KeyTone::Absent;
+            return InbandDtmf::Absent;
         };
         let (leg, is_held) = (self.key, self.codes.holds);
-        ear.listen(codec, packet, now, |press| {
+        ear.feed(codec, packet, now, |press| {
             sink.emit(ended(leg, press, is_held));
         });
-        let is_held = match (ear.pressed(), ear.begins()) {
+        let is_held = match (ear.active_digit(), ear.candidate_digit()) {
             (Some(digit), _) => self.codes.note(digit, now),
             (None, Some(digit)) => self.codes.would_hold(digit, now),
-            (None, None) => return KeyTone::Absent,
+            (None, None) => return InbandDtmf::Absent,
         };
         if is_held {
-            KeyTone::Held
+            InbandDtmf::Held
         } else {
-            KeyTone::Passes
+            InbandDtmf::Passes
         }
     }
 
@@ -202,23 +203,23 @@ impl Leg {
         clippy::too_many_arguments,
         reason = "one step of `tick`, cut off for its length"
     )]
-    pub(super) fn tick_digit(
+    pub(super) fn send_dtmf_event(
         &mut self,
         media: &LegMedia,
-        frame: Frame,
+        frame: DtmfFrame,
         samples: u32,
         target: SocketAddr,
         due: Instant,
         batch: &mut SendBatch,
-        sink: &mut Sink,
+        sink: &mut LegEventSink,
     ) {
         let (mut payload, span, first) = match frame {
-            Frame::Event {
+            DtmfFrame::Event {
                 payload,
                 span,
                 first,
             } => (payload, span, first),
-            Frame::Pause => {
+            DtmfFrame::Pause => {
                 self.outgoing.skip(samples);
                 return;
             }
@@ -227,8 +228,8 @@ impl Leg {
             return;
         };
         let mut place = match first {
-            true => self.outgoing.own(samples, due),
-            false => self.outgoing.own_again(span, due),
+            true => self.outgoing.next_frame(samples, due),
+            false => self.outgoing.continue_event(span, due),
         };
         // The marker stands on the first packet of each event (RFC 4733 §2.5.1.2).
         place.first = first;
@@ -236,24 +237,24 @@ impl Leg {
         let header = self.header(place, payload_type, false);
         let sent = batch.push(target, |buffer| {
             let length = put(&header, &payload, buffer)?;
-            self.seal(buffer, length)
+            self.protect_rtp(buffer, length)
         });
         self.count_sent(sent, payload.len(), sink);
     }
 
     /// Sends the frame of a digit as sound.
-    pub(super) fn tick_tone(
+    pub(super) fn send_dtmf_tone(
         &mut self,
         media: &LegMedia,
-        frame: Frame,
+        frame: DtmfFrame,
         (samples, target, due): (u32, SocketAddr, Instant),
         batch: &mut SendBatch,
-        sink: &mut Sink,
+        sink: &mut LegEventSink,
     ) {
         let mut sound = [0; 480];
         let length = usize::try_from(samples).unwrap_or(0).min(sound.len());
         let sound = sound.get_mut(..length).unwrap_or_default();
-        if let Frame::Event {
+        if let DtmfFrame::Event {
             payload: [event, _, high, low],
             span,
             ..
@@ -261,9 +262,9 @@ impl Leg {
             && let Some(digit) = Digit::from_event(event)
         {
             let pressed = u32::from(u16::from_be_bytes([high, low]));
-            inband_dtmf::write(digit, span - samples, pressed, &mut self.encoder, sound);
+            inband_dtmf::write_tone(digit, span - samples, pressed, &mut self.encoder, sound);
         } else {
-            self.encoder.silence(sound);
+            self.encoder.fill_silence(sound);
         }
         if media.send {
             self.send_frame(media, sound, (target, due), batch, sink);
@@ -281,7 +282,7 @@ mod tests {
 
     /// Which of these keys are held back, each pressed so many ms after the one before.
     fn held(is_on: bool, keys: &[(u64, char)]) -> String {
-        let (mut now, mut guard) = (Instant::now(), CodeGuard::default());
+        let (mut now, mut guard) = (Instant::now(), FeatureCodeGuard::default());
         guard.is_on = is_on;
         let held = keys.iter().filter(|(after_ms, key)| {
             now += Duration::from_millis(*after_ms);

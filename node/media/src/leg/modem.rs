@@ -7,24 +7,25 @@ use strowger_fax::link::{self, MESSAGE_BYTES_MAX, Message};
 
 use super::Leg;
 use crate::g711::{self, Law};
-use crate::received::Received;
+use crate::received::ReceivedPacket;
 use crate::socket::SendBatch;
 use crate::types::LegMedia;
-use crate::worker::Sink;
+use crate::worker::LegEventSink;
 
 /// Packets sent per tick, so that a modem that has fallen behind catches up without holding up other legs.
 const BURST: usize = 8;
 
 impl Leg {
-    pub(crate) fn feed_modem(&self, received: &Received<'_>) {
+    pub(crate) fn feed_modem(&self, received: &ReceivedPacket<'_>) {
         let Some(modem) = &self.modem else { return };
         let _ = match received {
-            Received::Fax(datagram) => Message::Udptl(datagram).send(modem),
-            Received::Audio(codec, packet)
-            | Received::Tone(codec, packet)
-            | Received::Muted(codec, packet) => {
+            ReceivedPacket::Fax(datagram) => Message::Udptl(datagram).send(modem),
+            ReceivedPacket::Audio(codec, packet)
+            | ReceivedPacket::Tone(codec, packet)
+            | ReceivedPacket::Muted(codec, packet) => {
                 let mut buffer = [[0; 2]; MESSAGE_BYTES_MAX / 2];
-                let Some((law, pcm)) = Law::of(*codec).zip(buffer.get_mut(..packet.payload.len()))
+                let Some((law, pcm)) =
+                    Law::from_codec(*codec).zip(buffer.get_mut(..packet.payload.len()))
                 else {
                     return;
                 };
@@ -38,7 +39,9 @@ impl Leg {
                 }
                 .send(modem)
             }
-            Received::Lost(_) | Received::Pause(_) | Received::Event(..) => return,
+            ReceivedPacket::Lost(_) | ReceivedPacket::Pause(_) | ReceivedPacket::Event(..) => {
+                return;
+            }
         };
     }
 
@@ -48,7 +51,7 @@ impl Leg {
         media: &LegMedia,
         due: Instant,
         batch: &mut SendBatch,
-        sink: &mut Sink,
+        sink: &mut LegEventSink,
     ) {
         let Some(modem) = self.modem.take() else {
             return;

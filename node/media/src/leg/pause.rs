@@ -11,11 +11,11 @@ use super::Leg;
 use crate::coder;
 use crate::event::Event;
 use crate::limits;
-use crate::noise::{Background, Noise};
-use crate::received::Received;
+use crate::noise::{NoiseGenerator, NoiseParams};
+use crate::received::ReceivedPacket;
 use crate::rtp::Packet;
 use crate::types::{Codec, LegMedia};
-use crate::worker::Sink;
+use crate::worker::LegEventSink;
 
 /// Payload types of comfort noise. Phones need not agree on it. The second one is that of a draft, which some
 /// gateways still use (RFC 3551 §6).
@@ -30,7 +30,7 @@ const OVERTAKEN: i16 = 100;
 
 /// The content of a packet, as far as pauses are concerned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Content {
+pub(super) enum PacketContent {
     /// So many samples of sound.
     Sound(usize),
     /// A key.
@@ -39,12 +39,16 @@ pub(super) enum Content {
     Background,
 }
 
-impl Content {
+impl PacketContent {
     /// The content of a packet that has sound in this codec, or else a key if it is an event; `None` if nobody
     /// has agreed on its payload type.
-    pub(super) fn of(packet: &Packet<'_>, codec: Option<Codec>, is_event: bool) -> Option<Self> {
+    pub(super) fn classify(
+        packet: &Packet<'_>,
+        codec: Option<Codec>,
+        is_event: bool,
+    ) -> Option<Self> {
         match codec {
-            Some(codec) => Some(Self::Sound(coder::samples(codec, packet.payload))),
+            Some(codec) => Some(Self::Sound(coder::sample_count(codec, packet.payload))),
             None if is_event => Some(Self::Key),
             None => {
                 let is_noise = COMFORT_NOISE.contains(&packet.payload_type);
@@ -65,44 +69,49 @@ fn is_before((source, number): Number, (other, later): Number) -> bool {
 
 /// The pauses of one far end.
 #[derive(Debug, Default)]
-pub(super) struct Pauses {
+pub(super) struct DtxTracker {
     /// It has made some before.
     are_known: bool,
     /// The background that was described last, and the packet with it, until there is sound again.
-    background: Option<(Number, Background)>,
+    background: Option<(Number, NoiseParams)>,
     /// The last packet with sound, and the timestamp behind it.
     sound: Option<(Number, u32)>,
     /// When a packet came last that was no background.
     heard_at: Option<Instant>,
 }
 
-impl Pauses {
+impl DtxTracker {
     /// Takes note of a packet. False for one that is of no use: it is empty, or the pause to which it belongs is
     /// over, or has begun by now.
-    pub(super) fn note(&mut self, packet: &Packet<'_>, content: Content, now: Instant) -> bool {
+    pub(super) fn observe(
+        &mut self,
+        packet: &Packet<'_>,
+        content: PacketContent,
+        now: Instant,
+    ) -> bool {
         let number = (packet.ssrc, packet.sequence);
         match content {
-            Content::Key => {
+            PacketContent::Key => {
                 // Its timestamp is that of its beginning, so it says nothing about the sound behind it.
                 self.sound = None;
                 self.heard_at = Some(now);
             }
-            Content::Background => {
+            PacketContent::Background => {
                 if self.sound.is_some_and(|(last, _)| is_before(number, last)) {
                     return false;
                 }
                 self.are_known = true;
-                self.background = Some((number, Background::read(packet.payload)));
+                self.background = Some((number, NoiseParams::parse(packet.payload)));
                 self.heard_at = None;
             }
             // It only keeps the way through a router open (RFC 6263 §4.1).
-            Content::Sound(0) => {
+            PacketContent::Sound(0) => {
                 if let Some((last, _)) = &mut self.sound {
                     *last = number;
                 }
                 return self.present(now).is_none();
             }
-            Content::Sound(samples) => {
+            PacketContent::Sound(samples) => {
                 if self
                     .background
                     .is_some_and(|(last, _)| is_before(number, last))
@@ -121,7 +130,7 @@ impl Pauses {
 
     /// Offer and answer were made anew. A phone that was on hold until now has sent nothing for that reason, and
     /// makes no pauses by itself.
-    pub(super) fn agreed_anew(&mut self) {
+    pub(super) fn on_renegotiation(&mut self) {
         self.sound = None;
     }
 
@@ -139,11 +148,11 @@ impl Pauses {
     }
 
     /// The background, while nobody speaks.
-    fn present(&self, now: Instant) -> Option<Background> {
+    fn present(&self, now: Instant) -> Option<NoiseParams> {
         let is_quiet = |at| now.saturating_duration_since(at) >= STOPPED_AFTER;
         match (self.background, self.heard_at) {
             (Some((_, background)), at) if at.is_none_or(is_quiet) => Some(background),
-            (None, Some(at)) if self.are_known && is_quiet(at) => Some(Background::default()),
+            (None, Some(at)) if self.are_known && is_quiet(at) => Some(NoiseParams::default()),
             _ => None,
         }
     }
@@ -151,17 +160,17 @@ impl Pauses {
 
 impl Leg {
     /// The background at the far end, while nobody speaks there. Mixes and recordings get its noise from here.
-    pub(crate) fn pause(&mut self, now: Instant) -> Option<Background> {
+    pub(crate) fn poll_dtx(&mut self, now: Instant) -> Option<NoiseParams> {
         self.media.filter(|media| media.receive && !media.fax)?;
         let background = self.pauses.present(now)?;
         if let Some(jitter) = &mut self.jitter {
-            jitter.pause(background, now);
+            jitter.fill_comfort_noise(background, now);
         }
         Some(background)
     }
 
     /// The far end that the phone of this leg hears makes a pause with this background, or none.
-    pub(crate) fn hear_pause(&mut self, from: &Self, background: Option<Background>) {
+    pub(crate) fn set_comfort_noise(&mut self, from: &Self, background: Option<NoiseParams>) {
         let speaks_opus = |media: &LegMedia| media.codec == Codec::Opus;
         let have_opus =
             [&self.media, &from.media].map(|media| media.as_ref().is_some_and(speaks_opus));
@@ -170,21 +179,21 @@ impl Leg {
     }
 
     /// Nothing is relayed to this leg any more.
-    pub(crate) fn ends_hearing(&mut self) {
+    pub(crate) fn on_unbridge(&mut self) {
         (self.noise, self.ringback) = (None, None);
     }
 
-    fn hear_background(&mut self, background: Option<Background>) {
+    fn hear_background(&mut self, background: Option<NoiseParams>) {
         match (&mut self.noise, background) {
-            (Some(noise), Some(background)) => noise.change_to(background),
-            (noise, background) => *noise = background.map(Noise::new),
+            (Some(noise), Some(background)) => noise.set_params(background),
+            (noise, background) => *noise = background.map(NoiseGenerator::new),
         }
     }
 
     /// Takes note of a packet that is relayed to this leg's phone. True if noise takes its place.
-    pub(super) fn begins_pause(&mut self, received: &Received<'_>) -> bool {
-        if let Received::Pause(packet) = received {
-            self.hear_background(Some(Background::read(packet.payload)));
+    pub(super) fn replace_with_noise(&mut self, received: &ReceivedPacket<'_>) -> bool {
+        if let ReceivedPacket::Pause(packet) = received {
+            self.hear_background(Some(NoiseParams::parse(packet.payload)));
             return true;
         }
         self.noise = None;
@@ -193,7 +202,7 @@ impl Leg {
 
     /// Reports once that nothing comes from the phone. One that has stopped without a word may be dead, also if it
     /// has made pauses before.
-    pub(super) fn miss_audio(&mut self, now: Instant, sink: &mut Sink) {
+    pub(super) fn check_rtp_timeout(&mut self, now: Instant, sink: &mut LegEventSink) {
         let is_expected = !self.missing && self.fax_since.is_none();
         let Some(at) = self.received_at.filter(|_| is_expected) else {
             return;
@@ -220,14 +229,14 @@ mod tests {
 
     /// A far end whose packets come as they are sent.
     struct FarEnd {
-        pauses: Pauses,
+        pauses: DtxTracker,
         start: Instant,
     }
 
     impl FarEnd {
         fn new() -> Self {
             Self {
-                pauses: Pauses::default(),
+                pauses: DtxTracker::default(),
                 start: Instant::now(),
             }
         }
@@ -237,7 +246,7 @@ mod tests {
         }
 
         /// A packet with this number comes. Returns whether it is of use.
-        fn sends(&mut self, ms: u32, sequence: u16, content: Content) -> bool {
+        fn sends(&mut self, ms: u32, sequence: u16, content: PacketContent) -> bool {
             let packet = Packet {
                 marker: false,
                 payload_type: 0,
@@ -247,7 +256,7 @@ mod tests {
                 payload: &[50],
             };
             let now = self.at(ms);
-            self.pauses.note(&packet, content, now)
+            self.pauses.observe(&packet, content, now)
         }
 
         fn is_silent(&self, ms: u32) -> bool {
@@ -255,18 +264,18 @@ mod tests {
         }
     }
 
-    const SOUND: Content = Content::Sound(160);
+    const SOUND: PacketContent = PacketContent::Sound(160);
 
     #[test]
     fn a_pause_that_is_described_lasts_until_there_is_sound() {
         let mut far = FarEnd::new();
         assert!(far.sends(0, 1, SOUND) && !far.is_silent(1_000));
-        assert!(far.sends(20, 2, Content::Background) && far.is_silent(20));
+        assert!(far.sends(20, 2, PacketContent::Background) && far.is_silent(20));
         assert!(far.is_silent(60_000));
-        let named = Background::read(&[50]);
+        let named = NoiseParams::parse(&[50]);
         assert_eq!(far.pauses.present(far.at(60_000)), Some(named));
         // A key is no speech, and no noise is to disturb it.
-        assert!(far.sends(70_000, 3, Content::Key) && !far.is_silent(70_020));
+        assert!(far.sends(70_000, 3, PacketContent::Key) && !far.is_silent(70_020));
         assert!(far.is_silent(70_100));
         assert!(far.sends(71_000, 4, SOUND) && !far.is_silent(71_000));
     }
@@ -275,10 +284,10 @@ mod tests {
     fn packets_that_were_overtaken_neither_end_nor_begin_a_pause() {
         let mut far = FarEnd::new();
         far.sends(0, 65_534, SOUND);
-        far.sends(40, 0, Content::Background);
+        far.sends(40, 0, PacketContent::Background);
         assert!(!far.sends(45, 65_535, SOUND) && far.is_silent(45));
         far.sends(1_000, 2, SOUND);
-        assert!(!far.sends(1_005, 1, Content::Background));
+        assert!(!far.sends(1_005, 1, PacketContent::Background));
         assert!(!far.is_silent(1_010));
     }
 
@@ -286,10 +295,13 @@ mod tests {
     fn empty_packets_do_not_end_a_pause() {
         let mut far = FarEnd::new();
         far.sends(0, 1, SOUND);
-        assert!(far.sends(500, 2, Content::Sound(0)), "nothing is known yet");
+        assert!(
+            far.sends(500, 2, PacketContent::Sound(0)),
+            "nothing is known yet"
+        );
         far.sends(1_000, 3, SOUND);
         assert!(far.is_silent(1_500), "it has paused before");
-        assert!(!far.sends(1_500, 4, Content::Sound(0)) && far.is_silent(1_500));
+        assert!(!far.sends(1_500, 4, PacketContent::Sound(0)) && far.is_silent(1_500));
     }
 
     #[test]
@@ -301,11 +313,11 @@ mod tests {
         assert!(!far.is_silent(1_060) && far.is_silent(1_080));
         let mut far = FarEnd::new();
         far.sends(0, 1, SOUND);
-        far.pauses.agreed_anew();
+        far.pauses.on_renegotiation();
         far.sends(1_000, 2, SOUND);
         assert!(!far.is_silent(2_000), "it was on hold");
         // Behind a loss and behind a key the timestamps leap as well.
-        for (number, content) in [(3, SOUND), (2, Content::Key)] {
+        for (number, content) in [(3, SOUND), (2, PacketContent::Key)] {
             let mut far = FarEnd::new();
             far.sends(0, 1, content);
             far.sends(1_000, number, SOUND);

@@ -4,19 +4,19 @@ use std::net::SocketAddr;
 use std::time::Instant;
 
 use super::Leg;
-use crate::receive::Report;
-use crate::rtcp::{NtpClock, Parts, Sent};
-use crate::worker::Sink;
+use crate::receive::ReceptionReport;
+use crate::rtcp::{NtpClock, OutgoingReport, SenderInfo};
+use crate::worker::LegEventSink;
 
 impl Leg {
     /// Reads an RTCP report of the phone. It must come from the host that the audio comes from.
-    pub(crate) fn receive_report(
+    pub(crate) fn receive_rtcp(
         &mut self,
         bytes: &[u8],
         source: SocketAddr,
         now: Instant,
         clock: &NtpClock,
-        sink: &mut Sink,
+        sink: &mut LegEventSink,
     ) {
         let Some(target) = self.pin.target() else {
             return;
@@ -38,7 +38,7 @@ impl Leg {
         if self.remote_reports.reports != known {
             self.figures.sent_when_reported = self.figures.packets_sent;
         }
-        self.pin.has_reported(source.ip());
+        self.pin.on_rtcp(source.ip());
         // If the report came to the RTP port, we answer at the ordinary RTCP port.
         if source != target {
             self.rtcp_source = Some(source);
@@ -46,7 +46,7 @@ impl Leg {
     }
 
     /// Sends an RTCP report, if there is anything to report and an address to send it to.
-    pub(crate) fn report(&mut self, bye: bool, now: Instant, clock: &NtpClock) {
+    pub(crate) fn send_rtcp(&mut self, bye: bool, now: Instant, clock: &NtpClock) {
         let Some(target) = self.target(now).filter(|_| self.fax_since.is_none()) else {
             return;
         };
@@ -57,12 +57,12 @@ impl Leg {
                 .map(|port| SocketAddr::new(target.ip(), port))
         });
         let steps = self.steps();
-        let received = self.reception.report().map(|report| Report {
+        let received = self.reception.report().map(|report| ReceptionReport {
             jitter: report.jitter.saturating_mul(steps),
             ..report
         });
         let packets = self.figures.packets_sent;
-        let sent = (packets > self.sent_reported).then(|| Sent {
+        let sent = (packets > self.sent_reported).then(|| SenderInfo {
             timestamp: self.outgoing.timestamp_at(now).wrapping_mul(steps),
             packets,
             bytes: self.figures.bytes_sent,
@@ -76,7 +76,7 @@ impl Leg {
         let written = self.remote_reports.write(
             &mut buffer,
             ours,
-            Parts {
+            OutgoingReport {
                 sent,
                 received,
                 bye,
@@ -84,9 +84,9 @@ impl Leg {
             clock,
             now,
         );
-        let written = written.and_then(|length| self.seal_report(&mut buffer, length));
+        let written = written.and_then(|length| self.protect_rtcp(&mut buffer, length));
         // A browser takes reports at the port of its sound (RFC 5761).
-        let (socket, to) = match self.has_browser() {
+        let (socket, to) = match self.is_webrtc() {
             true => (&self.sockets.rtp, target),
             false => (&self.sockets.rtcp, to),
         };

@@ -16,7 +16,7 @@ const AUDIBLE: u16 = 64;
 
 /// A far end that rings.
 #[derive(Debug)]
-pub(super) struct Ringing {
+pub(super) struct RingbackState {
     mode: Ringback,
     /// It has sent audible audio, so its silence is a pause in a tone or announcement.
     was_audible: bool,
@@ -24,10 +24,10 @@ pub(super) struct Ringing {
     deadline: Instant,
 }
 
-impl Ringing {
+impl RingbackState {
     /// Notes a packet. One without a codec is comfort noise or DTMF.
-    pub(super) fn note(&mut self, codec: Option<Codec>, payload: &[u8], now: Instant) {
-        let is_audible = |codec: Codec| match Law::of(codec) {
+    pub(super) fn observe(&mut self, codec: Option<Codec>, payload: &[u8], now: Instant) {
+        let is_audible = |codec: Codec| match Law::from_codec(codec) {
             Some(law) => payload
                 .iter()
                 .any(|byte| g711::decode(law, *byte).unsigned_abs() >= AUDIBLE),
@@ -51,7 +51,7 @@ impl Ringing {
 
 impl Leg {
     pub(crate) fn set_ringback(&mut self, mode: Ringback, now: Instant) {
-        self.ringing = (mode != Ringback::Off).then_some(Ringing {
+        self.ringing = (mode != Ringback::Off).then_some(RingbackState {
             mode,
             was_audible: false,
             deadline: now + limits::EARLY_MEDIA_TIMEOUT,
@@ -61,7 +61,7 @@ impl Leg {
     /// Starts or stops the ringback that this leg hears in place of `from`.
     pub(crate) fn update_ringback(&mut self, from: &Self, now: Instant) {
         let is_due =
-            |ringing: &Ringing| ringing.mode == Ringback::Always || now >= ringing.deadline;
+            |ringing: &RingbackState| ringing.mode == Ringback::Always || now >= ringing.deadline;
         if !from.ringing.as_ref().is_some_and(is_due) {
             self.ringback = None;
         } else if self.ringback.is_none() {
@@ -82,7 +82,7 @@ mod tests {
     #[test]
     fn silent_g722_is_not_early_media() {
         let (now, mut encoder) = (Instant::now(), g722::Encoder::new());
-        let mut ringing = Ringing {
+        let mut ringing = RingbackState {
             mode: Ringback::Always,
             was_audible: false,
             deadline: now,
@@ -91,7 +91,7 @@ mod tests {
             let payload: Vec<u8> = (0..160)
                 .map(|n| encoder.encode([if n % 20 < 10 { level } else { -level }; 2]))
                 .collect();
-            ringing.note(Some(Codec::G722), &payload, now);
+            ringing.observe(Some(Codec::G722), &payload, now);
             assert_eq!(ringing.was_audible, is_audible);
         }
     }

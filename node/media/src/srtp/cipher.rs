@@ -22,14 +22,14 @@ const ENCRYPTED: u32 = 1 << 31;
 
 /// The packets that a cipher is for. Each kind has keys of its own, made from the master key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Purpose {
+pub(super) enum CipherPurpose {
     /// RTP.
     Packets,
     /// RTCP.
     Reports,
 }
 
-impl Purpose {
+impl CipherPurpose {
     /// The labels of encryption, authentication and salt (RFC 3711 §4.3.1, §4.3.2).
     fn labels(self) -> [u8; 3] {
         match self {
@@ -41,7 +41,7 @@ impl Purpose {
 
 /// The keys for one kind of packets in one direction.
 pub(super) enum Cipher {
-    Counter(Box<Counter>),
+    Counter(Box<AesCmHmac>),
     Gcm(Gcm, [u8; 12]),
 }
 
@@ -49,7 +49,7 @@ pub(super) enum Cipher {
 type Keystream<'a> = CtrCore<&'a Aes128Enc, flavors::Ctr128BE>;
 
 /// AES in counter mode, with tags of HMAC-SHA1.
-pub(super) struct Counter {
+pub(super) struct AesCmHmac {
     aes: Aes128Enc,
     salt: [u8; 14],
     mac: Hmac<Sha1>,
@@ -94,7 +94,7 @@ fn rollovers(index: u64) -> [u8; 4] {
     [i0, i1, i2, i3]
 }
 
-impl Counter {
+impl AesCmHmac {
     /// Encrypts or decrypts.
     fn apply(&self, place: [u8; 14], bytes: &mut [u8]) {
         let mut start = [0; 16];
@@ -161,7 +161,7 @@ fn nonce(salt: &[u8; 12], place: [u8; 14]) -> [u8; 12] {
 }
 
 impl Cipher {
-    pub(super) fn new(master: &MasterKey, purpose: Purpose) -> Self {
+    pub(super) fn new(master: &MasterKey, purpose: CipherPurpose) -> Self {
         let [encryption, authentication, salt] = purpose.labels();
         let tag = match (master.suite(), purpose) {
             (Suite::Gcm128, _) => {
@@ -175,12 +175,12 @@ impl Cipher {
                 return Self::Gcm(gcm, derive(master, salt));
             }
             // Only sound has short tags (RFC 4568 §6.2.2).
-            (Suite::Counter32, Purpose::Packets) => 4,
+            (Suite::Counter32, CipherPurpose::Packets) => 4,
             (Suite::Counter32 | Suite::Counter80, _) => 10,
         };
         let key: [u8; 16] = derive(master, encryption);
         let signing: [u8; 20] = derive(master, authentication);
-        Self::Counter(Box::new(Counter {
+        Self::Counter(Box::new(AesCmHmac {
             aes: Aes128Enc::new(&key.into()),
             salt: derive(master, salt),
             mac: Hmac::new_from_slice(&signing).expect("HMAC takes a key of any length"),
@@ -190,7 +190,7 @@ impl Cipher {
 
     /// Encrypts a packet of RTP behind its header. Returns its length with the tag; `None` if the buffer is
     /// too small.
-    pub(super) fn seal(
+    pub(super) fn protect_rtp(
         &self,
         buffer: &mut [u8],
         (header, length): (usize, usize),
@@ -214,7 +214,7 @@ impl Cipher {
 
     /// Opens a packet of RTP that names its key in `mki` bytes. Returns its length without the tag; `None`
     /// if that is wrong.
-    pub(super) fn open(
+    pub(super) fn unprotect_rtp(
         &self,
         packet: &mut [u8],
         (header, mki): (usize, usize),
@@ -239,7 +239,7 @@ impl Cipher {
     }
 
     /// Encrypts a packet of RTCP. Returns its length with number and tag.
-    pub(super) fn seal_report(
+    pub(super) fn protect_rtcp(
         &self,
         buffer: &mut [u8],
         length: usize,
@@ -265,7 +265,7 @@ impl Cipher {
     }
 
     /// Opens a packet of RTCP. Returns its length without number and tag, and the number.
-    pub(super) fn open_report(
+    pub(super) fn unprotect_rtcp(
         &self,
         packet: &mut [u8],
         mki: usize,
@@ -334,7 +334,7 @@ mod tests {
     fn keys_are_derived_as_in_the_standard() {
         let master = "e1f97a0d3e018be0d64fa32c06de4139 0ec675ad498afeebb6960b3aabe6";
         let master = MasterKey::new(Suite::Counter80, &bytes(master)).expect("its length");
-        let [encryption, authentication, salt] = Purpose::Packets.labels();
+        let [encryption, authentication, salt] = CipherPurpose::Packets.labels();
         let key: [u8; 16] = derive(&master, encryption);
         assert_eq!(key, array("c61e7a93744f39ee10734afe3ff7a087"));
         let key: [u8; 14] = derive(&master, salt);
@@ -350,7 +350,7 @@ mod tests {
     #[test]
     fn keystream_is_that_of_the_standard() {
         let key: [u8; 16] = array("2b7e151628aed2a6abf7158809cf4f3c");
-        let counter = Counter {
+        let counter = AesCmHmac {
             aes: Aes128Enc::new(&key.into()),
             salt: array("f0f1f2f3f4f5f6f7f8f9fafbfcfd"),
             mac: Hmac::new_from_slice(&[]).expect("any length"),
@@ -397,19 +397,22 @@ mod tests {
             let (mut buffer, place) = (bytes(packet), (0x5501_a0b2, 0xf17b));
             let length = buffer.len();
             buffer.resize(length + GCM_TAG, 0);
-            let sealed_length = cipher.seal(&mut buffer, (12, length), place);
+            let sealed_length = cipher.protect_rtp(&mut buffer, (12, length), place);
             let wanted = bytes(sealed);
             assert_eq!((sealed_length, &buffer), (Some(wanted.len()), &wanted));
-            assert_eq!(cipher.open(&mut buffer, (12, 0), place), Some(length));
+            assert_eq!(
+                cipher.unprotect_rtp(&mut buffer, (12, 0), place),
+                Some(length)
+            );
             assert_eq!(buffer[..length], bytes(packet));
 
             let (mut buffer, ssrc) = (bytes(report), 0x4d61_7273);
             let length = buffer.len();
             buffer.resize(length + GCM_TAG + WORD, 0);
-            let sealed_length = cipher.seal_report(&mut buffer, length, (ssrc, 0x5d4));
+            let sealed_length = cipher.protect_rtcp(&mut buffer, length, (ssrc, 0x5d4));
             let wanted = bytes(sealed_report);
             assert_eq!((sealed_length, &buffer), (Some(wanted.len()), &wanted));
-            let opened = cipher.open_report(&mut buffer, 0, ssrc);
+            let opened = cipher.unprotect_rtcp(&mut buffer, 0, ssrc);
             assert_eq!(opened, Some((length, 0x5d4)));
             assert_eq!(buffer[..length], bytes(report));
         }

@@ -17,14 +17,14 @@ const UNSEEN_PAST: u32 = 1 << 26;
 
 /// The numbers that have passed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Window {
+pub(super) struct ReplayWindow {
     /// One more than the highest; 0 = none has passed.
     next: u64,
     /// Bit n stands for the number n below the highest.
     passed: u128,
 }
 
-impl Window {
+impl ReplayWindow {
     /// The number of a packet, which is the nearest one to the highest. `None` for one from before the
     /// first, or behind the last that a key allows.
     pub(super) fn index_of(&self, sequence: u16) -> Option<u64> {
@@ -52,7 +52,7 @@ impl Window {
     }
 
     /// Notes that it has passed.
-    pub(super) fn note(&mut self, index: u64) {
+    pub(super) fn mark_seen(&mut self, index: u64) {
         let ahead = (index + 1).saturating_sub(self.next);
         if ahead > 0 {
             let shift = u32::try_from(ahead).unwrap_or(u32::MAX);
@@ -96,11 +96,11 @@ impl Span {
 
 /// A stream that was heard.
 #[derive(Debug)]
-pub(super) struct Heard {
+pub(super) struct InboundStream {
     pub(super) ssrc: u32,
     /// `None` while only reports have come.
-    pub(super) packets: Option<Window>,
-    pub(super) reports: Window,
+    pub(super) packets: Option<ReplayWindow>,
+    pub(super) reports: ReplayWindow,
     /// The count of rollovers that is known elsewhere.
     told: u32,
     span: Option<Span>,
@@ -108,12 +108,12 @@ pub(super) struct Heard {
     former: Vec<Span>,
 }
 
-impl Heard {
+impl InboundStream {
     pub(super) fn new(ssrc: u32) -> Self {
         Self {
             ssrc,
             packets: None,
-            reports: Window::default(),
+            reports: ReplayWindow::default(),
             told: 0,
             span: None,
             former: Vec::new(),
@@ -121,15 +121,15 @@ impl Heard {
     }
 
     /// Notes a packet. `recalled` is the count of rollovers that was written down before the first one.
-    pub(super) fn note_packet(&mut self, index: u64, recalled: u32) {
+    pub(super) fn record_packet(&mut self, index: u64, recalled: u32) {
         if self.packets.is_none() {
             self.told = recalled;
         }
-        self.packets.get_or_insert_default().note(index);
+        self.packets.get_or_insert_default().mark_seen(index);
     }
 
     /// Notes the timestamp of an authenticated packet.
-    pub(super) fn note_timestamp(&mut self, index: u64, timestamp: u32) {
+    pub(super) fn record_timestamp(&mut self, index: u64, timestamp: u32) {
         let length = if self.former.is_empty() {
             UNSEEN_PAST
         } else {
@@ -155,7 +155,7 @@ impl Heard {
     pub(super) fn resynchronise(&mut self, index: u64) {
         if self.has_passed(index) {
             self.former.extend(self.span.take());
-            self.packets = Some(Window::default());
+            self.packets = Some(ReplayWindow::default());
         }
     }
 
@@ -172,7 +172,7 @@ impl Heard {
     }
 
     /// The same, once for each new count.
-    pub(super) fn news(&mut self) -> Option<Rollover> {
+    pub(super) fn take_new_rollover(&mut self) -> Option<Rollover> {
         let now = self.rollover().filter(|now| now.count != self.told)?;
         self.told = now.count;
         Some(now)
@@ -181,8 +181,8 @@ impl Heard {
 
 /// The numbers that a packet may have, the likeliest first. The tag tells which it is: after a takeover the
 /// count may have risen since it was written down, and so it may while nothing arrives for ten minutes.
-pub(super) fn candidates(
-    known: Option<&Window>,
+pub(super) fn candidate_indexes(
+    known: Option<&ReplayWindow>,
     recalled: Option<&Rollover>,
     sequence: u16,
 ) -> [Option<u64>; 4] {
@@ -217,7 +217,7 @@ mod tests {
 
     #[test]
     fn numbers_go_on_over_the_end_of_a_round() {
-        let mut window = Window::default();
+        let mut window = ReplayWindow::default();
         for (sequence, index) in [
             (65_000, 65_000),
             (65_535, 65_535),
@@ -230,13 +230,13 @@ mod tests {
         ] {
             assert_eq!(window.index_of(sequence), Some(index), "{sequence}");
             assert!(window.is_new(index), "{sequence}");
-            window.note(index);
+            window.mark_seen(index);
             assert!(!window.is_new(index), "{sequence}");
         }
-        let mut first = Window::default();
-        first.note(3);
+        let mut first = ReplayWindow::default();
+        first.mark_seen(3);
         assert_eq!(first.index_of(65_535), None, "before the stream began");
-        let last = Window {
+        let last = ReplayWindow {
             next: NUMBERS,
             passed: 1,
         };
@@ -245,30 +245,33 @@ mod tests {
 
     #[test]
     fn a_late_packet_passes_once_and_an_old_one_never() {
-        let mut window = Window::default();
+        let mut window = ReplayWindow::default();
         for index in [1_000, 1_127] {
-            window.note(index);
+            window.mark_seen(index);
         }
         for (index, is_new) in [(1_128, true), (1_126, true), (1_000, false), (999, false)] {
             assert_eq!(window.is_new(index), is_new, "{index}");
         }
-        window.note(1_126);
+        window.mark_seen(1_126);
         assert!(!window.is_new(1_126));
-        window.note(5_000);
+        window.mark_seen(5_000);
         assert!(window.is_new(4_999) && !window.is_new(1_127));
     }
 
     #[test]
     fn a_count_is_told_when_it_rises() {
-        let mut heard = Heard::new(7);
-        assert_eq!(heard.news(), None);
-        heard.note_packet(65_535, 0);
-        assert_eq!(heard.news(), None);
-        heard.note_packet(65_536, 0);
+        let mut heard = InboundStream::new(7);
+        assert_eq!(heard.take_new_rollover(), None);
+        heard.record_packet(65_535, 0);
+        assert_eq!(heard.take_new_rollover(), None);
+        heard.record_packet(65_536, 0);
         let told = Some(Rollover { ssrc: 7, count: 1 });
-        assert_eq!((heard.news(), heard.news()), (told, None));
-        let mut resumed = Heard::new(7);
-        resumed.note_packet(3 * ROUND, 3);
-        assert_eq!(resumed.news(), None, "the others know it");
+        assert_eq!(
+            (heard.take_new_rollover(), heard.take_new_rollover()),
+            (told, None)
+        );
+        let mut resumed = InboundStream::new(7);
+        resumed.record_packet(3 * ROUND, 3);
+        assert_eq!(resumed.take_new_rollover(), None, "the others know it");
     }
 }

@@ -18,18 +18,18 @@ fn packet(ssrc: u32, sequence: u16) -> Vec<u8> {
 }
 
 /// The packet as it goes over the wire.
-fn sealed(outbound: &mut Outbound, ssrc: u32, sequence: u16) -> Option<Vec<u8>> {
+fn sealed(outbound: &mut SrtpSender, ssrc: u32, sequence: u16) -> Option<Vec<u8>> {
     let mut bytes = packet(ssrc, sequence);
     let length = bytes.len();
     bytes.resize(length + 40, 0);
-    let length = outbound.seal(&mut bytes, length)?;
+    let length = outbound.protect_rtp(&mut bytes, length)?;
     bytes.truncate(length);
     Some(bytes)
 }
 
-fn opened(inbound: &mut Inbound, bytes: &[u8]) -> Result<Vec<u8>, Unopened> {
+fn opened(inbound: &mut SrtpReceiver, bytes: &[u8]) -> Result<Vec<u8>, UnprotectError> {
     let mut bytes = bytes.to_vec();
-    let length = inbound.open(&mut bytes)?;
+    let length = inbound.unprotect_rtp(&mut bytes)?;
     bytes.truncate(length);
     Ok(bytes)
 }
@@ -67,16 +67,16 @@ fn packets_of_other_programs_are_read_and_written() {
         ),
     ] {
         let master = MasterKey::new(suite, &bytes(master)).expect("its length");
-        let (mut outbound, mut inbound) = (Outbound::new(&master), Inbound::new(&master, 0));
+        let (mut outbound, mut inbound) = (SrtpSender::new(&master), SrtpReceiver::new(&master, 0));
         let mut packet = bytes(sound);
         let length = packet.len();
         packet.resize(length + 16, 0);
-        let written = outbound.seal(&mut packet, length).expect("room");
+        let written = outbound.protect_rtp(&mut packet, length).expect("room");
         assert_eq!(packet[..written], bytes(sealed_sound), "{suite:?}");
         let read = opened(&mut inbound, &bytes(sealed_sound));
         assert_eq!(read, Ok(bytes(sound)), "{suite:?}");
         let mut packet = bytes(sealed_report);
-        let read = inbound.open_report(&mut packet).expect("the key fits");
+        let read = inbound.unprotect_rtcp(&mut packet).expect("the key fits");
         assert_eq!(packet[..read], bytes(report), "{suite:?}");
     }
 }
@@ -84,8 +84,8 @@ fn packets_of_other_programs_are_read_and_written() {
 #[test]
 fn each_suite_carries_sound_and_reports() {
     for suite in Suite::ALL {
-        let mut outbound = Outbound::new(&key(suite, 1));
-        let mut inbound = Inbound::new(&key(suite, 1), 0);
+        let mut outbound = SrtpSender::new(&key(suite, 1));
+        let mut inbound = SrtpReceiver::new(&key(suite, 1), 0);
         let wire = sealed(&mut outbound, 5, 10).expect("new");
         assert!(!wire.windows(4).any(|part| part == [0x55; 4]), "{suite:?}");
         assert_eq!(opened(&mut inbound, &wire), Ok(packet(5, 10)));
@@ -93,40 +93,44 @@ fn each_suite_carries_sound_and_reports() {
             let report = [0x81, 201, 0, 2, 0, 0, 0, 5, count, 7, 7, 7];
             let mut bytes = [0; 60];
             bytes[..12].copy_from_slice(&report);
-            let length = outbound.seal_report(&mut bytes, 12).expect("room");
+            let length = outbound.protect_rtcp(&mut bytes, 12).expect("room");
             let mut again = bytes;
-            assert_eq!(inbound.open_report(&mut bytes[..length]), Ok(12));
+            assert_eq!(inbound.unprotect_rtcp(&mut bytes[..length]), Ok(12));
             assert_eq!(bytes[..12], report);
-            let repeated = inbound.open_report(&mut again[..length]);
-            assert_eq!(repeated, Err(Unopened::Repeated));
+            let repeated = inbound.unprotect_rtcp(&mut again[..length]);
+            assert_eq!(repeated, Err(UnprotectError::Repeated));
         }
         let mut small = packet(5, 11);
         let length = small.len();
-        assert_eq!(outbound.seal(&mut small, length), None, "no room for a tag");
+        assert_eq!(
+            outbound.protect_rtp(&mut small, length),
+            None,
+            "no room for a tag"
+        );
     }
 }
 
 #[test]
 fn repeated_changed_and_foreign_packets_are_refused() {
     for suite in Suite::ALL {
-        let mut outbound = Outbound::new(&key(suite, 1));
-        let mut inbound = Inbound::new(&key(suite, 1), 0);
+        let mut outbound = SrtpSender::new(&key(suite, 1));
+        let mut inbound = SrtpReceiver::new(&key(suite, 1), 0);
         let first = sealed(&mut outbound, 5, 10).expect("new");
         let second = sealed(&mut outbound, 5, 11).expect("new");
         assert!(opened(&mut inbound, &second).is_ok());
         assert!(opened(&mut inbound, &first).is_ok(), "it was late");
         let again = opened(&mut inbound, &first);
-        assert_eq!(again, Err(Unopened::Repeated));
+        assert_eq!(again, Err(UnprotectError::Repeated));
         let third = sealed(&mut outbound, 5, 12).expect("new");
         for place in [1, 3, 12, third.len() - 1] {
             let mut changed = third.clone();
             changed[place] ^= 1;
             assert!(opened(&mut inbound, &changed).is_err(), "byte {place}");
         }
-        let mut other = Outbound::new(&key(suite, 2));
+        let mut other = SrtpSender::new(&key(suite, 2));
         let foreign = sealed(&mut other, 5, 12).expect("new");
         for bytes in [&foreign, &packet(5, 12), &third[..11].to_vec(), &Vec::new()] {
-            assert_eq!(opened(&mut inbound, bytes), Err(Unopened::Forged));
+            assert_eq!(opened(&mut inbound, bytes), Err(UnprotectError::Forged));
         }
         assert!(opened(&mut inbound, &third).is_ok(), "nothing has changed");
     }
@@ -134,7 +138,7 @@ fn repeated_changed_and_foreign_packets_are_refused() {
 
 #[test]
 fn no_number_is_used_twice_with_a_key() {
-    let mut outbound = Outbound::new(&key(Suite::Counter80, 1));
+    let mut outbound = SrtpSender::new(&key(Suite::Counter80, 1));
     let mut uses = |ssrc, sequence| sealed(&mut outbound, ssrc, sequence).is_some();
     assert!(uses(1, 100) && uses(1, 102) && uses(1, 101));
     // A packet that was repaired before it came late after all.
@@ -148,9 +152,9 @@ fn no_number_is_used_twice_with_a_key() {
 fn a_stream_is_read_on_by_another_machine() {
     let own = key(Suite::Gcm128, 1);
     // An hour of sound: the sequence numbers have begun anew three times.
-    let mut outbound = Outbound::new(&own);
-    let mut window = Window::default();
-    window.note((3 << 16) | 65_000);
+    let mut outbound = SrtpSender::new(&own);
+    let mut window = ReplayWindow::default();
+    window.mark_seen((3 << 16) | 65_000);
     outbound.stream = Some((5, window));
     let wire = sealed(&mut outbound, 5, 65_001).expect("new");
     let known = Rollover { ssrc: 5, count: 3 };
@@ -162,14 +166,14 @@ fn a_stream_is_read_on_by_another_machine() {
         (vec![Rollover { ssrc: 6, ..known }], false),
         (Vec::new(), false),
     ] {
-        let mut inbound = Inbound::new(&own, 0);
-        inbound.recall(recalled.clone());
+        let mut inbound = SrtpReceiver::new(&own, 0);
+        inbound.restore_rollovers(recalled.clone());
         let read = opened(&mut inbound, &wire).is_ok();
         assert_eq!(read, is_read, "{recalled:?}");
         if read {
             assert_eq!(inbound.rollovers(), [known]);
             let is_news = recalled != [known];
-            assert_eq!(inbound.news(), is_news.then_some(known));
+            assert_eq!(inbound.take_new_rollover(), is_news.then_some(known));
         }
     }
 }
@@ -178,18 +182,18 @@ fn a_stream_is_read_on_by_another_machine() {
 fn a_stream_is_read_on_after_a_long_silence() {
     let own = key(Suite::Counter80, 1);
     for lost in [10_000, 40_000, 70_000, 90_000_u64] {
-        let mut outbound = Outbound::new(&own);
-        let mut inbound = Inbound::new(&own, 0);
+        let mut outbound = SrtpSender::new(&own);
+        let mut inbound = SrtpReceiver::new(&own, 0);
         let first = sealed(&mut outbound, 5, 1_000).expect("new");
         assert!(opened(&mut inbound, &first).is_ok());
-        let mut window = Window::default();
-        window.note(1_000 + lost);
+        let mut window = ReplayWindow::default();
+        window.mark_seen(1_000 + lost);
         outbound.stream = Some((5, window));
         let sequence = (1_001 + lost) as u16;
         let next = sealed(&mut outbound, 5, sequence).expect("new");
         assert!(opened(&mut inbound, &next).is_ok(), "{lost}");
         let again = opened(&mut inbound, &next);
-        assert_eq!(again, Err(Unopened::Repeated), "{lost}");
+        assert_eq!(again, Err(UnprotectError::Repeated), "{lost}");
     }
 }
 
@@ -201,26 +205,26 @@ fn a_new_key_keeps_what_belongs_to_the_other_one() {
         theirs,
         mki: 0,
     };
-    let mut first = Protection::new(keys(a, b));
+    let mut first = SrtpSession::new(keys(a, b));
     assert!(sealed(&mut first.outbound, 5, 10).is_some());
-    let mut second = Protection::new(keys(a, c));
-    assert!(second.follow(first), "our stream goes on");
+    let mut second = SrtpSession::new(keys(a, c));
+    assert!(second.continue_from(first), "our stream goes on");
     assert!(sealed(&mut second.outbound, 5, 10).is_none());
-    let mut third = Protection::new(keys(b, c));
-    assert!(!third.follow(second));
+    let mut third = SrtpSession::new(keys(b, c));
+    assert!(!third.continue_from(second));
 }
 
 #[test]
 fn a_name_of_the_key_is_passed_over() {
     let own = key(Suite::Counter80, 1);
-    let wire = sealed(&mut Outbound::new(&own), 5, 10).expect("new");
+    let wire = sealed(&mut SrtpSender::new(&own), 5, 10).expect("new");
     let (packet_part, tag) = wire.split_at(wire.len() - 10);
     let named = [packet_part, &[0, 0, 0, 1], tag].concat();
-    let mut inbound = Inbound::new(&own, 4);
+    let mut inbound = SrtpReceiver::new(&own, 4);
     assert_eq!(opened(&mut inbound, &named), Ok(packet(5, 10)));
     let own = key(Suite::Gcm256, 1);
-    let wire = sealed(&mut Outbound::new(&own), 5, 10).expect("new");
+    let wire = sealed(&mut SrtpSender::new(&own), 5, 10).expect("new");
     let named = [&wire[..], &[1]].concat();
-    let mut inbound = Inbound::new(&own, 1);
+    let mut inbound = SrtpReceiver::new(&own, 1);
     assert_eq!(opened(&mut inbound, &named), Ok(packet(5, 10)));
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use super::{Emit, FRAME, FRAME_TIME, Frame, Output, SILENCE};
 use crate::coder::Decoder;
 use crate::g711::{self, Law};
-use crate::received::Received;
+use crate::received::ReceivedPacket;
 use crate::types::Codec;
 
 /// How long after its predecessor a missing packet is awaited, and how many packets may overtake it.
@@ -42,7 +42,7 @@ impl Capture {
         }
     }
 
-    pub(super) fn receive(&mut self, received: &Received<'_>, now: Instant, emit: &mut Emit) {
+    pub(super) fn receive(&mut self, received: &ReceivedPacket<'_>, now: Instant, emit: &mut Emit) {
         let Some(packet) = received.packet() else {
             return;
         };
@@ -52,15 +52,17 @@ impl Capture {
             return;
         }
         match received {
-            Received::Audio(codec, _) => {
-                self.decoder.read(*codec, packet.payload, &mut self.samples)
+            ReceivedPacket::Audio(codec, _) => {
+                self.decoder
+                    .decode(*codec, packet.payload, &mut self.samples)
             }
-            Received::Tone(codec, _) | Received::Muted(codec, _) => {
-                self.decoder.read(*codec, packet.payload, &mut self.samples);
+            ReceivedPacket::Tone(codec, _) | ReceivedPacket::Muted(codec, _) => {
+                self.decoder
+                    .decode(*codec, packet.payload, &mut self.samples);
                 self.samples.fill(0);
             }
-            Received::Lost(_) => self.decoder.restore(packet.payload, &mut self.samples),
-            Received::Pause(_) | Received::Event(..) | Received::Fax(_) => return,
+            ReceivedPacket::Lost(_) => self.decoder.decode_fec(packet.payload, &mut self.samples),
+            ReceivedPacket::Pause(_) | ReceivedPacket::Event(..) | ReceivedPacket::Fax(_) => return,
         }
         if offset > 0 && !restarts {
             self.held.push((packet.timestamp, self.samples.clone()));

@@ -19,7 +19,7 @@ pub use self::tap::Tap;
 use crate::coder::Encoder;
 use crate::g711::{self, Law};
 use crate::limits;
-use crate::received::Received;
+use crate::received::ReceivedPacket;
 
 /// Samples in a [`Frame`].
 const FRAME: usize = 160;
@@ -110,7 +110,7 @@ impl Duplex {
         (duplex, PlayoutQueue { inputs, queued })
     }
 
-    pub(crate) fn receive(&mut self, received: &Received<'_>, now: Instant) {
+    pub(crate) fn receive(&mut self, received: &ReceivedPacket<'_>, now: Instant) {
         self.capture.receive(received, now, &mut *self.emit);
     }
 

@@ -48,7 +48,7 @@ impl Playout {
                     break;
                 }
                 self.in_talkspurt = true;
-                let count = crate::coder::copy(&audio[self.played..], &mut frame[filled..]);
+                let count = crate::coder::copy_payload(&audio[self.played..], &mut frame[filled..]);
                 filled += count;
                 self.played += count;
                 if self.played < audio.len() {

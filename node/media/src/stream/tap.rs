@@ -7,14 +7,14 @@ use super::{FRAME, FRAME_TIME, Frame};
 use crate::engine::Engine;
 use crate::error::MediaError;
 use crate::g711::{self, Law};
-use crate::mix::limited;
+use crate::mix::limit_sample;
 use crate::recorder::KEPT;
-use crate::ring::Ring;
+use crate::ring::AudioRing;
 use crate::types::LegKey;
 
 /// The sources of each channel, with the time from which each may be heard. The default is silent.
 #[derive(Default)]
-pub struct Tap([Vec<(Arc<Ring>, Instant)>; 2]);
+pub struct Tap([Vec<(Arc<AudioRing>, Instant)>; 2]);
 
 impl Tap {
     /// How long after its end a frame should be read, so that late packets are in it.
@@ -31,7 +31,7 @@ impl Tap {
         now: Instant,
     ) -> Result<(), MediaError> {
         let before = std::mem::take(&mut self.0);
-        let source = |ring: Arc<Ring>| {
+        let source = |ring: Arc<AudioRing>| {
             let known = before
                 .iter()
                 .flatten()
@@ -54,7 +54,7 @@ impl Tap {
             {
                 ring.add_to(&mut sums, end);
             }
-            sums.map(|sum| g711::encode(Law::Mu, limited(sum)))
+            sums.map(|sum| g711::encode(Law::Mu, limit_sample(sum)))
         });
         (now < end + KEPT).then_some(frames)
     }

@@ -72,7 +72,7 @@ pub fn fingerprint() -> Option<[u8; 32]> {
 
 /// Why a handshake has failed.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Failed {
+pub(super) enum DtlsError {
     #[error("the certificate does not match the SDP fingerprint")]
     OtherCertificate,
     #[error("no usable SRTP keys were negotiated")]
@@ -104,19 +104,23 @@ impl Handshake {
     }
 
     /// Takes a datagram of the browser. Returns the keys when both sides have them.
-    pub(super) fn take(
+    pub(super) fn receive(
         &mut self,
         datagram: &[u8],
         now: Instant,
         send: &mut dyn FnMut(&[u8]),
-    ) -> Result<Option<SrtpKeys>, Failed> {
+    ) -> Result<Option<SrtpKeys>, DtlsError> {
         self.dtls.handle_timeout(now)?;
         self.dtls.handle_packet(datagram)?;
         self.go_on(send)
     }
 
     /// Repeats what is due.
-    pub(super) fn tick(&mut self, now: Instant, send: &mut dyn FnMut(&[u8])) -> Result<(), Failed> {
+    pub(super) fn tick(
+        &mut self,
+        now: Instant,
+        send: &mut dyn FnMut(&[u8]),
+    ) -> Result<(), DtlsError> {
         if self.due.is_some_and(|due| due <= now) {
             self.dtls.handle_timeout(now)?;
             self.go_on(send)?;
@@ -124,7 +128,7 @@ impl Handshake {
         Ok(())
     }
 
-    fn go_on(&mut self, send: &mut dyn FnMut(&[u8])) -> Result<Option<SrtpKeys>, Failed> {
+    fn go_on(&mut self, send: &mut dyn FnMut(&[u8])) -> Result<Option<SrtpKeys>, DtlsError> {
         let mut room = [0; ROOM];
         let mut keys = None;
         loop {
@@ -133,14 +137,14 @@ impl Handshake {
                 Output::PeerCert(certificate) => {
                     self.is_proved = hash(certificate) == self.expected;
                     if !self.is_proved {
-                        return Err(Failed::OtherCertificate);
+                        return Err(DtlsError::OtherCertificate);
                     }
                 }
                 Output::KeyingMaterial(material, profile) => {
-                    let made = keys_of(profile, &material).filter(|_| self.is_proved);
-                    keys = Some(made.ok_or(Failed::NoKeys)?);
+                    let made = derive_srtp_keys(profile, &material).filter(|_| self.is_proved);
+                    keys = Some(made.ok_or(DtlsError::NoKeys)?);
                 }
-                Output::BufferTooSmall { .. } => return Err(Failed::NoKeys),
+                Output::BufferTooSmall { .. } => return Err(DtlsError::NoKeys),
                 Output::Timeout(due) => {
                     self.due = Some(due);
                     return Ok(keys);
@@ -153,7 +157,7 @@ impl Handshake {
 }
 
 /// The keys that a handshake has given (RFC 5764 §4.2), as the side that was called in it has them.
-pub(super) fn keys_of(profile: SrtpProfile, material: &[u8]) -> Option<SrtpKeys> {
+pub(super) fn derive_srtp_keys(profile: SrtpProfile, material: &[u8]) -> Option<SrtpKeys> {
     let suite = match profile {
         SrtpProfile::AES128_CM_SHA1_80 => Suite::Counter80,
         SrtpProfile::AEAD_AES_128_GCM => Suite::Gcm128,

@@ -7,7 +7,7 @@ use is::stun::StunMessage;
 use sha1::Sha1;
 use tracing::Dispatch;
 
-use super::BrowserMedia;
+use super::WebRtcParams;
 
 /// Addresses of a browser that are known at once: one for each of its networks, with IPv4 and IPv6.
 const PROVED_MAX: usize = 8;
@@ -25,21 +25,21 @@ pub(super) struct Ice {
 }
 
 /// The answer to a check.
-pub(super) struct Answer {
+pub(super) struct BindingResponse {
     buffer: [u8; ANSWER_MAX],
     length: usize,
     /// The browser has chosen this way for its sound (`USE-CANDIDATE`, RFC 8445 §7.3.1.5).
     pub(super) is_chosen: bool,
 }
 
-impl Answer {
+impl BindingResponse {
     pub(super) fn bytes(&self) -> &[u8] {
         self.buffer.get(..self.length).unwrap_or_default()
     }
 }
 
 impl Ice {
-    pub(super) fn new(agreed: &BrowserMedia) -> Self {
+    pub(super) fn new(agreed: &WebRtcParams) -> Self {
         Self {
             name: agreed.name.clone(),
             password: agreed.password.clone(),
@@ -50,7 +50,7 @@ impl Ice {
 
     /// Takes other credentials. The addresses that were proved stay until the browser has found another way
     /// (RFC 8445 §9).
-    pub(super) fn renew(&mut self, agreed: &BrowserMedia) {
+    pub(super) fn set_credentials(&mut self, agreed: &WebRtcParams) {
         *self = Self {
             proved: std::mem::take(&mut self.proved),
             ..Self::new(agreed)
@@ -58,36 +58,42 @@ impl Ice {
     }
 
     /// True for an address from which the browser has proved that it knows the credentials.
-    pub(super) fn is_proved(&self, source: SocketAddr) -> bool {
+    pub(super) fn is_verified(&self, source: SocketAddr) -> bool {
         self.proved.contains(&source)
     }
 
     /// Where the latest check with the right password came from.
-    pub(super) fn latest(&self) -> Option<SocketAddr> {
+    pub(super) fn latest_source(&self) -> Option<SocketAddr> {
         self.proved.last().copied()
     }
 
     /// The answer to a check. `None` for anything else, and without the right credentials: nobody learns from
     /// us that there is a leg here.
-    pub(super) fn answer(&mut self, datagram: &[u8], source: SocketAddr) -> Option<Answer> {
+    pub(super) fn answer(
+        &mut self,
+        datagram: &[u8],
+        source: SocketAddr,
+    ) -> Option<BindingResponse> {
         // The library writes about odd messages to the log, which strangers could fill.
         let read = || StunMessage::parse(datagram).ok();
         let check = tracing::dispatcher::with_default(&Dispatch::none(), read)?;
         let (own, theirs) = check.split_username()?;
         let is_known = own == self.name && theirs == self.their_name;
         let password = self.password.as_bytes();
-        if !check.is_binding_request() || !is_known || !check.verify(password, code) {
+        if !check.is_binding_request() || !is_known || !check.verify(password, hmac_sha1) {
             return None;
         }
         let mut buffer = [0; ANSWER_MAX];
         let answer = StunMessage::binding_reply(check.trans_id(), source);
-        let length = answer.to_bytes(Some(password), &mut buffer, code).ok()?;
+        let length = answer
+            .to_bytes(Some(password), &mut buffer, hmac_sha1)
+            .ok()?;
         self.proved.retain(|known| *known != source);
         if self.proved.len() >= PROVED_MAX {
             self.proved.remove(0);
         }
         self.proved.push(source);
-        Some(Answer {
+        Some(BindingResponse {
             buffer,
             length,
             is_chosen: check.use_candidate(),
@@ -96,7 +102,7 @@ impl Ice {
 }
 
 /// HMAC-SHA1, which proves the password (RFC 8489 §14.5).
-pub(super) fn code(key: &[u8], parts: &[&[u8]]) -> [u8; 20] {
+pub(super) fn hmac_sha1(key: &[u8], parts: &[&[u8]]) -> [u8; 20] {
     let mac = Hmac::<Sha1>::new_from_slice(key);
     let mut mac = mac.expect("HMAC takes a key of any length");
     parts.iter().for_each(|part| mac.update(part));

@@ -34,7 +34,7 @@ const HANDSHAKES_MAX: u8 = 5;
 
 /// The agreement with a browser beside codecs (RFC 8839, RFC 8122).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BrowserMedia {
+pub struct WebRtcParams {
     /// Our name in checks (`ice-ufrag`).
     pub name: String,
     /// Our password in checks (`ice-pwd`).
@@ -48,7 +48,7 @@ pub struct BrowserMedia {
 }
 
 /// The way to a browser, and the handshake that gives its keys.
-pub(crate) struct Link {
+pub(crate) struct WebRtcTransport {
     fingerprint: [u8; 32],
     ice: Ice,
     handshake: Option<Box<Handshake>>,
@@ -61,7 +61,7 @@ pub(crate) struct Link {
 
 /// The fate of a datagram.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Taken {
+pub(crate) enum DemuxResult {
     /// It was for this module.
     Done,
     /// A check from a way that reaches us. True if the browser has chosen this way for its sound.
@@ -74,8 +74,8 @@ pub(crate) enum Taken {
     Refused,
 }
 
-impl Link {
-    pub(crate) fn new(agreed: &BrowserMedia) -> Self {
+impl WebRtcTransport {
+    pub(crate) fn new(agreed: &WebRtcParams) -> Self {
         Self {
             fingerprint: agreed.fingerprint,
             ice: Ice::new(agreed),
@@ -88,11 +88,11 @@ impl Link {
 
     /// Takes in what was agreed anew. The keys stay as long as the browser has the same certificate (RFC 8842
     /// §5.5): a change of the way alone does not end them. False if it has another one: then this link is over.
-    pub(crate) fn renew(&mut self, agreed: &BrowserMedia) -> bool {
+    pub(crate) fn renegotiate(&mut self, agreed: &WebRtcParams) -> bool {
         if self.fingerprint != agreed.fingerprint {
             return false;
         }
-        self.ice.renew(agreed);
+        self.ice.set_credentials(agreed);
         self.is_secured |= agreed.keys.is_some();
         true
     }
@@ -104,25 +104,25 @@ impl Link {
     }
 
     /// Notes that the browser has sent sound with the right key.
-    pub(crate) fn is_heard(&mut self, now: Instant) {
+    pub(crate) fn on_media_received(&mut self, now: Instant) {
         self.heard_at = Some(now);
     }
 
     /// Takes a datagram that came to the port of the sound. Answers go out at once.
-    pub(crate) fn take(
+    pub(crate) fn receive(
         &mut self,
         datagram: &[u8],
         source: SocketAddr,
         now: Instant,
         socket: &UdpSocket,
-    ) -> Taken {
+    ) -> DemuxResult {
         match datagram.first().copied() {
             Some(0..=3) => self.check(datagram, source, now, socket),
             Some(20..=63) => self.shake(datagram, source, now, socket),
             // The browser may speak before we have its last message of the handshake.
-            Some(128..=191) if !self.is_secured => Taken::Done,
-            Some(128..=191) => Taken::Sound,
-            _ => Taken::Refused,
+            Some(128..=191) if !self.is_secured => DemuxResult::Done,
+            Some(128..=191) => DemuxResult::Sound,
+            _ => DemuxResult::Refused,
         }
     }
 
@@ -133,14 +133,14 @@ impl Link {
         source: SocketAddr,
         now: Instant,
         socket: &UdpSocket,
-    ) -> Taken {
+    ) -> DemuxResult {
         let Some(answer) = self.ice.answer(datagram, source) else {
-            return Taken::Refused;
+            return DemuxResult::Refused;
         };
         // The browser asks again if the answer is lost.
         let _ = socket.send_to(answer.bytes(), source);
         self.heard_at = Some(now);
-        Taken::Checked(answer.is_chosen)
+        DemuxResult::Checked(answer.is_chosen)
     }
 
     /// Goes on with the handshake. Only from an address that was proved does it begin, so that nobody makes us
@@ -151,16 +151,16 @@ impl Link {
         source: SocketAddr,
         now: Instant,
         socket: &UdpSocket,
-    ) -> Taken {
-        if !self.ice.is_proved(source) {
-            return Taken::Refused;
+    ) -> DemuxResult {
+        if !self.ice.is_verified(source) {
+            return DemuxResult::Refused;
         }
         // It is put back when it has gone on: after a panic in there, this leg begins at most a few others.
         let present = self.handshake.take().or_else(|| self.next_handshake(now));
         let Some(mut handshake) = present else {
-            return Taken::Refused;
+            return DemuxResult::Refused;
         };
-        let agreed = handshake.take(datagram, now, &mut |bytes| {
+        let agreed = handshake.receive(datagram, now, &mut |bytes| {
             // It is repeated if it is lost.
             let _ = socket.send_to(bytes, source);
         });
@@ -168,11 +168,11 @@ impl Link {
             Ok(keys) => {
                 self.handshake = Some(handshake);
                 self.is_secured |= keys.is_some();
-                keys.map_or(Taken::Done, Taken::Agreed)
+                keys.map_or(DemuxResult::Done, DemuxResult::Agreed)
             }
             Err(why) => {
                 tracing::debug!(%source, %why, "DTLS handshake failed");
-                Taken::Done
+                DemuxResult::Done
             }
         }
     }
@@ -187,7 +187,7 @@ impl Link {
 
     /// Repeats what was lost of the handshake. Called every 50 ms.
     pub(crate) fn tick(&mut self, now: Instant, socket: &UdpSocket) {
-        let (Some(handshake), Some(to)) = (&mut self.handshake, self.ice.latest()) else {
+        let (Some(handshake), Some(to)) = (&mut self.handshake, self.ice.latest_source()) else {
             return;
         };
         let gone_on = handshake.tick(now, &mut |bytes| {

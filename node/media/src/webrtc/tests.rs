@@ -9,12 +9,12 @@ use dimpl::{Config, Dtls, DtlsCertificate, Output, SrtpProfile};
 use is::stun::{StunMessage, TransId};
 use strowger_types::srtp::SrtpKeys;
 
-use super::dtls::{hash, keys_of};
-use super::ice::code;
-use super::{BrowserMedia, fingerprint};
+use super::dtls::{derive_srtp_keys, hash};
+use super::ice::hmac_sha1;
+use super::{WebRtcParams, fingerprint};
 use crate::Engine;
 use crate::event::{Event, EventReceiver};
-use crate::srtp::{Inbound, Outbound};
+use crate::srtp::{SrtpReceiver, SrtpSender};
 use crate::types::{Codec, EngineConfig, LegKey, LegMedia};
 
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -27,7 +27,7 @@ struct Browser {
     socket: UdpSocket,
     certificate: DtlsCertificate,
     /// Encrypts and opens packets, once there are keys.
-    srtp: Option<(Outbound, Inbound)>,
+    srtp: Option<(SrtpSender, SrtpReceiver)>,
     sequence: u16,
 }
 
@@ -56,8 +56,8 @@ impl Browser {
         }
     }
 
-    fn media(&self) -> BrowserMedia {
-        BrowserMedia {
+    fn media(&self) -> WebRtcParams {
+        WebRtcParams {
             name: "here".to_owned(),
             password: PASSWORD.to_owned(),
             their_name: "there".to_owned(),
@@ -67,9 +67,9 @@ impl Browser {
     }
 
     /// Opens a leg that is connected to this browser. Returns its address.
-    fn join(&self, engine: &Engine, leg: LegKey, agreed: BrowserMedia) -> SocketAddr {
+    fn join(&self, engine: &Engine, leg: LegKey, agreed: WebRtcParams) -> SocketAddr {
         let open = engine.open(leg, [127, 0, 0, 1].into()).expect("opens");
-        engine.connect_browser(leg, agreed).expect("open");
+        engine.connect_webrtc(leg, agreed).expect("open");
         let media = LegMedia {
             remote: None,
             ..LegMedia::new(([127, 0, 0, 1], 9).into(), Codec::Pcmu)
@@ -89,7 +89,7 @@ impl Browser {
         let asked = TransId::new();
         let check = StunMessage::binding_request(names, asked, true, 1, 1, true);
         let mut buffer = [0; 300];
-        let length = check.to_bytes(Some(password.as_bytes()), &mut buffer, code);
+        let length = check.to_bytes(Some(password.as_bytes()), &mut buffer, hmac_sha1);
         let length = length.expect("room");
         self.socket.send_to(&buffer[..length], to).expect("sends");
         self.socket.set_read_timeout(Some(wait)).expect("sets");
@@ -100,7 +100,7 @@ impl Browser {
         };
         let answer = StunMessage::parse(&buffer[..length]).expect("an answer");
         assert!(answer.is_successful_binding_response());
-        assert!(answer.trans_id() == asked && answer.verify(PASSWORD.as_bytes(), code));
+        assert!(answer.trans_id() == asked && answer.verify(PASSWORD.as_bytes(), hmac_sha1));
         assert_eq!(answer.mapped_address(), self.socket.local_addr().ok());
         true
     }
@@ -123,8 +123,11 @@ impl Browser {
                     Output::KeyingMaterial(material, profile) => {
                         assert_eq!(profile, SrtpProfile::AEAD_AES_256_GCM);
                         // As the other side has them.
-                        let keys = keys_of(profile, &material).expect("enough");
-                        let srtp = (Outbound::new(&keys.theirs), Inbound::new(&keys.ours, 0));
+                        let keys = derive_srtp_keys(profile, &material).expect("enough");
+                        let srtp = (
+                            SrtpSender::new(&keys.theirs),
+                            SrtpReceiver::new(&keys.ours, 0),
+                        );
                         self.srtp = Some(srtp);
                     }
                     Output::Timeout(_) => break,
@@ -147,7 +150,7 @@ impl Browser {
         let mut buffer = [byte; 300];
         buffer[..12].copy_from_slice(&packet(self.sequence));
         let (outbound, _) = self.srtp.as_mut().expect("keys");
-        let length = outbound.seal(&mut buffer, 172).expect("room");
+        let length = outbound.protect_rtp(&mut buffer, 172).expect("room");
         self.socket.send_to(&buffer[..length], to).expect("sends");
     }
 
@@ -158,7 +161,9 @@ impl Browser {
             let length = self.socket.recv(&mut buffer).expect("in time");
             if buffer[0] == 0x80 && !(192..=223).contains(&buffer[1]) {
                 let (_, inbound) = self.srtp.as_mut().expect("keys");
-                let length = inbound.open(&mut buffer[..length]).expect("encrypted");
+                let length = inbound
+                    .unprotect_rtp(&mut buffer[..length])
+                    .expect("encrypted");
                 let ssrc = buffer[8..12].try_into().expect("four bytes");
                 return (u32::from_be_bytes(ssrc), buffer[12..length].to_vec());
             }
@@ -251,7 +256,7 @@ fn browser_and_phone_talk_and_go_on_with_another_node() {
 
     // The next node has the keys from the row. The browser neither checks nor shakes hands again.
     let (second, _events) = engine(31_110);
-    let agreed = BrowserMedia {
+    let agreed = WebRtcParams {
         keys: Some(keys),
         ..browser.media()
     };
@@ -295,7 +300,7 @@ fn strangers_get_no_answer_to_anything() {
 fn browser_with_another_certificate_gets_no_keys() {
     let (engine, events) = engine(31_130);
     let mut browser = Browser::new();
-    let agreed = BrowserMedia {
+    let agreed = WebRtcParams {
         fingerprint: [1; 32],
         ..browser.media()
     };

@@ -2,12 +2,12 @@
 
 use std::time::Instant;
 
-use strowger_media::{EngineConfig, Simulated, Work};
+use strowger_media::{EngineConfig, MediaWorkload, SimulatedEngine};
 
 #[test]
 fn burst_of_transcoded_calls_leaves_room_for_relayed_ones() {
-    let simulated = Simulated::new(EngineConfig::default(), Instant::now()).expect("starts");
+    let simulated = SimulatedEngine::new(EngineConfig::default(), Instant::now()).expect("starts");
     let admitted = |work| (0..200).filter(|_| simulated.engine.admit(work)).count();
-    assert_eq!(admitted(Work::Transcoding), 60);
-    assert_eq!(admitted(Work::Relay), 200);
+    assert_eq!(admitted(MediaWorkload::Transcoding), 60);
+    assert_eq!(admitted(MediaWorkload::Relay), 200);
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::common::{Phone, engine, event, local};
-use strowger_media::{Codec, Engine, EngineConfig, Event, Keys, LegMedia, limits};
+use strowger_media::{Codec, DtmfTransport, Engine, EngineConfig, Event, LegMedia, limits};
 
 /// A phone that has fax in the place of sound.
 fn gateway(engine: &Engine, key: u128) -> Phone {
@@ -125,7 +125,7 @@ fn fax_as_sound_passes_untouched() {
     // One of them has no telephone events, so its sound is listened to for keys.
     let mut machine = Phone::open(&engine, 1, local(2));
     let media = LegMedia {
-        keys: Keys::Tones,
+        keys: DtmfTransport::Tones,
         dtmf_payload_type: None,
         dtmf_own_type: None,
         ..machine.media(Codec::Pcma)

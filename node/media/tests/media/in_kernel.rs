@@ -11,7 +11,8 @@ use nix::sched::{CloneFlags, unshare};
 use rustix::thread::{CapabilitySet, CapabilitySets, capabilities, set_capabilities};
 use socket2::{Domain, Protocol, Socket, Type};
 use strowger_media::{
-    Codec, Engine, EngineConfig, Event, EventReceiver, Keys, LegMedia, PlayToken, Tone, limits,
+    Codec, DtmfTransport, Engine, EngineConfig, Event, EventReceiver, LegMedia, PlayToken, Tone,
+    limits,
 };
 
 /// The engine gets no more than these. The kernel judges a program more strictly then.
@@ -303,7 +304,7 @@ fn announcement_goes_on_in_the_same_stream() {
         return;
     };
     let (leg, token) = (talk.b.leg, PlayToken::default());
-    let playing = talk.engine.tone(leg, Tone::Sine(500), Some(60), token);
+    let playing = talk.engine.play_tone(leg, Tone::Sine(500), Some(60), token);
     playing.expect("plays");
     for _ in 0..3 {
         talk.follows(1);
@@ -325,7 +326,7 @@ fn sound_that_the_worker_needs_or_changes_stays_with_it() {
     let hear_tones: Order = |talk| {
         for phone in [&talk.a, &talk.b] {
             let media = LegMedia {
-                keys: Keys::Tones,
+                keys: DtmfTransport::Tones,
                 ..phone.media(Codec::Pcmu)
             };
             talk.engine.configure(phone.leg, media).expect("open");

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::common::{Phone, engine, event, local};
 use opus::{Application, Bitrate, Channels};
-use strowger_media::{Clip, Codec, Digit, Event, Law, Passage, Tone};
+use strowger_media::{Clip, Codec, Digit, Event, Law, RecordingChunk, Tone};
 
 /// Packets of 20 ms that are sent or judged.
 const PACKETS: usize = 50;
@@ -134,7 +134,9 @@ fn tones_pass_between_opus_and_g711_over_a_loss() {
     };
     assert!(received.len() == PACKETS && received.windows(2).all(follows));
     let bytes = received.iter().flat_map(|packet| &packet.payload);
-    let sound: Vec<i16> = bytes.map(|byte| Passage::sample(*byte)).collect();
+    let sound: Vec<i16> = bytes
+        .map(|byte| RecordingChunk::decode_sample(*byte))
+        .collect();
     let heard_there = share(&sound, 700.0, 8_000);
     assert!(heard_there > 0.95, "{heard_there}");
 
@@ -169,7 +171,7 @@ fn music_and_mixes_work_with_opus() {
     let received = std::iter::from_fn(|| Some(plain.listen())).take(PACKETS / 2);
     // The first packets have the silence before the sound.
     let bytes = received.skip(10).flat_map(|packet| packet.payload);
-    let sound: Vec<i16> = bytes.map(Passage::sample).collect();
+    let sound: Vec<i16> = bytes.map(RecordingChunk::decode_sample).collect();
     let share_of_voice = share(&sound, 700.0, 8_000);
     assert!(share_of_voice > 0.9, "{share_of_voice}");
 }

@@ -3,7 +3,9 @@
 use std::time::{Duration, Instant};
 
 use crate::common::{PATIENCE, Phone, local};
-use strowger_media::{Codec, EngineConfig, Event, LegKey, Passage, RecordingKey, Simulated};
+use strowger_media::{
+    Codec, EngineConfig, Event, LegKey, RecordingChunk, RecordingKey, SimulatedEngine,
+};
 
 /// A byte of loud speech in µ-law.
 const SPEECH: u8 = 0x10;
@@ -11,7 +13,7 @@ const KEY: RecordingKey = RecordingKey(1);
 
 /// An exchange, and the packets that it has been sent.
 struct Line {
-    exchange: Simulated,
+    exchange: SimulatedEngine,
     now: Instant,
     sent: u64,
 }
@@ -24,7 +26,7 @@ impl Line {
         };
         let now = Instant::now();
         Self {
-            exchange: Simulated::new(config, now).expect("starts"),
+            exchange: SimulatedEngine::new(config, now).expect("starts"),
             now,
             sent: 0,
         }
@@ -92,7 +94,7 @@ fn heard(phone: &Phone) -> (f64, usize) {
 fn size(sound: &[u8]) -> f64 {
     let squares = sound
         .iter()
-        .map(|byte| f64::from(Passage::sample(*byte)).powi(2));
+        .map(|byte| f64::from(RecordingChunk::decode_sample(*byte)).powi(2));
     (squares.sum::<f64>() / sound.len() as f64).sqrt()
 }
 

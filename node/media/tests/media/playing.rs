@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use crate::common::{Phone, engine, event, local};
 use strowger_media::{
-    Clip, Codec, EngineConfig, Event, Law, LegMedia, PlayToken, Repeat, Simulated, Tone,
+    Clip, Codec, EngineConfig, Event, Law, LegMedia, PlayToken, Repeat, SimulatedEngine, Tone,
 };
 
 /// A clip whose samples are a ramp, so that each position in it can be recognised.
@@ -157,7 +157,7 @@ fn playing_covers_the_relay_and_gives_it_back() {
     b.talk(Codec::Pcmu, 3);
     assert_eq!(a.listen().payload, vec![3; 160], "the other way is open");
     engine
-        .tone(b.leg, Tone::Sine(440), Some(100), PlayToken(5))
+        .play_tone(b.leg, Tone::Sine(440), Some(100), PlayToken(5))
         .expect("plays");
     assert_eq!(event(&events, ended), (PlayToken(0), false), "replaced");
     assert_eq!(event(&events, ended), (PlayToken(5), true));
@@ -187,7 +187,7 @@ fn late_frames_keep_the_timestamps_of_their_time() {
         ..EngineConfig::default()
     };
     let start = Instant::now();
-    let mut exchange = Simulated::new(config, start).expect("starts");
+    let mut exchange = SimulatedEngine::new(config, start).expect("starts");
     let a = Phone::join(&exchange.engine, 1, local(2), Codec::Pcma);
     // Each second a clip of two frames begins. The worker sends them so many ms after the command.
     let mut first = None;
@@ -299,7 +299,7 @@ fn phone_that_moved_is_sent_nothing_while_in_doubt() {
     a.wait_until_received(&engine, 60);
     std::thread::sleep(QUIET);
     a.listen();
-    engine.set_in_doubt(true);
+    engine.set_ownership_uncertain(true);
     let silence = |phone: &Phone| {
         let give_up = Instant::now() + crate::common::PATIENCE;
         while phone.listen_for(QUIET).is_some() {
@@ -316,7 +316,7 @@ fn phone_that_moved_is_sent_nothing_while_in_doubt() {
     a.wait_until_received(&engine, 120);
     a.listen();
     silence(&a);
-    engine.set_in_doubt(false);
+    engine.set_ownership_uncertain(false);
     a.listen();
     b.listen();
 }

@@ -4,20 +4,22 @@
 use std::time::Duration;
 
 use crate::common::{PATIENCE, Phone, TONES, engine, local, share, talk};
-use strowger_media::{Codec, PASSAGE_BYTES, Passage, Recorder, RecordingKey};
+use strowger_media::{Codec, PASSAGE_BYTES, Recorder, RecordingChunk, RecordingKey};
 
 const KEY: RecordingKey = RecordingKey(77);
 
 /// The samples of a channel in the middle of a passage.
-fn channel(passage: &Passage, number: usize) -> Vec<i16> {
+fn channel(passage: &RecordingChunk, number: usize) -> Vec<i16> {
     let all = passage.sound.iter().skip(number).step_by(2);
-    let all: Vec<i16> = all.map(|byte| Passage::sample(*byte)).collect();
+    let all: Vec<i16> = all
+        .map(|byte| RecordingChunk::decode_sample(*byte))
+        .collect();
     let quarter = all.len() / 4;
     all[quarter..3 * quarter].to_vec()
 }
 
 /// Asserts that a channel has these tones and no other.
-fn assert_has(passage: &Passage, number: usize, wanted: &[u16]) {
+fn assert_has(passage: &RecordingChunk, number: usize, wanted: &[u16]) {
     let sound = channel(passage, number);
     for hz in TONES {
         let share = share(&sound, hz);

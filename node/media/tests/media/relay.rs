@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use crate::common::{PATIENCE, Phone, engine, event, local};
 use strowger_media::{
-    Codec, Digit, Event, Law, LegMedia, MediaError, PlayToken, Reach, Repeat, Tone,
+    AllowedHosts, Codec, Digit, Event, Law, LegMedia, MediaError, PlayToken, Repeat, Tone,
 };
 
 #[test]
@@ -417,7 +417,7 @@ fn silence_and_its_end_are_reported() {
         )
         .expect("holds");
     engine
-        .tone(a.leg, Tone::Dial, Some(400), PlayToken(1))
+        .play_tone(a.leg, Tone::Dial, Some(400), PlayToken(1))
         .expect("plays");
     loop {
         match events.recv().expect("running") {
@@ -463,7 +463,7 @@ fn stranger_hears_nothing_before_ack_and_everything_after() {
     let (engine, _events) = engine(30_130..=30_139, 1);
     let phone = Phone::open(&engine, 1, local(2));
     let unconfirmed = LegMedia {
-        reach: Reach::Unconfirmed,
+        reach: AllowedHosts::Unconfirmed,
         ..phone.media(Codec::Pcmu)
     };
     engine
@@ -475,7 +475,7 @@ fn stranger_hears_nothing_before_ack_and_everything_after() {
         .expect("plays");
     assert_eq!(phone.listen_for(Duration::from_millis(100)), None);
     let confirmed = LegMedia {
-        reach: Reach::Signalling,
+        reach: AllowedHosts::Signalling,
         ..unconfirmed
     };
     engine.configure(phone.leg, confirmed).expect("configures");
@@ -492,7 +492,7 @@ fn third_host_neither_hears_nor_is_heard() {
     // The phone signals from another host than its SDP names.
     let media = LegMedia {
         signalling: Some(local(77)),
-        reach: Reach::Signalling,
+        reach: AllowedHosts::Signalling,
         ..victim.media(Codec::Pcmu)
     };
     engine.configure(victim.leg, media).expect("configures");
@@ -523,7 +523,7 @@ fn host_that_was_only_named_gets_little_however_often() {
     engine.bridge(victim.leg, other.leg).expect("bridges");
     let named = LegMedia {
         signalling: Some(local(77)),
-        reach: Reach::Claimed,
+        reach: AllowedHosts::Claimed,
         ..victim.media(Codec::Pcmu)
     };
     let own = LegMedia {

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use strowger_media::srtp::{Inbound, Outbound};
-use strowger_media::{Codec, EngineConfig, Event, MasterKey, Simulated, Suite};
+use strowger_media::srtp::{SrtpReceiver, SrtpSender};
+use strowger_media::{Codec, EngineConfig, Event, MasterKey, SimulatedEngine, Suite};
 
 use crate::common::{PATIENCE, Phone, Rtp, local};
 
@@ -12,7 +12,7 @@ const SILENCE: u8 = 0xff;
 const LOUD: u8 = 0x10;
 
 struct Bridge {
-    simulated: Simulated,
+    simulated: SimulatedEngine,
     now: Instant,
     sender: Phone,
     listener: Phone,
@@ -25,7 +25,7 @@ impl Bridge {
             ..EngineConfig::default()
         };
         let now = Instant::now();
-        let simulated = Simulated::new(config, now).expect("starts");
+        let simulated = SimulatedEngine::new(config, now).expect("starts");
         let [sender, listener] =
             [1, 2].map(|key| Phone::join(&simulated.engine, key, local(1), Codec::Pcmu));
         simulated
@@ -187,13 +187,13 @@ fn each_digit_is_reported_and_relayed_once() {
 
 /// 200 SRTP packets of a sender that starts at these numbers.
 fn srtp_stream(key: &MasterKey, sequence: u16, timestamp: u32) -> Vec<Vec<u8>> {
-    let mut outbound = Outbound::new(key);
+    let mut outbound = SrtpSender::new(key);
     let packets = (0..200_u16).map(|n| {
         let mut bytes = vec![0x80, 0];
         bytes.extend(sequence.wrapping_add(n).to_be_bytes());
         bytes.extend((timestamp + u32::from(n) * 160).to_be_bytes());
         bytes.resize(80, 7);
-        let length = outbound.seal(&mut bytes, 32).expect("fits");
+        let length = outbound.protect_rtp(&mut bytes, 32).expect("fits");
         bytes.truncate(length);
         bytes
     });
@@ -215,12 +215,12 @@ fn srtp_follows_a_restart_but_not_a_replay() {
                 srtp_stream(&key, second, timestamp),
             ]
             .concat();
-            let mut inbound = Inbound::new(&key, 0);
+            let mut inbound = SrtpReceiver::new(&key, 0);
             for expected in [400, 0] {
                 let mut copies = packets.clone();
                 let opened = copies
                     .iter_mut()
-                    .filter_map(|packet| inbound.open(packet).ok());
+                    .filter_map(|packet| inbound.unprotect_rtp(packet).ok());
                 assert_eq!(opened.count(), expected, "{first} to {second}");
             }
         }

@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use crate::common::{PATIENCE, Phone, TONES, engine, event, local, share};
 use audio_codec::{Decoder, pcmu::PcmuDecoder};
-use strowger_media::srtp::{Inbound, Outbound};
+use strowger_media::srtp::{SrtpReceiver, SrtpSender};
 use strowger_media::{
-    Codec, Engine, Event, Law, LegMedia, MasterKey, Passage, PlayToken, Recorder, RecordingKey,
-    SrtpKeys, Suite, Tone,
+    Codec, Engine, Event, Law, LegMedia, MasterKey, PlayToken, Recorder, RecordingChunk,
+    RecordingKey, SrtpKeys, Suite, Tone,
 };
 
 fn key(suite: Suite, byte: u8) -> MasterKey {
@@ -27,8 +27,8 @@ fn keys(suite: Suite, byte: u8) -> SrtpKeys {
 /// A phone that encrypts.
 struct Secure {
     phone: Phone,
-    outbound: Outbound,
-    inbound: Inbound,
+    outbound: SrtpSender,
+    inbound: SrtpReceiver,
 }
 
 impl Secure {
@@ -36,12 +36,12 @@ impl Secure {
         let phone = Phone::open(engine, u128::from(number), local(2));
         let (media, keys) = (phone.media(Codec::Pcmu), keys(suite, number));
         engine
-            .configure_with(phone.leg, media, Some(keys))
+            .configure_with_srtp(phone.leg, media, Some(keys))
             .expect("configures");
         Self {
             phone,
-            outbound: Outbound::new(&keys.theirs),
-            inbound: Inbound::new(&keys.ours, 0),
+            outbound: SrtpSender::new(&keys.theirs),
+            inbound: SrtpReceiver::new(&keys.ours, 0),
         }
     }
 
@@ -57,7 +57,7 @@ impl Secure {
         bytes.extend(sound);
         let length = bytes.len();
         bytes.resize(length + 16, 0);
-        let length = self.outbound.seal(&mut bytes, length).expect("new");
+        let length = self.outbound.protect_rtp(&mut bytes, length).expect("new");
         bytes.truncate(length);
         bytes
     }
@@ -74,7 +74,7 @@ impl Secure {
         let mut bytes = [0; 2_000];
         let (length, _) = socket.recv_from(&mut bytes).ok()?;
         let wire = bytes[..length].to_vec();
-        let length = self.inbound.open(&mut bytes[..length]);
+        let length = self.inbound.unprotect_rtp(&mut bytes[..length]);
         let length = length.expect("encrypted with the agreed key");
         Some((wire, bytes[12..length].to_vec()))
     }
@@ -134,7 +134,7 @@ fn encrypted_and_plain_phones_hear_each_other() {
                 let mut report = vec![0x81, 201, 0, 7, 0, 0, 0xab, 0xcd];
                 report.extend(&wire[8..12]);
                 report.resize(32 + 20, 0);
-                let length = secure.outbound.seal_report(&mut report, 32);
+                let length = secure.outbound.protect_rtcp(&mut report, 32);
                 secure.phone.bytes(&report[..length.expect("room")]);
             }
         }
@@ -172,13 +172,15 @@ fn encrypted_sound_is_mixed_recorded_and_played() {
     let passage = passages.recv_timeout(PATIENCE).expect("a passage");
     for (number, hz) in [(0, TONES[0]), (1, TONES[1])] {
         let channel = passage.sound.iter().skip(number).step_by(2);
-        let channel: Vec<i16> = channel.map(|byte| Passage::sample(*byte)).collect();
+        let channel: Vec<i16> = channel
+            .map(|byte| RecordingChunk::decode_sample(*byte))
+            .collect();
         let quarter = channel.len() / 4;
         assert!(has(&channel[quarter..3 * quarter], &[hz]), "{hz}");
     }
     let tone = Tone::Sine(TONES[2]);
     engine
-        .tone(legs[0], tone, Some(200), PlayToken(1))
+        .play_tone(legs[0], tone, Some(200), PlayToken(1))
         .expect("plays");
     event(&events, |event| match event {
         Event::PlayEnded { token, .. } => (*token == PlayToken(1)).then_some(()),
@@ -216,7 +218,9 @@ fn no_keystream_is_used_twice() {
             (media, None),
             (media, Some(own)),
         ] {
-            engine.configure_with(leg, media, keys).expect("configures");
+            engine
+                .configure_with_srtp(leg, media, keys)
+                .expect("configures");
             engine.stats(leg).expect("carried out");
             if keys.is_none() {
                 continue;
@@ -244,7 +248,7 @@ fn sound_without_the_right_key_is_dropped_and_counted() {
     let mut secure = Secure::join(&engine, 1, Suite::Gcm128);
     let leg = secure.phone.leg;
     let right = secure.packet(&[1; 160]);
-    let mut wrong = Outbound::new(&key(Suite::Gcm128, 9));
+    let mut wrong = SrtpSender::new(&key(Suite::Gcm128, 9));
     std::mem::swap(&mut secure.outbound, &mut wrong);
     secure.talk(&[2; 160]);
     secure.phone.raw(0, &[3; 160]);
@@ -280,9 +284,10 @@ fn another_machine_reads_a_long_call_on() {
         let there = Phone::open(&next, 1, local(2));
         let media = secure.phone.media(Codec::Pcmu);
         let keys = Some(keys(Suite::Counter80, 1));
-        next.configure_with(there.leg, media, keys)
+        next.configure_with_srtp(there.leg, media, keys)
             .expect("configures");
-        next.recall(there.leg, recalled).expect("carried out");
+        next.restore_rollovers(there.leg, recalled)
+            .expect("carried out");
         next.stats(there.leg).expect("carried out");
         secure.phone.to = there.to;
         secure.talk(&[2; 160]);

@@ -1,7 +1,7 @@
 //! A line whose far end sends and takes keys as tones within the audio.
 
 use crate::common::{Phone, Rtp, engine, event, local};
-use strowger_media::{Codec, Digit, Event, Keys, LegMedia};
+use strowger_media::{Codec, Digit, DtmfTransport, Event, LegMedia};
 
 /// Sends back what a phone has heard.
 fn repeat(phone: &mut Phone, sound: &[Rtp]) {
@@ -17,7 +17,7 @@ fn key_sent_as_a_tone_is_heard_when_it_comes_back() {
     let (engine, events) = engine(30_370..=30_379, 1);
     let mut line = Phone::open(&engine, 1, local(2));
     let media = LegMedia {
-        keys: Keys::Tones,
+        keys: DtmfTransport::Tones,
         dtmf_payload_type: None,
         dtmf_own_type: None,
         ..line.media(Codec::Pcma)
@@ -96,7 +96,9 @@ fn last_key_of_a_number_does_not_reach_the_party_taken_back() {
         _ => None,
     });
     assert_eq!(pressed, '#');
-    engine.hold_codes(phone.leg, true).expect("open");
+    engine
+        .intercept_feature_codes(phone.leg, true)
+        .expect("open");
     engine.bridge(phone.leg, other.leg).expect("bridges");
     engine.stats(phone.leg).expect("carried out");
     end(&mut phone);
@@ -111,7 +113,9 @@ fn keys_that_may_be_a_code_do_not_reach_the_other_party() {
     let (engine, events) = engine(30_390..=30_399, 1);
     let mut phone = Phone::join(&engine, 1, local(2), Codec::Pcma);
     let mut other = Phone::join(&engine, 2, local(2), Codec::Pcma);
-    engine.hold_codes(phone.leg, true).expect("open");
+    engine
+        .intercept_feature_codes(phone.leg, true)
+        .expect("open");
     engine.bridge(phone.leg, other.leg).expect("bridges");
     let press = |phone: &mut Phone, code: u8| {
         phone.timestamp += 2_000;

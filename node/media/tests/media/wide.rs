@@ -8,7 +8,7 @@ use crate::common::{Phone, engine, local};
 use audio_codec::g722::{G722Decoder, G722Encoder};
 use audio_codec::pcmu::{PcmuDecoder, PcmuEncoder};
 use audio_codec::{Decoder, Encoder};
-use strowger_media::{Codec, Passage, Recorder, RecordingKey, Tone};
+use strowger_media::{Codec, Recorder, RecordingChunk, RecordingKey, Tone};
 
 /// Packets of 20 ms that are sent or judged.
 const PACKETS: usize = 50;
@@ -153,7 +153,7 @@ fn music_mixes_and_recordings_work_with_g722() {
     let passage = passages.recv().expect("a passage");
     let loudest = |channel: usize| {
         let bytes = passage.sound.iter().skip(channel).step_by(2);
-        let samples = bytes.map(|byte| Passage::sample(*byte).unsigned_abs());
+        let samples = bytes.map(|byte| RecordingChunk::decode_sample(*byte).unsigned_abs());
         samples.max().unwrap_or_default()
     };
     for channel in [0, 1] {

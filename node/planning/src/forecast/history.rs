@@ -37,7 +37,7 @@ pub struct Day {
 }
 
 /// A weekday in recent weeks.
-pub struct Typical {
+pub struct TypicalDay {
     /// The median of each interval.
     calls: Vec<f64>,
     /// The median daily total, or the mean if the weekday is not regular.
@@ -48,7 +48,7 @@ pub struct Typical {
 pub struct History {
     /// Consecutive days.
     pub days: Vec<Day>,
-    pub typical: [Typical; 7],
+    pub typical: [TypicalDay; 7],
     /// The start of the last interval.
     pub end: DateTime,
     /// The last day ends with a gap.
@@ -82,7 +82,7 @@ impl History {
                 end.date()
             )));
         }
-        let typical = std::array::from_fn(|index| Typical::new(&raw, holidays, index));
+        let typical = std::array::from_fn(|index| TypicalDay::new(&raw, holidays, index));
         let mut history = Self {
             days: Vec::new(),
             typical,
@@ -177,7 +177,7 @@ impl History {
     }
 }
 
-impl Typical {
+impl TypicalDay {
     fn new(raw: &[RawDay], holidays: &Holidays, index: usize) -> Self {
         let weeks = raw.rchunks(7).filter(|week| {
             week.iter()

@@ -17,9 +17,9 @@ use strowger_core::state::SharedState;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-pub use self::store::{BlobStore, Examined};
+pub use self::store::{BlobCheck, BlobStore};
 use crate::limits;
-use crate::peer::{Held, PeerRequest, Piece, ask};
+use crate::peer::{BlobChunk, BlobsPresent, PeerRequest, send_request};
 
 /// For this long after its start a node looks more often for blobs that it lacks. One that joins learns the site only
 /// then, and soon gets callers.
@@ -37,7 +37,7 @@ impl Blobs {
     /// Blobs in the folder `data/blobs`, which only this process may write to.
     pub fn new(data: &std::path::Path) -> Arc<Self> {
         let store = BlobStore::new(data.join("blobs"));
-        store.remove_drafts();
+        store.remove_partial_files();
         Arc::new(Self {
             store,
             came: Arc::default(),
@@ -50,21 +50,23 @@ impl Blobs {
     }
 
     /// Notified when a blob has been fetched.
-    pub fn came(&self) -> &Arc<Notify> {
+    pub fn arrivals(&self) -> &Arc<Notify> {
         &self.came
     }
 
     /// Fetches a blob from `node` unless it is here. True if it is here afterwards.
     pub async fn fetch_from(&self, cluster: &Cluster, node: NodeNumber, id: BlobId) -> bool {
-        if self.store.holds(id).await {
+        if self.store.contains(id).await {
             return true;
         }
         let mut bytes = Vec::new();
         loop {
             let offset = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
             let request = PeerRequest::Piece(id, offset);
-            let asked = ask::<Piece>(cluster, node, &request, limits::BLOB_PIECE_DEADLINE).await;
-            let Some(Piece(Some(piece))) = asked else {
+            let asked =
+                send_request::<BlobChunk>(cluster, node, &request, limits::BLOB_PIECE_DEADLINE)
+                    .await;
+            let Some(BlobChunk(Some(piece))) = asked else {
                 return false;
             };
             let last = piece.len() < limits::BLOB_PIECE_BYTES;
@@ -77,7 +79,7 @@ impl Blobs {
             }
         }
         let fits = BlobId(*blake3::hash(&bytes).as_bytes()) == id;
-        let kept = fits && self.store.put(&bytes).await.is_ok() && self.store.holds(id).await;
+        let kept = fits && self.store.put(&bytes).await.is_ok() && self.store.contains(id).await;
         if kept {
             self.came.notify_one();
         }
@@ -86,7 +88,7 @@ impl Blobs {
 
     /// Asks every other voter to fetch these blobs, which must be stored here. True if a majority
     /// of the voters, including this node, has them.
-    pub async fn spread(&self, cluster: &Cluster, ids: &BTreeSet<BlobId>) -> bool {
+    pub async fn replicate(&self, cluster: &Cluster, ids: &BTreeSet<BlobId>) -> bool {
         if ids.is_empty() {
             return true;
         }
@@ -102,7 +104,8 @@ impl Blobs {
             let (cluster, request) = (cluster.clone(), request.clone());
             asking.spawn(async move {
                 let deadline = limits::REQUEST_TIMEOUT / 2;
-                ask::<Held>(&cluster, node, &request, deadline).await == Some(Held(true))
+                send_request::<BlobsPresent>(&cluster, node, &request, deadline).await
+                    == Some(BlobsPresent(true))
             });
         }
         let mut held = usize::from(voters.contains(&own));
@@ -174,8 +177,8 @@ impl BlobSource for Blobs {
         self.store().read(id)
     }
 
-    fn came(&self) -> Arc<Notify> {
-        Arc::clone(self.came())
+    fn arrivals(&self) -> Arc<Notify> {
+        Arc::clone(self.arrivals())
     }
 }
 
@@ -185,5 +188,5 @@ pub trait BlobSource: Send + Sync + 'static {
     fn blob(&self, id: BlobId) -> Option<Vec<u8>>;
 
     /// Notifies one listener when a blob has arrived at this node.
-    fn came(&self) -> Arc<Notify>;
+    fn arrivals(&self) -> Arc<Notify>;
 }

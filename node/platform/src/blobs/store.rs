@@ -16,7 +16,7 @@ pub struct BlobStore {
 
 /// A file of the store, as an examination found it.
 #[derive(Clone, Debug)]
-pub struct Examined {
+pub struct BlobCheck {
     /// Where it lies.
     pub path: PathBuf,
     /// The hash in its name.
@@ -25,7 +25,7 @@ pub struct Examined {
     pub content: Result<u64, String>,
 }
 
-impl Examined {
+impl BlobCheck {
     fn read(path: PathBuf, id: BlobId) -> Self {
         let content = match std::fs::read(&path) {
             Err(error) => Err(error.to_string()),
@@ -51,17 +51,17 @@ impl BlobStore {
 
     /// Bytes that may still be written to the disk of the data folder.
     pub fn free_bytes(&self) -> Option<u64> {
-        self.room().map(|room| room.free)
+        self.disk_space().map(|room| room.free)
     }
 
     /// The size and free space of that disk.
-    pub fn room(&self) -> Option<crate::disk::Room> {
-        crate::disk::Room::of(self.folder.parent()?).ok()
+    pub fn disk_space(&self) -> Option<crate::disk::DiskSpace> {
+        crate::disk::DiskSpace::measure(self.folder.parent()?).ok()
     }
 
     /// Removes incomplete files of an earlier process. Only for a process that has the folder to
     /// itself.
-    pub fn remove_drafts(&self) {
+    pub fn remove_partial_files(&self) {
         let list = |folder: &Path| std::fs::read_dir(folder).into_iter().flatten().flatten();
         for draft in list(&self.folder).flat_map(|folder| list(&folder.path())) {
             if draft.file_name().to_string_lossy().starts_with(DRAFT) {
@@ -117,7 +117,7 @@ impl BlobStore {
     ///
     /// # Errors
     /// When a folder cannot be listed.
-    pub fn examine(&self) -> std::io::Result<Vec<Examined>> {
+    pub fn verify_all(&self) -> std::io::Result<Vec<BlobCheck>> {
         let mut examined = Vec::new();
         let folders = match std::fs::read_dir(&self.folder) {
             Ok(folders) => folders,
@@ -132,7 +132,7 @@ impl BlobStore {
                 // Incomplete files have other names and are skipped.
                 let named = name.is_some_and(|name| hex::decode_to_slice(name, &mut id).is_ok());
                 if named {
-                    examined.push(Examined::read(path, BlobId(id)));
+                    examined.push(BlobCheck::read(path, BlobId(id)));
                 }
             }
         }
@@ -147,12 +147,12 @@ impl BlobStore {
     }
 
     /// True if the blob is here and intact.
-    pub async fn holds(&self, id: BlobId) -> bool {
+    pub async fn contains(&self, id: BlobId) -> bool {
         self.get(id).await.is_some()
     }
 
     /// At most `length` bytes from `offset`; `None` if the blob is not here.
-    pub async fn piece(&self, id: BlobId, offset: u64, length: usize) -> Option<Vec<u8>> {
+    pub async fn read_range(&self, id: BlobId, offset: u64, length: usize) -> Option<Vec<u8>> {
         let path = self.path(id);
         blocking(move || {
             let mut file = std::fs::File::open(&path).ok()?;
@@ -210,17 +210,17 @@ mod tests {
             Some(b"hello there".as_slice())
         );
         assert_eq!(
-            store.piece(id, 6, 3).await.as_deref(),
+            store.read_range(id, 6, 3).await.as_deref(),
             Some(b"the".as_slice())
         );
         assert_eq!(
-            store.piece(id, 99, 3).await.as_deref(),
+            store.read_range(id, 99, 3).await.as_deref(),
             Some(b"".as_slice())
         );
         assert!(store.get(BlobId([7; 32])).await.is_none());
         let draft = store.path(id).with_file_name("draft.1.7");
         std::fs::write(&draft, b"hel").expect("a draft");
-        store.remove_drafts();
+        store.remove_partial_files();
         assert!(!draft.exists() && store.path(id).exists());
         std::fs::write(store.path(id), b"hello xhere").expect("damage");
         assert!(store.get(id).await.is_none());

@@ -6,10 +6,10 @@ use std::time::Duration;
 use rusty_s3::{Bucket, Credentials, UrlStyle};
 
 use crate::continuous_backup::Settings;
-use crate::fault::{Fault, code};
-use crate::http_client::authorities;
+use crate::fault::{OperatorError, code};
+use crate::http_client::parse_ca_certificates;
 use crate::object_store::{Archive, Backend, S3};
-use crate::toml_reader::{At, Section};
+use crate::toml_reader::{Located, Section};
 
 const AFTER_DAYS: u64 = 30;
 const RETAIN_DAYS: u64 = 7;
@@ -23,11 +23,15 @@ const S3_KEYS: [&str; 5] = [
     "ca_file",
 ];
 
-fn invalid(name: &str, place: &str, what: &str, next: &str) -> Fault {
-    Fault::new(code::NODE_FILE_VALUE, format!("[{name}]: {what}"), next).at(place.to_owned())
+fn invalid(name: &str, place: &str, what: &str, next: &str) -> OperatorError {
+    OperatorError::new(code::NODE_FILE_VALUE, format!("[{name}]: {what}"), next)
+        .at(place.to_owned())
 }
 
-pub(super) fn read(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Archive>, Fault> {
+pub(super) fn read(
+    section: &mut Section<'_, '_>,
+    folder: &Path,
+) -> Result<Option<Archive>, OperatorError> {
     let after_days = section
         .number("after_days", 0..=36_500)?
         .map_or(AFTER_DAYS, |days| days.value);
@@ -41,7 +45,7 @@ pub(super) fn read(section: &mut Section<'_, '_>, folder: &Path) -> Result<Optio
 pub(super) fn read_backup(
     section: &mut Section<'_, '_>,
     folder: &Path,
-) -> Result<Option<Settings>, Fault> {
+) -> Result<Option<Settings>, OperatorError> {
     let retain_days = section
         .number("retain_days", 1..=90)?
         .map_or(RETAIN_DAYS, |days| days.value);
@@ -62,15 +66,16 @@ fn read_backend(
     section: &mut Section<'_, '_>,
     folder: &Path,
     is_required: bool,
-) -> Result<Option<Backend>, Fault> {
-    let mut text = |key| Ok::<_, Fault>(section.text(key)?.filter(|text| !text.value.is_empty()));
+) -> Result<Option<Backend>, OperatorError> {
+    let mut text =
+        |key| Ok::<_, OperatorError>(section.text(key)?.filter(|text| !text.value.is_empty()));
     let (directory, endpoint) = (text("directory")?, text("endpoint")?);
     let mut s3 = S3_KEYS.map(|_| None);
     for (value, key) in s3.iter_mut().zip(S3_KEYS) {
         *value = text(key)?;
     }
     // A misspelt key explains more than the missing one.
-    section.only([])?;
+    section.allow_only([])?;
     let has_s3_keys = s3.iter().any(Option::is_some);
     let backend = match (directory, endpoint) {
         (None, None) if !has_s3_keys && !is_required => return Ok(None),
@@ -80,7 +85,7 @@ fn read_backend(
             let next = "set either `directory`, or `endpoint` with the S3 keys";
             return Err(invalid(
                 name,
-                &section.place(),
+                &section.location(),
                 &format!("exactly one {name} destination is required"),
                 next,
             ));
@@ -91,10 +96,10 @@ fn read_backend(
 
 fn read_s3(
     name: &str,
-    endpoint: &At<String>,
-    keys: [Option<At<String>>; 5],
+    endpoint: &Located<String>,
+    keys: [Option<Located<String>>; 5],
     folder: &Path,
-) -> Result<S3, Fault> {
+) -> Result<S3, OperatorError> {
     let invalid = |place: &str, what: &str, next: &str| invalid(name, place, what, next);
     let [
         Some(bucket),
@@ -110,7 +115,7 @@ fn read_s3(
             "set `bucket`, `access_key` and `secret_key_file`",
         ));
     };
-    let content = |file: &At<String>| {
+    let content = |file: &Located<String>| {
         let unreadable = |why| {
             invalid(
                 &file.place,
@@ -134,7 +139,7 @@ fn read_s3(
         .ok();
     let bucket = url.and_then(|url| Bucket::new(url, UrlStyle::Path, bucket.value, region).ok());
     let roots = ca_file.map(|file| {
-        let roots = authorities(&content(&file)?)
+        let roots = parse_ca_certificates(&content(&file)?)
             .ok()
             .filter(|roots| !roots.is_empty());
         roots.ok_or_else(|| {

@@ -8,7 +8,7 @@ use std::cell::Cell;
 use toml::Spanned;
 use toml::de::DeValue;
 
-use crate::fault::{Fault, code};
+use crate::fault::{OperatorError, code};
 use crate::toml_reader::Override;
 
 const PREFIX: &str = "STROWGER__";
@@ -26,7 +26,9 @@ pub(super) fn relevant(variables: impl Iterator<Item = (String, String)>) -> Vec
 ///
 /// # Errors
 /// When a name is not `STROWGER__SECTION__KEY`.
-pub(super) fn overrides(variables: &[(String, String)]) -> Result<Vec<Override<'_>>, Fault> {
+pub(super) fn overrides(
+    variables: &[(String, String)],
+) -> Result<Vec<Override<'_>>, OperatorError> {
     variables
         .iter()
         .map(|(variable, text)| {
@@ -36,7 +38,7 @@ pub(super) fn overrides(variables: &[(String, String)]) -> Result<Vec<Override<'
             let (section, key) = name.ok_or_else(|| {
                 let what = "the environment variable name lacks a section and key";
                 let next = "use STROWGER__SECTION__KEY, such as STROWGER__LISTEN__API";
-                Fault::new(code::NODE_FILE_UNKNOWN_KEY, what, next).at(variable.clone())
+                OperatorError::new(code::NODE_FILE_UNKNOWN_KEY, what, next).at(variable.clone())
             })?;
             let value = DeValue::parse(text)
                 .unwrap_or_else(|_| Spanned::new(0..text.len(), DeValue::String(text.into())));

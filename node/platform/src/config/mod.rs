@@ -14,14 +14,14 @@ use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-use crate::fault::{Fault, code};
+use crate::fault::{OperatorError, code};
 use crate::http_client::oauth::OAuth;
 use crate::http_client::proxy::ProxySettings;
 use crate::object_store::Archive;
-use crate::toml_reader::{At, Codes, Section, Source};
+use crate::toml_reader::{Located, Section, TomlErrorCodes, TomlSource};
 use crate::{limits, mail_server};
 
-const CODES: Codes = Codes {
+const CODES: TomlErrorCodes = TomlErrorCodes {
     syntax: code::NODE_FILE_SYNTAX,
     unknown: code::NODE_FILE_UNKNOWN_KEY,
     value: code::NODE_FILE_VALUE,
@@ -69,15 +69,15 @@ pub struct NodeConfig {
     /// Command line of the program that speaks texts.
     pub voice: String,
     /// Addresses and ports it listens on.
-    pub listen: Listen,
+    pub listen: ListenConfig,
     /// Limits for outsiders.
-    pub limits: Limits,
+    pub limits: LimitsConfig,
     /// Where and how much it logs.
-    pub log: Log,
+    pub log: LogConfig,
     /// The mail server for messages in mailboxes; `None` = there is none.
-    pub mail: Option<Mail>,
+    pub mail: Option<MailConfig>,
     /// The operator's certificate for SIP over TLS; `None` = one of the cluster's CA.
-    pub tls: Option<Tls>,
+    pub tls: Option<TlsFiles>,
     /// The archive of recordings, if there is one.
     pub archive: Option<Archive>,
     /// Continuous backup, if it has a destination.
@@ -90,7 +90,7 @@ pub struct NodeConfig {
 
 /// Addresses and ports.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Listen {
+pub struct ListenConfig {
     /// The node's own address: API and cluster. SIP is served on service addresses.
     pub address: IpAddr,
     /// SIP over UDP on every service address held.
@@ -128,7 +128,7 @@ pub struct Listen {
 
 /// Files with a certificate, both PEM.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Tls {
+pub struct TlsFiles {
     /// The certificate, and then those between it and its authority.
     pub certificate: PathBuf,
     /// Its private key.
@@ -137,7 +137,7 @@ pub struct Tls {
 
 /// Limits for outsiders.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Limits {
+pub struct LimitsConfig {
     /// SIP requests per second from one source address.
     pub per_source_rps: u32,
     /// Sources that skip rate limits and bans, never authentication.
@@ -146,7 +146,7 @@ pub struct Limits {
 
 /// The way of e-mail.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Mail {
+pub struct MailConfig {
     /// The server that takes it, such as `smtps://mail.example`.
     pub server: String,
     /// The address of the sender.
@@ -163,7 +163,7 @@ pub struct Mail {
     pub oauth: Option<OAuth>,
 }
 
-impl std::fmt::Debug for Mail {
+impl std::fmt::Debug for MailConfig {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         // Without the password.
         write!(out, "Mail from {}", self.from)
@@ -172,11 +172,11 @@ impl std::fmt::Debug for Mail {
 
 /// Logging.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Log {
+pub struct LogConfig {
     /// The log file, JSON lines; `None` = standard error only.
     pub file: Option<PathBuf>,
     /// `error`, `warn`, `info`, `debug`, `trace`.
-    pub level: Level,
+    pub level: LogLevel,
     /// Size at which the file becomes an old one, MB.
     pub size_mb: u64,
     /// Old files kept beside it.
@@ -191,7 +191,7 @@ pub struct Log {
 
 /// How much is logged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Level {
+pub enum LogLevel {
     /// Defects and loss of data.
     Error,
     /// Things an operator should look into.
@@ -204,7 +204,7 @@ pub enum Level {
     Trace,
 }
 
-impl Level {
+impl LogLevel {
     const NAMES: [(&'static str, Self); 5] = [
         ("error", Self::Error),
         ("warn", Self::Warn),
@@ -229,18 +229,18 @@ impl NodeConfig {
     pub const SERVICE_DATA: &str = "/var/lib/strowger/data";
 
     /// True for the node file of the package's service.
-    pub fn is_of_service(&self) -> bool {
+    pub fn is_packaged_service(&self) -> bool {
         self.file == Path::new(Self::OF_SERVICE)
     }
 
     /// Reads the node file and the environment.
     ///
     /// # Errors
-    /// A [`Fault`] with file and line, or with the name of the variable.
-    pub fn load(file: &Path) -> Result<Self, Fault> {
+    /// A [`OperatorError`] with file and line, or with the name of the variable.
+    pub fn load(file: &Path) -> Result<Self, OperatorError> {
         let unreadable = |why: String| {
             let next = "specify a node file with --config; `strowgerd init` creates one";
-            Fault::new(code::NODE_FILE_UNREADABLE, why, next).at(file.display().to_string())
+            OperatorError::new(code::NODE_FILE_UNREADABLE, why, next).at(file.display().to_string())
         };
         let length = std::fs::metadata(file)
             .map_err(|error| unreadable(error.to_string()))?
@@ -262,7 +262,7 @@ impl NodeConfig {
         file: &Path,
         text: &str,
         variables: impl Iterator<Item = (String, String)>,
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, OperatorError> {
         let name = file.display().to_string();
         let folder = file
             .parent()
@@ -270,7 +270,7 @@ impl NodeConfig {
         let folder = folder.unwrap_or(Path::new("."));
         let variables = environment::relevant(variables);
         let overrides = environment::overrides(&variables)?;
-        let source = Source::new(&name, text, CODES, &overrides);
+        let source = TomlSource::new(&name, text, CODES, &overrides);
         let parsed = source.parse()?;
         let mut root = Section::new(&source, "the node file", Some(parsed.get_ref()), 0);
         let config = read(&mut root, file, folder, &source)?;
@@ -284,18 +284,18 @@ fn read(
     root: &mut Section<'_, '_>,
     file: &Path,
     folder: &Path,
-    source: &Source<'_>,
-) -> Result<NodeConfig, Fault> {
+    source: &TomlSource<'_>,
+) -> Result<NodeConfig, OperatorError> {
     let empty = |name: &str| Section::new(source, name, None, 0);
     let mut node = root.section("node")?.unwrap_or_else(|| empty("[node]"));
     let id = node.number("id", 1..=NODE_NUMBER_MAX)?.map(|id| id.value);
     let id = id.ok_or_else(|| {
-        Fault::new(
+        OperatorError::new(
             code::NODE_FILE_VALUE,
             "[node] is missing `id`",
             "add id = 1",
         )
-        .at(node.place())
+        .at(node.location())
     })?;
     let data = folder.join(
         node.text("data")?
@@ -346,29 +346,29 @@ fn read(
     Ok(config)
 }
 
-fn read_moved(section: &mut Section<'_, '_>) -> Result<BTreeMap<IpAddr, IpAddr>, Fault> {
+fn read_moved(section: &mut Section<'_, '_>) -> Result<BTreeMap<IpAddr, IpAddr>, OperatorError> {
     let texts = section.texts("moved")?.unwrap_or_default();
     let pairs = texts.iter().map(|text| {
-        moved_pair(&text.value).ok_or_else(|| {
+        parse_address_move(&text.value).ok_or_else(|| {
             let what = format!("invalid entry \"{}\" in `moved`", text.value);
             let next = "use OLD=NEW, such as \"192.0.2.12=198.51.100.12\"";
-            Fault::new(code::NODE_FILE_VALUE, what, next).at(text.place.clone())
+            OperatorError::new(code::NODE_FILE_VALUE, what, next).at(text.place.clone())
         })
     });
     pairs.collect()
 }
 
 /// Old and new address of a machine, written `OLD=NEW`.
-pub fn moved_pair(text: &str) -> Option<(IpAddr, IpAddr)> {
+pub fn parse_address_move(text: &str) -> Option<(IpAddr, IpAddr)> {
     let (old, new) = text.split_once('=')?;
     Some((old.trim().parse().ok()?, new.trim().parse().ok()?))
 }
 
-fn read_name_servers(section: &mut Section<'_, '_>) -> Result<Vec<SocketAddr>, Fault> {
+fn read_name_servers(section: &mut Section<'_, '_>) -> Result<Vec<SocketAddr>, OperatorError> {
     let texts = section.texts("name_servers")?.unwrap_or_default();
     if let Some(text) = texts.get(limits::NAME_SERVERS_MAX) {
         let next = format!("list at most {}", limits::NAME_SERVERS_MAX);
-        let fault = Fault::new(code::NODE_FILE_VALUE, "too many DNS servers", next);
+        let fault = OperatorError::new(code::NODE_FILE_VALUE, "too many DNS servers", next);
         return Err(fault.at(text.place.clone()));
     }
     let servers = texts.iter().map(|text| {
@@ -382,21 +382,21 @@ fn read_name_servers(section: &mut Section<'_, '_>) -> Result<Vec<SocketAddr>, F
     servers.collect()
 }
 
-fn read_voice(section: &mut Section<'_, '_>) -> Result<String, Fault> {
+fn read_voice(section: &mut Section<'_, '_>) -> Result<String, OperatorError> {
     match section.text("voice")? {
         None => Ok(USUAL_PROGRAM.to_owned()),
         Some(command) if command.value.trim().is_empty() => {
             let next = format!("use \"{USUAL_PROGRAM}\", or remove the line");
-            let fault = Fault::new(code::NODE_FILE_VALUE, "`voice` is empty", next);
+            let fault = OperatorError::new(code::NODE_FILE_VALUE, "`voice` is empty", next);
             Err(fault.at(command.place))
         }
         Some(command) => Ok(command.value),
     }
 }
 
-fn read_listen(section: &mut Section<'_, '_>) -> Result<Listen, Fault> {
+fn read_listen(section: &mut Section<'_, '_>) -> Result<ListenConfig, OperatorError> {
     let address = section.required("address")?;
-    let mut port = |key: &'static str, default: u16| -> Result<u16, Fault> {
+    let mut port = |key: &'static str, default: u16| -> Result<u16, OperatorError> {
         // Only a listener that is off by default can be turned off.
         let port = section.number(key, u64::from(default.min(1))..=u64::from(u16::MAX))?;
         Ok(port
@@ -407,9 +407,9 @@ fn read_listen(section: &mut Section<'_, '_>) -> Result<Listen, Fault> {
     if own.is_unspecified() || own.is_multicast() {
         let what = format!("\"{own}\" is not an address that other nodes can reach");
         let next = "use this host's IP address, such as \"192.0.2.1\"";
-        return Err(Fault::new(code::NODE_FILE_VALUE, what, next).at(address.place));
+        return Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(address.place));
     }
-    let listen = Listen {
+    let listen = ListenConfig {
         address: own,
         sip_udp: port("sip_udp", 5060)?,
         sip_tcp: port("sip_tcp", 5060)?,
@@ -427,7 +427,7 @@ fn read_listen(section: &mut Section<'_, '_>) -> Result<Listen, Fault> {
         rtp: 20_000..=29_999,
         rtp_in_kernel: true,
     };
-    let listen = Listen {
+    let listen = ListenConfig {
         ws_open: section.flag("ws_open")?.unwrap_or(false),
         rtp_in_kernel: section.flag("rtp_in_kernel")?.unwrap_or(true),
         ..listen
@@ -435,13 +435,13 @@ fn read_listen(section: &mut Section<'_, '_>) -> Result<Listen, Fault> {
     let Some(rtp) = section.text("rtp")? else {
         return Ok(listen);
     };
-    Ok(Listen {
+    Ok(ListenConfig {
         rtp: port_range(&rtp)?,
         ..listen
     })
 }
 
-fn port_range(text: &At<String>) -> Result<RangeInclusive<u16>, Fault> {
+fn port_range(text: &Located<String>) -> Result<RangeInclusive<u16>, OperatorError> {
     let range = text.value.split_once('-').and_then(|(first, last)| {
         let (first, last) = (first.trim().parse().ok()?, last.trim().parse().ok()?);
         (first >= 1_024u16 && first < last).then_some(first..=last)
@@ -449,15 +449,15 @@ fn port_range(text: &At<String>) -> Result<RangeInclusive<u16>, Fault> {
     range.ok_or_else(|| {
         let what = format!("invalid `rtp` port range \"{}\"", text.value);
         let next = "use FIRST-LAST with ports above 1023, such as \"20000-29999\"";
-        Fault::new(code::NODE_FILE_VALUE, what, next).at(text.place.clone())
+        OperatorError::new(code::NODE_FILE_VALUE, what, next).at(text.place.clone())
     })
 }
 
-fn read_limits(section: &mut Section<'_, '_>) -> Result<Limits, Fault> {
+fn read_limits(section: &mut Section<'_, '_>) -> Result<LimitsConfig, OperatorError> {
     let per_source_rps = section.number("per_source_rps", 1..=1_000_000)?;
     let trusted = section.texts("trusted_sources")?.unwrap_or_default();
     let wanted = "a network such as \"192.0.2.0/24\"";
-    Ok(Limits {
+    Ok(LimitsConfig {
         per_source_rps: per_source_rps
             .and_then(|rate| u32::try_from(rate.value).ok())
             .unwrap_or(200),
@@ -468,7 +468,7 @@ fn read_limits(section: &mut Section<'_, '_>) -> Result<Limits, Fault> {
     })
 }
 
-fn read_hep(section: &mut Section<'_, '_>) -> Result<Option<String>, Fault> {
+fn read_hep(section: &mut Section<'_, '_>) -> Result<Option<String>, OperatorError> {
     let Some(text) = section.text("hep")?.filter(|text| !text.value.is_empty()) else {
         return Ok(None);
     };
@@ -477,27 +477,27 @@ fn read_hep(section: &mut Section<'_, '_>) -> Result<Option<String>, Fault> {
     else {
         let what = format!("invalid HEP collector \"{}\"", text.value);
         let next = "use HOST or HOST:PORT, such as \"homer.example:9060\"";
-        return Err(Fault::new(code::NODE_FILE_VALUE, what, next).at(text.place));
+        return Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(text.place));
     };
     Ok(Some(format!("{}:{}", uri.host, uri.port.unwrap_or(9_060))))
 }
 
-fn read_log(section: &mut Section<'_, '_>, folder: &Path) -> Result<Log, Fault> {
+fn read_log(section: &mut Section<'_, '_>, folder: &Path) -> Result<LogConfig, OperatorError> {
     let file = section.text("file")?.filter(|file| !file.value.is_empty());
     let level = match section.text("level")? {
-        None => Level::Info,
+        None => LogLevel::Info,
         Some(text) => {
-            let known = Level::NAMES.iter().find(|(name, _)| *name == text.value);
+            let known = LogLevel::NAMES.iter().find(|(name, _)| *name == text.value);
             known.map(|(_, level)| *level).ok_or_else(|| {
                 let what = format!("invalid log `level` \"{}\"", text.value);
                 let next = "use error, warn, info, debug or trace";
-                Fault::new(code::NODE_FILE_VALUE, what, next).at(text.place)
+                OperatorError::new(code::NODE_FILE_VALUE, what, next).at(text.place)
             })?
         }
     };
     let size_mb = section.number("size_mb", 1..=limits::LOG_MB_MAX)?;
     let keep = section.number("keep", 0..=limits::LOGS_KEPT_MAX)?;
-    Ok(Log {
+    Ok(LogConfig {
         file: file.map(|file| folder.join(file.value)),
         level,
         size_mb: size_mb.map_or(limits::LOG_MB, |size| size.value),
@@ -510,8 +510,11 @@ fn read_log(section: &mut Section<'_, '_>, folder: &Path) -> Result<Log, Fault> 
     })
 }
 
-fn read_mail(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Mail>, Fault> {
-    let mut written = |key: &'static str| -> Result<Option<At<String>>, Fault> {
+fn read_mail(
+    section: &mut Section<'_, '_>,
+    folder: &Path,
+) -> Result<Option<MailConfig>, OperatorError> {
+    let mut written = |key: &'static str| -> Result<Option<Located<String>>, OperatorError> {
         Ok(section.text(key)?.filter(|text| !text.value.is_empty()))
     };
     let (server, from) = (written("server")?, written("from")?);
@@ -524,9 +527,9 @@ fn read_mail(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Mail
         return Ok(None);
     };
     let wrong = |what: String, next: &str, place: String| {
-        Err(Fault::new(code::NODE_FILE_VALUE, what, next).at(place))
+        Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(place))
     };
-    if !mail_server::is_server(&server.value) {
+    if !mail_server::is_server_url(&server.value) {
         let what = "`server` in [mail] is not a valid SMTP URL".to_owned();
         let next = "use a URL such as \"smtps://mail.example\"";
         return wrong(what, next, server.place);
@@ -541,7 +544,7 @@ fn read_mail(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Mail
     };
     let login = match (user, file) {
         (None, None) => None,
-        (Some(user), Some(_)) if !mail_server::may_have_password(&server.value) => {
+        (Some(user), Some(_)) if !mail_server::can_send_password(&server.value) => {
             let what = "the SMTP password would be sent unencrypted".to_owned();
             let next = "use a URL such as \"smtps://mail.example\" or \"smtp://mail.example?tls=required\"";
             return wrong(what, next, user.place);
@@ -558,17 +561,17 @@ fn read_mail(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Mail
             return wrong(what, "set both or neither", one.place);
         }
     };
-    let mail = Mail {
+    let mail = MailConfig {
         server: server.value,
         from: from.value,
         login,
         alarms_to: alarms_to.unwrap_or_default(),
-        ..Mail::default()
+        ..MailConfig::default()
     };
     options.apply(mail, folder).map(Some)
 }
 
-fn read_recipients(list: At<String>, has_server: bool) -> Result<Vec<String>, Fault> {
+fn read_recipients(list: Located<String>, has_server: bool) -> Result<Vec<String>, OperatorError> {
     let recipients: Vec<String> = list
         .value
         .split(',')
@@ -585,32 +588,35 @@ fn read_recipients(list: At<String>, has_server: bool) -> Result<Vec<String>, Fa
         ),
         None => return Ok(recipients),
     };
-    Err(Fault::new(code::NODE_FILE_VALUE, what, next).at(list.place))
+    Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(list.place))
 }
 
-fn read_tls(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Tls>, Fault> {
-    let mut written = |key: &'static str| -> Result<Option<At<String>>, Fault> {
+fn read_tls(
+    section: &mut Section<'_, '_>,
+    folder: &Path,
+) -> Result<Option<TlsFiles>, OperatorError> {
+    let mut written = |key: &'static str| -> Result<Option<Located<String>>, OperatorError> {
         Ok(section.text(key)?.filter(|text| !text.value.is_empty()))
     };
     match (written("certificate")?, written("key")?) {
         (None, None) => Ok(None),
         // Files that cannot be used are an alarm: phones in the clear need none of them.
-        (Some(certificate), Some(key)) => Ok(Some(Tls {
+        (Some(certificate), Some(key)) => Ok(Some(TlsFiles {
             certificate: folder.join(certificate.value),
             key: folder.join(key.value),
         })),
         (Some(one), None) | (None, Some(one)) => {
             let what = "[tls] needs `certificate` and `key`";
-            let fault = Fault::new(code::NODE_FILE_VALUE, what, "set both or neither");
+            let fault = OperatorError::new(code::NODE_FILE_VALUE, what, "set both or neither");
             Err(fault.at(one.place))
         }
     }
 }
 
-fn parsed<T: std::str::FromStr>(text: &At<String>, wanted: &str) -> Result<T, Fault> {
+fn parsed<T: std::str::FromStr>(text: &Located<String>, wanted: &str) -> Result<T, OperatorError> {
     text.value.parse().map_err(|_| {
         let what = format!("\"{}\" is not {wanted}", text.value);
-        Fault::new(code::NODE_FILE_VALUE, what, "correct the value").at(text.place.clone())
+        OperatorError::new(code::NODE_FILE_VALUE, what, "correct the value").at(text.place.clone())
     })
 }
 

@@ -7,9 +7,9 @@ use std::path::Path;
 use rustls_pki_types::CertificateDer;
 use ureq::http::Uri;
 
-use crate::fault::{Fault, code};
-use crate::http_client::authorities;
-use crate::toml_reader::{At, Section};
+use crate::fault::{OperatorError, code};
+use crate::http_client::parse_ca_certificates;
+use crate::toml_reader::{Located, Section};
 
 /// This cluster's registration at an identity provider.
 #[derive(Clone, PartialEq, Eq)]
@@ -48,13 +48,17 @@ pub fn is_loopback_host(host: &str) -> bool {
     host.eq_ignore_ascii_case("localhost") || address.is_ok_and(|address| address.is_loopback())
 }
 
-fn invalid(place: &str, what: &str, next: &str) -> Fault {
-    Fault::new(code::NODE_FILE_VALUE, format!("[oidc]: {what}"), next).at(place.to_owned())
+fn invalid(place: &str, what: &str, next: &str) -> OperatorError {
+    OperatorError::new(code::NODE_FILE_VALUE, format!("[oidc]: {what}"), next).at(place.to_owned())
 }
 
-pub(super) fn read(mut section: Section<'_, '_>, folder: &Path) -> Result<Option<Oidc>, Fault> {
-    let place = section.place();
-    let mut text = |key| Ok::<_, Fault>(section.text(key)?.filter(|text| !text.value.is_empty()));
+pub(super) fn read(
+    mut section: Section<'_, '_>,
+    folder: &Path,
+) -> Result<Option<Oidc>, OperatorError> {
+    let place = section.location();
+    let mut text =
+        |key| Ok::<_, OperatorError>(section.text(key)?.filter(|text| !text.value.is_empty()));
     let keys = [
         text("issuer")?,
         text("client_id")?,
@@ -79,7 +83,7 @@ pub(super) fn read(mut section: Section<'_, '_>, folder: &Path) -> Result<Option
             "use a URL such as \"https://login.example.com\"",
         ));
     }
-    let content = |file: &At<String>| match std::fs::read_to_string(folder.join(&file.value)) {
+    let content = |file: &Located<String>| match std::fs::read_to_string(folder.join(&file.value)) {
         Ok(text) => Ok(text.trim_start_matches('\u{feff}').trim().to_owned()),
         Err(why) => Err(invalid(
             &file.place,
@@ -88,7 +92,7 @@ pub(super) fn read(mut section: Section<'_, '_>, folder: &Path) -> Result<Option
         )),
     };
     let roots = ca_file.map(|file| {
-        let roots = authorities(&content(&file)?)
+        let roots = parse_ca_certificates(&content(&file)?)
             .ok()
             .filter(|roots| !roots.is_empty());
         roots.ok_or_else(|| {

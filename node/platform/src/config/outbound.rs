@@ -6,24 +6,24 @@ use std::path::Path;
 use rustls_pki_types::DnsName;
 use ureq::Proxy;
 
-use super::Mail;
-use crate::fault::{Fault, code};
-use crate::http_client::authorities;
+use super::MailConfig;
+use crate::fault::{OperatorError, code};
 use crate::http_client::oauth::OAuth;
+use crate::http_client::parse_ca_certificates;
 use crate::http_client::proxy::{self, ProxySettings};
-use crate::toml_reader::{At, Section};
+use crate::toml_reader::{Located, Section};
 
-type Text = Option<At<String>>;
+type Text = Option<Located<String>>;
 
-fn text(section: &mut Section<'_, '_>, key: &'static str) -> Result<Text, Fault> {
+fn text(section: &mut Section<'_, '_>, key: &'static str) -> Result<Text, OperatorError> {
     Ok(section.text(key)?.filter(|text| !text.value.is_empty()))
 }
 
-fn invalid(at: &At<String>, what: &str, next: &str) -> Fault {
-    Fault::new(code::NODE_FILE_VALUE, what, next).at(at.place.clone())
+fn invalid(at: &Located<String>, what: &str, next: &str) -> OperatorError {
+    OperatorError::new(code::NODE_FILE_VALUE, what, next).at(at.place.clone())
 }
 
-fn content(file: &At<String>, folder: &Path) -> Result<String, Fault> {
+fn content(file: &Located<String>, folder: &Path) -> Result<String, OperatorError> {
     let text = std::fs::read_to_string(folder.join(&file.value)).map_err(|why| {
         invalid(
             file,
@@ -37,14 +37,14 @@ fn content(file: &At<String>, folder: &Path) -> Result<String, Fault> {
 pub(super) fn read_proxy(
     section: &mut Section<'_, '_>,
     folder: &Path,
-) -> Result<Option<ProxySettings>, Fault> {
+) -> Result<Option<ProxySettings>, OperatorError> {
     let (url, user, file) = (
         text(section, "url")?,
         text(section, "user")?,
         text(section, "password_file")?,
     );
     let rules = section.texts("no_proxy")?.unwrap_or_default();
-    section.only([])?;
+    section.allow_only([])?;
     let Some(url) = url else {
         let stray = user.as_ref().or(file.as_ref()).or(rules.first());
         return stray.map_or(Ok(None), |key| {
@@ -116,7 +116,7 @@ pub(super) struct MailOptions {
 }
 
 impl MailOptions {
-    pub(super) fn read(section: &mut Section<'_, '_>) -> Result<Self, Fault> {
+    pub(super) fn read(section: &mut Section<'_, '_>) -> Result<Self, OperatorError> {
         Ok(Self {
             hostname: text(section, "hostname")?,
             ca_file: text(section, "ca_file")?,
@@ -127,7 +127,11 @@ impl MailOptions {
         })
     }
 
-    pub(super) fn apply(self, mut mail: Mail, folder: &Path) -> Result<Mail, Fault> {
+    pub(super) fn apply(
+        self,
+        mut mail: MailConfig,
+        folder: &Path,
+    ) -> Result<MailConfig, OperatorError> {
         mail.oauth = self.oauth(&mail, folder)?;
         if let Some(name) = self.hostname {
             if DnsName::try_from(name.value.as_str()).is_err() {
@@ -147,7 +151,7 @@ impl MailOptions {
                     "use smtps://, or append ?tls=required",
                 ));
             }
-            mail.authorities = authorities(&content(&file, folder)?).unwrap_or_default();
+            mail.authorities = parse_ca_certificates(&content(&file, folder)?).unwrap_or_default();
             if mail.authorities.is_empty() {
                 return Err(invalid(
                     &file,
@@ -159,7 +163,7 @@ impl MailOptions {
         Ok(mail)
     }
 
-    fn oauth(&self, mail: &Mail, folder: &Path) -> Result<Option<OAuth>, Fault> {
+    fn oauth(&self, mail: &MailConfig, folder: &Path) -> Result<Option<OAuth>, OperatorError> {
         let keys = [
             &self.token_url,
             &self.client_id,

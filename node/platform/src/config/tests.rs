@@ -24,7 +24,7 @@ file = "log/strowgerd.log"
 level = "info"
 "#;
 
-fn parse(text: &str, vars: &[(&str, &str)]) -> Result<NodeConfig, Fault> {
+fn parse(text: &str, vars: &[(&str, &str)]) -> Result<NodeConfig, OperatorError> {
     let vars = vars
         .iter()
         .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
@@ -113,7 +113,7 @@ fn a_certificate_of_ones_own_needs_both_files() {
         "key = \"/etc/ssl/sip.key\"\n",
     );
     let tls = read(&format!("{one}{two}")).expect("valid").tls;
-    let files = Tls {
+    let files = TlsFiles {
         certificate: "/etc/strowger/sip.pem".into(),
         key: "/etc/ssl/sip.key".into(),
     };
@@ -127,7 +127,7 @@ fn a_certificate_of_ones_own_needs_both_files() {
 fn all_but_id_and_address_have_defaults() {
     let short = parse("[node]\nid = 1\n[listen]\naddress = \"::1\"\n", &[]).expect("valid");
     assert_eq!((short.listen.api, short.listen.cluster), (8080, 7400));
-    assert_eq!(short.log.level, Level::Info);
+    assert_eq!(short.log.level, LogLevel::Info);
 }
 
 #[test]
@@ -138,7 +138,10 @@ fn the_environment_wins() {
         ("STROWGER_API", "http://elsewhere"),
     ];
     let config = parse(FULL, &vars).expect("valid");
-    assert_eq!((config.listen.api, config.log.level), (9090, Level::Debug));
+    assert_eq!(
+        (config.listen.api, config.log.level),
+        (9090, LogLevel::Debug)
+    );
 }
 
 #[test]

@@ -11,8 +11,8 @@ use strowger_core::state::command::Command;
 use ureq::http::Response;
 use url::Url;
 
-use super::authorities;
-use super::oauth::{OAuth, Tokens, basic};
+use super::oauth::{OAuth, Tokens, basic_auth};
+use super::parse_ca_certificates;
 use crate::limits;
 use crate::secrets::Vault;
 
@@ -64,7 +64,7 @@ impl Credential {
             return match spec.header.as_deref() {
                 Some(header) => send(Some((header, secret.as_str()))),
                 None => {
-                    let login = basic(spec.user.as_deref().unwrap_or_default(), &secret);
+                    let login = basic_auth(spec.user.as_deref().unwrap_or_default(), &secret);
                     send(Some((AUTHORIZATION, login.as_str())))
                 }
             };
@@ -120,7 +120,7 @@ impl Credential {
                 .has_refresh_token
                 .then(|| self.open(site, name, &CredentialSpec::refresh_token(name)))
                 .transpose()?,
-            authorities: authorities(spec.authorities.as_deref().unwrap_or_default())?,
+            authorities: parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default())?,
         })
     }
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use url::form_urlencoded::byte_serialize;
 
-use super::{LATE, agent, parse_json, words};
+use super::{LATE, agent, describe_error, parse_json};
 use crate::alarms::wall;
 use crate::fault::printable;
 use crate::limits;
@@ -48,7 +48,7 @@ pub(crate) struct Tokens {
 
 /// The value of an `Authorization` header (RFC 7617).
 /// The `Authorization` header of Basic authentication.
-pub fn basic(user: &str, password: &str) -> String {
+pub fn basic_auth(user: &str, password: &str) -> String {
     format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))
 }
 
@@ -103,7 +103,7 @@ impl OAuth {
         };
         form.extend(self.scope.as_deref().map(|scope| ("scope", scope)));
         let encode = |text: &str| byte_serialize(text.as_bytes()).collect::<String>();
-        let login = basic(&encode(&self.client_id), &encode(&self.client_secret));
+        let login = basic_auth(&encode(&self.client_id), &encode(&self.client_secret));
         let (mut status, mut reply) = self.post(&form, Some(&login))?;
         // §2.3.1 requires Basic, but many servers read the client only from the form.
         if status < 429 && !reply["access_token"].is_string() && reply["error"] != "invalid_grant" {
@@ -150,13 +150,13 @@ impl OAuth {
             .build();
         let mut response = request
             .send_form(form.iter().copied())
-            .map_err(|why| words(&why))?;
+            .map_err(|why| describe_error(&why))?;
         let body = response
             .body_mut()
             .with_config()
             .limit(limits::TOKEN_RESPONSE_BYTES)
             .read_to_vec();
-        let reply = parse_json(&body.map_err(|why| words(&why))?).unwrap_or_default();
+        let reply = parse_json(&body.map_err(|why| describe_error(&why))?).unwrap_or_default();
         Ok((response.status().as_u16(), reply))
     }
 }

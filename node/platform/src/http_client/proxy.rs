@@ -11,7 +11,7 @@ use ureq::unversioned::resolver::{DefaultResolver, Resolver};
 use ureq::unversioned::transport::NextTimeout;
 use ureq::{Proxy, ProxyProtocol};
 
-use crate::egress::is_inside;
+use crate::egress::is_internal;
 
 /// A host that takes longer to resolve is left to the proxy.
 const DNS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -56,7 +56,7 @@ fn is_private(uri: &Uri, config: &Config) -> bool {
         per_write: None,
     };
     let found = DefaultResolver::default().resolve(uri, config, timeout);
-    found.is_ok_and(|found| found.iter().any(|address| is_inside(address.ip())))
+    found.is_ok_and(|found| found.iter().any(|address| is_internal(address.ip())))
 }
 
 /// Parses the URL of a CONNECT proxy.

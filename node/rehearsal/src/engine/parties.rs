@@ -1,9 +1,11 @@
 //! The modelled callers and phones: what they do when the state machine changes their call.
 
-use strowger_core::call::{CallRow, Cause, Codec, Desired, LegRole, LegRow, Observed};
+use strowger_core::call::{
+    CallRow, Cause, Codec, DesiredLegState, LegRole, LegRow, ObservedLegState,
+};
 use strowger_core::call_state::CallState;
 use strowger_core::ids::{CallId, LegId, QueueName};
-use strowger_core::ivr::flow::{Expects, MenuAnswer};
+use strowger_core::ivr::flow::{ExpectedInput, MenuAnswer};
 use strowger_core::state::command::{Action, Observation};
 
 use super::{Agenda, Engine, Event};
@@ -50,15 +52,15 @@ impl Phase {
     fn of(row: &CallRow) -> Self {
         match row.state() {
             _ if row.mailbox().is_some() => Self::Voicemail,
-            _ if row.calls_back() => Self::Idle,
-            _ if row.saves().is_some() => Self::Saving,
+            _ if row.is_switch_originated() => Self::Idle,
+            _ if row.replicating_recording().is_some() => Self::Saving,
             CallState::Clearing | CallState::Dialling => Self::Idle,
-            CallState::Menu if row.guided().is_some() => Self::Prompt(row.prompts),
+            CallState::Menu if row.ivr().is_some() => Self::Prompt(row.prompts),
             CallState::Queued | CallState::Offered | CallState::Ringing => {
                 Self::Waiting(row.visit.as_ref().map(|visit| visit.queue.clone()))
             }
             CallState::Announcing => Self::Announcement,
-            _ => row.introducing().map_or(Self::Talking, Self::Whisper),
+            _ => row.whisper_leg().map_or(Self::Talking, Self::Whisper),
         }
     }
 }
@@ -127,7 +129,7 @@ impl<'r> LiveCall<'r> {
             }
             Phase::Saving => {
                 let recording = row
-                    .saves()
+                    .replicating_recording()
                     .map(|spoken| spoken.recording)
                     .unwrap_or_default();
                 agenda.add(
@@ -195,7 +197,7 @@ impl<'r> LiveCall<'r> {
         now: u64,
         model: &ModelSite,
     ) -> (u64, Option<Observation>) {
-        let Some(ivr) = row.guided() else {
+        let Some(ivr) = row.ivr() else {
             return (now, None);
         };
         let Party {
@@ -204,14 +206,14 @@ impl<'r> LiveCall<'r> {
             dtmf,
             ..
         } = self.party;
-        let expects = ivr.run.expects(&model.site);
+        let expects = ivr.run.expected_input(&model.site);
         let heard = now
             + model
                 .audio_ms
                 .get(&ivr.sound)
                 .copied()
                 .unwrap_or(ANNOUNCEMENT_MS);
-        let is_question = matches!(expects, Expects::Key | Expects::Digits(_));
+        let is_question = matches!(expects, ExpectedInput::Key | ExpectedInput::Digits(_));
         let answer = match (take_dtmf(&mut self.dtmf_left, &expects), caller.unqueued_ms) {
             (Some(answer), _) => answer,
             (None, Some(length)) if is_question || ivr.bot.is_some() => {
@@ -234,7 +236,7 @@ impl<'r> LiveCall<'r> {
             (None, _) => route.navigator.answer(&model.site, &ivr.run),
         };
         let at = match &answer {
-            _ if expects == Expects::LookUp => now + LOOKUP_MS,
+            _ if expects == ExpectedInput::LookUp => now + LOOKUP_MS,
             MenuAnswer::Key(_) => heard + DIGIT_MS,
             MenuAnswer::Digits(digits) => heard + DIGIT_MS * digits.len() as u64,
             MenuAnswer::Code { .. } => heard + 4 * DIGIT_MS,
@@ -270,9 +272,9 @@ impl Engine<'_> {
         let (mut observations, mut is_picked_up) = (Vec::new(), false);
         for leg in row.legs.iter().filter(|leg| leg.is_live()) {
             match (leg.want, &leg.role) {
-                (Desired::End(cause), _) => observations.push(ended(leg.id, cause)),
-                _ if leg.seen != Observed::Fresh => {}
-                (Desired::Answer, LegRole::Caller) => observations.push(answered(leg.id)),
+                (DesiredLegState::End(cause), _) => observations.push(ended(leg.id, cause)),
+                _ if leg.seen != ObservedLegState::Fresh => {}
+                (DesiredLegState::Answer, LegRole::Caller) => observations.push(answered(leg.id)),
                 (_, LegRole::Caller) => {}
                 (_, LegRole::Trunk(trunk, _)) if !self.is_reachable(trunk) => {
                     observations.push(ended(leg.id, Cause::FAILURE))
@@ -326,7 +328,7 @@ impl Engine<'_> {
 
     pub(super) fn answer(&mut self, id: CallId, leg: LegId) {
         let row = self.state.calls.get(&id).and_then(|row| row.leg(leg));
-        if row.is_some_and(|row| row.seen == Observed::Fresh) {
+        if row.is_some_and(|row| row.seen == ObservedLegState::Fresh) {
             self.observe(id, vec![answered(leg)]);
         }
     }

@@ -6,8 +6,8 @@ use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{Cause, Disposition};
 use strowger_core::ids::QueueName;
 use strowger_core::state::State;
-use strowger_core::statistics::rules::count::uncounted;
-use strowger_core::statistics::tally::{Subject, Tally};
+use strowger_core::statistics::rules::count::uncounted_time;
+use strowger_core::statistics::tally::{StatsCounters, Subject};
 use strowger_core::time::TimeMs;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -76,15 +76,15 @@ impl Outcome {
 pub struct Run {
     /// Indexed by [`Outcome`].
     pub outcomes: [u64; 11],
-    pub queues: BTreeMap<QueueName, Tally>,
+    pub queues: BTreeMap<QueueName, StatsCounters>,
     /// The sum of all queues.
-    pub total: Tally,
+    pub total: StatsCounters,
     /// The same by report interval.
-    pub intervals: Vec<Tally>,
+    pub intervals: Vec<StatsCounters>,
     /// Blocked and dropped calls by report interval.
     pub lost: Vec<u64>,
     /// The sum of all agents, up to the end of the arrivals.
-    pub agents: Tally,
+    pub agents: StatsCounters,
     /// Calls that entered a queue, those of them that had to wait, and their total wait.
     pub queued: u64,
     pub delayed: u64,
@@ -98,7 +98,7 @@ pub struct Run {
 impl Run {
     pub(super) fn new(intervals: usize) -> Self {
         Self {
-            intervals: vec![Tally::default(); intervals],
+            intervals: vec![StatsCounters::default(); intervals],
             lost: vec![0; intervals],
             ..Self::default()
         }
@@ -117,7 +117,12 @@ impl Run {
         }
     }
 
-    pub(super) fn count_interval(&mut self, interval: usize, subject: &Subject, tally: &Tally) {
+    pub(super) fn count_interval(
+        &mut self,
+        interval: usize,
+        subject: &Subject,
+        tally: &StatsCounters,
+    ) {
         if matches!(subject, Subject::Queue(_)) {
             self.intervals[interval].add(tally);
         }
@@ -134,7 +139,7 @@ impl Run {
         for (_, tally) in state
             .agents
             .values()
-            .flat_map(|agent| uncounted(agent, now))
+            .flat_map(|agent| uncounted_time(agent, now))
         {
             self.agents.add(&tally);
         }

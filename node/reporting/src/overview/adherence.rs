@@ -49,7 +49,7 @@ impl Report<'_> {
             "Adherence is the share of scheduled call time that was worked. Conformance also counts work at other times.",
             "遵时率是排班接听时间内实际工作的比例；工时达成率另计入班外工作。",
         );
-        Ok(Section::of_table(
+        Ok(Section::from_table(
             Table::new(t("Schedule adherence", "排班遵时"), &heads, rows),
             note,
         ))

@@ -3,10 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::statistics::tally::{Tally, permille};
+use strowger_core::statistics::tally::{StatsCounters, permille};
 use strowger_document::{Cell, Chart, Colour, Mark, Section, Series, Table};
 use strowger_service::view::crm::product_title;
-use strowger_site::limit::amount;
+use strowger_site::limit::format_amount;
 
 use super::Report;
 use super::cdr_totals::{CdrTotals, Outcomes, peaks};
@@ -34,7 +34,7 @@ impl Report<'_> {
             t("Talk", "通话"),
             t("Wrap-up", "话后整理"),
         ];
-        let row = |title: &str, campaign: &str, tally: &Tally| {
+        let row = |title: &str, campaign: &str, tally: &StatsCounters| {
             let filters = [("counted", "outbound"), ("campaign", campaign)];
             vec![
                 Cell::new(title),
@@ -183,8 +183,8 @@ impl Report<'_> {
             if self.request.sees_costs {
                 let costs = [trunk.outbound_cost, trunk.inbound_cost, trunk.rental];
                 let total = costs.into_iter().fold(0, u64::saturating_add);
-                row.extend(costs.map(amount).map(Cell::new));
-                row.push(Cell::new(amount(total)));
+                row.extend(costs.map(format_amount).map(Cell::new));
+                row.push(Cell::new(format_amount(total)));
             }
             row
         });

@@ -8,12 +8,12 @@ use strowger_core::ids::TrunkName;
 use strowger_core::ports::RowsRead;
 use strowger_core::site::PricedUnit;
 use strowger_core::statistics::counted::CountedOutcome;
-use strowger_core::statistics::statement::Terms;
-use strowger_core::statistics::tally::{Fact, Tally};
+use strowger_core::statistics::statement::BillingTerms;
+use strowger_core::statistics::tally::{Fact, StatsCounters};
 use strowger_core::time::TimeMs;
-use strowger_service::call::cdr_search::{Filter, Order, Search, facets};
+use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order, facets};
 use strowger_service::clients::billing::terms;
-use strowger_statistics::{By, period_of};
+use strowger_statistics::{StatsInterval, period_bounds};
 
 use super::{Report, Span, days};
 use crate::limits;
@@ -23,8 +23,8 @@ pub(super) type Outcomes = BTreeMap<String, u64>;
 
 #[derive(Default)]
 pub(super) struct CdrTotals {
-    pub outbound: Tally,
-    pub campaigns: BTreeMap<String, Tally>,
+    pub outbound: StatsCounters,
+    pub campaigns: BTreeMap<String, StatsCounters>,
     pub outcomes: Outcomes,
     pub segments: BTreeMap<String, Outcomes>,
     pub products: BTreeMap<String, Outcomes>,
@@ -50,19 +50,19 @@ impl Report<'_> {
     pub(super) fn cdr_totals(&self) -> Option<CdrTotals> {
         let (rows, (from, to)) = (self.context.cluster.rows(), self.request.period);
         let tariffs = terms::tariffs(&*rows, (&self.site.tenant, self.site_version), (from, to));
-        let filter = Filter {
+        let filter = CdrSearchFilter {
             scope: self.request.scope.clone(),
             // Outcomes count when a call ends, which may be the day after it started.
             from: Some(from.before(strowger_core::limits::DAY_MS)),
             to: Some(to),
             client: self.request.client.clone(),
-            ..Filter::default()
+            ..CdrSearchFilter::default()
         };
-        let mut search = Search::begin(filter, Order::OldestFirst(None), &*rows);
+        let mut search = CdrScan::begin(filter, Order::OldestFirst(None), &*rows);
         let (mut totals, mut left) = (CdrTotals::default(), limits::OVERVIEW_CDRS_MAX);
         self.add_rentals(&mut totals, &tariffs);
         loop {
-            for (_, row) in search.portion(&*rows, limits::PAGE_MAX) {
+            for (_, row) in search.next_batch(&*rows, limits::PAGE_MAX) {
                 left = left.checked_sub(1)?;
                 if (from..to).contains(&row.ended_at) {
                     let queue = row.attribution().campaign_queue;
@@ -76,11 +76,11 @@ impl Report<'_> {
                     totals.add_trunks(
                         &row,
                         row.started_at >= from,
-                        Terms::at(&tariffs, row.ended_at),
+                        BillingTerms::effective_at(&tariffs, row.ended_at),
                     );
                 }
             }
-            if search.next().is_none() {
+            if search.next_cursor().is_none() {
                 return Some(totals);
             }
         }
@@ -89,20 +89,20 @@ impl Report<'_> {
     /// True if the selection or the scope limits the report to some queues.
     pub(super) fn is_by_queue(&self) -> bool {
         let scope = &self.request.scope;
-        self.request.queue.is_some() || !(scope.is_everything() || scope.is_clients())
+        self.request.queue.is_some() || !(scope.is_unrestricted() || scope.is_client_scope())
     }
 
     /// Prorates rentals by day, up to today, in cents that add up to the rental over a month.
-    fn add_rentals(&self, totals: &mut CdrTotals, tariffs: &[Terms]) {
+    fn add_rentals(&self, totals: &mut CdrTotals, tariffs: &[BillingTerms]) {
         const CENT: u64 = 10_000;
         let (mut start, to) = self.request.period;
         while start < to.min(self.now) {
             let (end, month) = (
-                period_of(start, By::Day, &self.zone).1,
-                period_of(start, By::Month, &self.zone),
+                period_bounds(start, StatsInterval::Day, &self.zone).1,
+                period_bounds(start, StatsInterval::Month, &self.zone),
             );
             let terms = tariffs.iter().rfind(|terms| terms.from < end);
-            for (name, rental) in terms.into_iter().flat_map(Terms::rentals) {
+            for (name, rental) in terms.into_iter().flat_map(BillingTerms::rentals) {
                 let accrued = |at: TimeMs| rental / CENT * days((month.0, at)) / days(month) * CENT;
                 totals.trunks.entry(name.clone()).or_default().rental +=
                     accrued(end) - accrued(start);
@@ -112,7 +112,7 @@ impl Report<'_> {
     }
 
     fn add_outcomes(&self, totals: &mut CdrTotals, rows: &dyn RowsRead, row: &CdrRow) {
-        let is_for_client = self.request.client.is_some() || self.request.scope.is_clients();
+        let is_for_client = self.request.client.is_some() || self.request.scope.is_client_scope();
         let is_selected = |outcome: &&CountedOutcome| match &outcome.queue {
             _ if is_for_client && !self.is_by_queue() && outcome.client.is_some() => true,
             Some(queue) => self.queues.contains(queue),
@@ -142,18 +142,18 @@ impl CdrTotals {
         for fact in
             facts.filter(|fact| matches!(fact, Fact::Outbound { .. } | Fact::OutboundWrapped(_)))
         {
-            self.outbound.note(fact);
+            self.outbound.record(fact);
             if let Some(campaign) = row.attribution().campaign {
                 self.campaigns
                     .entry(campaign.to_string())
                     .or_default()
-                    .note(fact);
+                    .record(fact);
             }
         }
     }
 
     /// A call that started before the period occupies channels, but is not counted.
-    fn add_trunks(&mut self, row: &CdrRow, is_counted: bool, terms: Option<&Terms>) {
+    fn add_trunks(&mut self, row: &CdrRow, is_counted: bool, terms: Option<&BillingTerms>) {
         let mut seen = Vec::new();
         for leg in &row.legs {
             let name = match (&leg.role, &row.trunk) {

@@ -1,10 +1,10 @@
 //! The report's tables of digital channels, by queue and by agent.
 
-use strowger_api::Figures;
+use strowger_api::CallStats;
 use strowger_core::conversation::Medium;
 use strowger_core::ids::QueueName;
 use strowger_document::{Cell, Section, Table};
-use strowger_statistics::Of;
+use strowger_statistics::StatsGrouping;
 use strowger_statistics::channels::owner;
 
 use super::Report;
@@ -29,7 +29,7 @@ impl Report<'_> {
             t("Messages out", "发出消息"),
             t("CSAT", "满意度"),
         ];
-        let queues = self.totals(Of::Channel, |name| {
+        let queues = self.totals(StatsGrouping::Channel, |name| {
             self.queues.contains(&QueueName::from(owner(name)))
         })?;
         let rows = queues.iter().map(|one| {
@@ -49,7 +49,7 @@ impl Report<'_> {
                 percent(one.satisfied_permille),
             ]
         });
-        let mut section = Section::of_table(
+        let mut section = Section::from_table(
             Table::new(t("Digital channels", "数字渠道"), &heads, rows),
             "",
         );
@@ -71,7 +71,9 @@ impl Report<'_> {
             t("AHT", "平均处理时长"),
             t("CSAT", "满意度"),
         ];
-        let mut agents = self.totals(Of::AgentChannel, |name| self.has_agent(owner(name)))?;
+        let mut agents = self.totals(StatsGrouping::AgentChannel, |name| {
+            self.has_agent(owner(name))
+        })?;
         agents.retain(|one| one.offers + one.answered + one.talk_ms > 0);
         let rows = agents.iter().map(|one| {
             vec![
@@ -92,8 +94,8 @@ impl Report<'_> {
         ))
     }
 
-    fn channel_title(&self, figures: &Figures) -> Cell {
-        let medium = figures.channel.as_deref().and_then(Medium::named);
+    fn channel_title(&self, figures: &CallStats) -> Cell {
+        let medium = figures.channel.as_deref().and_then(Medium::from_name);
         Cell::new(medium.map_or("", |medium| channel(medium, self.request.language)))
     }
 }

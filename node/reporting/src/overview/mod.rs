@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
-use strowger_api::{Figures, ops};
+use strowger_api::{CallStats, ops};
 use strowger_core::clients::storage::read_storage;
 use strowger_core::ids::{ClientName, QueueName};
 use strowger_core::ivr::speech::Language;
@@ -27,10 +27,12 @@ use strowger_core::site::Site;
 use strowger_core::time::TimeMs;
 use strowger_document::{Cell, Document};
 use strowger_service::NodeContext;
-use strowger_service::call::cdr_search::{Filter, Order, Search};
+use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
 use strowger_service::security::access_scope::AccessScope;
 use strowger_statistics::shares::ClientFilter;
-use strowger_statistics::{By, Of, Wanted, period_of, written};
+use strowger_statistics::{
+    IntervalSelection, StatsGrouping, StatsInterval, format_time, period_bounds,
+};
 use tokio::sync::Semaphore;
 
 use crate::format::{translator, url};
@@ -47,7 +49,7 @@ pub struct Request {
     /// Whole local days.
     pub period: (TimeMs, TimeMs),
     /// The chart interval; `None` picks one that suits the period.
-    pub by: Option<By>,
+    pub by: Option<StatsInterval>,
     /// Only this queue.
     pub queue: Option<String>,
     /// Only this client's queues.
@@ -92,7 +94,7 @@ struct Report<'c> {
     tenures: Arc<Tenures>,
     zone: TimeZone,
     now: TimeMs,
-    by: By,
+    by: StatsInterval,
     intervals: Vec<Span>,
     queues: BTreeSet<QueueName>,
 }
@@ -107,8 +109,8 @@ impl<'c> Report<'c> {
             .next()
             .ok_or("no site configuration has been applied")?;
         let (site, site_version) = (Arc::clone(&row.site), row.version);
-        let zone = strowger_statistics::zone_of(&state, &site.tenant);
-        let counted = strowger_statistics::subjects(&state, Of::Queue).into_iter();
+        let zone = strowger_statistics::tenant_zone(&state, &site.tenant);
+        let counted = strowger_statistics::subjects(&state, StatsGrouping::Queue).into_iter();
         let counted = counted.map(|(_, name)| QueueName::from(name.as_str()));
         let tenures = Arc::clone(&row.tenures);
         let owner =
@@ -119,7 +121,7 @@ impl<'c> Report<'c> {
             let has_share = owners.is_some_and(|owners| owners.share_of(&owner).is_some());
             request
                 .scope
-                .sees_intervals(&state, Of::Queue, queue.as_str())
+                .sees_intervals(&state, StatsGrouping::Queue, queue.as_str())
                 && request
                     .queue
                     .as_deref()
@@ -180,7 +182,7 @@ impl<'c> Report<'c> {
         }) {
             warnings.push(t("Staffing, occupancy and the agent table cover dedicated agents only. Calls and handling time include shared agents.", "人力、占用率和坐席表仅含专属坐席；通话量和处理时长包含共享坐席。"));
         }
-        let generated = written(self.now, &self.zone, "%Y-%m-%d %H:%M");
+        let generated = format_time(self.now, &self.zone, "%Y-%m-%d %H:%M");
         Ok(Document {
             language: t("en", "zh-CN"),
             title: t("Contact centre report", "呼叫中心报表").to_owned(),
@@ -198,19 +200,19 @@ impl<'c> Report<'c> {
     /// Synthetic CDRs precede all others, so the period's first one tells.
     fn has_synthetic_calls(&self) -> bool {
         let (rows, (from, to)) = (self.context.cluster.rows(), self.request.period);
-        let filter = Filter {
+        let filter = CdrSearchFilter {
             from: Some(from),
             to: Some(to),
-            ..Filter::default()
+            ..CdrSearchFilter::default()
         };
-        let first = Search::begin(filter, Order::OldestFirst(None), &*rows).portion(&*rows, 1);
+        let first = CdrScan::begin(filter, Order::OldestFirst(None), &*rows).next_batch(&*rows, 1);
         first.iter().any(|(_, cdr)| cdr.is_synthetic())
     }
 
     fn subtitle(&self) -> String {
         let (from, to) = self.request.period;
         let mut days = [from, to.before(1)]
-            .map(|at| written(at, &self.zone, "%Y-%m-%d"))
+            .map(|at| format_time(at, &self.zone, "%Y-%m-%d"))
             .to_vec();
         days.dedup();
         let queues: Vec<&str> = self.queues.iter().map(QueueName::as_str).collect();
@@ -224,7 +226,7 @@ impl<'c> Report<'c> {
     /// IVR and trunks belong to no queue, so only an unrestricted report has them.
     fn is_whole_site(&self) -> bool {
         let request = &self.request;
-        request.scope.is_everything() && request.queue.is_none() && request.client.is_none()
+        request.scope.is_unrestricted() && request.queue.is_none() && request.client.is_none()
     }
 
     fn has_agent(&self, id: &str) -> bool {
@@ -260,9 +262,9 @@ impl<'c> Report<'c> {
             .fold(tenant_wide, Ord::max)
     }
 
-    fn wanted(&self, of: Of, by: By) -> Wanted {
+    fn wanted(&self, of: StatsGrouping, by: StatsInterval) -> IntervalSelection {
         let (from, to) = self.request.period;
-        Wanted {
+        IntervalSelection {
             of,
             name: None,
             by,
@@ -272,11 +274,15 @@ impl<'c> Report<'c> {
     }
 
     /// The period's totals for each selected subject that the reader may see.
-    fn totals(&self, of: Of, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<Figures>, String> {
+    fn totals(
+        &self,
+        of: StatsGrouping,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<Vec<CallStats>, String> {
         let mut list = Vec::new();
         staffing::each_interval(
             self.context,
-            &self.wanted(of, By::Whole),
+            &self.wanted(of, StatsInterval::Whole),
             &self.visibility(),
             is_wanted,
             |one| list.push(one),
@@ -329,13 +335,13 @@ impl<'c> Report<'c> {
 
     fn labels(&self) -> Vec<String> {
         let form = match self.by {
-            By::Day => "%m-%d",
+            StatsInterval::Day => "%m-%d",
             _ if days(self.request.period) > 1 => "%m-%d %H:%M",
             _ => "%H:%M",
         };
         self.intervals
             .iter()
-            .map(|(from, _)| written(*from, &self.zone, form))
+            .map(|(from, _)| format_time(*from, &self.zone, form))
             .collect()
     }
 }
@@ -345,10 +351,18 @@ fn days((from, to): Span) -> u64 {
     (to.since(from) + DAY_MS / 2) / DAY_MS
 }
 
-fn intervals(period: Span, by: Option<By>, zone: &TimeZone) -> Result<(By, Vec<Span>), String> {
-    let by = by.unwrap_or(if days(period) <= 3 { By::Hour } else { By::Day });
+fn intervals(
+    period: Span,
+    by: Option<StatsInterval>,
+    zone: &TimeZone,
+) -> Result<(StatsInterval, Vec<Span>), String> {
+    let by = by.unwrap_or(if days(period) <= 3 {
+        StatsInterval::Hour
+    } else {
+        StatsInterval::Day
+    });
     let most = match by {
-        By::Day => limits::OVERVIEW_DAYS_MAX,
+        StatsInterval::Day => limits::OVERVIEW_DAYS_MAX,
         _ => limits::OVERVIEW_INTRADAY_DAYS_MAX,
     };
     if days(period) > most {
@@ -359,7 +373,7 @@ fn intervals(period: Span, by: Option<By>, zone: &TimeZone) -> Result<(By, Vec<S
     }
     let (mut at, mut all) = (period.0, Vec::new());
     while at < period.1 {
-        let interval = period_of(at, by, zone);
+        let interval = period_bounds(at, by, zone);
         all.push(interval);
         at = interval.1;
     }
@@ -377,8 +391,8 @@ mod tests {
             ("2026-03-29", None, Some(23)),
             ("2026-10-25", None, Some(25)),
             ("2026-W43", None, Some(7)),
-            ("2026-10", Some(By::Quarter), Some(31 * 96 + 4)),
-            ("2026-10..2026-11", Some(By::Hour), None),
+            ("2026-10", Some(StatsInterval::Quarter), Some(31 * 96 + 4)),
+            ("2026-10..2026-11", Some(StatsInterval::Hour), None),
             ("2025-01..2026-01", None, None),
         ] {
             let period = strowger_statistics::period::parse(text, TimeMs(0), &zone).expect(text);

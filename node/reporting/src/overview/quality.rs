@@ -3,8 +3,8 @@
 use strowger_api::ops::ScoresBy;
 use strowger_core::quality::score::{ScoreRow, scores};
 use strowger_document::{Cell, Section, Table};
-use strowger_statistics::quality::grouped;
-use strowger_statistics::written;
+use strowger_statistics::format_time;
+use strowger_statistics::quality::totals_by_group;
 
 use super::Report;
 use crate::format::{NONE, percent, translator, url};
@@ -32,7 +32,7 @@ impl Report<'_> {
                 t("Passed", "合格率"),
                 t("Critical errors", "致命错误"),
             ];
-            let mut groups = grouped(selected.iter().cloned(), by, &self.site, &self.zone);
+            let mut groups = totals_by_group(selected.iter().cloned(), by, &self.site, &self.zone);
             groups.retain(|group| by != ScoresBy::Agent || self.has_agent(&group.name));
             let lines = groups.iter().map(|group| {
                 vec![
@@ -53,7 +53,7 @@ impl Report<'_> {
             "By the date of scoring, without calibrations and training calls.",
             "按评分日期统计，不含校准和培训通话。",
         );
-        let mut section = Section::of_table(
+        let mut section = Section::from_table(
             table(
                 t("Quality reviews", "质检"),
                 t("Queue", "技能组"),
@@ -89,7 +89,7 @@ impl Report<'_> {
             (request.queue.as_deref().unwrap_or_default(), name)
         };
         let period = [request.period.0, request.period.1.before(1)]
-            .map(|at| written(at, &self.zone, "%Y-%m-%d"))
+            .map(|at| format_time(at, &self.zone, "%Y-%m-%d"))
             .join("..");
         let client = request.client.as_deref().unwrap_or_default();
         Some(url(

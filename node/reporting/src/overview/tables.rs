@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use strowger_api::Figures;
+use strowger_api::CallStats;
 use strowger_core::ids::{AgentId, QueueName};
 use strowger_document::{Cell, Section, Table};
 use strowger_service::view::acd::agent_name;
-use strowger_statistics::Of;
+use strowger_statistics::StatsGrouping;
 
 use super::Report;
 use super::timeline::service_level;
@@ -31,7 +31,7 @@ impl Report<'_> {
             t("AHT", "平均处理时长"),
             t("CSAT", "满意度"),
         ];
-        let queues = self.totals(Of::Queue, |name| {
+        let queues = self.totals(StatsGrouping::Queue, |name| {
             self.queues.contains(&QueueName::from(name))
         })?;
         let rows = queues.iter().filter_map(|one| {
@@ -68,7 +68,7 @@ impl Report<'_> {
             // A removed queue is listed only while it has calls.
             (goal.is_some() || one.offered > 0).then_some(row)
         });
-        Ok(Section::of_table(
+        Ok(Section::from_table(
             Table::new(t("Queues", "技能组"), &heads, rows),
             "",
         ))
@@ -91,7 +91,7 @@ impl Report<'_> {
             t("Not ready", "示忙"),
             t("Occupancy", "占用率"),
         ];
-        let mut agents = self.totals(Of::Agent, |id| self.has_agent(id))?;
+        let mut agents = self.totals(StatsGrouping::Agent, |id| self.has_agent(id))?;
         agents.retain(|one| one.staffed_ms + one.answered + one.outbound > 0);
         agents.sort_by_cached_key(|one| self.agent_label(one).text);
         let rows = agents.iter().map(|one| {
@@ -125,20 +125,20 @@ impl Report<'_> {
                 "坐席和人力按技能组的现有成员统计，含其在其他技能组的工作。",
             ),
         };
-        let mut section = Section::of_table(Table::new(t("Agents", "坐席"), &heads, rows), note);
+        let mut section = Section::from_table(Table::new(t("Agents", "坐席"), &heads, rows), note);
         if let Some(section) = &mut section {
             section.tables.push(self.reason_table(&agents));
         }
         Ok(section)
     }
 
-    fn agent_label(&self, agent: &Figures) -> Cell {
+    fn agent_label(&self, agent: &CallStats) -> Cell {
         let id = agent.name.as_str();
         let name = agent_name(&self.site, &AgentId::from(id));
         name.map_or_else(|| Cell::new(id), |name| Cell::new(format!("{name} ({id})")))
     }
 
-    fn reason_table(&self, agents: &[Figures]) -> Table {
+    fn reason_table(&self, agents: &[CallStats]) -> Table {
         let t = translator(self.request.language);
         let pauses = agents.iter().flat_map(|one| &one.pauses);
         let reasons: BTreeSet<&str> = pauses.map(|pause| pause.reason.as_str()).collect();
@@ -169,7 +169,7 @@ impl Report<'_> {
             t("Self-service", "自助服务"),
             t("Containment", "自助率"),
         ];
-        let entries = self.totals(Of::Ivr, |_| self.is_whole_site())?;
+        let entries = self.totals(StatsGrouping::Ivr, |_| self.is_whole_site())?;
         let rows = entries.iter().filter(|one| one.ivr_calls > 0).map(|one| {
             let calls = |count, name| {
                 self.calls(
@@ -198,6 +198,6 @@ impl Report<'_> {
             note: t("None in this period.", "本周期内无数据。").to_owned(),
             ..Section::default()
         };
-        Section::of_table(table, note).unwrap_or(empty)
+        Section::from_table(table, note).unwrap_or(empty)
     }
 }

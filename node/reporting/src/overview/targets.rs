@@ -3,7 +3,7 @@
 use strowger_core::targets::metric::{Driver, Metric};
 use strowger_core::targets::{Goal, TargetSpec};
 use strowger_document::{Cell, Section, Table};
-use strowger_statistics::targets::{Measured, Meter};
+use strowger_statistics::targets::{TargetMeasurement, TargetMeter};
 
 use super::{Report, days};
 use crate::format::{duration, percent, translator};
@@ -11,7 +11,7 @@ use crate::format::{duration, percent, translator};
 impl Report<'_> {
     pub(super) fn target_section(&self) -> Option<Section> {
         let mut meter =
-            Meter::new(&self.context.state.read(), self.now)?.restricted(&self.request.scope);
+            TargetMeter::new(&self.context.state.read(), self.now)?.restricted(&self.request.scope);
         let (rows, period) = (self.context.cluster.rows(), self.request.period);
         let (mut summary, mut breaches) = (Vec::new(), Vec::new());
         for (name, spec) in self
@@ -67,7 +67,7 @@ impl Report<'_> {
             misses,
             t("Days met", "达标天数"),
         ];
-        let mut section = Section::of_table(
+        let mut section = Section::from_table(
             Table {
                 text_columns: 3,
                 ..Table::new(t("Targets", "目标"), &heads, summary)
@@ -100,7 +100,7 @@ impl Report<'_> {
         &self,
         name: &str,
         goal: &Goal,
-        Measured { check, misses, .. }: &Measured,
+        TargetMeasurement { check, misses, .. }: &TargetMeasurement,
     ) -> [Cell; 3] {
         [
             Cell {
@@ -129,7 +129,7 @@ impl Report<'_> {
         format!("{metric} {bound} {}", percent(Some(goal.permille)).text)
     }
 
-    fn influences(&self, spec: &TargetSpec, day: &Measured) -> String {
+    fn influences(&self, spec: &TargetSpec, day: &TargetMeasurement) -> String {
         let t = translator(self.request.language);
         let drivers = spec.drivers.iter().filter_map(|driver| {
             let value = driver.value(&day.tally)?;

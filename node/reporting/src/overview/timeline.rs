@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_api::Figures;
+use strowger_api::CallStats;
 use strowger_core::ivr::speech::Language;
 use strowger_core::statistics::tally::permille;
 use strowger_document::{Cell, Chart, Colour, Mark, Section, Series, Table, Tile};
-use strowger_statistics::{By, Of};
+use strowger_statistics::{StatsGrouping, StatsInterval};
 
 use super::{Report, Span};
 use crate::format::{duration, percent, translator};
@@ -16,7 +16,7 @@ struct Interval {
     span: Span,
     /// Less than its length for the current interval, and 0 for a future one.
     elapsed_ms: u64,
-    figures: Figures,
+    figures: CallStats,
 }
 
 impl Interval {
@@ -27,7 +27,7 @@ impl Interval {
 }
 
 /// A service level, marked if it misses the goal.
-pub(super) fn service_level(figures: &Figures, goal: Option<u64>) -> Cell {
+pub(super) fn service_level(figures: &CallStats, goal: Option<u64>) -> Cell {
     Cell {
         is_below_goal: figures
             .sl_permille
@@ -40,18 +40,24 @@ pub(super) fn service_level(figures: &Figures, goal: Option<u64>) -> Cell {
 impl Report<'_> {
     pub(super) fn timeline(&self) -> Result<[Section; 2], String> {
         let t = translator(self.request.language);
-        let mut total = self.queue_sum(By::Whole)?.pop().unwrap_or_default();
+        let mut total = self
+            .queue_sum(StatsInterval::Whole)?
+            .pop()
+            .unwrap_or_default();
         let counted = self.queue_sum(self.by)?.into_iter();
         let mut by_start: BTreeMap<_, _> = counted.map(|one| (one.from_at.clone(), one)).collect();
-        let agents = self.wanted(Of::Agent, self.by);
+        let agents = self.wanted(StatsGrouping::Agent, self.by);
         staffing::each_interval(
             self.context,
             &agents,
             &self.request.scope,
             |id| self.has_agent(id),
             |agent| {
-                staffing::add(by_start.entry(agent.from_at.clone()).or_default(), &agent);
-                staffing::add(&mut total, &agent);
+                staffing::add_agent_time(
+                    by_start.entry(agent.from_at.clone()).or_default(),
+                    &agent,
+                );
+                staffing::add_agent_time(&mut total, &agent);
             },
         )?;
         let interval = |span: &Span| Interval {
@@ -79,7 +85,7 @@ impl Report<'_> {
         Ok([self.summary(&total, goal), charts])
     }
 
-    fn queue_sum(&self, by: By) -> Result<Vec<Figures>, String> {
+    fn queue_sum(&self, by: StatsInterval) -> Result<Vec<CallStats>, String> {
         let source = strowger_statistics::source_of_queues(
             &self.context.state.read(),
             &self.site,
@@ -88,12 +94,15 @@ impl Report<'_> {
             &self.visibility(),
         );
         let rows = self.context.cluster.rows();
-        let list =
-            strowger_statistics::intervals(&*rows, vec![source], &self.wanted(Of::Queue, by));
+        let list = strowger_statistics::intervals(
+            &*rows,
+            vec![source],
+            &self.wanted(StatsGrouping::Queue, by),
+        );
         list.map_err(|why| why.to_string())
     }
 
-    fn summary(&self, total: &Figures, goal: Option<u64>) -> Section {
+    fn summary(&self, total: &CallStats, goal: Option<u64>) -> Section {
         let t = translator(self.request.language);
         let calls =
             |count, name| self.selected_calls(count, self.request.period, &[("counted", name)]);
@@ -166,7 +175,7 @@ impl Report<'_> {
     fn charts(&self, intervals: &[Interval], goal: Option<u64>) -> Vec<Chart> {
         let (t, labels) = (translator(self.request.language), self.labels());
         let past = || intervals.iter().take_while(|one| one.elapsed_ms > 0);
-        let calls = |name, mark, colour, count: fn(&Figures) -> u64| {
+        let calls = |name, mark, colour, count: fn(&CallStats) -> u64| {
             Series::new(
                 name,
                 mark,
@@ -174,7 +183,7 @@ impl Report<'_> {
                 past().map(|one| Some(count(&one.figures) as f64)),
             )
         };
-        let agents = |name, colour, ms: fn(&Figures) -> u64| {
+        let agents = |name, colour, ms: fn(&CallStats) -> u64| {
             Series::new(
                 name,
                 Mark::Bar,
@@ -246,7 +255,7 @@ impl Report<'_> {
             t("Agents signed in", "签入坐席"),
             t("Occupancy", "占用率"),
         ];
-        let empty = Figures::default();
+        let empty = CallStats::default();
         let active = intervals
             .iter()
             .zip(self.labels())

@@ -34,6 +34,6 @@ impl Report<'_> {
                 percent(line.score_permille),
             ]
         });
-        Section::of_table(Table::new(t("Training", "培训"), &heads, rows), "")
+        Section::from_table(Table::new(t("Training", "培训"), &heads, rows), "")
     }
 }

@@ -10,19 +10,19 @@ use strowger_core::site::{ReportFormat, ReportOf};
 use strowger_core::state::SharedState;
 use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
-use strowger_delivery::email::{Enclosed, Letter, Way};
-use strowger_delivery::report_files::folder;
-use strowger_platform::alarms::Conditions;
+use strowger_delivery::email::{EmailAttachment, OutboundEmail, SmtpSender};
+use strowger_delivery::report_files::report_dir;
+use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::masking::Mask;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
 
-use super::{Due, Ready, html, kind, make, statement};
+use super::{Due, Ready, content_type, export_table, html, statement};
 use crate::limits;
 
 /// Such a node.
 #[async_trait]
-pub(super) trait House: Send + Sync {
+pub(super) trait ReportEnvironment: Send + Sync {
     /// Its number.
     fn node(&self) -> NodeId;
     /// The time by its clock.
@@ -30,30 +30,34 @@ pub(super) trait House: Send + Sync {
     /// The replicated state.
     fn state(&self) -> &SharedState;
     /// Its conditions.
-    fn conditions(&self) -> &Conditions;
+    fn node_alarms(&self) -> &NodeAlarms;
     /// Its folder for reports.
-    fn folder(&self) -> PathBuf;
+    fn reports_dir(&self) -> PathBuf;
     /// True while it leads and knows everything that earlier leaders have committed.
-    fn leads_up_to_date(&self) -> bool;
+    fn is_caught_up_leader(&self) -> bool;
     /// True while it may act on its own.
-    fn lease_valid(&self) -> bool;
+    fn has_valid_lease(&self) -> bool;
     /// Makes the files of a report, or says why that is not possible.
-    async fn files(&self, due: &Due) -> Result<Vec<Ready>, String>;
+    async fn render_files(&self, due: &Due) -> Result<Vec<Ready>, String>;
     /// Returns once the mail server has taken the letter, or says why it has not.
-    async fn send(&self, letter: Letter<'_>, files: Vec<Enclosed>) -> Result<(), String>;
+    async fn send_email(
+        &self,
+        letter: OutboundEmail<'_>,
+        files: Vec<EmailAttachment>,
+    ) -> Result<(), String>;
     /// Commits a command, or says why that is not sure.
     async fn commit(&self, command: &Command) -> Result<(), String>;
 }
 
 /// This node.
-pub(super) struct Here {
+pub(super) struct NodeReportEnvironment {
     pub(super) context: Arc<NodeContext>,
     /// The way of letters; `None` if the node file has no mail server.
-    pub(super) way: Option<Way>,
+    pub(super) way: Option<SmtpSender>,
 }
 
 #[async_trait]
-impl House for Here {
+impl ReportEnvironment for NodeReportEnvironment {
     fn node(&self) -> NodeId {
         NodeId(self.context.cluster.node())
     }
@@ -66,44 +70,48 @@ impl House for Here {
         &self.context.state
     }
 
-    fn conditions(&self) -> &Conditions {
+    fn node_alarms(&self) -> &NodeAlarms {
         &self.context.conditions
     }
 
-    fn folder(&self) -> PathBuf {
-        folder(&self.context)
+    fn reports_dir(&self) -> PathBuf {
+        report_dir(&self.context)
     }
 
-    fn leads_up_to_date(&self) -> bool {
-        self.context.cluster.leads_up_to_date()
+    fn is_caught_up_leader(&self) -> bool {
+        self.context.cluster.is_caught_up_leader()
     }
 
-    fn lease_valid(&self) -> bool {
+    fn has_valid_lease(&self) -> bool {
         self.context.cluster.lease_valid()
     }
 
-    async fn files(&self, due: &Due) -> Result<Vec<Ready>, String> {
+    async fn render_files(&self, due: &Due) -> Result<Vec<Ready>, String> {
         if due.spec.of == ReportOf::Statement {
-            return statement::files(&self.context, due).await;
+            return statement::render_files(&self.context, due).await;
         }
         let (scope, mask) = {
             let state = self.context.state.read();
             let scope = match &due.spec.client {
-                Some(client) => AccessScope::of_client(&state, client),
+                Some(client) => AccessScope::for_client(&state, client),
                 None => AccessScope::Everything,
             };
             let site = state.site(&due.tenant).cloned();
             (scope, Mask::new(due.spec.shows, site))
         };
         if due.spec.format == ReportFormat::Html {
-            return Ok(vec![html::file(&self.context, due, scope).await?]);
+            return Ok(vec![html::render_file(&self.context, due, scope).await?]);
         }
-        let made = make(Arc::clone(&self.context), due.table(scope, mask)).await?;
-        let (name, kind) = (due.file(), kind(due.spec.format));
+        let made = export_table(Arc::clone(&self.context), due.table(scope, mask)).await?;
+        let (name, kind) = (due.file(), content_type(due.spec.format));
         Ok(vec![Ready { made, name, kind }])
     }
 
-    async fn send(&self, letter: Letter<'_>, files: Vec<Enclosed>) -> Result<(), String> {
+    async fn send_email(
+        &self,
+        letter: OutboundEmail<'_>,
+        files: Vec<EmailAttachment>,
+    ) -> Result<(), String> {
         let way = self.way.as_ref();
         let way = way.ok_or("no mail server is configured in the node file")?;
         way.send(letter, files).await

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use strowger_core::site::ReportBy;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
-use strowger_statistics::By;
+use strowger_statistics::StatsInterval;
 
-use super::{Due, Ready, written};
+use super::{Due, Ready, export_with};
 use crate::overview::{self, Request};
-use crate::statements::language_of;
+use crate::statements::site_language;
 
 /// Writes the file. A client's report shows what that client's token would.
-pub(super) async fn file(
+pub(super) async fn render_file(
     context: &Arc<NodeContext>,
     due: &Due,
     scope: AccessScope,
@@ -22,22 +22,22 @@ pub(super) async fn file(
         Request {
             period: (due.from, due.to),
             by: match due.spec.by {
-                ReportBy::Quarter => Some(By::Quarter),
-                ReportBy::Hour => Some(By::Hour),
-                ReportBy::Day => Some(By::Day),
+                ReportBy::Quarter => Some(StatsInterval::Quarter),
+                ReportBy::Hour => Some(StatsInterval::Hour),
+                ReportBy::Day => Some(StatsInterval::Day),
                 ReportBy::Whole => None,
             },
             queue: None,
             client: due.spec.client.as_ref().map(ToString::to_string),
-            sees_costs: scope.is_everything(),
-            sees_segments: scope.is_everything(),
+            sees_costs: scope.is_unrestricted(),
+            sees_segments: scope.is_unrestricted(),
             scope,
-            language: language_of(&state),
+            language: site_language(&state),
             origin: overview::public_origin(&state),
         }
     };
     let document = overview::build(context, request).await?;
-    let writing = written(Arc::clone(context), move |_, path| {
+    let writing = export_with(Arc::clone(context), move |_, path| {
         std::fs::write(path, document.html()?).map_err(|why| why.to_string())
     });
     Ok(Ready {

@@ -15,42 +15,42 @@ use std::sync::Arc;
 
 use jiff::tz::TimeZone;
 use strowger_core::ids::{AgentId, ReportName, TenantId};
-use strowger_core::operations::progress::{Duty, ProgressRow};
+use strowger_core::operations::progress::{ClusterJob, JobCursor};
 use strowger_core::ports::RowsRead;
 use strowger_core::site::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
 use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
-use strowger_delivery::email::{Enclosed, Letter, Way};
+use strowger_delivery::email::{EmailAttachment, OutboundEmail, SmtpSender};
 use strowger_delivery::report_columns;
-use strowger_delivery::report_files::{Made, UNFINISHED, folder};
+use strowger_delivery::report_files::{TempReport, UNFINISHED, report_dir};
 use strowger_delivery::spreadsheet::Sheet;
 use strowger_platform::alarms::Severity;
-use strowger_platform::config::Mail;
+use strowger_platform::config::MailConfig;
 use strowger_platform::fault::code;
 use strowger_platform::masking::Mask;
-use strowger_service::call::cdr_search::{Filter, Order, Search};
+use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::{NodeContext, view};
-use strowger_statistics::{By, Of, Wanted};
+use strowger_statistics::{IntervalSelection, StatsGrouping, StatsInterval};
 use tokio::time::{Instant, MissedTickBehavior};
 
-use self::environment::{Here, House};
+use self::environment::{NodeReportEnvironment, ReportEnvironment};
 use crate::limits;
 
 /// The contents of a file.
 #[derive(Clone, Debug)]
-pub enum Contents {
+pub enum ExportContents {
     /// Figures of intervals.
-    Figures(Wanted),
+    Figures(IntervalSelection),
     /// The records of calls that began from the first time on, and before the second.
     Calls(TimeMs, TimeMs),
 }
 
 /// A file that is to be written.
 #[derive(Clone, Debug)]
-pub struct Table {
+pub struct ExportTable {
     /// Its contents.
-    pub contents: Contents,
+    pub contents: ExportContents,
     /// The things that its reader sees.
     pub scope: AccessScope,
     /// How much of callers the records of calls tell.
@@ -61,15 +61,15 @@ pub struct Table {
     pub zone: TimeZone,
 }
 
-impl Table {
+impl ExportTable {
     /// Writes the file. Blocks for as long as the disk takes.
     ///
     /// # Errors
     /// Why it cannot be written.
     pub fn write(&self, context: &NodeContext, path: &Path) -> Result<(), String> {
         match &self.contents {
-            Contents::Figures(wanted) => self.write_figures(context, wanted, path),
-            Contents::Calls(from, to) => {
+            ExportContents::Figures(wanted) => self.write_figures(context, wanted, path),
+            ExportContents::Calls(from, to) => {
                 let rows = context.cluster.rows();
                 self.write_calls(&*rows, (*from, *to), path)
             }
@@ -79,7 +79,7 @@ impl Table {
     fn write_figures(
         &self,
         context: &NodeContext,
-        wanted: &Wanted,
+        wanted: &IntervalSelection,
         path: &Path,
     ) -> Result<(), String> {
         let now = context.now();
@@ -92,10 +92,10 @@ impl Table {
         list.retain(|one| self.scope.sees_intervals(&state, wanted.of, &one.name));
         let site = state.sites.values().next().map(|row| Arc::clone(&row.site));
         drop(state);
-        if wanted.of == Of::Queue {
+        if wanted.of == StatsGrouping::Queue {
             crate::staffing::fill_queues(context, wanted, &self.scope, &mut list)?;
         }
-        let columns = ("Figures", report_columns::figures(&list));
+        let columns = ("Figures", report_columns::stats_columns(&list));
         let mut sheet = Sheet::create(path, self.format, columns, &self.zone)?;
         for one in &list {
             let mut row = report_columns::row(one).map_err(|why| why.to_string())?;
@@ -106,7 +106,7 @@ impl Table {
                 .into();
             sheet.add(&row)?;
         }
-        sheet.finish(path, &report_columns::meanings())
+        sheet.finish(path, &report_columns::stat_definitions())
     }
 
     fn write_calls(
@@ -115,31 +115,31 @@ impl Table {
         (from, to): (TimeMs, TimeMs),
         path: &Path,
     ) -> Result<(), String> {
-        let filter = Filter {
+        let filter = CdrSearchFilter {
             scope: self.scope.clone(),
             from: Some(from),
             to: Some(to),
-            ..Filter::default()
+            ..CdrSearchFilter::default()
         };
         let mut sheet = Sheet::create(
             path,
             self.format,
-            ("Calls", report_columns::calls()),
+            ("Calls", report_columns::cdr_columns()),
             &self.zone,
         )?;
-        let mut search = Search::begin(filter, Order::OldestFirst(None), rows);
+        let mut search = CdrScan::begin(filter, Order::OldestFirst(None), rows);
         let mut left = limits::REPORT_ROWS_MAX;
         while left > 0 {
-            let found = search.portion(rows, left.min(limits::PAGE_MAX));
+            let found = search.next_batch(rows, left.min(limits::PAGE_MAX));
             left -= found.len();
             for (key, row) in &found {
                 let record = serde_json::to_string(&view::call::cdr(key, row));
-                let record = record.map(|record| self.mask.json(record));
+                let record = record.map(|record| self.mask.redact_json(record));
                 let record =
                     record.and_then(|record| serde_json::from_str::<serde_json::Value>(&record));
                 sheet.add(&record.map_err(|why| why.to_string())?)?;
             }
-            if search.next().is_none() {
+            if search.next_cursor().is_none() {
                 break;
             }
         }
@@ -151,32 +151,35 @@ impl Table {
 ///
 /// # Errors
 /// Why it cannot be written.
-pub async fn make(context: Arc<NodeContext>, table: Table) -> Result<Made, String> {
-    written(context, move |context, path| table.write(context, path)).await
+pub async fn export_table(
+    context: Arc<NodeContext>,
+    table: ExportTable,
+) -> Result<TempReport, String> {
+    export_with(context, move |context, path| table.write(context, path)).await
 }
 
 /// A file that `write` has written. It may block for as long as the disk takes.
 ///
 /// # Errors
 /// Why it cannot be written.
-pub async fn written(
+pub async fn export_with(
     context: Arc<NodeContext>,
     write: impl FnOnce(&NodeContext, &Path) -> Result<(), String> + Send + 'static,
-) -> Result<Made, String> {
-    if !context.gauges.has_room() {
+) -> Result<TempReport, String> {
+    if !context.gauges.has_disk_space() {
         return Err("the disk is full".to_owned());
     }
     let making = tokio::task::spawn_blocking(move || {
-        let folder = folder(&context);
+        let folder = report_dir(&context);
         std::fs::create_dir_all(&folder).map_err(|why| why.to_string())?;
-        let made = Made(folder.join(format!("{UNFINISHED}{:016x}", rand::random::<u64>())));
+        let made = TempReport(folder.join(format!("{UNFINISHED}{:016x}", rand::random::<u64>())));
         write(&context, made.path()).map(|()| made)
     });
     making.await.unwrap_or_else(|why| Err(why.to_string()))
 }
 
 /// The type of a file, as browsers and mail programs name it.
-pub fn kind(format: ReportFormat) -> &'static str {
+pub fn content_type(format: ReportFormat) -> &'static str {
     match format {
         ReportFormat::Xlsx => "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet",
         ReportFormat::Csv => "text/csv; charset=utf-8",
@@ -204,7 +207,7 @@ impl Due {
             ReportEvery::Week => "%G-W%V",
             ReportEvery::Month => "%Y-%m",
         };
-        strowger_statistics::written(self.from, &self.zone, form)
+        strowger_statistics::format_time(self.from, &self.zone, form)
     }
 
     fn file(&self) -> String {
@@ -212,31 +215,34 @@ impl Due {
         format!("{} {}.{ending}", self.name, self.period())
     }
 
-    fn table(&self, scope: AccessScope, mask: Mask) -> Table {
+    fn table(&self, scope: AccessScope, mask: Mask) -> ExportTable {
         let of = match self.spec.of {
-            ReportOf::Queue => Some(Of::Queue),
-            ReportOf::Agent => Some(Of::Agent),
-            ReportOf::Team => Some(Of::Team),
-            ReportOf::Channel => Some(Of::Channel),
-            ReportOf::Client => Some(Of::Client),
-            ReportOf::Tenant => Some(Of::Tenant),
+            ReportOf::Queue => Some(StatsGrouping::Queue),
+            ReportOf::Agent => Some(StatsGrouping::Agent),
+            ReportOf::Team => Some(StatsGrouping::Team),
+            ReportOf::Channel => Some(StatsGrouping::Channel),
+            ReportOf::Client => Some(StatsGrouping::Client),
+            ReportOf::Tenant => Some(StatsGrouping::Tenant),
             // Statements have files of their own.
             ReportOf::Calls | ReportOf::Statement => None,
         };
-        let figures = of.map(|of| Wanted {
+        let figures = of.map(|of| IntervalSelection {
             of,
             name: None,
             by: match self.spec.by {
-                ReportBy::Quarter => By::Quarter,
-                ReportBy::Hour => By::Hour,
-                ReportBy::Day => By::Day,
-                ReportBy::Whole => By::Whole,
+                ReportBy::Quarter => StatsInterval::Quarter,
+                ReportBy::Hour => StatsInterval::Hour,
+                ReportBy::Day => StatsInterval::Day,
+                ReportBy::Whole => StatsInterval::Whole,
             },
             from: self.from,
             to: self.to,
         });
-        Table {
-            contents: figures.map_or(Contents::Calls(self.from, self.to), Contents::Figures),
+        ExportTable {
+            contents: figures.map_or(
+                ExportContents::Calls(self.from, self.to),
+                ExportContents::Figures,
+            ),
             scope,
             mask,
             format: self.spec.format,
@@ -247,7 +253,7 @@ impl Due {
 
 /// A file of a report, with the name and the type that its readers see.
 struct Ready {
-    made: Made,
+    made: TempReport,
     name: String,
     kind: &'static str,
 }
@@ -263,13 +269,13 @@ struct Tried {
 type AllTried = BTreeMap<(TenantId, ReportName), Tried>;
 
 /// Writes the reports of the site for ever, as long as this node leads.
-pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
-    let way = mail.as_ref().and_then(Way::of);
-    keep_at(&Here { context, way }).await;
+pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
+    let way = mail.as_ref().and_then(SmtpSender::from_config);
+    keep_at(&NodeReportEnvironment { context, way }).await;
 }
 
-async fn keep_at(house: &dyn House) {
-    clear(&house.folder());
+async fn keep_at(house: &dyn ReportEnvironment) {
+    clear(&house.reports_dir());
     let clerk = Clerk { house };
     let mut tried = AllTried::new();
     let mut every = tokio::time::interval(limits::REPORT_LOOK);
@@ -297,28 +303,28 @@ fn clear(folder: &Path) {
 }
 
 struct Clerk<'h> {
-    house: &'h dyn House,
+    house: &'h dyn ReportEnvironment,
 }
 
 impl Clerk<'_> {
     /// The next report that is to be written now. Only the leader has any, and only once it knows what
     /// earlier leaders have written.
     fn next_due(&self, tried: &mut AllTried) -> Option<Due> {
-        if !self.house.leads_up_to_date() {
+        if !self.house.is_caught_up_leader() {
             tried.clear();
             return None;
         }
-        if !self.house.lease_valid() {
+        if !self.house.has_valid_lease() {
             return None;
         }
         let (now, clock) = (self.house.now(), Instant::now());
         let state = self.house.state().read();
         state.progress.iter().find_map(|((tenant, duty), row)| {
-            let Duty::Report(name) = duty else {
+            let ClusterJob::Report(name) = duty else {
                 return None;
             };
             let spec = state.site(tenant)?.reports.get(name)?;
-            let zone = strowger_statistics::zone_of(&state, tenant);
+            let zone = strowger_statistics::tenant_zone(&state, tenant);
             let period = match spec.every {
                 ReportEvery::Day => "today",
                 ReportEvery::Week => "this-week",
@@ -358,7 +364,7 @@ impl Clerk<'_> {
             }
         };
         if result.is_ok() {
-            let conditions = self.house.conditions();
+            let conditions = self.house.node_alarms();
             conditions.clear(code::REPORT_UNWRITTEN, due.name.as_str());
             return true;
         }
@@ -373,7 +379,7 @@ impl Clerk<'_> {
     }
 
     async fn write(&self, due: &Due, is_mailed: &mut bool) -> Result<(), String> {
-        let files = self.house.files(due).await?;
+        let files = self.house.render_files(due).await?;
         if !due.spec.email.is_empty() && !*is_mailed {
             self.mail(due, &files).await?;
             *is_mailed = true;
@@ -381,7 +387,7 @@ impl Clerk<'_> {
         let Some(own) = &due.spec.folder else {
             return Ok(());
         };
-        let (folder, begins) = (self.house.folder().join(own), format!("{} ", due.name));
+        let (folder, begins) = (self.house.reports_dir().join(own), format!("{} ", due.name));
         let placing = tokio::task::spawn_blocking(move || {
             let mut files = files.iter();
             files.try_for_each(|file| place(file.made.path(), &folder, &file.name, &begins))
@@ -404,7 +410,7 @@ impl Clerk<'_> {
         let (mut enclosed, mut names) = (Vec::new(), String::new());
         for file in files {
             let bytes = tokio::fs::read(file.made.path()).await;
-            enclosed.push(Enclosed {
+            enclosed.push(EmailAttachment {
                 name: file.name.clone(),
                 kind: file.kind,
                 bytes: bytes.map_err(|why| why.to_string())?,
@@ -414,19 +420,19 @@ impl Clerk<'_> {
         let (name, period) = (&due.name, due.period());
         // Names may have letters that an id cannot have.
         let id = blake3::hash(format!("{} {name} {period}", due.tenant).as_bytes());
-        let letter = Letter {
+        let letter = OutboundEmail {
             to: &due.spec.email,
             id: format!("report.{}", id.to_hex()),
             subject: format!("{name} {period}"),
             text: names,
         };
-        self.house.send(letter, enclosed).await
+        self.house.send_email(letter, enclosed).await
     }
 
     async fn note_written(&self, due: &Due) -> Result<(), String> {
-        let command = Command::Progress(ProgressRow {
+        let command = Command::Progress(JobCursor {
             tenant: due.tenant.clone(),
-            duty: Duty::Report(due.name.clone()),
+            duty: ClusterJob::Report(due.name.clone()),
             done: due.to.0,
             part: 0,
             node: self.house.node(),
@@ -439,7 +445,7 @@ impl Clerk<'_> {
         let why = why.replace(char::is_control, " ");
         let what = format!("report {} for {} failed: {why}", due.name, due.period());
         let next = "it is retried automatically; for causes, see docs/errors/SW0674.md";
-        let (conditions, key) = (self.house.conditions(), due.name.as_str());
+        let (conditions, key) = (self.house.node_alarms(), due.name.as_str());
         conditions.raise(code::REPORT_UNWRITTEN, key, Severity::Warning, what, next);
     }
 }
@@ -467,7 +473,7 @@ mod tests_over_days;
 mod tests {
     use serde_json::json;
     use strowger_core::ports::{self, Row};
-    use strowger_core::site::Shows;
+    use strowger_core::site::PrivacyLevel;
     use strowger_core::state::encode_row;
 
     use super::*;
@@ -501,11 +507,11 @@ mod tests {
         let path = root.path().join("calls.csv");
         let period = (TimeMs(1), TimeMs(60_000));
         for (shows, number) in [
-            (Shows::Full, "+4915112345678"),
-            (Shows::LastFour, "****5678"),
+            (PrivacyLevel::Full, "+4915112345678"),
+            (PrivacyLevel::LastFour, "****5678"),
         ] {
-            let table = Table {
-                contents: Contents::Calls(period.0, period.1),
+            let table = ExportTable {
+                contents: ExportContents::Calls(period.0, period.1),
                 scope: AccessScope::Everything,
                 mask: Mask::new(shows, None),
                 format: ReportFormat::Csv,
@@ -543,7 +549,7 @@ mod tests {
     fn a_file_stays_only_if_it_gets_a_name() {
         let root = tempfile::tempdir().expect("a folder");
         let made = |name: &str| {
-            let made = Made(root.path().join(name));
+            let made = TempReport(root.path().join(name));
             std::fs::write(made.path(), "x").expect("written");
             made
         };

@@ -10,12 +10,12 @@ use async_trait::async_trait;
 use strowger_core::ids::NodeId;
 use strowger_core::operations::restore_hold::{HeldWork, RestoreHoldChange};
 use strowger_core::operations::rules::restore_hold::restore_commands;
-use strowger_core::ports::{Meta, Proposal, RequestId};
+use strowger_core::ports::{EntryMeta, Proposal, RequestId};
 use strowger_core::state::SharedState;
 use strowger_core::state::command::{Reply, SiteApply};
 use strowger_core::state::engine::machine::{decode_reply, encode_command};
 use strowger_kit::rows::Copy;
-use strowger_platform::alarms::Conditions;
+use strowger_platform::alarms::NodeAlarms;
 use tokio::task::JoinHandle;
 
 use super::*;
@@ -46,7 +46,7 @@ email = ["acme@example.com"]
 struct Nodes {
     log: Mutex<(Copy, u64)>,
     state: SharedState,
-    conditions: Conditions,
+    conditions: NodeAlarms,
     /// The time at the beginning, by the clock of the site and by that of the test.
     began: (TimeMs, Instant),
     leader: AtomicU64,
@@ -61,7 +61,7 @@ struct Nodes {
 
 fn time(text: &str) -> TimeMs {
     let zone = TimeZone::get("Asia/Shanghai").expect("known");
-    strowger_statistics::moment(text, &zone).expect("a time")
+    strowger_statistics::parse_time(text, &zone).expect("a time")
 }
 
 /// True if one more is to go wrong.
@@ -80,7 +80,7 @@ impl Nodes {
         let nodes = Self {
             state: copy.state.clone(),
             log: Mutex::new((copy, 0)),
-            conditions: Conditions::default(),
+            conditions: NodeAlarms::default(),
             began: (time(at), Instant::now()),
             leader: AtomicU64::new(1),
             refused: AtomicU32::new(0),
@@ -119,7 +119,7 @@ impl Nodes {
             incarnation: 1,
             sequence: *index,
         };
-        let meta = Meta {
+        let meta = EntryMeta {
             index: *index,
             stamp_ms: self.now().0,
         };
@@ -161,7 +161,7 @@ struct Node {
 }
 
 #[async_trait]
-impl House for Node {
+impl ReportEnvironment for Node {
     fn node(&self) -> NodeId {
         NodeId(self.number)
     }
@@ -174,32 +174,36 @@ impl House for Node {
         &self.nodes.state
     }
 
-    fn conditions(&self) -> &Conditions {
+    fn node_alarms(&self) -> &NodeAlarms {
         &self.nodes.conditions
     }
 
-    fn folder(&self) -> PathBuf {
+    fn reports_dir(&self) -> PathBuf {
         self.nodes.folder.path().join(self.number.to_string())
     }
 
-    fn leads_up_to_date(&self) -> bool {
+    fn is_caught_up_leader(&self) -> bool {
         self.nodes.leader.load(Ordering::Relaxed) == self.number
     }
 
-    fn lease_valid(&self) -> bool {
+    fn has_valid_lease(&self) -> bool {
         true
     }
 
-    async fn files(&self, due: &Due) -> Result<Vec<Ready>, String> {
-        let folder = self.folder();
+    async fn render_files(&self, due: &Due) -> Result<Vec<Ready>, String> {
+        let folder = self.reports_dir();
         std::fs::create_dir_all(&folder).map_err(|why| why.to_string())?;
-        let made = Made(folder.join(format!("{UNFINISHED}{}", due.name)));
+        let made = TempReport(folder.join(format!("{UNFINISHED}{}", due.name)));
         std::fs::write(made.path(), "x").map_err(|why| why.to_string())?;
-        let (name, kind) = (due.file(), kind(due.spec.format));
+        let (name, kind) = (due.file(), content_type(due.spec.format));
         Ok(vec![Ready { made, name, kind }])
     }
 
-    async fn send(&self, letter: Letter<'_>, files: Vec<Enclosed>) -> Result<(), String> {
+    async fn send_email(
+        &self,
+        letter: OutboundEmail<'_>,
+        files: Vec<EmailAttachment>,
+    ) -> Result<(), String> {
         assert_eq!(files.len(), 1);
         if fails(&self.nodes.refused) {
             return Err("the server takes none".to_owned());

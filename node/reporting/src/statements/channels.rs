@@ -6,7 +6,7 @@ use strowger_core::statistics::statement::Statement;
 
 use crate::format::translator;
 
-pub(super) fn figures(statement: &Statement, language: Language) -> Vec<StatementFigure> {
+pub(super) fn stats(statement: &Statement, language: Language) -> Vec<StatementFigure> {
     let (t, mut figures) = (translator(language), Vec::new());
     for (medium, sum) in &statement.channels {
         let level = sum.service_level(statement.agreed.sl_formula, sum.entered);

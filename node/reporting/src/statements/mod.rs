@@ -27,34 +27,34 @@ use strowger_core::site::{ReportFormat, Site};
 use strowger_core::state::command::Command;
 use strowger_core::state::{State, decode_row};
 use strowger_core::statistics::statement::{
-    Reckoning, Statement, StatementRow, Terms, statement_key,
+    BillingTerms, Statement, StatementBuilder, StatementRow, statement_key,
 };
 use strowger_core::time::TimeMs;
 use strowger_service::NodeContext;
-use strowger_service::call::cdr_search::{Filter, Order, Search};
-use strowger_service::clients::billing::{Excerpt, Month};
+use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
+use strowger_service::clients::billing::{BillingMonth, StatementCalls};
 use strowger_statistics::billing::ChannelBilling;
 use tokio::sync::Semaphore;
 
 use crate::{limits, reports};
 
-pub use self::shown::Reader;
+pub use self::shown::StatementAudience;
 
 /// Statements are made from many records, so only a few are made at a time.
 static MAKING: Semaphore = Semaphore::const_new(limits::STATEMENTS_AT_ONCE);
 
 /// Adds up the calls of an excerpt. There are none if the site did not have the client company then.
-fn reckon(rows: &dyn RowsRead, tenures: &Tenures, excerpt: Excerpt) -> Statement {
+fn reckon(rows: &dyn RowsRead, tenures: &Tenures, excerpt: StatementCalls) -> Statement {
     let excerpt = Arc::new(excerpt);
     let Some(last) = excerpt.terms.last() else {
         return Statement::default();
     };
-    let filter = Filter {
+    let filter = CdrSearchFilter {
         statement: Some(Arc::clone(&excerpt)),
-        ..Filter::default()
+        ..CdrSearchFilter::default()
     };
-    let mut search = Search::begin(filter, Order::OldestFirst(None), rows);
-    let mut sums = Reckoning::default();
+    let mut search = CdrScan::begin(filter, Order::OldestFirst(None), rows);
+    let mut sums = StatementBuilder::default();
     let conversations = ChannelBilling {
         rows,
         tenures,
@@ -65,12 +65,12 @@ fn reckon(rows: &dyn RowsRead, tenures: &Tenures, excerpt: Excerpt) -> Statement
     };
     conversations.add_to(&mut sums);
     loop {
-        for (_, row) in search.portion(rows, limits::PAGE_MAX) {
-            if let Some(terms) = Terms::at(&excerpt.terms, row.ended_at) {
+        for (_, row) in search.next_batch(rows, limits::PAGE_MAX) {
+            if let Some(terms) = BillingTerms::effective_at(&excerpt.terms, row.ended_at) {
                 sums.add(&row, terms);
             }
         }
-        if search.next().is_none() {
+        if search.next_cursor().is_none() {
             let own = scores(rows, excerpt.from, excerpt.to)
                 .filter(|score| score.client.as_ref() == Some(&excerpt.client));
             return Statement {
@@ -83,8 +83,8 @@ fn reckon(rows: &dyn RowsRead, tenures: &Tenures, excerpt: Excerpt) -> Statement
 
 /// A statement as it is now, with the one that was sent.
 #[derive(Clone, Debug)]
-pub struct Made {
-    month: Month,
+pub struct GeneratedStatement {
+    month: BillingMonth,
     /// The client company as people read it.
     title: String,
     /// The current site, for the addresses.
@@ -96,7 +96,7 @@ pub struct Made {
     sent: Option<StatementRow>,
 }
 
-impl Made {
+impl GeneratedStatement {
     /// The sums that the records give, and when they were made.
     ///
     /// # Errors
@@ -107,7 +107,7 @@ impl Made {
     }
 
     /// The statement for a reader.
-    pub fn shown(&self, reader: Reader) -> api::Statement {
+    pub fn view(&self, reader: StatementAudience) -> api::Statement {
         shown::statement(self, reader)
     }
 
@@ -115,15 +115,20 @@ impl Made {
     ///
     /// # Errors
     /// Why it cannot be written.
-    pub fn write(&self, form: Form, reader: Reader, path: &Path) -> Result<(), String> {
-        let (statement, zone) = (self.shown(reader), &self.month.zone);
+    pub fn write(
+        &self,
+        form: StatementFileFormat,
+        reader: StatementAudience,
+        path: &Path,
+    ) -> Result<(), String> {
+        let (statement, zone) = (self.view(reader), &self.month.zone);
         match form {
-            Form::Page => {
-                let page = page::page(&statement, reader.language, zone);
+            StatementFileFormat::Page => {
+                let page = page::render(&statement, reader.language, zone);
                 let page = page.map_err(|why| why.to_string())?;
                 std::fs::write(path, page).map_err(|why| why.to_string())
             }
-            Form::Sheet => {
+            StatementFileFormat::Sheet => {
                 let written = sheet::write(&statement, reader.language, zone, path);
                 written.map_err(|why| why.to_string())
             }
@@ -135,7 +140,10 @@ impl Made {
 ///
 /// # Errors
 /// The defect because of which it cannot be made.
-pub async fn make(context: &Arc<NodeContext>, month: Month) -> Result<Made, String> {
+pub async fn generate(
+    context: &Arc<NodeContext>,
+    month: BillingMonth,
+) -> Result<GeneratedStatement, String> {
     let permit = MAKING.acquire().await.map_err(|why| why.to_string())?;
     let context = Arc::clone(context);
     let making = tokio::task::spawn_blocking(move || {
@@ -146,9 +154,9 @@ pub async fn make(context: &Arc<NodeContext>, month: Month) -> Result<Made, Stri
     making.await.map_err(|why| why.to_string())
 }
 
-fn make_now(context: &NodeContext, month: Month) -> Made {
+fn make_now(context: &NodeContext, month: BillingMonth) -> GeneratedStatement {
     let (rows, made_at) = (context.cluster.rows(), context.now());
-    let excerpt = Excerpt::read(&*rows, &month, None);
+    let excerpt = StatementCalls::read(&*rows, &month, None);
     let tenures = context.state.read().tenures(&month.tenant);
     let sums = reckon(&*rows, &tenures, excerpt);
     let sent = kept(&*rows, &month);
@@ -157,8 +165,8 @@ fn make_now(context: &NodeContext, month: Month) -> Made {
     let own = read_storage(&*rows, &month.tenant, &month.client).records_deleted_to;
     let deleted_to = state.meta.records_deleted_to.max(own);
     let deleted_to = Some(deleted_to).filter(|deleted_to| *deleted_to >= month.from);
-    Made {
-        title: month.title(&state),
+    GeneratedStatement {
+        title: month.client_title(&state),
         site: state.site(&month.tenant).cloned().unwrap_or_default(),
         now: deleted_to.is_none().then_some((made_at, sums)),
         deleted_to,
@@ -168,17 +176,17 @@ fn make_now(context: &NodeContext, month: Month) -> Made {
 }
 
 /// The statement of a month that was sent.
-fn kept(rows: &dyn RowsRead, month: &Month) -> Option<StatementRow> {
+fn kept(rows: &dyn RowsRead, month: &BillingMonth) -> Option<StatementRow> {
     let key = statement_key(&month.tenant, &month.client, month.from);
     decode_row(&rows.get(Table::Statement, &key)?)
 }
 
 /// The statement that is sent again, without counting its calls anew.
-fn again(context: &NodeContext, month: &Month) -> Option<Made> {
+fn again(context: &NodeContext, month: &BillingMonth) -> Option<GeneratedStatement> {
     let sent = kept(&*context.cluster.rows(), month)?;
     let state = context.state.read();
-    Some(Made {
-        title: month.title(&state),
+    Some(GeneratedStatement {
+        title: month.client_title(&state),
         site: state.site(&month.tenant).cloned().unwrap_or_default(),
         now: Some((sent.made_at, sent.statement.clone())),
         deleted_to: None,
@@ -191,12 +199,15 @@ fn again(context: &NodeContext, month: &Month) -> Option<Made> {
 ///
 /// # Errors
 /// Why it cannot be made or kept: for example, records of the month may be gone.
-pub async fn keep(context: &Arc<NodeContext>, month: Month) -> Result<Made, String> {
+pub async fn finalise(
+    context: &Arc<NodeContext>,
+    month: BillingMonth,
+) -> Result<GeneratedStatement, String> {
     // While a mail server takes no letters, this comes again and again.
     if let Some(made) = again(context, &month) {
         return Ok(made);
     }
-    let mut made = make(context, month).await?;
+    let mut made = generate(context, month).await?;
     if made.sent.is_none() {
         let (made_at, mut statement) = made.counted()?;
         statement
@@ -223,14 +234,14 @@ pub async fn keep(context: &Arc<NodeContext>, month: Month) -> Result<Made, Stri
 
 /// The form of a file with a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
+pub enum StatementFileFormat {
     /// A page to print (HTML).
     Page,
     /// A sheet for Excel.
     Sheet,
 }
 
-impl Form {
+impl StatementFileFormat {
     /// Both.
     pub const ALL: [Self; 2] = [Self::Page, Self::Sheet];
 
@@ -243,16 +254,16 @@ impl Form {
     }
 
     /// The type of its files, as browsers and mail programs name it.
-    pub fn kind(self) -> &'static str {
+    pub fn content_type(self) -> &'static str {
         match self {
             Self::Page => "text/html; charset=utf-8",
-            Self::Sheet => reports::kind(ReportFormat::Xlsx),
+            Self::Sheet => reports::content_type(ReportFormat::Xlsx),
         }
     }
 }
 
 /// The language of a house: that of its country.
-pub fn language_of(state: &State) -> Language {
+pub fn site_language(state: &State) -> Language {
     let mut sites = state.sites.values();
     match sites.next() {
         Some(row) if row.site.numbering.country == "86" => Language::Zh,

@@ -7,8 +7,8 @@ use serde_json::json;
 use strowger_api::{Statement, StatementCharge};
 use strowger_core::ivr::speech::Language;
 
-use super::shown::{moment, told};
-use super::words::{LABELS, label, said};
+use super::shown::{format_time, format_value};
+use super::words::{LABELS, label, translate};
 
 /// Names and outcomes may have any signs. The ending `.html` lets the engine write them as text.
 const NAME: &str = "page.html";
@@ -31,19 +31,19 @@ pub(super) const PARTS: [&str; 10] = [
 ///
 /// # Errors
 /// A mistake in the template.
-pub(super) fn page(
+pub(super) fn render(
     statement: &Statement,
     language: Language,
     zone: &TimeZone,
 ) -> Result<String, Error> {
     let words = LABELS.iter();
-    let words = words.map(|(name, words)| ((*name).to_owned(), said(*words, language).into()));
+    let words = words.map(|(name, words)| ((*name).to_owned(), translate(*words, language).into()));
     let words: serde_json::Map<String, serde_json::Value> = words.collect();
     let figures = || statement.figures.iter().chain(&statement.outcomes);
     let parts = PARTS.iter().filter_map(|part| {
         let own = figures().filter(|line| line.part == *part);
         let lines = own.map(|line| {
-            let value = told(line.value, &line.unit);
+            let value = format_value(line.value, &line.unit);
             json!({ "title": line.title, "value": value, "words": line.words })
         });
         let lines: Vec<serde_json::Value> = lines.collect();
@@ -63,10 +63,10 @@ pub(super) fn page(
         bill("costs", &statement.costs, spent),
     ];
     let contents = json!({
-        "language": said(["en", "zh-CN"], language),
+        "language": translate(["en", "zh-CN"], language),
         "words": words,
         "statement": statement,
-        "made_at": moment(&statement.made_at, zone),
+        "made_at": format_time(&statement.made_at, zone),
         "parts": parts.collect::<Vec<_>>(),
         "bills": bills.into_iter().flatten().collect::<Vec<_>>(),
     });

@@ -6,7 +6,7 @@ use strowger_core::statistics::statement::Statement;
 
 use crate::format::translator;
 
-pub(super) fn figures(statement: &Statement, language: Language) -> [StatementFigure; 4] {
+pub(super) fn stats(statement: &Statement, language: Language) -> [StatementFigure; 4] {
     let (t, sum) = (translator(language), statement.quality);
     #[rustfmt::skip]
     let lines = [

@@ -8,7 +8,7 @@ use strowger_api::{Statement, StatementCharge, StatementFigure};
 use strowger_core::ivr::speech::Language;
 
 use super::page::PARTS;
-use super::shown::moment;
+use super::shown::format_time;
 use super::words::label;
 
 /// The paper of the sheet as Excel numbers it: A4.
@@ -116,7 +116,10 @@ impl Rows<'_> {
         self.text(0, &month)?;
         self.row += 1;
         if !statement.made_at.is_empty() {
-            self.text(0, &format!("{made} {}", moment(&statement.made_at, zone)))?;
+            self.text(
+                0,
+                &format!("{made} {}", format_time(&statement.made_at, zone)),
+            )?;
             self.row += 1;
         }
         let number = vec![statement.number.clone()];

@@ -10,12 +10,12 @@ use strowger_core::desktop::notes::NONE_GIVEN;
 use strowger_core::ivr::speech::Language;
 use strowger_core::site::PricedUnit;
 use strowger_core::statistics::statement::{Charge, Statement, StatementFigure as Figure};
-use strowger_service::clients::billing::Month;
-use strowger_service::view::call::summary::clock;
-use strowger_site::limit::amount;
+use strowger_service::clients::billing::BillingMonth;
+use strowger_service::view::call::summary::format_duration;
+use strowger_site::limit::format_amount;
 use strowger_site::screen_pop_url::escape;
 
-use super::Made;
+use super::GeneratedStatement;
 use super::words::{LINES, label, unit};
 use crate::limits;
 
@@ -24,7 +24,7 @@ const HUNDREDTH: u64 = 10_000;
 
 /// The reader of a statement.
 #[derive(Clone, Copy, Debug)]
-pub struct Reader {
+pub struct StatementAudience {
     /// The language of titles and explanations.
     pub language: Language,
     /// True for the house itself, which sees what calls cost it.
@@ -34,21 +34,21 @@ pub struct Reader {
 /// An amount of money, rounded to the hundredth; a half is rounded up.
 fn rounded(millionths: u64) -> String {
     let hundredths = millionths.saturating_add(HUNDREDTH / 2) / HUNDREDTH;
-    amount(hundredths.saturating_mul(HUNDREDTH))
+    format_amount(hundredths.saturating_mul(HUNDREDTH))
 }
 
 /// A number as people read it.
-pub(super) fn told(value: Option<u64>, unit: &str) -> String {
+pub(super) fn format_value(value: Option<u64>, unit: &str) -> String {
     match (value, unit) {
         (None, _) => "–".to_owned(),
-        (Some(ms), "ms") => clock(ms),
+        (Some(ms), "ms") => format_duration(ms),
         (Some(share), "permille") => format!("{}.{} %", share / 10, share % 10),
         (Some(count), _) => count.to_string(),
     }
 }
 
 /// Where exactly the calls of a figure are listed.
-fn list(month: &Month, figure: Figure, outcome: Option<&str>) -> String {
+fn list(month: &BillingMonth, figure: Figure, outcome: Option<&str>) -> String {
     let mut path = "/v1/cdrs?client=".to_owned();
     escape(month.client.as_str(), &mut path);
     let (month, figure, most) = (
@@ -65,7 +65,7 @@ fn list(month: &Month, figure: Figure, outcome: Option<&str>) -> String {
 }
 
 /// The statement for a reader.
-pub(super) fn statement(made: &Made, reader: Reader) -> api::Statement {
+pub(super) fn statement(made: &GeneratedStatement, reader: StatementAudience) -> api::Statement {
     let (month, language) = (&made.month, reader.language);
     let sent = made.sent.as_ref();
     let kept = sent.map(|sent| (sent.made_at, &sent.statement));
@@ -127,7 +127,7 @@ pub(super) fn statement(made: &Made, reader: Reader) -> api::Statement {
 }
 
 /// A statement with only its number, addresses and footer.
-fn letterhead(made: &Made) -> api::Statement {
+fn letterhead(made: &GeneratedStatement) -> api::Statement {
     let (site, month) = (&made.site, &made.month);
     let or_name = |lines: &[String], name: &str| match lines {
         [] => vec![name.to_owned()],
@@ -152,8 +152,8 @@ fn figures_of(
     calls: impl Fn(Figure, Option<&str>) -> Option<String>,
 ) -> Vec<StatementFigure> {
     let shown = LINES.iter().map(|line| {
-        let [title, words] = line.texts(language, &sums.agreed);
-        let figure = Figure::named(line.name());
+        let [title, words] = line.title_and_method(language, &sums.agreed);
+        let figure = Figure::from_name(line.name());
         StatementFigure {
             name: line.name().to_owned(),
             part: line.part.to_owned(),
@@ -166,11 +166,11 @@ fn figures_of(
     });
     shown
         .chain(
-            super::quality::figures(sums, language)
+            super::quality::stats(sums, language)
                 .into_iter()
                 .filter(|_| sums.quality.reviews > 0),
         )
-        .chain(super::channels::figures(sums, language))
+        .chain(super::channels::stats(sums, language))
         .collect()
 }
 
@@ -228,8 +228,8 @@ fn charge_of(
         outcome: outcome.map(str::to_owned),
         title: unit(&charge.per, language),
         units: charge.units,
-        price: amount(charge.price),
-        sum: amount(charge.sum()),
+        price: format_amount(charge.price),
+        sum: format_amount(charge.sum()),
         calls: match &charge.per {
             PricedUnit::Month | PricedUnit::TrunkRental(_) => None,
             PricedUnit::TrunkMinute | PricedUnit::InboundMinute => calls(Figure::Calls, None),
@@ -246,8 +246,8 @@ fn changes(sent: &Statement, now: &Statement, language: Language) -> Vec<Stateme
         is_other.then_some(StatementChange { title, sent, now })
     };
     let lines = LINES.iter().filter_map(|line| {
-        let [title, _] = line.texts(language, &now.agreed);
-        let told = |sums| told(line.number(sums), line.unit());
+        let [title, _] = line.title_and_method(language, &now.agreed);
+        let told = |sums| format_value(line.number(sums), line.unit());
         change(title, told(sent), told(now))
     });
     let all = sent.outcomes.keys().chain(now.outcomes.keys());
@@ -258,21 +258,21 @@ fn changes(sent: &Statement, now: &Statement, language: Language) -> Vec<Stateme
     });
     let total = |sums: &Statement| rounded(sums.total(false));
     let total = change(label("total", language), total(sent), total(now));
-    let [before, after] = [sent, now].map(|sums| super::quality::figures(sums, language));
+    let [before, after] = [sent, now].map(|sums| super::quality::stats(sums, language));
     let quality = before.into_iter().zip(after).filter_map(|(sent, now)| {
         change(
             now.title,
-            told(sent.value, &sent.unit),
-            told(now.value, &now.unit),
+            format_value(sent.value, &sent.unit),
+            format_value(now.value, &now.unit),
         )
     });
     lines.chain(quality).chain(outcomes).chain(total).collect()
 }
 
 /// A time as pages show it: by the clock of the site.
-pub(super) fn moment(time: &str, zone: &TimeZone) -> String {
-    let time = strowger_statistics::moment(time, zone);
+pub(super) fn format_time(time: &str, zone: &TimeZone) -> String {
+    let time = strowger_statistics::parse_time(time, zone);
     time.map_or_else(String::new, |time| {
-        strowger_statistics::written(time, zone, "%Y-%m-%d %H:%M")
+        strowger_statistics::format_time(time, zone, "%Y-%m-%d %H:%M")
     })
 }

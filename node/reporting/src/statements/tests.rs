@@ -11,7 +11,7 @@ use strowger_core::site::{PricedUnit, Site};
 use strowger_core::state::SiteRow;
 use strowger_core::state::engine::store::{encode_row, site_key};
 use strowger_core::statistics::statement::StatementFigure;
-use strowger_core::statistics::tally::{Subject, Tally, interval_key};
+use strowger_core::statistics::tally::{StatsCounters, Subject, interval_key};
 
 use super::*;
 
@@ -98,9 +98,9 @@ fn facts(course: u64, ended_at: u64) -> Value {
 
 /// Nine calls a day from the middle of October to the middle of December, every seventh of them for
 /// somebody else. The price of a call rises within November.
-fn exchange() -> (Kept, Month) {
+fn exchange() -> (Kept, BillingMonth) {
     let zone = TimeZone::UTC;
-    let day = |text: &str| strowger_statistics::moment(text, &zone).expect("a day");
+    let day = |text: &str| strowger_statistics::parse_time(text, &zone).expect("a day");
     let mut rows = Kept::default();
     let versions = [("0.80", TimeMs(0)), ("0.90", day("2026-11-20"))];
     for (version, (call, applied_at)) in (1..).zip(versions) {
@@ -137,7 +137,7 @@ fn exchange() -> (Kept, Month) {
         let key = (Table::Cdr, n.to_be_bytes().to_vec());
         rows.0.insert(key, encode_row(&record));
     }
-    let month = Month {
+    let month = BillingMonth {
         tenant: "t".into(),
         client: "acme".into(),
         version: 2,
@@ -151,19 +151,19 @@ fn exchange() -> (Kept, Month) {
 /// The records that the link behind a figure lists.
 fn listed(
     rows: &Kept,
-    month: &Month,
+    month: &BillingMonth,
     figure: StatementFigure,
     outcome: Option<&str>,
 ) -> Vec<CdrRow> {
-    let filter = Filter {
+    let filter = CdrSearchFilter {
         client: Some("acme".to_owned()),
         outcome: outcome.map(str::to_owned),
-        statement: Some(Arc::new(Excerpt::read(rows, month, Some(figure)))),
-        ..Filter::default()
+        statement: Some(Arc::new(StatementCalls::read(rows, month, Some(figure)))),
+        ..CdrSearchFilter::default()
     };
-    let mut search = Search::begin(filter, Order::OldestFirst(None), rows);
-    let found = search.portion(rows, limits::PAGE_MAX);
-    assert_eq!(search.next(), None);
+    let mut search = CdrScan::begin(filter, Order::OldestFirst(None), rows);
+    let found = search.next_batch(rows, limits::PAGE_MAX);
+    assert_eq!(search.next_cursor(), None);
     found.into_iter().map(|(_, row)| row).collect()
 }
 
@@ -177,7 +177,7 @@ fn every_figure_equals_the_records_behind_it() {
     let sums = reckon(
         &rows,
         &Tenures::default(),
-        Excerpt::read(&rows, &month, None),
+        StatementCalls::read(&rows, &month, None),
     );
     for figure in StatementFigure::ALL {
         let calls = listed(&rows, &month, figure, None);
@@ -192,7 +192,7 @@ fn every_figure_equals_the_records_behind_it() {
 
     let minutes = contacts.iter().map(|row| row.talk_ms.div_ceil(MINUTE));
     let spent_ms = talk_ms + sums.wrap_ms;
-    let later = strowger_statistics::moment("2026-11-20", &month.zone).expect("a day");
+    let later = strowger_statistics::parse_time("2026-11-20", &month.zone).expect("a day");
     let early = contacts.iter().filter(|row| row.ended_at < later);
     let early = u64::try_from(early.count()).expect("few");
     let wanted = [
@@ -222,15 +222,15 @@ fn every_figure_equals_the_records_behind_it() {
 }
 
 /// The statement of November as it was made at a time.
-fn november(at: &str) -> Made {
+fn november(at: &str) -> GeneratedStatement {
     let (rows, month) = exchange();
-    let at = strowger_statistics::moment(at, &month.zone).expect("a time");
+    let at = strowger_statistics::parse_time(at, &month.zone).expect("a time");
     let sums = reckon(
         &rows,
         &Tenures::default(),
-        Excerpt::read(&rows, &month, None),
+        StatementCalls::read(&rows, &month, None),
     );
-    Made {
+    GeneratedStatement {
         title: "Acme <Ltd>".to_owned(),
         site: Arc::new(Site {
             issuer: vec!["Example Ltd".to_owned(), "1 High Street".to_owned()],
@@ -243,7 +243,7 @@ fn november(at: &str) -> Made {
     }
 }
 
-const HOUSE: Reader = Reader {
+const HOUSE: StatementAudience = StatementAudience {
     language: Language::En,
     sees_costs: true,
 };
@@ -263,20 +263,20 @@ fn a_statement_says_what_has_changed_since_it_was_sent() {
     };
     let (same, other) = (row(&made.now.clone().expect("made").1), row(&before));
     made.sent = Some(same);
-    assert_eq!(made.shown(HOUSE).changes, []);
+    assert_eq!(made.view(HOUSE).changes, []);
     made.sent = Some(other);
-    let changes = made.shown(HOUSE).changes;
+    let changes = made.view(HOUSE).changes;
     let titles: Vec<&str> = changes.iter().map(|one| one.title.as_str()).collect();
     assert_eq!(titles, ["order"]);
 
     // Without its records, the month has the numbers that were sent, and none without those.
     (made.now, made.deleted_to) = (None, Some(made.month.from));
     assert!(made.counted().is_err(), "nobody gets a bill of the rest");
-    let shown = made.shown(HOUSE);
+    let shown = made.view(HOUSE);
     let is_there = |one: &api::StatementFigure| one.value.is_some() && one.calls.is_none();
     assert!(shown.outcomes.iter().all(is_there));
     made.sent = None;
-    let shown = made.shown(HOUSE);
+    let shown = made.view(HOUSE);
     assert!(shown.figures.is_empty() && shown.total.is_none());
     assert!(shown.deleted_to_at.is_some());
 }
@@ -287,15 +287,16 @@ fn the_page_and_the_sheet_have_the_same_numbers() {
     let made = november("2026-11-30 12:00");
     for language in Language::ALL {
         for sees_costs in [true, false] {
-            let reader = Reader {
+            let reader = StatementAudience {
                 language,
                 sees_costs,
             };
-            let shown = made.shown(reader);
+            let shown = made.view(reader);
             assert!(!shown.is_over);
             assert_eq!(shown.cost.is_some(), sees_costs);
             let path = folder.path().join("page");
-            made.write(Form::Page, reader, &path).expect("written");
+            made.write(StatementFileFormat::Page, reader, &path)
+                .expect("written");
             let page = std::fs::read_to_string(&path).expect("there");
             let total = shown.total.expect("it has prices");
             for wanted in [
@@ -308,11 +309,12 @@ fn the_page_and_the_sheet_have_the_same_numbers() {
                 assert!(page.contains(wanted), "{wanted}: {page}");
             }
             for line in &shown.figures {
-                let told = shown::told(line.value, &line.unit);
+                let told = shown::format_value(line.value, &line.unit);
                 let cell = format!(">{told}</td>");
                 assert!(page.contains(&cell), "{}: {page}", line.name);
             }
-            made.write(Form::Sheet, reader, &path).expect("written");
+            made.write(StatementFileFormat::Sheet, reader, &path)
+                .expect("written");
             let sheet = std::fs::read(&path).expect("there");
             assert!(sheet.starts_with(b"PK"), "a workbook is a ZIP archive");
         }
@@ -334,7 +336,7 @@ fn a_month_is_named_by_the_clock_of_the_site() {
     };
     state.sites.insert(Arc::new(row));
     let now = TimeMs(1_793_462_400_000);
-    let month = |text: &str| Month::named(&state, &"acme".into(), text, now);
+    let month = |text: &str| BillingMonth::parse(&state, &"acme".into(), text, now);
     // 2026-11-01, midnight there.
     for text in ["now", "2026-11"] {
         let found = month(text).expect(text);
@@ -359,14 +361,14 @@ fn a_move_below_level_3_is_billed_the_same_after_a_later_one() {
     let subject = Subject::ChannelQueue(Medium::Sms, "main".into());
     for (day, handled) in [(1, 1), (25, 10)] {
         let key = interval_key(&month.tenant, &subject, month.from.plus(day * DAY));
-        let tally = Tally {
+        let tally = StatsCounters {
             handled,
-            ..Tally::default()
+            ..StatsCounters::default()
         };
         rows.0.insert((Table::Interval, key), encode_row(&tally));
     }
     // Version 2 gave the queue to zeta, and version 3 is the first change that shares record.
-    let mut excerpt = Excerpt::read(&rows, &month, None);
+    let mut excerpt = StatementCalls::read(&rows, &month, None);
     excerpt.terms[1].client.queues.clear();
     let owners = json!({"since_version": 3, "periods": [[0, ["zeta", 0]], [9, ["acme", 0]]]});
     let moved = json!({"names": {}, "queue_owners": {"main": owners}});

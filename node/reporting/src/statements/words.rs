@@ -1,11 +1,11 @@
 //! The lines of a statement, and its words in English and Chinese.
 
+use LineValue::{Calls, Ms, Share};
 use StatementFigure as Figure;
-use Value::{Calls, Ms, Share};
 use strowger_api::MEANINGS;
 use strowger_core::conversation::Medium;
 use strowger_core::ivr::speech::Language;
-use strowger_core::site::{Agreed, PricedUnit};
+use strowger_core::site::{PricedUnit, SlaSpec};
 use strowger_core::statistics::statement::{Statement, StatementFigure};
 use strowger_core::statistics::tally::Formula;
 
@@ -13,7 +13,7 @@ use crate::format::channel;
 
 /// The number of a line.
 #[derive(Clone, Copy)]
-pub(super) enum Value {
+pub(super) enum LineValue {
     /// As many calls.
     Calls(StatementFigure),
     /// A length of time, ms, with its name.
@@ -26,17 +26,22 @@ pub(super) enum Value {
 type Texts = [&'static str; 2];
 
 /// A line of a statement.
-pub(super) struct Line {
+pub(super) struct LineDefinition {
     /// The part of the statement in which it stands.
     pub(super) part: &'static str,
-    pub(super) value: Value,
+    pub(super) value: LineValue,
     /// `None` for one that has the words of the figures.
     english: Option<Texts>,
     chinese: Texts,
 }
 
-const fn line(part: &'static str, value: Value, english: Option<Texts>, chinese: Texts) -> Line {
-    Line {
+const fn line(
+    part: &'static str,
+    value: LineValue,
+    english: Option<Texts>,
+    chinese: Texts,
+) -> LineDefinition {
+    LineDefinition {
         part,
         value,
         english,
@@ -46,7 +51,7 @@ const fn line(part: &'static str, value: Value, english: Option<Texts>, chinese:
 
 /// All lines, in their order. Outcomes and money have lines of their own.
 #[rustfmt::skip]
-pub(super) const LINES: &[Line] = &[
+pub(super) const LINES: &[LineDefinition] = &[
     line("volume", Calls(Figure::Calls),
         Some(["calls", "inbound and outbound calls on your behalf"]),
         ["通话总数", "呼入，以及为贵公司呼出的通话"]),
@@ -80,7 +85,7 @@ pub(super) const LINES: &[Line] = &[
     line("service", Calls(Figure::ShortAbandoned),
         Some(["short abandons", "abandoned too quickly for an agent to answer"]),
         ["短时放弃", "排队放弃中来不及接听的来电"]),
-    line("service", Ms("asa_ms", |one| one.tally().mean_wait_ms()), None,
+    line("service", Ms("asa_ms", |one| one.counters().mean_wait_ms()), None,
         ["平均等待时长", "已接听来电的等待时间除以其数量"]),
     line("work", Calls(Figure::Contacts),
         Some(["handled calls", "connected calls handled on your behalf"]),
@@ -94,11 +99,11 @@ pub(super) const LINES: &[Line] = &[
         Some(["average handle time (AHT)", "talk, hold and wrap-up time in your queues, divided by answered calls"]),
         ["平均处理时长", "队列中的通话、保持和话后整理除以接听数"]),
     line("quality", Calls(Figure::Surveys), None, ["满意度评价", "通话后给出 1 至 5 分的来电"]),
-    line("quality", Share("satisfied_permille", |one| one.tally().satisfied_share()), None,
+    line("quality", Share("satisfied_permille", |one| one.counters().satisfied_share()), None,
         ["满意度", "其中给出 4 或 5 分的比例"]),
     line("quality", Calls(Figure::CalledAgain), None,
         ["重复来电", "接听后 7 天内再次进入同一技能组，计入再次来电之时"]),
-    line("quality", Share("resolved_permille", |one| one.tally().resolved_share()), None,
+    line("quality", Share("resolved_permille", |one| one.counters().resolved_share()), None,
         ["首次解决率", "未重复来电的接听数除以全部接听数"]),
 ];
 
@@ -106,34 +111,34 @@ fn goal(statement: &Statement) -> Option<u64> {
     statement.agreed.sl_percent.map(|percent| percent * 10)
 }
 
-impl Line {
+impl LineDefinition {
     /// Its name in the interface.
     pub(super) fn name(&self) -> &'static str {
         match self.value {
-            Value::Calls(figure) => figure.as_str(),
-            Value::Ms(name, _) | Value::Share(name, _) => name,
+            LineValue::Calls(figure) => figure.as_str(),
+            LineValue::Ms(name, _) | LineValue::Share(name, _) => name,
         }
     }
 
     /// The unit of its number, as the interface names it.
     pub(super) fn unit(&self) -> &'static str {
         match self.value {
-            Value::Calls(_) => "calls",
-            Value::Ms(..) => "ms",
-            Value::Share(..) => "permille",
+            LineValue::Calls(_) => "calls",
+            LineValue::Ms(..) => "ms",
+            LineValue::Share(..) => "permille",
         }
     }
 
     /// Its number in a statement.
     pub(super) fn number(&self, statement: &Statement) -> Option<u64> {
         match self.value {
-            Value::Calls(figure) => Some(statement.count(figure)),
-            Value::Ms(_, worked) | Value::Share(_, worked) => worked(statement),
+            LineValue::Calls(figure) => Some(statement.count(figure)),
+            LineValue::Ms(_, worked) | LineValue::Share(_, worked) => worked(statement),
         }
     }
 
     /// Its title, and how it is counted.
-    pub(super) fn texts(&self, language: Language, agreed: &Agreed) -> [String; 2] {
+    pub(super) fn title_and_method(&self, language: Language, agreed: &SlaSpec) -> [String; 2] {
         let usual = || {
             let known = MEANINGS.iter().find(|one| one.field == self.name());
             known.map_or(["", ""], |one| [one.label(), one.words])
@@ -151,11 +156,11 @@ impl Line {
 }
 
 /// The formula of the service level.
-fn level(language: Language, agreed: &Agreed) -> String {
+fn level(language: Language, agreed: &SlaSpec) -> String {
     let seconds = agreed.sl_ms / 1_000;
     match (language, agreed.sl_formula) {
         (Language::En | Language::Pack(_), formula) => {
-            strowger_statistics::level_words(formula, agreed.sl_ms)
+            strowger_statistics::describe_service_level(formula, agreed.sl_ms)
         }
         (Language::Zh, Formula::A) => format!("{seconds} 秒内接听，除以全部接听"),
         (Language::Zh, Formula::B) => {
@@ -176,7 +181,7 @@ pub(super) fn unit(per: &PricedUnit, language: Language) -> String {
         PricedUnit::Outcome(name) => return name.clone(),
         PricedUnit::Conversation(medium) => {
             return channel(*medium, language).to_owned()
-                + &said([" conversations", "会话（次）"], language);
+                + &translate([" conversations", "会话（次）"], language);
         }
         PricedUnit::SmsPart => ["SMS parts sent", "发送短信（条）"],
         PricedUnit::Month => ["monthly fee", "月费"],
@@ -186,15 +191,18 @@ pub(super) fn unit(per: &PricedUnit, language: Language) -> String {
         ],
         PricedUnit::InboundMinute => ["toll-free inbound minutes", "被叫付费呼入（分钟）"],
         PricedUnit::TrunkRental(trunk) => {
-            return format!("{} {trunk}", said(["trunk rental", "中继月租"], language));
+            return format!(
+                "{} {trunk}",
+                translate(["trunk rental", "中继月租"], language)
+            );
         }
         PricedUnit::TrunkMinute => ["outbound minutes", "外线呼出（分钟）"],
     };
-    said(words, language)
+    translate(words, language)
 }
 
 /// The words for this language.
-pub(super) fn said([english, chinese]: [&str; 2], language: Language) -> String {
+pub(super) fn translate([english, chinese]: [&str; 2], language: Language) -> String {
     match language {
         Language::En | Language::Pack(_) => english.to_owned(),
         Language::Zh => chinese.to_owned(),
@@ -239,11 +247,11 @@ pub(super) const LABELS: &[(&str, [&str; 2])] = &[
 
 /// The label of this name.
 pub(super) fn label(name: &str, language: Language) -> String {
-    if let Some(medium) = Medium::named(name) {
+    if let Some(medium) = Medium::from_name(name) {
         return channel(medium, language).to_owned();
     }
     let known = LABELS.iter().find(|(own, _)| *own == name);
-    known.map_or_else(|| name.to_owned(), |(_, words)| said(*words, language))
+    known.map_or_else(|| name.to_owned(), |(_, words)| translate(*words, language))
 }
 
 #[cfg(test)]
@@ -252,10 +260,10 @@ mod tests {
 
     #[test]
     fn every_line_has_words_in_both_languages() {
-        let agreed = Agreed::default();
+        let agreed = SlaSpec::default();
         for line in LINES {
             for language in Language::ALL {
-                let texts = line.texts(language, &agreed);
+                let texts = line.title_and_method(language, &agreed);
                 assert!(texts.iter().all(|text| !text.is_empty()), "{}", line.name());
                 assert_ne!(label(line.part, language), line.part);
             }

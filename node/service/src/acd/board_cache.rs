@@ -9,25 +9,25 @@ use strowger_core::security::access::Role;
 
 use super::planning::NextHour;
 use crate::limits;
-use crate::response_cache::Sharing;
+use crate::response_cache::ResponseCache;
 use crate::security::access_scope::AccessScope;
-use crate::security::principal::Bearer;
+use crate::security::principal::Principal;
 
 /// The boards made last. Twenty consoles of supervisors with the same rights cost little more than one.
-pub struct Boards {
+pub struct BoardCache {
     /// The part that all of them show, by the things that the reader sees.
-    pub looks: Sharing<AccessScope, Arc<api::Board>>,
+    pub looks: ResponseCache<AccessScope, Arc<api::Board>>,
     /// Whole answers.
-    pub answers: Sharing<Asked, Bytes>,
+    pub answers: ResponseCache<BoardCacheKey, Bytes>,
     /// Lists of agents. Each may need the names of hundreds of customers.
-    pub agents: Sharing<Asked, Bytes>,
+    pub agents: ResponseCache<BoardCacheKey, Bytes>,
     /// The forecast need of each queue.
     pub next_hour: NextHour,
 }
 
 /// The things on which the answer to a reader depends.
 #[derive(PartialEq)]
-pub struct Asked {
+pub struct BoardCacheKey {
     /// The things that the reader sees.
     pub scope: AccessScope,
     /// The reader's role.
@@ -38,9 +38,9 @@ pub struct Asked {
     pub queue: Option<String>,
 }
 
-impl Asked {
+impl BoardCacheKey {
     /// For the bearer of a token.
-    pub fn by(bearer: &Bearer, queue: Option<String>) -> Self {
+    pub fn for_principal(bearer: &Principal, queue: Option<String>) -> Self {
         Self {
             scope: bearer.scope.clone(),
             role: bearer.role,
@@ -50,13 +50,13 @@ impl Asked {
     }
 }
 
-impl Default for Boards {
+impl Default for BoardCache {
     fn default() -> Self {
         Self {
-            looks: Sharing::new(limits::BOARD_REST),
+            looks: ResponseCache::new(limits::BOARD_REST),
             // It adds only the callers of one queue.
-            answers: Sharing::new(Duration::ZERO),
-            agents: Sharing::new(Duration::ZERO),
+            answers: ResponseCache::new(Duration::ZERO),
+            agents: ResponseCache::new(Duration::ZERO),
             next_hour: NextHour::default(),
         }
     }

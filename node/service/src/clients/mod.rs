@@ -7,7 +7,7 @@ pub mod billing;
 
 use std::collections::BTreeSet;
 
-use strowger_core::acd::agent::{Activity, AgentRow};
+use strowger_core::acd::agent::{AgentActivity, AgentRow};
 use strowger_core::ids::{ClientName, QueueName};
 use strowger_core::security::access::{Author, TokenSpec};
 use strowger_core::security::tenure::NameKind;
@@ -15,15 +15,15 @@ use strowger_core::site::Site;
 use strowger_core::state::State;
 
 use crate::NodeContext;
-use crate::error::Refused;
+use crate::error::ApiError;
 use crate::security::access_scope::AccessScope;
-use crate::security::principal::Bearer;
+use crate::security::principal::Principal;
 
 /// The client of the call that an agent is on or is wrapping up.
 pub fn current_client(state: &State, agent: &AgentRow) -> Option<ClientName> {
-    match (state.call_at(agent), &agent.activity) {
+    match (state.current_call_of(agent), &agent.activity) {
         (Some(call), _) => state.served_client(call),
-        (None, Activity::WrapUp(_)) => {
+        (None, AgentActivity::WrapUp(_)) => {
             state.last_client(&agent.tenant, agent.workplace.last.as_ref()?)
         }
         (None, _) => None,
@@ -74,11 +74,11 @@ pub fn is_suspended(state: &State, access: &TokenSpec) -> bool {
             || site
                 .queues
                 .get(name)
-                .is_some_and(|queue| queue.invites(name, agent, usize::MAX))
+                .is_some_and(|queue| queue.admits_agent(name, agent, usize::MAX))
     };
     // An agent who has just moved may still be on a call of the previous client.
     let is_finishing = |row: &AgentRow| {
-        let call = state.call_at(row).map(|call| call.id).or(row
+        let call = state.current_call_of(row).map(|call| call.id).or(row
             .workplace
             .last
             .as_ref()
@@ -95,7 +95,7 @@ pub fn is_suspended(state: &State, access: &TokenSpec) -> bool {
             .iter()
             .any(|(name, spec)| name != employer && spec.queues.iter().any(serves))
         || site.records.campaigns.values().any(|campaign| {
-            campaign.invites(id, agent)
+            campaign.admits_agent(id, agent)
                 && site
                     .client_of_campaign(campaign)
                     .is_some_and(|client| client != employer)
@@ -111,15 +111,15 @@ impl NodeContext {
         &self,
         site: &Site,
         name: Option<&str>,
-    ) -> Result<Option<ClientName>, Refused> {
-        let scope = Bearer::present()?.scope;
+    ) -> Result<Option<ClientName>, ApiError> {
+        let scope = Principal::current()?.scope;
         let Some(name) = name else {
             return Ok(scope.client().cloned());
         };
         let visible = visible_clients(&self.state.read(), site, &scope);
         match visible.get(&ClientName::from(name)) {
             Some(client) => Ok(Some(client.clone())),
-            None => Err(Refused::unknown(
+            None => Err(ApiError::unknown_name(
                 "client",
                 name,
                 visible.iter().map(ClientName::as_str),
@@ -127,7 +127,7 @@ impl NodeContext {
         }
     }
 
-    pub(crate) fn check_suspension(&self, bearer: &Bearer) -> Result<(), Refused> {
+    pub(crate) fn check_suspension(&self, bearer: &Principal) -> Result<(), ApiError> {
         let (Author::Token(id), AccessScope::Agent(..)) = (bearer.author, &bearer.scope) else {
             return Ok(());
         };

@@ -10,11 +10,11 @@ use strowger_cluster::Unavailable;
 use strowger_core::encoding::strict;
 use strowger_core::ids::NodeId;
 use strowger_platform::alarms::Severity;
-use strowger_platform::fault::{Fault, code, remedy};
+use strowger_platform::fault::{OperatorError, code, remedy};
 use tokio::time::sleep;
 
 use crate::NodeContext;
-use crate::error::Refused;
+use crate::error::ApiError;
 use crate::view::operations::alarms::Finding;
 
 /// How often a suspended job checks whether the rows are complete again.
@@ -27,12 +27,12 @@ const RECOVERED_AFTER: Duration = Duration::from_secs(120);
 pub(crate) const UNDECODABLE_NEXT: &str = "see `strowger explain SW0462`";
 
 /// Turns a failed read within `work` into an error. See [`strict`].
-pub async fn catch_read_error<T>(work: impl Future<Output = T>) -> Result<T, Refused> {
+pub async fn catch_read_error<T>(work: impl Future<Output = T>) -> Result<T, ApiError> {
     AssertUnwindSafe(work)
         .catch_unwind()
         .await
         .map_err(|payload| {
-            Refused(Fault::new(
+            ApiError(OperatorError::new(
                 code::UNDECODABLE,
                 strict::message(payload),
                 UNDECODABLE_NEXT,
@@ -42,20 +42,20 @@ pub async fn catch_read_error<T>(work: impl Future<Output = T>) -> Result<T, Ref
 
 impl NodeContext {
     /// Fails while this node is fenced or catching up.
-    pub fn check_available(&self) -> Result<(), Refused> {
+    pub fn check_available(&self) -> Result<(), ApiError> {
         self.cluster
             .unavailable()
             .map_or(Ok(()), |_| Err(self.unavailable()))
     }
 
     /// The 503 of a node that is fenced or catching up.
-    pub fn unavailable(&self) -> Refused {
+    pub fn unavailable(&self) -> ApiError {
         let state = self
             .cluster
             .unavailable()
             .unwrap_or(Unavailable::Installing);
         let what = format!("{} is {state}", NodeId(self.cluster.node()));
-        Refused(Fault::new(
+        ApiError(OperatorError::new(
             code::UNAVAILABLE,
             what,
             format!("use another node; {}", advice(&state)),
@@ -63,7 +63,7 @@ impl NodeContext {
     }
 
     /// Runs `work` while the rows are complete. Otherwise it is dropped, and so is a result that it has just produced.
-    pub async fn guarded<T>(&self, work: impl Future<Output = T>) -> Result<T, Refused> {
+    pub async fn while_available<T>(&self, work: impl Future<Output = T>) -> Result<T, ApiError> {
         let guard = self.cluster.read_guard();
         tokio::select! {
             biased;
@@ -108,9 +108,9 @@ impl NodeContext {
                     job.await;
                 }
             };
-            match self.guarded(work).await {
+            match self.while_available(work).await {
                 Ok(()) => return,
-                Err(Refused(fault)) if fault.code == code::UNDECODABLE => {
+                Err(ApiError(fault)) if fault.code == code::UNDECODABLE => {
                     let what = format!("job {name} is stalled: {}", fault.what);
                     self.conditions.raise(
                         code::UNDECODABLE,

@@ -16,16 +16,16 @@ const OLD: Duration = Duration::from_secs(5);
 
 /// The last sign of life of signalling and calls. Nobody waits for the first one.
 #[derive(Default)]
-pub struct SignOfLife(parking_lot::Mutex<Option<Instant>>);
+pub struct SignallingLiveness(parking_lot::Mutex<Option<Instant>>);
 
-impl SignOfLife {
+impl SignallingLiveness {
     /// Notes that signalling and calls went on at this time.
-    pub fn note(&self, at: Instant) {
+    pub fn record_heartbeat(&self, at: Instant) {
         *self.0.lock() = Some(at);
     }
 
     /// Says for how long signalling and calls have hung; `None` while they go on.
-    pub fn missing(&self) -> Option<String> {
+    pub fn describe_stall(&self) -> Option<String> {
         let last = *self.0.lock();
         let age = last?.elapsed();
         (age >= OLD).then(|| {
@@ -39,11 +39,11 @@ impl SignOfLife {
 
 /// Leaves signs of life until the node ends. It has to run on the runtime of the calls.
 pub async fn run(context: Arc<NodeContext>) {
-    let mut every = beat::every(EVERY);
+    let mut every = beat::aligned_interval(EVERY);
     loop {
         tokio::select! {
             () = context.stop.cancelled() => return,
-            _ = every.tick() => context.sign_of_life.note(Instant::now()),
+            _ = every.tick() => context.sign_of_life.record_heartbeat(Instant::now()),
         }
     }
 }

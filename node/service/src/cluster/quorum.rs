@@ -10,14 +10,14 @@ use std::time::Instant;
 use strowger_cluster::{Member, Unavailable, beat};
 use strowger_core::ids::NodeId;
 
-use crate::error::Refused;
-use crate::view::cluster::Reach;
+use crate::error::ApiError;
+use crate::view::cluster::NodeReachability;
 use crate::{NodeContext, limits};
 
 /// When this node last reached a majority.
-pub struct Reached(parking_lot::Mutex<Instant>);
+pub struct LastQuorum(parking_lot::Mutex<Instant>);
 
-impl Default for Reached {
+impl Default for LastQuorum {
     fn default() -> Self {
         Self(parking_lot::Mutex::new(Instant::now()))
     }
@@ -25,16 +25,16 @@ impl Default for Reached {
 
 impl NodeContext {
     /// True while this node knows a leader and a majority confirms it.
-    pub fn reaches_majority(&self) -> bool {
+    pub fn has_quorum(&self) -> bool {
         self.cluster.leader().is_some() && self.cluster.lease_valid()
     }
 
     /// True when no majority was reached for longer than an election takes: the exchange takes
     /// no new calls.
-    pub fn is_cut_off(&self) -> bool {
+    pub fn is_partitioned(&self) -> bool {
         // A node that catches up has no lease yet, but a leader.
         let has_leader = |state: Unavailable| state.is_catching_up() && state != Unavailable::Empty;
-        if self.reaches_majority() || self.cluster.unavailable().is_some_and(has_leader) {
+        if self.has_quorum() || self.cluster.unavailable().is_some_and(has_leader) {
             *self.reached.0.lock() = Instant::now();
             return false;
         }
@@ -42,32 +42,32 @@ impl NodeContext {
     }
 
     /// The nodes as this one sees them. A quarantined node takes no part, even if it reaches others.
-    pub fn reach<'a>(&self, members: &'a [Member]) -> Reach<'a> {
-        Reach {
+    pub fn reachability<'a>(&self, members: &'a [Member]) -> NodeReachability<'a> {
+        NodeReachability {
             own: NodeId(self.cluster.node()),
             incarnation: self.cluster.incarnation(),
             members,
-            cut_off: self.cluster.fenced_off().is_none() && self.is_cut_off(),
+            cut_off: self.cluster.fence_reason().is_none() && self.is_partitioned(),
         }
     }
 
     /// Waits a little for a majority: an election may be under way.
-    pub async fn majority(&self) -> Result<(), Refused> {
+    pub async fn require_quorum(&self) -> Result<(), ApiError> {
         let wait = async {
-            while !self.reaches_majority() {
+            while !self.has_quorum() {
                 tokio::time::sleep(limits::MAJORITY_LOOK).await;
             }
         };
         let reached = tokio::time::timeout(limits::MAJORITY_WAIT, wait).await;
-        reached.map_err(|_| Refused::no_quorum())
+        reached.map_err(|_| ApiError::no_quorum())
     }
 
     /// Waits until no majority was reached for a while.
-    pub async fn majority_lost(&self) {
+    pub async fn until_quorum_lost(&self) {
         let mut reached_at = tokio::time::Instant::now();
         loop {
             // It looks first: the time may have passed only because this task was busy.
-            if self.reaches_majority() {
+            if self.has_quorum() {
                 reached_at = tokio::time::Instant::now();
             } else if reached_at.elapsed() >= limits::MAJORITY_WAIT {
                 return;
@@ -80,8 +80,8 @@ impl NodeContext {
 /// Remembers when a majority was last reached, until the node ends.
 pub async fn watch(context: Arc<NodeContext>) {
     loop {
-        context.is_cut_off();
-        let next = beat::within(limits::MAJORITY_WAIT / 4);
+        context.is_partitioned();
+        let next = beat::aligned_deadline(limits::MAJORITY_WAIT / 4);
         tokio::select! {
             () = context.stop.cancelled() => return,
             () = tokio::time::sleep_until(next) => {}
@@ -90,6 +90,6 @@ pub async fn watch(context: Arc<NodeContext>) {
 }
 
 /// True while this node may do what only one does at a time: copy, sort customers, or call for campaigns.
-pub fn leads(context: &NodeContext) -> bool {
-    context.cluster.leads_up_to_date() && context.cluster.lease_valid()
+pub fn is_active_leader(context: &NodeContext) -> bool {
+    context.cluster.is_caught_up_leader() && context.cluster.lease_valid()
 }

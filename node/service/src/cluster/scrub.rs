@@ -13,7 +13,7 @@ use strowger_core::state::engine::store::is_readable;
 use strowger_platform::alarms::Severity;
 use strowger_platform::durable;
 use strowger_platform::fault::code;
-use strowger_recording::scrub::{pause, verify};
+use strowger_recording::scrub::{throttle, verify};
 use strowger_recording::writer::Recordings;
 use strowger_supervisor::blocking;
 use tokio::time::sleep;
@@ -92,7 +92,7 @@ impl Scrubber {
             let step;
             (step, scrub) = blocking(move || (scrub.step(&cluster, is_readable), scrub)).await;
             match step {
-                Ok(true) => pause(began).await,
+                Ok(true) => throttle(began).await,
                 Ok(false) => break,
                 Err(error) => {
                     tracing::error!(%error, "scrub failed");
@@ -135,7 +135,7 @@ impl Scrubber {
             );
             let page =
                 blocking(move || rows.scan(Table::Recording, &[], after.as_deref(), PAGE)).await;
-            pause(began).await;
+            throttle(began).await;
             self.checkpoint.after = page.last().map(|(key, _)| key.clone());
             let mut ids = BTreeSet::new();
             // Undecodable rows have their own alarm.

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use strowger_platform::descriptors;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::rate_limit::{Buckets, source_of};
 
 /// Addresses tracked per rate. Further ones are refused until a bucket has drained.
@@ -41,9 +41,13 @@ impl ChatLimits {
     ///
     /// # Errors
     /// The address or the node has too many.
-    pub fn connect(&self, address: IpAddr, per_address: usize) -> Result<ChatPermit, Fault> {
+    pub fn connect(
+        &self,
+        address: IpAddr,
+        per_address: usize,
+    ) -> Result<ChatPermit, OperatorError> {
         let (mut connections, source) = (self.connections.lock(), source_of(address));
-        let per_node = descriptors::shares().chat;
+        let per_node = descriptors::fd_budget().chat;
         if connections.values().sum::<usize>() >= per_node {
             return Err(exceeded(&format!("{per_node} connections per node")));
         }
@@ -59,7 +63,7 @@ impl ChatLimits {
     ///
     /// # Errors
     /// The rate is exceeded.
-    pub fn count(&self, address: IpAddr, rate: Rate) -> Result<(), Fault> {
+    pub fn count(&self, address: IpAddr, rate: Rate) -> Result<(), OperatorError> {
         let (limit, seconds, unit) = match rate {
             Rate::Requests(limit) => (limit, 60, "messages per minute"),
             Rate::Chats(limit) => (limit, 3_600, "new chats per hour"),
@@ -70,7 +74,7 @@ impl ChatLimits {
         let buckets = rates
             .entry(rate)
             .or_insert_with(|| Buckets::new(ADDRESSES_MAX, interval));
-        if buckets.has_room(&source, limit, now) && buckets.add(source, limit, now) {
+        if buckets.has_capacity(&source, limit, now) && buckets.add(source, limit, now) {
             return Ok(());
         }
         Err(exceeded(&format!("{limit} {unit}")))
@@ -86,8 +90,8 @@ impl Drop for ChatPermit {
     }
 }
 
-fn exceeded(limit: &str) -> Fault {
-    Fault::new(
+fn exceeded(limit: &str) -> OperatorError {
+    OperatorError::new(
         code::CHAT_RATE_LIMIT,
         format!("the chat's limit of {limit} is reached"),
         "try again later",

@@ -9,17 +9,18 @@ use std::time::Duration;
 
 use strowger_core::conversation::{
     AccountRow, Attachment, ConversationAction, ConversationChange as Change, ConversationReply,
-    ConversationRow, Inbound, Message, MessageId, Outbound, SendResult, Topic, read,
+    ConversationRow, InboundMessage, Message, MessageId, OutboundMessage, SendResult, WakeTopic,
+    read,
 };
 use strowger_core::ids::{AccountId, AgentId, AttachmentId, InteractionId};
 use strowger_core::limits::UPLOAD_BYTES;
 use strowger_core::state::command::{Command, Reply};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use tokio::time::timeout;
 
-use crate::commit::{commit, unexpected};
-use crate::crm::customers::{desk, reading};
-use crate::error::Refused;
+use crate::commit::{commit, unexpected_reply};
+use crate::crm::customers::{read_blocking, tenant_and_site};
+use crate::error::ApiError;
 use crate::{NodeContext, limits, tenant};
 
 pub use self::push::{Subscription, Subscriptions};
@@ -30,14 +31,17 @@ const PAGE_BYTES: usize = 16 << 20;
 /// Stores an inbound message.
 pub async fn receive(
     context: &NodeContext,
-    message: Inbound,
-) -> Result<ConversationReply, Refused> {
+    message: InboundMessage,
+) -> Result<ConversationReply, ApiError> {
     require_room(context)?;
     propose(context, Change::Receive(message)).await
 }
 
 /// Queues an outbound message that answers nothing.
-pub async fn start(context: &NodeContext, message: Outbound) -> Result<ConversationReply, Refused> {
+pub async fn start(
+    context: &NodeContext,
+    message: OutboundMessage,
+) -> Result<ConversationReply, ApiError> {
     require_room(context)?;
     propose(context, Change::Start(message)).await
 }
@@ -48,7 +52,7 @@ pub async fn act(
     id: InteractionId,
     agent: Option<AgentId>,
     action: ConversationAction,
-) -> Result<ConversationReply, Refused> {
+) -> Result<ConversationReply, ApiError> {
     propose(context, Change::Act { id, agent, action }).await
 }
 
@@ -59,7 +63,7 @@ pub async fn upload(
     name: &str,
     media_type: &str,
     bytes: &[u8],
-) -> Result<Attachment, Refused> {
+) -> Result<Attachment, ApiError> {
     require_room(context)?;
     let mut file = Attachment {
         id: AttachmentId::default(),
@@ -81,10 +85,10 @@ pub async fn upload(
 }
 
 /// The content of an attachment.
-pub async fn download(context: &NodeContext, id: AttachmentId) -> Result<Vec<u8>, Refused> {
-    reading(context, move |rows| read::attachment_bytes(rows, id))
+pub async fn download(context: &NodeContext, id: AttachmentId) -> Result<Vec<u8>, ApiError> {
+    read_blocking(context, move |rows| read::attachment_bytes(rows, id))
         .await?
-        .ok_or_else(|| Refused::not_found(format!("attachment {id}")))
+        .ok_or_else(|| ApiError::not_found(format!("attachment {id}")))
 }
 
 /// The committed position of an account's connector.
@@ -102,17 +106,17 @@ pub async fn set_cursor(
     context: &NodeContext,
     account: &AccountId,
     cursor: String,
-) -> Result<(), Refused> {
+) -> Result<(), ApiError> {
     propose(context, Change::Cursor(account.clone(), cursor))
         .await
         .map(drop)
 }
 
 /// Sleeps until the account has a message to claim. Cancel-safe.
-pub async fn outbox_due(context: &NodeContext, account: &AccountId) {
+pub async fn wait_outbox_due(context: &NodeContext, account: &AccountId) {
     let mut changes = context
         .conversations
-        .subscribe(Topic::Outbox(account.clone()));
+        .subscribe(WakeTopic::Outbox(account.clone()));
     loop {
         let due = {
             let state = context.state.read();
@@ -136,7 +140,7 @@ pub async fn claim(
     max: u32,
     lease: Duration,
     resend: bool,
-) -> Result<Vec<(ConversationRow, Message)>, Refused> {
+) -> Result<Vec<(ConversationRow, Message)>, ApiError> {
     let lease_ms = u64::try_from(lease.as_millis()).unwrap_or(u64::MAX);
     let ids = propose(
         context,
@@ -149,7 +153,7 @@ pub async fn claim(
     )
     .await?
     .claimed;
-    reading(context, move |rows| {
+    read_blocking(context, move |rows| {
         ids.into_iter()
             .filter_map(|id| read::conversation(rows, id.conversation).zip(read::message(rows, id)))
             .collect()
@@ -163,19 +167,19 @@ pub async fn settle(
     account: &AccountId,
     id: MessageId,
     result: SendResult,
-) -> Result<(), Refused> {
+) -> Result<(), ApiError> {
     propose(context, Change::Settle(account.clone(), id, result))
         .await
         .map(drop)
 }
 
 /// Commits a delivery receipt or bounce. False if no sent message has this id.
-pub async fn receipt(
+pub async fn record_receipt(
     context: &NodeContext,
     account: &AccountId,
     provider_id: &str,
     error: Option<String>,
-) -> Result<bool, Refused> {
+) -> Result<bool, ApiError> {
     let change = Change::Receipt {
         account: account.clone(),
         part: provider_id.to_owned(),
@@ -188,10 +192,10 @@ pub async fn receipt(
 pub async fn conversation(
     context: &NodeContext,
     id: InteractionId,
-) -> Result<ConversationRow, Refused> {
-    reading(context, move |rows| read::conversation(rows, id))
+) -> Result<ConversationRow, ApiError> {
+    read_blocking(context, move |rows| read::conversation(rows, id))
         .await?
-        .ok_or_else(|| Refused::not_found(format!("interaction {id}")))
+        .ok_or_else(|| ApiError::not_found(format!("interaction {id}")))
 }
 
 /// The messages after a sequence number, including internal notes. Large ones shorten the page.
@@ -200,8 +204,8 @@ pub async fn messages(
     id: InteractionId,
     after: u32,
     limit: usize,
-) -> Result<Vec<Message>, Refused> {
-    reading(context, move |rows| {
+) -> Result<Vec<Message>, ApiError> {
+    read_blocking(context, move |rows| {
         let (mut page, mut bytes, mut seq) = (Vec::new(), 0, after);
         while page.len() < limit
             && bytes < PAGE_BYTES
@@ -218,7 +222,7 @@ pub async fn messages(
 }
 
 /// Waits briefly until this node has stored the rows of a log entry.
-pub async fn readable(context: &NodeContext, index: u64) {
+pub async fn wait_readable(context: &NodeContext, index: u64) {
     let mut applied = context.cluster.applied();
     let _ = timeout(
         limits::APPLY_WAIT,
@@ -228,8 +232,8 @@ pub async fn readable(context: &NodeContext, index: u64) {
 }
 
 /// The error for input beyond a size limit.
-pub fn too_large(what: String) -> Refused {
-    Refused(Fault::new(
+pub fn too_large(what: String) -> ApiError {
+    ApiError(OperatorError::new(
         code::MESSAGE_LIMIT,
         what,
         "shorten the message, or split it",
@@ -244,12 +248,12 @@ fn account_row(context: &NodeContext, account: &AccountId) -> Option<AccountRow>
         .cloned()
 }
 
-fn require_room(context: &NodeContext) -> Result<(), Refused> {
-    if context.gauges.has_room() {
+fn require_room(context: &NodeContext) -> Result<(), ApiError> {
+    if context.gauges.has_disk_space() {
         return Ok(());
     }
     let next = "free disk space; `strowger doctor` lists the affected nodes";
-    Err(Refused(Fault::new(
+    Err(ApiError(OperatorError::new(
         code::DISK_FULL,
         "the disks are nearly full, so new messages are rejected",
         next,
@@ -257,23 +261,23 @@ fn require_room(context: &NodeContext) -> Result<(), Refused> {
 }
 
 /// Commits a change that has no function of its own.
-pub async fn propose(context: &NodeContext, change: Change) -> Result<ConversationReply, Refused> {
+pub async fn propose(context: &NodeContext, change: Change) -> Result<ConversationReply, ApiError> {
     change.check().map_err(too_large)?;
     if !context.state.read().has_level(2) {
-        return Err(Refused(Fault::new(
+        return Err(ApiError(OperatorError::new(
             code::REFUSED,
             "conversations require feature level 2",
             "upgrade all nodes first",
         )));
     }
     let command = Command::Conversation {
-        tenant: desk(context)?.0,
+        tenant: tenant_and_site(context)?.0,
         change: Box::new(change),
     };
     let reply = match commit(context, &command, limits::COMMIT_DEADLINE).await? {
         Reply::Conversation(reply) => reply,
-        other => return Err(unexpected(&other)),
+        other => return Err(unexpected_reply(&other)),
     };
-    readable(context, reply.index).await;
+    wait_readable(context, reply.index).await;
     Ok(reply)
 }

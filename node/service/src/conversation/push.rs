@@ -5,25 +5,25 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use strowger_actors::wake::WakeReader;
-use strowger_core::conversation::Topic;
+use strowger_core::conversation::WakeTopic;
 use strowger_core::state::Wake;
 use tokio::sync::watch;
 
 /// The subscriptions of this node. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct Subscriptions(Arc<Mutex<BTreeMap<Topic, watch::Sender<()>>>>);
+pub struct Subscriptions(Arc<Mutex<BTreeMap<WakeTopic, watch::Sender<()>>>>);
 
 /// A subscription to one topic. Subscribe first and then read, so that no change is missed.
 pub struct Subscription {
     all: Subscriptions,
-    topic: Topic,
+    topic: WakeTopic,
     /// `None` only while it is dropped.
     changes: Option<watch::Receiver<()>>,
 }
 
 impl Subscriptions {
     /// Subscribes to the changes from now on.
-    pub fn subscribe(&self, topic: Topic) -> Subscription {
+    pub fn subscribe(&self, topic: WakeTopic) -> Subscription {
         let changes = Some(self.0.lock().entry(topic.clone()).or_default().subscribe());
         Subscription {
             all: self.clone(),

@@ -14,8 +14,8 @@ use strowger_core::site::Site;
 use strowger_platform::fault::code;
 
 use crate::NodeContext;
-use crate::error::Refused;
-use crate::security::principal::Bearer;
+use crate::error::ApiError;
+use crate::security::principal::Principal;
 use crate::view::operations::alarms::{VIP, strip_help_text};
 
 /// The name and tier of a customer.
@@ -35,7 +35,7 @@ enum Others {
 }
 
 /// Names of customers as the bearer of the present request may see them.
-pub struct People {
+pub struct CustomerNames {
     known: BTreeMap<String, Known>,
     others: Others,
 }
@@ -49,18 +49,18 @@ fn read(rows: &dyn RowsRead, tenant: &TenantId, id: String) -> Option<(String, K
     (!known.name.is_empty()).then_some((id, known))
 }
 
-impl People {
+impl CustomerNames {
     /// Reads the names of customers, unless the bearer may not see them.
     ///
     /// # Errors
     /// If the request carries no token.
-    pub async fn read(context: &NodeContext, mut ids: Vec<String>) -> Result<Self, Refused> {
-        let bearer = Bearer::present()?;
+    pub async fn read(context: &NodeContext, mut ids: Vec<String>) -> Result<Self, ApiError> {
+        let bearer = Principal::current()?;
         let site = context.site().ok();
         let tenant = site.as_ref().map(|site| site.tenant.clone());
         let others = match site {
             _ if bearer.sees_names() => Others::All,
-            Some(site) if !bearer.scope.is_clients() => Others::OfHouse(site),
+            Some(site) if !bearer.scope.is_client_scope() => Others::OfHouse(site),
             _ => Others::Nobody,
         };
         ids.sort_unstable();
@@ -82,7 +82,7 @@ impl People {
 
     /// The name to show for somebody with this number: that of the customer, or else the one that is there. And the tier
     /// of the customer.
-    pub fn named(
+    pub fn name_and_tier(
         &self,
         customer: Option<&String>,
         (number, told): (&str, Option<String>),
@@ -105,14 +105,14 @@ impl People {
 /// Names the parties of agents.
 ///
 /// # Errors
-/// As [`People::read`].
-pub async fn name_agents(context: &NodeContext, agents: &mut [api::Agent]) -> Result<(), Refused> {
+/// As [`CustomerNames::read`].
+pub async fn name_agents(context: &NodeContext, agents: &mut [api::Agent]) -> Result<(), ApiError> {
     let with = agents.iter().filter_map(|agent| agent.with.as_ref());
     let ids = with.filter_map(|one| one.customer.clone()).collect();
-    let people = People::read(context, ids).await?;
+    let people = CustomerNames::read(context, ids).await?;
     for with in agents.iter_mut().filter_map(|agent| agent.with.as_mut()) {
         let told = (with.number.as_str(), with.name.take());
-        (with.name, with.tier) = people.named(with.customer.as_ref(), told);
+        (with.name, with.tier) = people.name_and_tier(with.customer.as_ref(), told);
     }
     Ok(())
 }
@@ -120,10 +120,10 @@ pub async fn name_agents(context: &NodeContext, agents: &mut [api::Agent]) -> Re
 /// Names the parties of live calls.
 ///
 /// # Errors
-/// As [`People::read`].
-pub async fn name_calls(context: &NodeContext, calls: &mut [api::Call]) -> Result<(), Refused> {
+/// As [`CustomerNames::read`].
+pub async fn name_calls(context: &NodeContext, calls: &mut [api::Call]) -> Result<(), ApiError> {
     let ids = calls.iter().filter_map(|call| call.customer.clone());
-    let people = People::read(context, ids.collect()).await?;
+    let people = CustomerNames::read(context, ids.collect()).await?;
     for call in calls {
         let customer = call.customer.as_ref();
         let (from, to) = match call.calls_out {
@@ -131,13 +131,13 @@ pub async fn name_calls(context: &NodeContext, calls: &mut [api::Call]) -> Resul
             false => (customer, None),
         };
         let (from_name, from_tier) =
-            people.named(from, (call.from.as_str(), call.from_name.take()));
-        let (to_name, to_tier) = people.named(to, (call.to.as_str(), call.to_name.take()));
+            people.name_and_tier(from, (call.from.as_str(), call.from_name.take()));
+        let (to_name, to_tier) = people.name_and_tier(to, (call.to.as_str(), call.to_name.take()));
         (call.from_name, call.to_name) = (from_name, to_name);
         call.tier = from_tier.or(to_tier);
         for now in call.now_from.iter_mut().chain(&mut call.now_to) {
             let told = (now.number.as_str(), now.name.take());
-            (now.name, now.tier) = people.named(now.customer.as_ref(), told);
+            (now.name, now.tier) = people.name_and_tier(now.customer.as_ref(), told);
         }
     }
     Ok(())
@@ -146,9 +146,9 @@ pub async fn name_calls(context: &NodeContext, calls: &mut [api::Call]) -> Resul
 /// Names the callers in VIP alarms, and masks help requests.
 ///
 /// # Errors
-/// As [`People::read`].
-pub async fn name_alarms(context: &NodeContext, alarms: &mut [api::Alarm]) -> Result<(), Refused> {
-    if Bearer::present()?.hides_customers() {
+/// As [`CustomerNames::read`].
+pub async fn name_alarms(context: &NodeContext, alarms: &mut [api::Alarm]) -> Result<(), ApiError> {
+    if Principal::current()?.hides_customers() {
         let help = alarms.iter_mut().filter(|one| one.code == code::AGENT_HELP);
         help.for_each(|one| strip_help_text(&mut one.what));
     }
@@ -171,13 +171,13 @@ pub async fn name_alarms(context: &NodeContext, alarms: &mut [api::Alarm]) -> Re
     let ids = callers
         .values()
         .filter_map(|(customer, _)| customer.clone());
-    let people = People::read(context, ids.collect()).await?;
+    let people = CustomerNames::read(context, ids.collect()).await?;
     for alarm in alarms.iter_mut().filter(|alarm| is_meant(alarm)) {
         let names = alarm.about.iter().map(|id| {
             let Some((customer, number)) = callers.get(id) else {
                 return String::new();
             };
-            let (name, _) = people.named(customer.as_ref(), (number.as_str(), None));
+            let (name, _) = people.name_and_tier(customer.as_ref(), (number.as_str(), None));
             name.unwrap_or_else(|| number.clone())
         });
         alarm.names = names.collect();
@@ -209,10 +209,10 @@ mod tests {
             (Others::Nobody, [false, false]),
         ] {
             let known = BTreeMap::new();
-            let people = People { known, others };
+            let people = CustomerNames { known, others };
             // Anybody can claim the number of an extension.
             let told = ["Lisa", "Ann"].map(|name| {
-                let (name, _) = people.named(None, ("1001", Some(name.to_owned())));
+                let (name, _) = people.name_and_tier(None, ("1001", Some(name.to_owned())));
                 name.is_some()
             });
             assert_eq!(told, wanted);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use strowger_api as api;
 use strowger_core::crm::Profile;
 use strowger_core::crm::merge::read_merged;
-use strowger_core::crm::rules::customers::{customers_with, read_customer};
+use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
 use strowger_core::encoding::strict;
 use strowger_core::ids::{AgentId, ClientName, CustomerId, TenantId};
 use strowger_core::limits as core_limits;
@@ -17,12 +17,12 @@ use strowger_core::ports::RowsRead;
 use strowger_core::site::{Numbering, Site};
 use strowger_core::state::command::{Command, CrmChange, Reply};
 use strowger_dialplan::{numbering, phone};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::nearest;
 
 use super::fields;
 use crate::commit::{WORDS_MAX, commit};
-use crate::error::Refused;
+use crate::error::ApiError;
 use crate::{NodeContext, limits};
 
 pub use super::name_search::by_name;
@@ -33,15 +33,15 @@ pub fn page_limit(limit: Option<usize>) -> usize {
 }
 
 /// The tenant of the customers, and its site.
-pub fn desk(context: &NodeContext) -> Result<(TenantId, Arc<Site>), Refused> {
+pub fn tenant_and_site(context: &NodeContext) -> Result<(TenantId, Arc<Site>), ApiError> {
     context.site().map(|site| (site.tenant.clone(), site))
 }
 
 /// Reads rows on a thread that may block, so that other requests do not wait.
-pub async fn reading<T: Send + 'static>(
+pub async fn read_blocking<T: Send + 'static>(
     context: &NodeContext,
     read: impl FnOnce(&dyn RowsRead) -> T + Send + 'static,
-) -> Result<T, Refused> {
+) -> Result<T, ApiError> {
     let rows = context.cluster.rows();
     let reading = tokio::task::spawn_blocking(move || read(&*rows));
     reading.await.map_err(|error| {
@@ -49,7 +49,11 @@ pub async fn reading<T: Send + 'static>(
         if let Ok(panic) = error.try_into_panic() {
             strict::propagate(panic);
         }
-        Refused(Fault::new(code::START, what, "check this node's log"))
+        ApiError(OperatorError::new(
+            code::START,
+            what,
+            "check this node's log",
+        ))
     })
 }
 
@@ -57,7 +61,7 @@ pub async fn reading<T: Send + 'static>(
 ///
 /// # Errors
 /// It is no phone number.
-pub fn number_of(numbering: &Numbering, text: &str) -> Result<E164, String> {
+pub fn parse_number(numbering: &Numbering, text: &str) -> Result<E164, String> {
     let canonical = text
         .parse::<E164>()
         .ok()
@@ -71,12 +75,12 @@ pub fn number_of(numbering: &Numbering, text: &str) -> Result<E164, String> {
 ///
 /// # Errors
 /// There is none of this name.
-pub fn client_named(
+pub fn resolve_client(
     site: &Site,
     name: Option<String>,
     before: Option<&ClientName>,
 ) -> Result<Option<ClientName>, String> {
-    let Some(name) = filled(name).map(ClientName::from) else {
+    let Some(name) = non_blank(name).map(ClientName::from) else {
         return Ok(None);
     };
     if site.clients.contains_key(&name) || before == Some(&name) {
@@ -89,18 +93,18 @@ pub fn client_named(
 }
 
 /// A text without blanks around it, unless it is empty.
-pub fn filled(text: Option<String>) -> Option<String> {
+pub fn non_blank(text: Option<String>) -> Option<String> {
     let text = text.map(|text| text.trim().to_owned());
     text.filter(|text| !text.is_empty())
 }
 
 /// The refusal of a body that makes no sense.
-pub fn bad(what: String) -> Refused {
-    Refused::bad_request(what, "see /v1/openapi.json")
+pub fn invalid_body(what: String) -> ApiError {
+    ApiError::bad_request(what, "see /v1/openapi.json")
 }
 
 /// A customer's profile as received, before it is normalised.
-pub struct Written {
+pub struct CustomerInput {
     /// The name.
     pub name: String,
     /// How the customer is served; by rule if none is written.
@@ -118,10 +122,10 @@ pub struct Written {
 }
 
 /// The profile in the form in which it is kept. `before` is the one that it replaces.
-pub fn profile(
+pub fn normalise_profile(
     site: &Site,
     id: CustomerId,
-    written: Written,
+    written: CustomerInput,
     before: Option<&Profile>,
 ) -> Result<Profile, String> {
     let mut numbers: Vec<E164> = Vec::new();
@@ -154,12 +158,12 @@ pub fn profile(
     let profile = Profile {
         id,
         name: written.name.trim().to_owned(),
-        tier: filled(written.tier),
+        tier: non_blank(written.tier),
         tags: tags.filter(|tag| !tag.is_empty()).collect(),
-        fields: fields::kept(site, &site.records.customer_fields, old, written.fields)?,
+        fields: fields::normalise_fields(site, &site.records.customer_fields, old, written.fields)?,
         numbers,
-        owner: filled(written.owner).map(AgentId::from),
-        client: client_named(site, written.client, client)?,
+        owner: non_blank(written.owner).map(AgentId::from),
+        client: resolve_client(site, written.client, client)?,
     };
     profile.check().map_err(|why| api::reword(&why))?;
     Ok(profile)
@@ -173,12 +177,12 @@ pub async fn propose(
     context: &NodeContext,
     id: Option<String>,
     change: CrmChange,
-) -> Result<Reply, Refused> {
+) -> Result<Reply, ApiError> {
     let id = id.unwrap_or_default();
     if id.chars().count() > WORDS_MAX {
-        return Err(bad("the command id is too long".to_owned()));
+        return Err(invalid_body("the command id is too long".to_owned()));
     }
-    let (tenant, _) = desk(context)?;
+    let (tenant, _) = tenant_and_site(context)?;
     let command = Command::Crm { id, tenant, change };
     commit(context, &command, limits::COMMIT_DEADLINE).await
 }
@@ -187,22 +191,22 @@ pub async fn propose(
 ///
 /// # Errors
 /// Why it cannot be taken, in words.
-pub fn line_profile(site: &Site, row: api::CustomerLine) -> Result<Profile, String> {
-    let (id, written) = line_written(row)?;
-    profile(site, id, written, None)
+pub fn profile_from_line(site: &Site, row: api::CustomerLine) -> Result<Profile, String> {
+    let (id, written) = input_from_line(row)?;
+    normalise_profile(site, id, written, None)
 }
 
 /// A row of a table: the customer it is about, and what it says.
 ///
 /// # Errors
 /// It has no id.
-pub fn line_written(row: api::CustomerLine) -> Result<(CustomerId, Written), String> {
+pub fn input_from_line(row: api::CustomerLine) -> Result<(CustomerId, CustomerInput), String> {
     let id = row.id.trim();
     if id.is_empty() {
         return Err("missing id".to_owned());
     }
     let id = CustomerId::from(id);
-    let written = Written {
+    let written = CustomerInput {
         name: row.name,
         tier: row.tier,
         tags: row.tags,
@@ -228,7 +232,7 @@ pub fn resolve_customer(
         return Ok(merged.into);
     }
     let number = numbering::e164(&site.numbering, text);
-    let found = number.map(|number| customers_with(rows, &site.tenant, number));
+    let found = number.map(|number| customers_by_number(rows, &site.tenant, number));
     let told: String = text.chars().take(40).collect();
     match found.unwrap_or_default().as_slice() {
         [only] => Ok(only.profile.id.clone()),

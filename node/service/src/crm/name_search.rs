@@ -76,7 +76,7 @@ pub fn by_name(
 }
 
 /// A text in Unicode normalisation form C.
-pub fn composed(text: &str) -> String {
+pub fn to_nfc(text: &str) -> String {
     text.nfc().collect()
 }
 

@@ -7,7 +7,7 @@ use strowger_core::crm::Customer;
 use strowger_core::ids::TenantId;
 use strowger_core::ports::RowsRead;
 
-use crate::crm::name_search::{by_name, composed};
+use crate::crm::name_search::{by_name, to_nfc};
 use crate::limits;
 
 /// Letters, and their spellings on keyboards that lack them.
@@ -22,7 +22,7 @@ const SPELLINGS_MAX: usize = 16;
 
 /// Customers whose names fit a text, those first in which it stands as typed. Some may be there twice.
 pub fn by_words(rows: &dyn RowsRead, tenant: &TenantId, text: &str, limit: usize) -> Vec<Customer> {
-    let text = &composed(text);
+    let text = &to_nfc(text);
     let mut found = by_name(rows, tenant, text, None, limit);
     let typed: Vec<&str> = words(text).collect();
     let longest = typed.iter().max_by_key(|word| word.len());
@@ -69,7 +69,7 @@ fn spellings(word: &str) -> Vec<String> {
 
 /// A text in small letters, with each umlaut in its shortest spelling.
 fn plain(text: &str) -> String {
-    let mut text = composed(text).to_lowercase();
+    let mut text = to_nfc(text).to_lowercase();
     for (letter, others) in SPELLINGS {
         let shortest = others.last().copied().unwrap_or(letter);
         for from in std::iter::once(&letter).chain(others) {

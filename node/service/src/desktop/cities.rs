@@ -4,10 +4,10 @@
 //! of a region belong to its largest city.
 
 use strowger_core::number::E164;
-use strowger_core::site::WorkplaceSpec;
+use strowger_core::site::DesktopSpec;
 
 /// The city of a number, in the language of its country; `None` if the area code is unknown.
-pub fn city_of(site: &WorkplaceSpec, number: E164) -> Option<String> {
+pub fn city_of(site: &DesktopSpec, number: E164) -> Option<String> {
     let number = number.to_string();
     let digits = number.trim_start_matches('+');
     // The longest beginning counts.
@@ -81,7 +81,7 @@ mod tests {
 
     #[test]
     fn longest_code_names_the_city() {
-        let mut site = WorkplaceSpec::default();
+        let mut site = DesktopSpec::default();
         let own = [
             ("49216", "Kreis Viersen"),
             ("441", "London"),

@@ -9,7 +9,7 @@ use strowger_core::site::Site;
 use strowger_core::state::State;
 
 use crate::view::acd::agent_name;
-use crate::view::desktop::party;
+use crate::view::desktop::party_label;
 
 /// The consult in which `own` takes part; `None` for the party on hold.
 pub fn consult(
@@ -18,7 +18,9 @@ pub fn consult(
     call: &CallRow,
     own: &LegRow,
 ) -> Option<api::DeskConsult> {
-    let asking = call.asking().filter(|leg| !call.dials_number(*leg))?;
+    let asking = call
+        .consulting_leg()
+        .filter(|leg| !call.is_dialling_consult(*leg))?;
     call.caller().filter(|held| held.id != own.id)?;
     let transfer = call.transfers.last()?;
     let incoming = asking != own.id;
@@ -26,16 +28,18 @@ pub fn consult(
     Some(api::DeskConsult {
         incoming,
         with: name_at(state, site, number),
-        answered: call.counterpart(asking).is_some(),
+        answered: call.consult_peer(asking).is_some(),
     })
 }
 
 /// The colleague who transferred the call to `own`.
 pub fn transferred_by(state: &State, site: &Site, call: &CallRow, own: &LegRow) -> Option<String> {
     call.caller()
-        .filter(|first| first.id != own.id && call.asking().is_none())?;
-    let transfer = call.last_passing().filter(|last| last.leg != own.id)?;
-    let is_in_conference = call.talking().any(|leg| leg.id == transfer.leg);
+        .filter(|first| first.id != own.id && call.consulting_leg().is_none())?;
+    let transfer = call
+        .last_effective_transfer()
+        .filter(|last| last.leg != own.id)?;
+    let is_in_conference = call.connected_legs().any(|leg| leg.id == transfer.leg);
     (!is_in_conference).then(|| name_at(state, site, &transfer.by))
 }
 
@@ -45,7 +49,7 @@ fn name_at(state: &State, site: &Site, number: &str) -> String {
     let mut agents = state.agents.values();
     let agent = agents.find(|row| row.signed_in && row.extension == extension);
     let name = agent.and_then(|row| agent_name(site, &row.id));
-    name.unwrap_or_else(|| party(site, number))
+    name.unwrap_or_else(|| party_label(site, number))
 }
 
 /// Display names of the agents that a desk mentions, by id.

@@ -12,7 +12,7 @@ use unicode_normalization::char::is_combining_mark;
 
 use crate::crm::name_search::fold;
 use crate::limits;
-use crate::security::access_scope::{AccessScope, Thing};
+use crate::security::access_scope::{AccessScope, ScopedResource};
 use crate::view::acd::agent_name;
 
 /// The targets whose name or number contains every word of `query`, without the agent's own phone. A login that
@@ -34,10 +34,10 @@ pub fn search(
     );
     entries.extend(services(state, site));
     if let Some(client) = client {
-        let scope = AccessScope::of_client(state, client);
+        let scope = AccessScope::for_client(state, client);
         entries.retain(|entry| match entry.kind.as_str() {
-            "queue" => scope.sees(state, Thing::Queue(&entry.name)),
-            "agent" | "extension" => scope.sees(state, Thing::Extension(&entry.to)),
+            "queue" => scope.sees(state, ScopedResource::Queue(&entry.name)),
+            "agent" | "extension" => scope.sees(state, ScopedResource::Extension(&entry.to)),
             _ => site.client_of_number(&entry.to) == Some(client),
         });
     }

@@ -26,7 +26,7 @@ type Place = (u32, u8);
 
 /// Usual questions in the order of the site, ready to be searched.
 #[derive(Debug, Default)]
-pub struct Index {
+pub struct FaqIndex {
     entries: Vec<FaqEntry>,
     /// The words in the order of their letters, each with the answers in which it stands.
     words: Vec<(String, Vec<Place>)>,
@@ -35,7 +35,7 @@ pub struct Index {
     ends: Vec<(u32, u32)>,
 }
 
-impl Index {
+impl FaqIndex {
     /// Sorts the words of these entries. That takes a moment for thousands of them.
     pub fn new(entries: Vec<FaqEntry>) -> Self {
         let mut words: HashMap<String, Vec<Place>> = HashMap::new();

@@ -5,19 +5,19 @@ use std::sync::Arc;
 use strowger_core::site::Site;
 use strowger_platform::blobs::BlobStore;
 
-use super::faq::Index;
+use super::faq::FaqIndex;
 
 /// The usual questions of the site that was looked at last. Their words are sorted once.
 #[derive(Default)]
-pub struct Questions {
-    last: parking_lot::Mutex<Option<(Arc<Site>, Arc<Index>)>>,
+pub struct FaqCache {
+    last: parking_lot::Mutex<Option<(Arc<Site>, Arc<FaqIndex>)>>,
     /// Held by the request that fetches the file. Others wait instead of fetching it as well.
     pub fetching: tokio::sync::Mutex<()>,
 }
 
-impl Questions {
+impl FaqCache {
     /// Those of a site; `None` if their file is not on this node. Blocks while it reads them for the first time.
-    pub fn of(&self, site: &Arc<Site>, store: &BlobStore) -> Option<Arc<Index>> {
+    pub fn index_for(&self, site: &Arc<Site>, store: &BlobStore) -> Option<Arc<FaqIndex>> {
         let mut last = self.last.lock();
         let own = &site.workplace;
         if let Some((known, index)) = &*last {
@@ -30,7 +30,7 @@ impl Questions {
             Some(file) => serde_json::from_slice(&store.read(file.blob)?).ok()?,
             None => own.faq.clone(),
         };
-        let index = Arc::new(Index::new(entries));
+        let index = Arc::new(FaqIndex::new(entries));
         *last = Some((Arc::clone(site), Arc::clone(&index)));
         Some(index)
     }

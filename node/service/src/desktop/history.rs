@@ -10,7 +10,7 @@ use strowger_core::site::Site;
 use strowger_core::statistics::tally::Fact;
 use strowger_core::time::TimeMs;
 
-use crate::call::cdr_search::{Filter, Order, Search};
+use crate::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
 use crate::limits;
 use crate::security::access_scope::AccessScope;
 
@@ -32,19 +32,19 @@ pub struct Viewer<'a> {
 impl Viewer<'_> {
     /// The agent's recent calls before the CDR with the key `before`.
     pub fn history(&self, rows: &dyn RowsRead, now: TimeMs, before: u64) -> DeskHistory {
-        let filter = Filter {
+        let filter = CdrSearchFilter {
             from: Some(TimeMs(now.0.saturating_sub(limits::DESK_HISTORY_MS))),
-            ..Filter::default()
+            ..CdrSearchFilter::default()
         };
-        let mut search = Search::begin(filter, Order::NewestFirst(before), rows);
+        let mut search = CdrScan::begin(filter, Order::NewestFirst(before), rows);
         let extension = self.personal_extension();
         let mut calls = Vec::new();
         for _ in 0..limits::RECORDS_PER_PORTION / BATCH {
-            for (_, cdr) in search.portion(rows, BATCH) {
+            for (_, cdr) in search.next_batch(rows, BATCH) {
                 let id = cdr.call.0;
                 if self
                     .scope
-                    .sees_own_row(id, cdr.client.as_ref(), |scope| scope.sees_record(&cdr))
+                    .sees_own_row(id, cdr.client.as_ref(), |scope| scope.sees_cdr(&cdr))
                 {
                     let extension = extension.filter(|own| self.scope.had_extension(own, id));
                     calls.extend(self.past_call(rows, &cdr, extension));
@@ -54,11 +54,11 @@ impl Viewer<'_> {
                     return DeskHistory { calls, cursor };
                 }
             }
-            if search.next().is_none() {
+            if search.next_cursor().is_none() {
                 break;
             }
         }
-        let cursor = search.next().map(|key| key.to_string());
+        let cursor = search.next_cursor().map(|key| key.to_string());
         DeskHistory { calls, cursor }
     }
 

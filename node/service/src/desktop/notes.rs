@@ -14,15 +14,15 @@ use strowger_core::state::command::Command;
 use tokio::sync::{MutexGuard, watch};
 use tokio::time::{Instant, sleep_until};
 
-use crate::commit::defect;
-use crate::error::Refused;
+use crate::commit::internal_error;
+use crate::error::ApiError;
 use crate::limits;
 use crate::reader::Reader;
-use crate::security::principal::{Bearer, going_on};
+use crate::security::principal::{Principal, spawn_with_principal};
 
 /// Something that is typed about a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Typed {
+pub enum DraftKind {
     /// The note.
     Note,
     /// The case, or the next call.
@@ -31,7 +31,7 @@ pub enum Typed {
 
 /// The texts that are typed now, by call and by the name of the token.
 #[derive(Default)]
-pub struct Notes(Mutex<BTreeMap<(CallId, Typed, String), Arc<Slot>>>);
+pub struct DraftDebouncer(Mutex<BTreeMap<(CallId, DraftKind, String), Arc<Slot>>>);
 
 /// A text that is typed.
 #[derive(Default)]
@@ -42,10 +42,10 @@ struct Slot {
     turn: tokio::sync::Mutex<Option<Instant>>,
 }
 
-impl Notes {
+impl DraftDebouncer {
     /// The slot of the present bearer for a text about a call.
-    fn slot(&self, (call, typed): (CallId, Typed)) -> Result<Arc<Slot>, Refused> {
-        let place = (call, typed, Bearer::present()?.name);
+    fn slot(&self, (call, typed): (CallId, DraftKind)) -> Result<Arc<Slot>, ApiError> {
+        let place = (call, typed, Principal::current()?.name);
         let mut slots = self.0.lock();
         if !slots.contains_key(&place) {
             slots.retain(|_, slot| Arc::strong_count(slot) > 1 || slot.is_fresh());
@@ -98,28 +98,28 @@ impl Slot {
 ///
 /// # Errors
 /// If it is too long. The note that is there stays.
-pub fn cleaned(text: &str) -> Result<String, Refused> {
+pub fn sanitise(text: &str) -> Result<String, ApiError> {
     let is_kept = |letter: &char| !letter.is_control() || matches!(letter, '\n' | '\t');
     let text: String = text.chars().filter(is_kept).collect();
     if text.len() > NOTE_BYTES {
         let bytes = text.len();
         let what = format!("the note is {bytes} bytes; the maximum is {NOTE_BYTES}");
-        return Err(Refused::bad_request(what, "shorten the note"));
+        return Err(ApiError::bad_request(what, "shorten the note"));
     }
     Ok(text)
 }
 
 /// Gives the command that writes a text about a call, unless a later one comes before it may be written.
-pub async fn typed(
+pub async fn commit_debounced(
     reader: &Reader,
-    about: (CallId, Typed),
+    about: (CallId, DraftKind),
     command: Command,
-) -> Result<(), Refused> {
+) -> Result<(), ApiError> {
     let slot = reader.context.notes.slot(about)?;
     let number = slot.next();
     let reader = reader.clone();
     // The text is written even if the page is closed meanwhile.
-    let writing = going_on(async move {
+    let writing = spawn_with_principal(async move {
         let mut turn = tokio::select! {
             biased;
             () = slot.later_than(number) => return Ok(()),
@@ -128,19 +128,19 @@ pub async fn typed(
         *turn = Some(Instant::now());
         reader.commit(&command).await.map(drop)
     });
-    writing.await.map_err(|error| defect(&error))?
+    writing.await.map_err(|error| internal_error(&error))?
 }
 
 /// Gives a command that has the whole of these texts in it. Those that still wait are not written after that.
-pub async fn whole(
+pub async fn commit_final(
     reader: &Reader,
-    (call, texts): (CallId, &[Typed]),
+    (call, texts): (CallId, &[DraftKind]),
     command: &Command,
-) -> Result<(), Refused> {
+) -> Result<(), ApiError> {
     let slots = texts
         .iter()
         .map(|typed| reader.context.notes.slot((call, *typed)));
-    let slots = slots.collect::<Result<Vec<Arc<Slot>>, Refused>>()?;
+    let slots = slots.collect::<Result<Vec<Arc<Slot>>, ApiError>>()?;
     let mut turns = Vec::new();
     for slot in &slots {
         turns.push(slot.turn.lock().await);
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn notes_keep_their_lines_and_lose_other_controls() {
-        assert_eq!(cleaned("a\r\nb\t\u{7}c").unwrap_or_default(), "a\nb\tc");
-        assert!(cleaned(&"x".repeat(NOTE_BYTES + 1)).is_err());
+        assert_eq!(sanitise("a\r\nb\t\u{7}c").unwrap_or_default(), "a\nb\tc");
+        assert!(sanitise(&"x".repeat(NOTE_BYTES + 1)).is_err());
     }
 }

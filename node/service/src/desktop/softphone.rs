@@ -10,12 +10,12 @@ use axum::http::{HeaderMap, header};
 use strowger_api as api;
 use strowger_core::security::access::Author;
 use strowger_core::site::{Site, TurnSpec};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::turn::ice_server;
-use strowger_platform::webrtc_login::{LASTS_MS, PageLogin};
+use strowger_platform::webrtc_login::{LASTS_MS, SoftphoneLogin};
 
 use crate::NodeContext;
-use crate::error::Refused;
+use crate::error::ApiError;
 use crate::reader::Reader;
 use crate::security::access_scope::AccessScope;
 
@@ -30,9 +30,9 @@ pub struct WebPorts {
 
 /// These ports of this node.
 #[derive(Debug, Default)]
-pub struct PagePhones(OnceLock<WebPorts>);
+pub struct SoftphonePorts(OnceLock<WebPorts>);
 
-impl PagePhones {
+impl SoftphonePorts {
     /// Sets them, once.
     pub fn set_ports(&self, ports: WebPorts) {
         // A second call changes nothing.
@@ -75,7 +75,7 @@ fn public_servers(site: &Site, host: &str, is_outside: bool, ports: WebPorts) ->
 
 impl NodeContext {
     /// All servers that a softphone may be given, for the Content-Security-Policy.
-    pub fn web_servers(&self) -> Vec<String> {
+    pub fn websocket_urls(&self) -> Vec<String> {
         let mut servers = self.internal_servers();
         for row in self.state.read().sites.values() {
             let site = &row.site;
@@ -149,26 +149,26 @@ impl NodeContext {
 
 /// Issues SIP credentials for the agent desktop's WebRTC softphone on the agent's extension. They expire after a
 /// few minutes, or with the access token if sooner. The desktop renews them automatically.
-pub async fn begin(
+pub async fn issue_credentials(
     reader: Reader,
     ConnectInfo(client): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
-) -> Result<Json<api::DeskPhone>, Refused> {
+) -> Result<Json<api::DeskPhone>, ApiError> {
     let (context, bearer) = (&reader.context, &*reader);
     let (Author::Token(token), AccessScope::Agent(..)) = (bearer.author, &bearer.scope) else {
         let next = "sign in to the agent desktop with an agent token";
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "the softphone requires an agent token",
             next,
         ));
     };
-    let login = PageLogin::new(token, context.now());
+    let login = SoftphoneLogin::new(token, context.now());
     let site = context.site().ok();
-    let found = site.and_then(|site| Some((login.line(&context.state.read(), &site)?, site)));
+    let found = site.and_then(|site| Some((login.extension(&context.state.read(), &site)?, site)));
     let Some((extension, site)) = found else {
         let what = "the agent has no extension that accepts registrations";
         let next = "assign the agent an extension that is not a static device (no `contact` in the site file)";
-        return Err(Refused(Fault::new(code::REFUSED, what, next)));
+        return Err(ApiError(OperatorError::new(code::REFUSED, what, next)));
     };
     let mut servers = context.servers_for(&site, client.ip().to_canonical(), &headers);
     // Pages begin at different addresses, so that each node has some.
@@ -181,7 +181,7 @@ pub async fn begin(
         login: login.to_string(),
         password: login.password(&context.vault),
         servers,
-        ends_at: login.ends_at().rfc3339(),
+        ends_at: login.expires_at().rfc3339(),
         lasts_ms: LASTS_MS,
     }))
 }

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 
 use strowger_core::ids::NodeId;
 use strowger_core::limits::CONDITIONS_MAX;
-use strowger_core::operations::condition::Condition;
+use strowger_core::operations::condition::NodeAlarm;
 use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
 use strowger_platform::fault::code;
@@ -22,13 +22,13 @@ use crate::{NodeContext, limits};
 /// A code and a cause.
 type Key = (String, String);
 
-fn key(alarm: &Condition) -> Key {
+fn key(alarm: &NodeAlarm) -> Key {
     (alarm.code.clone(), alarm.key.clone())
 }
 
 /// The worst finding of each cause.
-fn by_cause(findings: &[Finding], now: TimeMs) -> BTreeMap<Key, Condition> {
-    let alarms = findings.iter().map(|one| Condition {
+fn by_cause(findings: &[Finding], now: TimeMs) -> BTreeMap<Key, NodeAlarm> {
+    let alarms = findings.iter().map(|one| NodeAlarm {
         code: one.code.clone(),
         key: one.cause.clone(),
         severity: one.severity,
@@ -36,7 +36,7 @@ fn by_cause(findings: &[Finding], now: TimeMs) -> BTreeMap<Key, Condition> {
         next: one.next.clone(),
         since: one.since.unwrap_or(now),
     });
-    let mut alarms: Vec<Condition> = alarms.map(Condition::bounded).collect();
+    let mut alarms: Vec<NodeAlarm> = alarms.map(NodeAlarm::truncated).collect();
     alarms.sort_by_key(|alarm| alarm.severity);
     alarms
         .into_iter()
@@ -49,7 +49,7 @@ pub(crate) async fn publish(
     context: Arc<NodeContext>,
     mut findings: watch::Receiver<Vec<Finding>>,
 ) {
-    let mut outage: Option<Condition> = None;
+    let mut outage: Option<NodeAlarm> = None;
     let mut absent_since = BTreeMap::new();
     while findings.changed().await.is_ok() {
         let mut active = by_cause(&findings.borrow_and_update(), context.now());
@@ -98,7 +98,7 @@ pub(crate) async fn publish(
             .map(|(key, _)| key.clone())
             .take(CONDITIONS_MAX)
             .collect();
-        if context.cluster.leads_up_to_date() && !(active.is_empty() && cleared.is_empty()) {
+        if context.cluster.is_caught_up_leader() && !(active.is_empty() && cleared.is_empty()) {
             report(
                 &context,
                 active.into_values().take(CONDITIONS_MAX).collect(),
@@ -110,7 +110,7 @@ pub(crate) async fn publish(
 }
 
 /// True if it was committed. Otherwise the next round repeats it.
-async fn report(context: &NodeContext, raised: Vec<Condition>, cleared: Vec<Key>) -> bool {
+async fn report(context: &NodeContext, raised: Vec<NodeAlarm>, cleared: Vec<Key>) -> bool {
     let command = Command::Alarms {
         node: NodeId(context.cluster.node()),
         raised,

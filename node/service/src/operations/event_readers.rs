@@ -6,9 +6,9 @@ use parking_lot::Mutex;
 
 /// The readers that are connected, by the name of their token.
 #[derive(Default)]
-pub struct Readers(pub Mutex<BTreeMap<String, usize>>);
+pub struct EventSubscribers(pub Mutex<BTreeMap<String, usize>>);
 
-impl Readers {
+impl EventSubscribers {
     /// How many there are.
     pub fn count(&self) -> u64 {
         let all: usize = self.0.lock().values().sum();

@@ -19,9 +19,9 @@ use strowger_platform::alarms::Severity;
 use strowger_platform::fault::{code, remedy};
 
 use super::alarm_events;
-use crate::commit::applied;
+use crate::commit::wait_applied;
 use crate::crm::customer_names::name_alarms;
-use crate::error::Refused;
+use crate::error::ApiError;
 use crate::reader::{Reader, Unscoped};
 use crate::security::access_scope::AccessScope;
 use crate::view::operations::alarms::{Finding, alarms, findings};
@@ -93,9 +93,9 @@ impl OpenAlarms {
 
 /// Nodes that were admitted and have never started, and since when this node knows that.
 #[derive(Default)]
-pub struct Newcomers(parking_lot::Mutex<BTreeMap<NodeNumber, TimeMs>>);
+pub struct UnstartedNodes(parking_lot::Mutex<BTreeMap<NodeNumber, TimeMs>>);
 
-impl Newcomers {
+impl UnstartedNodes {
     fn note(&self, awaited: &[NodeNumber], now: TimeMs) {
         let mut known = self.0.lock();
         known.retain(|node, _| awaited.contains(node));
@@ -142,12 +142,12 @@ impl NodeContext {
                     .map(|row| row.by.clone());
             }
         }
-        if !scope.is_everything() {
+        if !scope.is_unrestricted() {
             let state = self.state.read();
             found.retain(|one| scope.sees_finding(&state, one));
         }
-        if scope.is_clients() {
-            found.iter_mut().for_each(Finding::tell_client);
+        if scope.is_client_scope() {
+            found.iter_mut().for_each(Finding::redact_for_client);
         }
         alarms(found, |code, cause| {
             self.open_alarms.since(code, cause).unwrap_or(now)
@@ -159,7 +159,7 @@ impl NodeContext {
         found.extend(self.peer_conditions());
         // This node's own conditions are known here before the log has them.
         let (own, told) = (NodeId(self.cluster.node()), self.conditions.list());
-        found.extend(told.iter().map(|one| Finding::told(own, one)));
+        found.extend(told.iter().map(|one| Finding::from_node_alarm(own, one)));
         found
     }
 
@@ -185,7 +185,7 @@ impl NodeContext {
             .flat_map(|node| {
                 node.conditions
                     .iter()
-                    .map(|one| Finding::told(node.id, one))
+                    .map(|one| Finding::from_node_alarm(node.id, one))
             })
             .collect()
     }
@@ -222,13 +222,13 @@ impl NodeContext {
     /// Findings about the cluster: which nodes take part, and whether one leads.
     fn agreement(&self, own: NodeId) -> Vec<Finding> {
         let mut found = Vec::new();
-        for (node, theirs) in self.cluster.incompatible() {
+        for (node, theirs) in self.cluster.incompatible_nodes() {
             let (node, ours) = (NodeId(node), self.cluster.build());
             let what = format!("{node} was refused: its build {theirs} cannot run with {ours}");
             let next = "install the same build on all nodes; see `strowger explain SW0428`";
             found.push(Finding::new("SW0428", node, what, next));
         }
-        for node in self.cluster.forgetful() {
+        for node in self.cluster.amnesiac_nodes() {
             let node = NodeId(node);
             let what =
                 format!("{node} restarted with stale data, missing writes it had acknowledged");
@@ -236,9 +236,13 @@ impl NodeContext {
             found.push(Finding::new("SW0407", node, what, next));
         }
         let members = self.cluster.members();
-        let reach = self.reach(&members);
+        let reach = self.reachability(&members);
         if reach.cut_off {
-            let silent: Vec<String> = reach.silent().iter().map(ToString::to_string).collect();
+            let silent: Vec<String> = reach
+                .unreachable_nodes()
+                .iter()
+                .map(ToString::to_string)
+                .collect();
             let mut what = format!("{own} has no quorum: new calls are rejected");
             if !silent.is_empty() {
                 what.push_str(&format!("; no response from {}", silent.join(", ")));
@@ -252,23 +256,23 @@ impl NodeContext {
 }
 
 /// Writes a line into the log when an alarm begins and when it is over.
-pub async fn watch(context: Arc<NodeContext>) {
+pub async fn log_transitions(context: Arc<NodeContext>) {
     let (latest, findings) = tokio::sync::watch::channel(Vec::new());
     context.spawn("alarm-events", move |context| {
         alarm_events::publish(context, findings.clone())
     });
-    let mut every = beat::every(limits::CHECK_INTERVAL);
+    let mut every = beat::aligned_interval(limits::CHECK_INTERVAL);
     let (mut events, mut applied) = (context.cluster.events(), context.cluster.applied());
     let (mut found, mut unsettled_at) = (Vec::new(), Instant::now());
     loop {
         every.tick().await;
         // Clearing an alarm and declaring loss of quorum both take several rounds.
-        if unsettled_at.elapsed() > 2 * limits::ALARM_GONE && context.reaches_majority() {
+        if unsettled_at.elapsed() > 2 * limits::ALARM_GONE && context.has_quorum() {
             tokio::select! {
                 _ = applied.changed() => {}
                 _ = events.recv() => unsettled_at = Instant::now(),
                 Some(()) = threshold_exceeded(&context) => {}
-                () = tokio::time::sleep_until(beat::within(IDLE_INTERVAL)) => {}
+                () = tokio::time::sleep_until(beat::aligned_deadline(IDLE_INTERVAL)) => {}
             }
             context.open_alarms.note(&found, context.now());
         }
@@ -307,7 +311,7 @@ async fn threshold_exceeded(context: &NodeContext) -> Option<()> {
 }
 
 /// Notes which nodes were admitted and have not started. Only this task waits for the disk.
-pub async fn watch_newcomers(context: Arc<NodeContext>) {
+pub async fn watch_unstarted_nodes(context: Arc<NodeContext>) {
     let mut every = tokio::time::interval(limits::NEWCOMER_LOOK);
     every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
@@ -316,7 +320,7 @@ pub async fn watch_newcomers(context: Arc<NodeContext>) {
             _ = every.tick() => {}
         }
         let cluster = context.cluster.clone();
-        let reading = tokio::task::spawn_blocking(move || cluster.awaited());
+        let reading = tokio::task::spawn_blocking(move || cluster.pending_joins());
         if let Ok(awaited) = reading.await {
             context.newcomers.note(&awaited, context.now());
         }
@@ -324,7 +328,7 @@ pub async fn watch_newcomers(context: Arc<NodeContext>) {
 }
 
 /// Lists active alarms, one per cause, most severe first.
-pub async fn list(reader: Reader) -> Result<Json<Vec<api::Alarm>>, Refused> {
+pub async fn list(reader: Reader) -> Result<Json<Vec<api::Alarm>>, ApiError> {
     let mut alarms = reader.context.alarms(&reader.scope);
     name_alarms(&reader.context, &mut alarms).await?;
     Ok(Json(alarms))
@@ -334,13 +338,13 @@ pub async fn list(reader: Reader) -> Result<Json<Vec<api::Alarm>>, Refused> {
 pub async fn acknowledge(
     Unscoped(context): Unscoped,
     Path(code): Path<String>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let (code, now) = (code.to_uppercase(), context.now());
     let mut found = context.all_findings(now);
     found.retain(|one| one.code == code);
     let latest = found.iter().map(|one| context.began(one, now)).max();
     let at = latest
-        .ok_or_else(|| Refused::not_found(format!("active alarm {code}")))?
+        .ok_or_else(|| ApiError::not_found(format!("active alarm {code}")))?
         .max(now);
     let row = AcknowledgementRow {
         code: code.clone(),
@@ -349,7 +353,7 @@ pub async fn acknowledge(
         faults: found.iter().map(fingerprint).collect(),
     };
     context.commit(&Command::Acknowledge(row)).await?;
-    applied(&context, |state| {
+    wait_applied(&context, |state| {
         state
             .acknowledgements
             .get(&code)
@@ -373,7 +377,7 @@ mod tests {
 
     #[test]
     fn newcomer_that_does_not_start_is_an_alarm_after_a_while() {
-        let newcomers = Newcomers::default();
+        let newcomers = UnstartedNodes::default();
         newcomers.note(&[2], TimeMs(1_000));
         let late = TimeMs(1_000 + limits::NEWCOMER_LATE_MS);
         newcomers.note(&[2, 3], late);

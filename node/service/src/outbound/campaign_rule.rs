@@ -3,14 +3,14 @@
 use std::time::{Duration, Instant};
 
 use strowger_core::conversation::Medium;
-use strowger_core::crm::facts::{Facts, Needs};
-use strowger_core::crm::formula::{Formula, Reason};
+use strowger_core::crm::facts::{CustomerFacts, RequiredFacts};
+use strowger_core::crm::formula::{ExplanationLine, Formula};
 use strowger_core::crm::{Customer, keys};
 use strowger_core::ids::{CampaignName, ClientName, CustomerId};
 use strowger_core::limits::TASKS_OF_ONE;
 use strowger_core::outbound::recipient::{address_key, campaign_email};
-use strowger_core::outbound::rules::call_list::is_listed_since;
-use strowger_core::outbound::task::{is_do_not_call, keys as task_keys, tasks_at};
+use strowger_core::outbound::rules::call_list::is_recently_listed;
+use strowger_core::outbound::task::{is_do_not_call, keys as task_keys, tasks_by_index};
 use strowger_core::ports::{FEATURE_LEVEL, RowsRead, Table};
 use strowger_core::site::{CampaignSpec, Site};
 use strowger_core::state::decode_row;
@@ -20,13 +20,13 @@ use strowger_core::time::TimeMs;
 const PAGE: usize = 250;
 
 /// A look at customers for a campaign.
-pub struct Look<'s> {
+pub struct CampaignScan<'s> {
     site: &'s Site,
     name: &'s CampaignName,
     spec: &'s CampaignSpec,
     rule: &'s Formula,
     client: Option<&'s ClientName>,
-    needs: Needs,
+    needs: RequiredFacts,
     now: TimeMs,
 }
 
@@ -35,13 +35,13 @@ pub struct Candidate {
     /// The customer.
     pub customer: Customer,
     /// Why the rule holds.
-    pub reasons: Vec<Reason>,
+    pub reasons: Vec<ExplanationLine>,
     /// Why there will be no task all the same.
     pub hindrance: Option<&'static str>,
 }
 
 /// Where a look ends for the time being.
-pub struct Most {
+pub struct ScanLimits {
     /// After so many customers.
     pub customers: usize,
     /// Once so many tasks would be made.
@@ -57,7 +57,7 @@ pub struct Most {
 
 /// A part of all customers.
 #[derive(Default)]
-pub struct Portion {
+pub struct CandidateBatch {
     /// How many were looked at.
     pub looked_at: u64,
     /// Those about whom the rule is.
@@ -72,7 +72,7 @@ pub struct Portion {
     pub is_last: bool,
 }
 
-impl<'s> Look<'s> {
+impl<'s> CampaignScan<'s> {
     /// A look for a campaign of a site; `None` if it has no rule, or there is none of this name.
     pub fn new(site: &'s Site, name: &'s CampaignName, now: TimeMs) -> Option<Self> {
         let spec = site.campaign(name)?;
@@ -83,17 +83,22 @@ impl<'s> Look<'s> {
             spec,
             rule,
             client: site.client_of_campaign(spec),
-            needs: Needs::of(site, [rule]),
+            needs: RequiredFacts::for_formulas(site, [rule]),
             now,
         })
     }
 
     /// Looks at the customers after one.
-    pub fn portion(&self, rows: &dyn RowsRead, after: Option<&CustomerId>, most: &Most) -> Portion {
+    pub fn next_batch(
+        &self,
+        rows: &dyn RowsRead,
+        after: Option<&CustomerId>,
+        most: &ScanLimits,
+    ) -> CandidateBatch {
         let (begun, tenant) = (Instant::now(), &self.site.tenant);
         let prefix = keys::customers(tenant);
         let mut after = after.map(|id| keys::customer(tenant, id));
-        let (mut portion, mut looked_at, mut tasks) = (Portion::default(), 0, 0);
+        let (mut portion, mut looked_at, mut tasks) = (CandidateBatch::default(), 0, 0);
         loop {
             let wanted = PAGE.min(most.customers - looked_at);
             let page = rows.scan(Table::Customer, &prefix, after.as_deref(), wanted);
@@ -123,8 +128,8 @@ impl<'s> Look<'s> {
         &self,
         rows: &dyn RowsRead,
         customer: Customer,
-        portion: &mut Portion,
-        most: &Most,
+        portion: &mut CandidateBatch,
+        most: &ScanLimits,
     ) -> bool {
         let Some(found) = self.judge(rows, customer, most.is_trial) else {
             return false;
@@ -140,12 +145,12 @@ impl<'s> Look<'s> {
 
     /// The customer, if the rule is about this one.
     fn judge(&self, rows: &dyn RowsRead, customer: Customer, is_trial: bool) -> Option<Candidate> {
-        if !customer.is_known_to(self.client) {
+        if !customer.is_visible_to(self.client) {
             return None;
         }
-        let facts = Facts::gather(rows, self.site, customer, &self.needs);
+        let facts = CustomerFacts::load(rows, self.site, customer, &self.needs);
         let clock = self.site.clock(self.now);
-        if !self.rule.holds(&facts, &clock) {
+        if !self.rule.matches(&facts, &clock) {
             return None;
         }
         let reasons = self.rule.explain(&facts, &clock);
@@ -185,11 +190,11 @@ impl<'s> Look<'s> {
         {
             return Some("on the do-not-call list");
         }
-        let listed = task_keys::listed(tenant, &profile.id, self.name);
+        let listed = task_keys::last_listed(tenant, &profile.id, self.name);
         let listed = rows.get(Table::TaskIndex, &listed);
         let listed = listed.and_then(|at| <[u8; 8]>::try_from(at.as_slice()).ok());
         let at = listed.map(|at| TimeMs(u64::from_be_bytes(at)));
-        let is_listed = at.is_some_and(|at| is_listed_since(self.spec, at, self.now));
+        let is_listed = at.is_some_and(|at| is_recently_listed(self.spec, at, self.now));
         let is_left_out = is_listed && !(is_trial && self.has_open_task(rows, &profile.id));
         is_left_out.then_some("previously on the call list")
     }
@@ -197,8 +202,8 @@ impl<'s> Look<'s> {
     /// True if the customer is on the list, and is still to be called.
     fn has_open_task(&self, rows: &dyn RowsRead, customer: &CustomerId) -> bool {
         let tenant = &self.site.tenant;
-        let own = task_keys::of_customer(tenant, customer);
-        let tasks = tasks_at(rows, tenant, (&own, None), TASKS_OF_ONE);
+        let own = task_keys::by_customer(tenant, customer);
+        let tasks = tasks_by_index(rows, tenant, (&own, None), TASKS_OF_ONE);
         let mut tasks = tasks.iter();
         tasks.any(|task| task.campaign == *self.name && task.state.is_open())
     }

@@ -14,19 +14,20 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
 use strowger_core::state::command::{CrmChange, NewOptOut, TaskChange};
 use strowger_dialplan::phone;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
-use crate::crm::customers::{desk, propose, reading};
-use crate::error::Refused;
+use crate::crm::customers::{propose, read_blocking, tenant_and_site};
+use crate::error::ApiError;
 use crate::{NodeContext, limits};
 
 /// Removes a number, and first the malformed entries from which it would be restored.
 ///
 /// # Errors
 /// The number is not listed, or a commit fails.
-pub async fn remove(context: &NodeContext, number: E164) -> Result<(), Refused> {
-    let (_, site) = desk(context)?;
-    let malformed = reading(context, move |rows| malformed_entries(rows, &site, number)).await?;
+pub async fn remove(context: &NodeContext, number: E164) -> Result<(), ApiError> {
+    let (_, site) = tenant_and_site(context)?;
+    let malformed =
+        read_blocking(context, move |rows| malformed_entries(rows, &site, number)).await?;
     for number in malformed.into_iter().chain([number]) {
         propose(context, None, CrmChange::Task(TaskChange::OptIn { number })).await?;
     }
@@ -37,14 +38,18 @@ pub async fn remove(context: &NodeContext, number: E164) -> Result<(), Refused> 
 ///
 /// # Errors
 /// The check is still running.
-pub async fn until_checked(context: &NodeContext) -> Result<(), Refused> {
+pub async fn until_checked(context: &NodeContext) -> Result<(), ApiError> {
     let Some(host) = context.gauges.actors() else {
         return Ok(());
     };
     let checked = tokio::time::timeout(limits::COMMIT_DEADLINE, host.context.until_dnc_checked());
     checked.await.map_err(|_| {
         let what = "this node is still checking the do-not-call list";
-        Refused(Fault::new(code::BUSY, what, "try again in a few seconds"))
+        ApiError(OperatorError::new(
+            code::BUSY,
+            what,
+            "try again in a few seconds",
+        ))
     })
 }
 

@@ -13,7 +13,7 @@ use strowger_table::crm::forbids_calls;
 
 /// The numbers to add before this profile is written, including those that the customer already has. An import's
 /// entries are added again, so that they outlast its undo.
-pub fn unlisted(rows: &dyn RowsRead, tenant: &TenantId, profile: &Profile) -> Vec<E164> {
+pub fn unlisted_numbers(rows: &dyn RowsRead, tenant: &TenantId, profile: &Profile) -> Vec<E164> {
     if !forbids_calls(&profile.fields) {
         return Vec::new();
     }
@@ -31,7 +31,7 @@ pub fn unlisted(rows: &dyn RowsRead, tenant: &TenantId, profile: &Profile) -> Ve
 }
 
 /// The command that adds entries to a client's list, or to the global one.
-pub fn addition(client: Option<ClientName>, entries: Vec<NewOptOut>) -> TaskChange {
+pub fn add_command(client: Option<ClientName>, entries: Vec<NewOptOut>) -> TaskChange {
     match client {
         Some(client) => TaskChange::ClientOptOut { client, entries },
         None => TaskChange::OptOut(entries),
@@ -39,7 +39,7 @@ pub fn addition(client: Option<ClientName>, entries: Vec<NewOptOut>) -> TaskChan
 }
 
 /// The commands that add these numbers to the global list.
-pub fn changes(numbers: &[E164], why: &str) -> Vec<CrmChange> {
+pub fn global_list_changes(numbers: &[E164], why: &str) -> Vec<CrmChange> {
     list_changes(None, numbers, why)
 }
 
@@ -52,6 +52,11 @@ pub fn list_changes(client: Option<&ClientName>, numbers: &[E164], why: &str) ->
     };
     let parts = numbers.chunks(OPT_OUTS_PER_COMMAND);
     parts
-        .map(|part| CrmChange::Task(addition(client.cloned(), part.iter().map(entry).collect())))
+        .map(|part| {
+            CrmChange::Task(add_command(
+                client.cloned(),
+                part.iter().map(entry).collect(),
+            ))
+        })
         .collect()
 }

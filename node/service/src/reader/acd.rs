@@ -9,20 +9,20 @@ use strowger_api as api;
 use strowger_core::acd::agent::AgentRow;
 use strowger_core::ids::{BlobId, QueueName};
 use strowger_core::site::Site;
-use strowger_platform::fault::{Fault, code};
-use strowger_statistics::Of;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_statistics::StatsGrouping;
 use strowger_statistics::channels::board_sources;
 
 use super::Reader;
-use crate::acd::board_cache::Asked;
+use crate::acd::board_cache::BoardCacheKey;
 use crate::acd::planning::{NextHour, Planner};
-use crate::commit::defect;
-use crate::crm::customer_names::{self, People, name_alarms};
-use crate::crm::customers::reading;
-use crate::error::Refused;
-use crate::named::{One, one};
-use crate::security::access_scope::{AccessScope, Thing};
-use crate::view::acd::board::{self, Watching};
+use crate::commit::internal_error;
+use crate::crm::customer_names::{self, CustomerNames, name_alarms};
+use crate::crm::customers::read_blocking;
+use crate::error::ApiError;
+use crate::named::{JsonResult, find_by_name};
+use crate::security::access_scope::{AccessScope, ScopedResource};
+use crate::view::acd::board::{self, BoardViewer};
 use crate::{NodeContext, view};
 
 impl Reader {
@@ -47,13 +47,13 @@ impl Reader {
     }
 
     /// Workforce planning within the scope.
-    pub fn planner(&self) -> Result<Planner<'_>, Refused> {
+    pub fn planner(&self) -> Result<Planner<'_>, ApiError> {
         Planner::new(&self.context, &self.scope)
     }
 
     /// The agents as JSON, cached for principals with equal rights.
-    pub async fn agent_list(&self, queue: Option<String>) -> Result<Bytes, Refused> {
-        let asked = Asked::by(self, queue.clone());
+    pub async fn agent_list(&self, queue: Option<String>) -> Result<Bytes, ApiError> {
+        let asked = BoardCacheKey::for_principal(self, queue.clone());
         let index = || self.state().meta.index;
         let making = async {
             let mut list = self.agents();
@@ -63,15 +63,15 @@ impl Reader {
                     .is_none_or(|queue| agent.queues.contains(queue))
             });
             customer_names::name_agents(&self.context, &mut list).await?;
-            let list = serde_json::to_vec(&list).map_err(|error| defect(&error))?;
-            Ok::<Bytes, Refused>(list.into())
+            let list = serde_json::to_vec(&list).map_err(|error| internal_error(&error))?;
+            Ok::<Bytes, ApiError>(list.into())
         };
         self.context.boards.agents.get(asked, index, making).await
     }
 
     /// One agent.
-    pub async fn agent_view(&self, id: &str) -> One<api::Agent> {
-        let Json(mut agent) = one(self.agents(), "agent", id, |agent| &agent.id)?;
+    pub async fn agent_view(&self, id: &str) -> JsonResult<api::Agent> {
+        let Json(mut agent) = find_by_name(self.agents(), "agent", id, |agent| &agent.id)?;
         customer_names::name_agents(&self.context, std::slice::from_mut(&mut agent)).await?;
         Ok(Json(agent))
     }
@@ -80,10 +80,10 @@ impl Reader {
     fn agents(&self) -> Vec<api::Agent> {
         let state = self.state();
         let mut list = view::acd::agents(&state);
-        list.retain(|agent| self.scope.sees(&state, Thing::Agent(&agent.id)));
+        list.retain(|agent| self.scope.sees(&state, ScopedResource::Agent(&agent.id)));
         for agent in &mut list {
             let call = agent.call.as_deref();
-            if call.is_some_and(|call| !self.scope.sees(&state, Thing::Call(call))) {
+            if call.is_some_and(|call| !self.scope.sees(&state, ScopedResource::Call(call))) {
                 (agent.call, agent.with) = (None, None);
             }
             if let Some(row) = agent
@@ -102,37 +102,40 @@ impl Reader {
         let now = self.now();
         let state = self.state();
         let mut list = view::acd::queues(&state, now);
-        list.retain(|queue| self.scope.sees(&state, Thing::Queue(&queue.name)));
+        list.retain(|queue| self.scope.sees(&state, ScopedResource::Queue(&queue.name)));
         list
     }
 
     /// The pending callbacks.
-    pub async fn callbacks(&self) -> One<Vec<api::Callback>> {
+    pub async fn callbacks(&self) -> JsonResult<Vec<api::Callback>> {
         let mut list = {
             let state = self.state();
             let mut list = view::acd::callbacks(&state);
-            list.retain(|callback| self.scope.sees(&state, Thing::Callback(&callback.id)));
+            list.retain(|callback| {
+                self.scope
+                    .sees(&state, ScopedResource::Callback(&callback.id))
+            });
             list
         };
         let ids = list.iter().filter_map(|callback| callback.customer.clone());
-        let people = customer_names::People::read(&self.context, ids.collect()).await?;
+        let people = customer_names::CustomerNames::read(&self.context, ids.collect()).await?;
         for callback in &mut list {
             let told = (callback.number.as_str(), callback.name.take());
-            (callback.name, _) = people.named(callback.customer.as_ref(), told);
+            (callback.name, _) = people.name_and_tier(callback.customer.as_ref(), told);
         }
         Ok(Json(list))
     }
 
     /// The board as JSON, cached for principals with equal rights.
-    pub async fn board(&self, queue: Option<String>) -> Result<Bytes, Refused> {
+    pub async fn board(&self, queue: Option<String>) -> Result<Bytes, ApiError> {
         NextHour::refresh(&self.context);
-        let asked = Asked::by(self, queue.clone());
+        let asked = BoardCacheKey::for_principal(self, queue.clone());
         let index = || self.state().meta.index;
         let making = self.make_board(queue.as_deref());
         self.context.boards.answers.get(asked, index, making).await
     }
 
-    async fn make_board(&self, queue: Option<&str>) -> Result<Bytes, Refused> {
+    async fn make_board(&self, queue: Option<&str>) -> Result<Bytes, ApiError> {
         let scope = &self.scope;
         let index = || self.state().meta.index;
         let looking = async {
@@ -141,7 +144,7 @@ impl Reader {
                 .load_missing(&self.context.state, &self.context.cluster, self.now())
                 .await;
             let channels = channels(&self.context, scope).await?;
-            Ok::<_, Refused>(Arc::new(api::Board {
+            Ok::<_, ApiError>(Arc::new(api::Board {
                 channels,
                 ..look(&self.context, scope)
             }))
@@ -153,7 +156,7 @@ impl Reader {
             .next_hour
             .fill(&mut board.queues, self.now());
         {
-            let by = Watching {
+            let by = BoardViewer {
                 scope,
                 recent: &self.context.recent,
                 sounds: &Default::default(),
@@ -164,14 +167,14 @@ impl Reader {
         let callers = board.callers.iter().map(|one| &one.customer);
         let stuck = board.stuck.iter().map(|one| &one.customer);
         let ids = callers.chain(stuck).flatten().cloned().collect();
-        let people = People::read(&self.context, ids).await?;
+        let people = CustomerNames::read(&self.context, ids).await?;
         for caller in &mut board.callers {
             let told = (caller.from.as_str(), caller.name.take());
-            (caller.name, caller.tier) = people.named(caller.customer.as_ref(), told);
+            (caller.name, caller.tier) = people.name_and_tier(caller.customer.as_ref(), told);
         }
         for call in &mut board.stuck {
             let told = (call.from.as_str(), call.name.take());
-            (call.name, _) = people.named(call.customer.as_ref(), told);
+            (call.name, _) = people.name_and_tier(call.customer.as_ref(), told);
         }
         for agent in &mut board.notices {
             agent
@@ -179,32 +182,32 @@ impl Reader {
                 .take_if(|_| agent.why == "help" && self.hides_customers());
         }
         name_alarms(&self.context, &mut board.alarms).await?;
-        let board = serde_json::to_vec(&board).map_err(|error| defect(&error))?;
+        let board = serde_json::to_vec(&board).map_err(|error| internal_error(&error))?;
         Ok(board.into())
     }
 
     /// The abandoned callers who have not been reached.
-    pub async fn unreached(&self) -> One<Vec<api::Unreached>> {
+    pub async fn abandoned_callers(&self) -> JsonResult<Vec<api::AbandonedCaller>> {
         let mut list = {
-            let by = Watching {
+            let by = BoardViewer {
                 scope: &self.scope,
                 recent: &self.context.recent,
                 sounds: &Default::default(),
                 now: self.now(),
             };
-            board::unreached(&self.state(), &by)
+            board::abandoned_callers(&self.state(), &by)
         };
         let ids = list.iter().filter_map(|one| one.customer.clone());
-        let people = People::read(&self.context, ids.collect()).await?;
+        let people = CustomerNames::read(&self.context, ids.collect()).await?;
         for row in &mut list {
             let told = (row.from.as_str(), row.name.take());
-            (row.name, _) = people.named(row.customer.as_ref(), told);
+            (row.name, _) = people.name_and_tier(row.customer.as_ref(), told);
         }
         Ok(Json(list))
     }
 
     /// The totals and alarms.
-    pub async fn overview(&self) -> One<api::Overview> {
+    pub async fn overview(&self) -> JsonResult<api::Overview> {
         let (now, mut alarms) = (self.now(), self.context.alarms(&self.scope));
         customer_names::name_alarms(&self.context, &mut alarms).await?;
         let overview = view::acd::overview(&self.state(), now, alarms, &self.scope);
@@ -212,17 +215,18 @@ impl Reader {
     }
 
     /// Stores the audio of an outage notice on a quorum of nodes.
-    pub async fn store_notice(&self, wav: &[u8]) -> Result<BlobId, Fault> {
+    pub async fn store_notice(&self, wav: &[u8]) -> Result<BlobId, OperatorError> {
         let stored = self.context.blobs.store().put(wav).await;
-        let id = stored
-            .map_err(|error| Fault::new(code::DATA_FOLDER, error.to_string(), "free disk space"))?;
+        let id = stored.map_err(|error| {
+            OperatorError::new(code::DATA_FOLDER, error.to_string(), "free disk space")
+        })?;
         if !self
             .context
             .blobs
-            .spread(&self.context.cluster, &BTreeSet::from([id]))
+            .replicate(&self.context.cluster, &BTreeSet::from([id]))
             .await
         {
-            return Err(Fault::new(
+            return Err(OperatorError::new(
                 code::BLOB_MAJORITY,
                 "cannot replicate the notice to a quorum of nodes",
                 "start the nodes that are down",
@@ -235,8 +239,8 @@ impl Reader {
 /// The part that the boards of all who see the same have in common.
 fn look(context: &NodeContext, scope: &AccessScope) -> api::Board {
     let (now, alarms) = (context.now(), context.alarms(scope));
-    let sounds = context.gauges.sounds();
-    let by = Watching {
+    let sounds = context.gauges.live_quality();
+    let by = BoardViewer {
         scope,
         recent: &context.recent,
         sounds: &sounds,
@@ -248,18 +252,18 @@ fn look(context: &NodeContext, scope: &AccessScope) -> api::Board {
 async fn channels(
     context: &NodeContext,
     scope: &AccessScope,
-) -> Result<Vec<api::BoardChannel>, Refused> {
+) -> Result<Vec<api::BoardChannel>, ApiError> {
     let now = context.now();
     let sources = {
         let state = context.state.read();
         board_sources(&state, now, scope, |name| {
-            scope.sees_figures(&state, Of::Channel, name)
+            scope.sees_stats(&state, StatsGrouping::Channel, name)
         })
     };
     if sources.is_empty() {
         return Ok(Vec::new());
     }
-    reading(context, move |rows| {
+    read_blocking(context, move |rows| {
         sources
             .iter()
             .map(|source| source.read(rows, now))

@@ -2,8 +2,8 @@
 
 use strowger_api as api;
 use strowger_api::Action;
-use strowger_core::acd::monitoring::Listens;
-use strowger_core::call::cdr::{CdrRow, record_of};
+use strowger_core::acd::monitoring::MonitorMode;
+use strowger_core::call::cdr::{CdrRow, read_cdr};
 use strowger_core::conversation::ConversationRow;
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::ids::{AgentId, CallId, CustomerId, Extension, TenantId};
@@ -16,15 +16,15 @@ use strowger_core::state::{State, decode_row};
 use strowger_platform::masking::HIDDEN;
 
 use super::Reader;
-use super::rules::Resident;
-use crate::call::cdr_search::{Filter, Order, Search};
+use super::rules::MemoryRow;
+use crate::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
 use crate::crm::customer_names;
-use crate::error::Refused;
-use crate::security::access_scope::{AccessScope, Thing};
-use crate::security::principal::about;
-use crate::view::acd::{agent_name, calls_outside};
-use crate::view::call::summary::Names;
-use crate::view::desktop::party;
+use crate::error::ApiError;
+use crate::security::access_scope::{AccessScope, ScopedResource};
+use crate::security::principal::set_audit_target;
+use crate::view::acd::{agent_name, is_outbound_call};
+use crate::view::call::summary::CallSummariser;
+use crate::view::desktop::party_label;
 use crate::{limits, view};
 
 impl Reader {
@@ -41,7 +41,7 @@ impl Reader {
                 Some(agent) => vec![agent.to_string()],
                 // A talk without an agent is that of colleagues.
                 None => {
-                    let heard = state.heard_in(row, &Extension::from(at.as_str()));
+                    let heard = state.monitored_parties(row, &Extension::from(at.as_str()));
                     heard.into_iter().collect()
                 }
             })
@@ -51,20 +51,22 @@ impl Reader {
         } else {
             format!(" with {}", heard.join(" and "))
         };
-        let mode = mode.as_deref().unwrap_or(Listens::Hears.as_str());
-        about(&format!("{call}{heard}, {mode} at {at}"));
+        let mode = mode.as_deref().unwrap_or(MonitorMode::Hears.as_str());
+        set_audit_target(&format!("{call}{heard}, {mode} at {at}"));
     }
 
     /// The selected live calls.
     pub async fn calls(
         &self,
         is_selected: impl Fn(&api::Call) -> bool,
-    ) -> Result<Vec<api::Call>, Refused> {
-        let (now, sounds) = (self.now(), self.context.gauges.sounds());
+    ) -> Result<Vec<api::Call>, ApiError> {
+        let (now, sounds) = (self.now(), self.context.gauges.live_quality());
         let mut list = {
             let state = self.state();
             let mut list = view::call::calls(&state, now, &sounds);
-            list.retain(|call| self.scope.sees(&state, Thing::Call(&call.id)) && is_selected(call));
+            list.retain(|call| {
+                self.scope.sees(&state, ScopedResource::Call(&call.id)) && is_selected(call)
+            });
             for call in &mut list {
                 hide(&state, &self.scope, call);
             }
@@ -75,8 +77,8 @@ impl Reader {
     }
 
     /// One live call.
-    pub async fn call(&self, id: CallId) -> Result<Option<api::Call>, Refused> {
-        let (now, sounds) = (self.now(), self.context.gauges.sounds());
+    pub async fn call(&self, id: CallId) -> Result<Option<api::Call>, ApiError> {
+        let (now, sounds) = (self.now(), self.context.gauges.live_quality());
         let mut call = {
             let state = self.state();
             let row = state.calls.get(&id);
@@ -94,7 +96,7 @@ impl Reader {
     pub fn controls_consult(&self, call: CallId) -> bool {
         let state = self.state();
         let row = state.calls.get(&call);
-        row.is_none_or(|row| self.scope.asks_in(&state, row))
+        row.is_none_or(|row| self.scope.controls_consult(&state, row))
     }
 
     /// Renders a CDR. Exports leave out the customer's name.
@@ -103,7 +105,7 @@ impl Reader {
         let customer = row.customer.as_ref().filter(|_| with_name);
         api::Cdr {
             name: self.customer_name(&row.tenant, customer),
-            ..self.scope.withheld_in_record(row).redact(cdr)
+            ..self.scope.withheld_in_cdr(row).redact(cdr)
         }
     }
 
@@ -113,14 +115,14 @@ impl Reader {
     }
 
     /// Starts a CDR search, within the scope whatever the filter says. Blocks.
-    pub fn search_cdrs(&self, mut filter: Filter, order: Order) -> Search {
+    pub fn search_cdrs(&self, mut filter: CdrSearchFilter, order: Order) -> CdrScan {
         filter.scope = self.scope.clone();
-        Search::begin(filter, order, self.rows())
+        CdrScan::begin(filter, order, self.rows())
     }
 
     /// The next results of a search. Blocks.
-    pub fn next_cdrs(&self, search: &mut Search, limit: usize, with_names: bool) -> Vec<api::Cdr> {
-        let found = search.portion(self.rows(), limit).into_iter();
+    pub fn next_cdrs(&self, search: &mut CdrScan, limit: usize, with_names: bool) -> Vec<api::Cdr> {
+        let found = search.next_batch(self.rows(), limit).into_iter();
         found.map(|(_, row)| self.cdr(&row, with_names)).collect()
     }
 
@@ -131,12 +133,12 @@ impl Reader {
         tenant: &TenantId,
         extension: &str,
         to: String,
-    ) -> Result<String, Refused> {
-        let is_hidden = to.contains(HIDDEN) && !self.mask.is_open();
+    ) -> Result<String, ApiError> {
+        let is_hidden = to.contains(HIDDEN) && !self.mask.shows_numbers();
         let state = self.state();
         let code = state
             .site(tenant)
-            .and_then(|site| FeatureCode::of(site, &to));
+            .and_then(|site| FeatureCode::for_site(site, &to));
         if code != Some(FeatureCode::CallAgain) && !is_hidden {
             return Ok(to);
         }
@@ -144,19 +146,19 @@ impl Reader {
         let last = state.last_caller(&station);
         // Agents see no other numbers that end like this one. Supervisors may mean somebody else.
         let is_agent = matches!(self.scope, AccessScope::Agent(..));
-        let last =
-            last.filter(|last| !is_hidden || is_agent && self.mask.text(last) == to.as_str());
+        let last = last
+            .filter(|last| !is_hidden || is_agent && self.mask.redact_text(last) == to.as_str());
         last.map(str::to_owned).ok_or_else(|| {
             let next = match is_hidden {
                 true => "the number is masked: schedule a callback instead",
                 false => "dial the full number",
             };
-            Refused::bad_request(format!("cannot resolve {to} to a number"), next)
+            ApiError::bad_request(format!("cannot resolve {to} to a number"), next)
         })
     }
 
     /// Refuses a forward that would make a route end at an external number, which only administrators may configure.
-    pub fn permit_forward(&self, action: &Action) -> Result<(), Refused> {
+    pub fn permit_forward(&self, action: &Action) -> Result<(), ApiError> {
         let Action::ExtensionForward {
             extension,
             always,
@@ -203,8 +205,8 @@ impl Reader {
     }
 
     /// The outcome of a call in one sentence.
-    pub fn call_summary(&self, id: &str) -> Result<String, Refused> {
-        let missing = || Refused::not_found(format!("call {id}"));
+    pub fn call_summary(&self, id: &str) -> Result<String, ApiError> {
+        let missing = || ApiError::not_found(format!("call {id}"));
         let call: CallId = id.parse().map_err(|_| missing())?;
         let now = self.now();
         let record = self.row::<CdrRow>(call);
@@ -223,32 +225,32 @@ impl Reader {
         // The customer of a call to the outside is the one who was called.
         let names = |tenant: &TenantId,
                      customer: Option<&CustomerId>,
-                     (from, to): (&str, Option<&str>)| Names {
+                     (from, to): (&str, Option<&str>)| CallSummariser {
             caller: match to {
                 Some(_) => state
                     .site(tenant)
-                    .map_or_else(|| from.to_owned(), |site| party(site, from)),
+                    .map_or_else(|| from.to_owned(), |site| party_label(site, from)),
                 None => person(tenant, customer, from),
             },
             called: to.map(|to| person(tenant, customer, to)),
             agent: &agent,
         };
         let words = if let Some(row) = record {
-            let to = Some(row.outside()).filter(|to| !to.is_empty() && row.calls_outside());
-            names(&row.tenant, row.customer.as_ref(), (&row.from, to)).of_record(&row)
+            let to = Some(row.external_number()).filter(|to| !to.is_empty() && row.is_outbound());
+            names(&row.tenant, row.customer.as_ref(), (&row.from, to)).summarise_cdr(&row)
         } else {
             let live = state.calls.get(&call);
             let live = live.filter(|row| row.is_visible(self, &state));
             let row = live.ok_or_else(missing)?;
-            let to = Some(row.to.as_str()).filter(|to| !to.is_empty() && calls_outside(row));
+            let to = Some(row.to.as_str()).filter(|to| !to.is_empty() && is_outbound_call(row));
             let ends = (row.from.number.as_str(), to);
-            names(&row.tenant, row.customer.as_ref(), ends).of_live(row, now)
+            names(&row.tenant, row.customer.as_ref(), ends).summarise_live(row, now)
         };
         Ok(words)
     }
 
     /// The ACD's explanations of the offers of a call or conversation. Blocks.
-    pub fn explanations(&self, id: &str) -> Result<Vec<api::Explanation>, Refused> {
+    pub fn explanations(&self, id: &str) -> Result<Vec<api::Explanation>, ApiError> {
         let mut found;
         if id.starts_with("int_") {
             let id = self.find::<ConversationRow>(id)?.id;
@@ -257,10 +259,11 @@ impl Reader {
             found.iter_mut().for_each(|one| one.call = id.to_string());
         } else {
             let call = id.parse().ok().and_then(|id| self.call_explanations(id));
-            found = call.ok_or_else(|| Refused::not_found(format!("call {id}")))?;
+            found = call.ok_or_else(|| ApiError::not_found(format!("call {id}")))?;
         }
         // Shared agents may have been busy with another client's callers.
-        let is_visible = |agent: &str| !self.scope.is_clients() || self.sees(Thing::Agent(agent));
+        let is_visible =
+            |agent: &str| !self.scope.is_client_scope() || self.sees(ScopedResource::Agent(agent));
         for one in &mut found {
             one.candidates.retain(|one| is_visible(&one.agent));
             one.excluded.retain(|one| is_visible(&one.agent));
@@ -272,20 +275,20 @@ impl Reader {
         // A copy, since the call may end while the store is read.
         let live = self.state().calls.get(&call).cloned();
         let mut found = self.all_explanations(call.0);
-        let is_visible = match (record_of(self.rows(), call), live) {
+        let is_visible = match (read_cdr(self.rows(), call), live) {
             (Some(row), _) => {
-                view::call::summary::note_misses(&mut found, &row.counted, &row.legs);
-                self.scope.sees_record(&row)
+                view::call::summary::annotate_missed_offers(&mut found, &row.counted, &row.legs);
+                self.scope.sees_cdr(&row)
             }
             (None, Some(row)) => {
-                view::call::summary::note_misses(&mut found, &row.counted, &row.legs);
+                view::call::summary::annotate_missed_offers(&mut found, &row.counted, &row.legs);
                 row.is_visible(self, &self.state())
             }
             (None, None) if found.is_empty() => return None,
             (None, None) => false,
         };
         found.retain(|one| self.scope.had_queue(&one.queue.as_str().into(), call.0));
-        (is_visible || !self.scope.is_clients()).then_some(found)
+        (is_visible || !self.scope.is_client_scope()).then_some(found)
     }
 
     fn all_explanations(&self, id: u64) -> Vec<api::Explanation> {

@@ -6,18 +6,18 @@ use std::time::Duration;
 use strowger_api as api;
 use strowger_core::conversation::{
     Attachment, AttachmentRow, ConversationAction, ConversationRow, Medium, Message, MessageId,
-    Outbound, Topic, read,
+    OutboundMessage, WakeTopic, read,
 };
 use strowger_core::ids::{AgentId, InteractionId};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::masking::HIDDEN;
 use tokio::time::{Instant, timeout_at};
 
 use super::Reader;
-use super::rules::{Resident, Stored};
-use crate::commit::stored;
-use crate::crm::customers::reading;
-use crate::error::Refused;
+use super::rules::{DiskRow, MemoryRow};
+use crate::commit::wait_stored;
+use crate::crm::customers::read_blocking;
+use crate::error::ApiError;
 use crate::{conversation, view};
 
 /// The longest long poll or search, below the request timeout.
@@ -40,7 +40,7 @@ impl Reader {
             }
         }
         for address in one.claimed.iter_mut().chain([&mut one.address]) {
-            if let Some(at) = address.rfind('@').filter(|_| !self.mask.is_open()) {
+            if let Some(at) = address.rfind('@').filter(|_| !self.mask.shows_numbers()) {
                 address.replace_range(..at, HIDDEN);
             }
         }
@@ -52,14 +52,14 @@ impl Reader {
         &self,
         row: &ConversationRow,
         action: ConversationAction,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), ApiError> {
         conversation::act(&self.context, row.id, self.agent(), action)
             .await
             .map(drop)
     }
 
     /// Renders a conversation after a change, which may have moved it out of scope.
-    pub async fn reload(&self, row: &ConversationRow) -> Result<api::Conversation, Refused> {
+    pub async fn reload(&self, row: &ConversationRow) -> Result<api::Conversation, ApiError> {
         Ok(self.conversation(&conversation::conversation(&self.context, row.id).await?))
     }
 
@@ -68,20 +68,20 @@ impl Reader {
         &self,
         row: &ConversationRow,
         action: ConversationAction,
-    ) -> Result<Message, Refused> {
+    ) -> Result<Message, ApiError> {
         let reply = conversation::act(&self.context, row.id, self.agent(), action).await?;
         self.sent_message(reply.message).await
     }
 
     /// Queues an outbound message, and returns it.
-    pub async fn send(&self, message: Outbound) -> Result<Message, Refused> {
+    pub async fn send(&self, message: OutboundMessage) -> Result<Message, ApiError> {
         let reply = conversation::start(&self.context, message).await?;
         self.sent_message(reply.message).await
     }
 
-    async fn sent_message(&self, id: MessageId) -> Result<Message, Refused> {
-        let found = stored(&self.context, move |rows| read::message(rows, id)).await?;
-        found.ok_or_else(|| Refused::not_found(format!("message {id}")))
+    async fn sent_message(&self, id: MessageId) -> Result<Message, ApiError> {
+        let found = wait_stored(&self.context, move |rows| read::message(rows, id)).await?;
+        found.ok_or_else(|| ApiError::not_found(format!("message {id}")))
     }
 
     /// Renders a page of a conversation's messages.
@@ -90,11 +90,11 @@ impl Reader {
         row: &ConversationRow,
         after: u32,
         limit: usize,
-    ) -> Result<Vec<api::ConversationMessage>, Refused> {
+    ) -> Result<Vec<api::ConversationMessage>, ApiError> {
         let mut page = conversation::messages(&self.context, row.id, after, limit).await?;
-        for message in page.iter_mut().filter(|_| !self.mask.is_open()) {
+        for message in page.iter_mut().filter(|_| !self.mask.shows_numbers()) {
             message.content.headers.clear();
-            Stored::mask(message, &self.mask);
+            DiskRow::mask(message, &self.mask);
         }
         Ok(page.iter().map(view::conversation::message).collect())
     }
@@ -114,12 +114,12 @@ impl Reader {
         name: &str,
         media_type: &str,
         bytes: &[u8],
-    ) -> Result<Attachment, Refused> {
+    ) -> Result<Attachment, ApiError> {
         conversation::upload(&self.context, id, name, media_type, bytes).await
     }
 
     /// An attachment's content.
-    pub async fn download(&self, row: &AttachmentRow) -> Result<Vec<u8>, Refused> {
+    pub async fn download(&self, row: &AttachmentRow) -> Result<Vec<u8>, ApiError> {
         conversation::download(&self.context, row.file.id).await
     }
 
@@ -130,7 +130,7 @@ impl Reader {
         limit: usize,
         with_closed: bool,
         is_selected: impl Fn(&ConversationRow) -> bool,
-    ) -> Result<Vec<api::Conversation>, Refused> {
+    ) -> Result<Vec<api::Conversation>, ApiError> {
         let is_wanted =
             |row: &ConversationRow| self.scope.sees_conversation(row) && is_selected(row);
         let mut found: Vec<ConversationRow> = {
@@ -150,13 +150,13 @@ impl Reader {
             if Instant::now() > deadline {
                 let next =
                     format!("lower `limit`, or search older conversations with before={before}");
-                return Err(Refused(Fault::new(
+                return Err(ApiError(OperatorError::new(
                     code::BUSY,
                     "the search timed out",
                     next,
                 )));
             }
-            let mut page = reading(&self.context, move |rows| {
+            let mut page = read_blocking(&self.context, move |rows| {
                 read::closed_before(rows, before, PAGE)
             })
             .await?;
@@ -179,12 +179,12 @@ impl Reader {
         &self,
         id: AgentId,
         after: Option<String>,
-    ) -> Result<api::AgentInbox, Refused> {
+    ) -> Result<api::AgentInbox, ApiError> {
         let deadline = Instant::now() + TIMEOUT;
         let mut changes = self
             .context
             .conversations
-            .subscribe(Topic::Inbox(id.clone()));
+            .subscribe(WakeTopic::Inbox(id.clone()));
         loop {
             let inbox = self.read_inbox(&id).await?;
             if after.as_ref() != Some(&inbox.version) {
@@ -195,19 +195,21 @@ impl Reader {
                 .stop
                 .run_until_cancelled(timeout_at(deadline, changes.changed()))
                 .await;
-            if !matches!(changed, Some(Ok(()))) || self.context.valid_for(self.author).is_none() {
+            if !matches!(changed, Some(Ok(())))
+                || self.context.remaining_validity(self.author).is_none()
+            {
                 return Ok(inbox);
             }
         }
     }
 
-    async fn read_inbox(&self, id: &AgentId) -> Result<api::AgentInbox, Refused> {
+    async fn read_inbox(&self, id: &AgentId) -> Result<api::AgentInbox, ApiError> {
         let (tenant, site) = (self.tenant(), self.site()?);
         let (agent, mut rows, index) = {
             let state = self.state();
             let agent = state.agents.get(&(tenant, id.clone()));
             let agent = agent
-                .filter(|row| Resident::is_visible(*row, self, &state))
+                .filter(|row| MemoryRow::is_visible(*row, self, &state))
                 .cloned();
             let ids = agent.iter().flat_map(|agent| agent.inbox.slots.keys());
             let rows: Vec<ConversationRow> = ids
@@ -218,9 +220,9 @@ impl Reader {
         };
         let (agent, spec) = agent
             .zip(site.agents.get(id))
-            .ok_or_else(|| Refused::not_found(format!("agent {id}")))?;
+            .ok_or_else(|| ApiError::not_found(format!("agent {id}")))?;
         // The state in memory is ahead of the stored messages, which the desktop fetches next.
-        conversation::readable(&self.context, index).await;
+        conversation::wait_readable(&self.context, index).await;
         rows.retain(|row| self.scope.sees_conversation(row));
         let accounts = site.accounts.iter().filter(|(_, account)| {
             agent

@@ -1,8 +1,10 @@
 //! Customers, records and cases.
 
 use strowger_api as api;
-use strowger_core::crm::case::{CaseChange, CountBy, Search, count_cases, find_cases, read_case};
-use strowger_core::crm::merge::{former_of, present_id};
+use strowger_core::crm::case::{
+    CaseChange, CaseSearch, CountBy, count_cases, find_cases, read_case,
+};
+use strowger_core::crm::merge::{canonical_id, merged_into};
 use strowger_core::crm::record::{read_record, records_of, records_of_kind};
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{Case, Customer, Interaction, keys};
@@ -14,22 +16,24 @@ use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 
 use super::Reader;
-use crate::commit::{stored, unexpected};
+use crate::commit::{unexpected_reply, wait_stored};
 use crate::crm::customers::resolve_customer;
-use crate::error::Refused;
-use crate::security::access_scope::{CaseSight, Thing, customer_at_hand, customers_in_inbox};
-use crate::security::principal::Bearer;
+use crate::error::ApiError;
+use crate::security::access_scope::{
+    CaseScope, ScopedResource, current_customer, customers_in_inbox,
+};
+use crate::security::principal::Principal;
 use crate::{filters, limits, view};
 
 impl Reader {
     /// The current id of a customer who may have been merged.
     pub fn follow_merges(&self, id: &str) -> CustomerId {
-        present_id(self.rows(), &self.tenant(), id.into())
+        canonical_id(self.rows(), &self.tenant(), id.into())
     }
 
     /// The id of the customer whom a filter names.
-    pub async fn named_customer(&self, word: Option<&str>) -> Result<Option<CustomerId>, Refused> {
-        filters::customer(&self.context, word).await
+    pub async fn named_customer(&self, word: Option<&str>) -> Result<Option<CustomerId>, ApiError> {
+        filters::resolve_customer_filter(&self.context, word).await
     }
 
     /// The id of the customer with this id or number.
@@ -39,7 +43,7 @@ impl Reader {
 
     /// A customer, by the current or a former id.
     pub fn customer(&self, id: &str) -> Option<Customer> {
-        self.sees(Thing::Customer(id))
+        self.sees(ScopedResource::Customer(id))
             .then(|| self.any_customer(id))?
     }
 
@@ -53,12 +57,12 @@ impl Reader {
     }
 
     /// True for a customer in scope, or of the call that an agent is wrapping up.
-    pub fn may_refer_to(&self, customer: &str) -> bool {
+    pub fn can_refer_to(&self, customer: &str) -> bool {
         let current = self
             .agent()
-            .and_then(|agent| customer_at_hand(&self.state(), &agent));
+            .and_then(|agent| current_customer(&self.state(), &agent));
         current.is_some_and(|(id, _)| id.as_str() == customer)
-            || self.sees(Thing::Customer(customer))
+            || self.sees(ScopedResource::Customer(customer))
     }
 
     /// The customers of an agent's active conversations, each with its client.
@@ -68,11 +72,11 @@ impl Reader {
     }
 
     /// Renders a record, or refuses one that is out of scope.
-    pub fn record(&self, kind: &KindName, id: &str) -> Result<api::Record, Refused> {
+    pub fn record(&self, kind: &KindName, id: &str) -> Result<api::Record, ApiError> {
         let row = read_record(self.rows(), &self.tenant(), kind, &id.into());
-        let row = self.admit(row.ok_or_else(|| Refused::not_found(format!("{kind} {id}")))?);
+        let row = self.admit(row.ok_or_else(|| ApiError::not_found(format!("{kind} {id}")))?);
         let row = row.ok_or_else(|| self.forbid(&format!("has no access to {kind} {id}")))?;
-        Ok(self.mask.record(view::crm::record(&row)))
+        Ok(self.mask.redact_record(view::crm::record(&row)))
     }
 
     /// Renders a page of records. Blocks.
@@ -93,21 +97,21 @@ impl Reader {
         };
         let visible = found.into_iter().filter_map(|row| self.admit(row));
         visible
-            .map(|row| self.mask.record(view::crm::record(&row)))
+            .map(|row| self.mask.redact_record(view::crm::record(&row)))
             .collect()
     }
 
     /// The cases in scope.
-    pub fn case_scope(&self) -> &CaseSight {
+    pub fn case_scope(&self) -> &CaseScope {
         self.cases
-            .get_or_init(|| self.scope.of_cases(&self.state()))
+            .get_or_init(|| self.scope.case_scope(&self.state()))
     }
 
     /// Renders a page of the selected cases. Blocks.
     pub fn cases(
         &self,
         site: &Site,
-        search: &Search,
+        search: &CaseSearch,
         is_selected: impl Fn(&Case) -> bool,
     ) -> api::CasePage {
         let is_listed = |case: &Case| self.case_scope().sees(case) && is_selected(case);
@@ -124,21 +128,21 @@ impl Reader {
         &self,
         by: CountBy,
         period: (TimeMs, TimeMs),
-    ) -> Result<Vec<api::CaseCount>, Refused> {
+    ) -> Result<Vec<api::CaseCount>, ApiError> {
         let (site, most) = (self.site()?, limits::CASES_COUNTED);
         let is_visible = |case: &Case| self.case_scope().sees(case);
         let counts =
             count_cases(self.rows(), &site, by, period, most, is_visible).ok_or_else(|| {
                 let what = format!("more than {most} cases in this period");
-                Refused::bad_request(what, "choose a shorter period")
+                ApiError::bad_request(what, "choose a shorter period")
             })?;
         Ok(view::crm::case_counts(self.rows(), &site, by, counts))
     }
 
     /// Renders a case.
-    pub async fn case(&self, case: Case) -> Result<api::Case, Refused> {
+    pub async fn case(&self, case: Case) -> Result<api::Case, ApiError> {
         let site = self.site()?;
-        let possible = view::crm::call_possible(&self.state(), &site, &case);
+        let possible = view::crm::earliest_call_time(&self.state(), &site, &case);
         let render = move |reader: &Self| view::crm::case(reader.rows(), &site, &case);
         let mut case = self.blocking(render).await?;
         case.call_possible_at = possible.map(TimeMs::rfc3339);
@@ -163,7 +167,7 @@ impl Reader {
         if mask.hides_names() {
             view::desktop::hide_records(&mut records);
         }
-        let merged = former_of(rows, &tenant, own).into_iter();
+        let merged = merged_into(rows, &tenant, own).into_iter();
         let after = after.map(|place| [timeline.as_slice(), &place].concat());
         let contacts = rows.scan(Table::Interaction, &timeline, after.as_deref(), limit);
         let interactions = contacts.iter().filter_map(|(key, row)| {
@@ -171,14 +175,14 @@ impl Reader {
             let contact: Interaction = decode_row(row)?;
             Some(view::crm::interaction(place, &contact))
         });
-        let mut standing = view::crm::standing(&site, &customer);
-        mask.standing(&mut standing);
+        let mut standing = view::crm::customer_profile(&site, &customer);
+        mask.redact_profile(&mut standing);
         Some(api::CustomerCard {
             standing,
             interactions: interactions.collect(),
             records,
             merged: merged.map(|one| one.from.to_string()).collect(),
-            customer: mask.customer(view::crm::customer(&customer)),
+            customer: mask.redact_customer(view::crm::customer(&customer)),
         })
     }
 
@@ -188,33 +192,33 @@ impl Reader {
         command: Option<String>,
         change: CaseChange,
         notes: usize,
-    ) -> Result<api::Case, Refused> {
+    ) -> Result<api::Case, ApiError> {
         let tenant = self.tenant();
         let reply = self
             .propose(command, CrmChange::Case(Box::new(change)))
             .await?;
         let Reply::Case { id, version } = reply else {
-            return Err(unexpected(&reply));
+            return Err(unexpected_reply(&reply));
         };
-        let found = stored(&self.context, move |rows| {
+        let found = wait_stored(&self.context, move |rows| {
             let found = read_case(rows, &tenant, id);
             found.filter(|one| one.version >= version && one.notes.len() >= notes)
         });
         let found = found
             .await?
-            .ok_or_else(|| Refused::not_found(format!("case {id}")))?;
+            .ok_or_else(|| ApiError::not_found(format!("case {id}")))?;
         self.case(found).await
     }
 }
 
 /// A case as its reader may see it. Name and main number come from the card of the customer, which a client company
 /// does not see: the customer may call others too.
-fn told(reader: &Bearer, mut case: api::Case) -> api::Case {
-    if reader.scope.is_clients() {
+fn told(reader: &Principal, mut case: api::Case) -> api::Case {
+    if reader.scope.is_client_scope() {
         case.name = None;
         case.call_back_to.clone_from(&case.number);
     }
-    reader.mask.case(case)
+    reader.mask.redact_case(case)
 }
 
 #[cfg(test)]
@@ -226,18 +230,18 @@ mod tests {
     use strowger_platform::masking::Mask;
 
     use super::*;
-    use crate::security::access_scope::{AccessScope, ClientPart};
+    use crate::security::access_scope::{AccessScope, ClientScope};
 
     #[test]
     fn client_company_learns_no_names_of_customers() {
-        let acme = AccessScope::Client(ClientPart {
+        let acme = AccessScope::Client(ClientScope {
             is_admin: false,
             history: Arc::default(),
             name: "acme".into(),
             queues: BTreeSet::new(),
         });
         for (scope, wanted) in [(AccessScope::Everything, Some("Ann")), (acme, None)] {
-            let reader = Bearer {
+            let reader = Principal {
                 author: Author::Admin { renewals: 0 },
                 name: String::new(),
                 role: Role::Reader,

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use strowger_core::crm::Customer;
-use strowger_core::crm::merge::present_id;
-use strowger_core::crm::rules::customers::{customers_with, read_customer};
+use strowger_core::crm::merge::canonical_id;
+use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
 use strowger_core::ids::{CallId, ClientName, CustomerId};
 
 use super::Reader;
-use crate::crm::customers::{number_of, reading};
+use crate::crm::customers::{parse_number, read_blocking};
 use crate::crm::word_search::by_words;
-use crate::error::Refused;
+use crate::error::ApiError;
 use crate::security::access_scope::AccessScope;
 use crate::{limits, view};
 
@@ -20,7 +20,7 @@ impl Reader {
         &self,
         call: CallId,
         customer: Option<&CustomerId>,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), ApiError> {
         let AccessScope::Agent(..) = &self.scope else {
             return Ok(());
         };
@@ -28,7 +28,7 @@ impl Reader {
             let state = self.state();
             // Nobody judges again at the commit, so a call that is not known here yet is refused.
             let row = state.calls.get(&call);
-            let row = row.ok_or_else(|| Refused::not_found(format!("live call {call}")))?;
+            let row = row.ok_or_else(|| ApiError::not_found(format!("live call {call}")))?;
             let site = state.site(&row.tenant);
             let number = site.and_then(|site| view::desktop::known_number(site, row));
             number.map(|number| (row.tenant.clone(), number, row.client.clone()))
@@ -38,11 +38,11 @@ impl Reader {
         };
         let same = match number {
             Some((tenant, number, client)) => {
-                let same = reading(&self.context, move |rows| {
-                    customers_with(rows, &tenant, number)
+                let same = read_blocking(&self.context, move |rows| {
+                    customers_by_number(rows, &tenant, number)
                 });
                 let mut same = same.await?;
-                same.retain(|one| one.is_known_to(client.as_ref()));
+                same.retain(|one| one.is_visible_to(client.as_ref()));
                 same
             }
             None => Vec::new(),
@@ -64,21 +64,21 @@ impl Reader {
     }
 
     /// The customers that match a name, number or id, and whether the search was truncated.
-    pub async fn search_customers(&self, text: String) -> Result<(Vec<Customer>, bool), Refused> {
+    pub async fn search_customers(&self, text: String) -> Result<(Vec<Customer>, bool), ApiError> {
         let (tenant, site) = (self.tenant(), self.site()?);
         let scope = SearchScope::of(self);
         let scope = scope.ok_or_else(|| self.forbid("must sign in to search customers"))?;
-        self.permit_names()?;
+        self.permit_name_search()?;
         self.count_change()?;
         // A search by number would reveal masked digits.
-        let number = number_of(&site.numbering, &text)
+        let number = parse_number(&site.numbering, &text)
             .ok()
-            .filter(|_| self.mask.is_open());
-        let found = reading(&self.context, move |rows| {
-            let id = present_id(rows, &tenant, CustomerId::from(text.as_str()));
+            .filter(|_| self.mask.shows_numbers());
+        let found = read_blocking(&self.context, move |rows| {
+            let id = canonical_id(rows, &tenant, CustomerId::from(text.as_str()));
             let mut found = Vec::from_iter(read_customer(rows, &tenant, &id));
             if let Some(number) = number {
-                found.extend(customers_with(rows, &tenant, number));
+                found.extend(customers_by_number(rows, &tenant, number));
             }
             found.extend(by_words(rows, &tenant, &text, limits::PAGE_MAX));
             found
@@ -107,8 +107,10 @@ impl SearchScope {
         let employer = reader.scope.employer().cloned();
         let state = reader.state();
         let agent = state.agents.get(&(site.tenant.clone(), id.clone()))?;
-        if let Some(call) = state.call_at(agent) {
-            let answered_at = state.own_leg(call, agent).and_then(|leg| leg.answered_at);
+        if let Some(call) = state.current_call_of(agent) {
+            let answered_at = state
+                .live_agent_leg(call, agent)
+                .and_then(|leg| leg.answered_at);
             return Some(Self {
                 clients: call.client.iter().cloned().collect(),
                 connected: answered_at.map(|_| call.id),

@@ -4,73 +4,74 @@ use std::sync::Arc;
 
 use strowger_api as api;
 use strowger_core::conversation::ConversationRow;
-use strowger_core::desktop::faq::faq_use;
+use strowger_core::desktop::faq::read_faq_usage;
 use strowger_core::ids::{AgentId, ClientName, RecordId, TenantId};
 use strowger_core::number::E164;
 use strowger_core::ports::RowsRead;
 use strowger_core::site::{FaqEntry, Site};
 use strowger_core::state::command::CrmChange;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 use super::Reader;
 use crate::clients::visible_clients;
-use crate::crm::customers::{bad, reading};
+use crate::crm::customers::{invalid_body, read_blocking};
 use crate::desktop::directory::search;
-use crate::desktop::faq::Index;
+use crate::desktop::faq::FaqIndex;
 use crate::desktop::history::Viewer;
-use crate::error::Refused;
-use crate::security::access_scope::{AccessScope, Thing};
+use crate::error::ApiError;
+use crate::security::access_scope::{AccessScope, ScopedResource};
 use crate::security::principal::scope;
 use crate::view::desktop::screen_pop::{screen_pop, targets};
 use crate::{NodeContext, view};
 
 impl Reader {
     /// The desktop of the named agent, by default the principal's own.
-    pub async fn desk(&self, agent: Option<String>) -> Result<api::Desk, Refused> {
-        self.context.desktop_seen(&self.scope);
+    pub async fn desk(&self, agent: Option<String>) -> Result<api::Desk, ApiError> {
+        self.context.report_desktop_open(&self.scope);
         let named = agent.filter(|agent| !agent.is_empty());
         let agent = match (named, &self.scope) {
             (Some(agent), _) => agent,
             (None, AccessScope::Agent(own, _)) => own.to_string(),
             (None, AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_)) => {
                 let next = "write /v1/desk?agent=ID";
-                return Err(Refused::bad_request("no agent specified", next));
+                return Err(ApiError::bad_request("no agent specified", next));
             }
         };
-        self.permit_things([("agent", agent.as_str())].into_iter())?;
+        self.permit_resources([("agent", agent.as_str())].into_iter())?;
         let now = self.now();
         let found = {
             let state = self.state();
             let mut found = view::desktop::desk(&state, &self.scope, now, &agent);
             if let (Some((desk, rest)), AccessScope::Queues(..)) = (&mut found, &self.scope) {
-                let sees = |queue: &str| self.scope.sees(&state, Thing::Queue(queue));
-                view::desktop::narrow(desk, rest, sees);
+                let sees = |queue: &str| self.scope.sees(&state, ScopedResource::Queue(queue));
+                view::desktop::retain_visible_queues(desk, rest, sees);
             }
             found
         };
-        let (mut desk, rest) = found.ok_or_else(|| Refused::not_found(format!("agent {agent}")))?;
+        let (mut desk, rest) =
+            found.ok_or_else(|| ApiError::not_found(format!("agent {agent}")))?;
         let (site, mask) = (rest.site(), self.mask.clone());
-        let completing = reading(&self.context, move |rows| {
-            view::desktop::complete(rows, &mut desk, rest, &mask);
+        let completing = read_blocking(&self.context, move |rows| {
+            view::desktop::complete_desk(rows, &mut desk, rest, &mask);
             if mask.hides_names() {
                 view::desktop::hide_names(&mut desk, &site, &mask);
             }
             desk
         });
         let mut desk = completing.await?;
-        desk.no_new_calls = self.context.is_cut_off();
+        desk.no_new_calls = self.context.is_partitioned();
         Ok(desk)
     }
 
     /// The principal's agent, or a 400.
-    pub fn require_agent(&self) -> Result<AgentId, Refused> {
+    pub fn require_agent(&self) -> Result<AgentId, ApiError> {
         let next = "log in as an agent, or use an agent token";
         self.agent()
-            .ok_or_else(|| Refused::bad_request("this list belongs to the agent desktop", next))
+            .ok_or_else(|| ApiError::bad_request("this list belongs to the agent desktop", next))
     }
 
     /// Searches the agent's directory.
-    pub fn directory(&self, text: &str) -> Result<api::DeskDirectory, Refused> {
+    pub fn directory(&self, text: &str) -> Result<api::DeskDirectory, ApiError> {
         let agent = self.require_agent()?;
         let site = self.site()?;
         let client = self.scope.employer();
@@ -79,7 +80,7 @@ impl Reader {
     }
 
     /// A page of the agent's own calls. Blocks.
-    pub fn call_history(&self, before: u64) -> Result<api::DeskHistory, Refused> {
+    pub fn call_history(&self, before: u64) -> Result<api::DeskHistory, ApiError> {
         let viewer = Viewer {
             agent: &self.require_agent()?,
             site: &*self.site()?,
@@ -99,7 +100,7 @@ impl Reader {
     }
 
     /// Renders the screen pop of a conversation.
-    pub async fn screen_pop(&self, row: ConversationRow) -> Result<api::DeskInteraction, Refused> {
+    pub async fn screen_pop(&self, row: ConversationRow) -> Result<api::DeskInteraction, ApiError> {
         let site = self.site()?;
         let targets = targets(&self.state(), &site, &row);
         let found =
@@ -117,11 +118,11 @@ impl Reader {
         only: Option<ClientName>,
         skip: usize,
         limit: usize,
-    ) -> Result<Vec<api::Faq>, Refused> {
+    ) -> Result<Vec<api::Faq>, ApiError> {
         let site = self.site()?;
         let index = questions(&self.context, &site).await?;
         let is_visible = visibility(&self.context, &site);
-        reading(&self.context, move |rows| {
+        read_blocking(&self.context, move |rows| {
             let found = match question.trim().is_empty() {
                 true => index.entries().iter().collect(),
                 false => index.find(&question, usize::MAX),
@@ -138,7 +139,7 @@ impl Reader {
     }
 
     /// Counts that somebody has opened the answer to a question.
-    pub async fn count_faq_view(&self, id: String, question: String) -> Result<(), Refused> {
+    pub async fn count_faq_view(&self, id: String, question: String) -> Result<(), ApiError> {
         let site = self.site()?;
         let index = questions(&self.context, &site).await?;
         let mut known = index.entries().iter();
@@ -146,7 +147,7 @@ impl Reader {
         let Some(entry) = known.find(|entry| entry.question == question && is_visible(entry))
         else {
             // A text of any length would otherwise go through the log, and be kept.
-            return Err(bad("no such FAQ entry".to_owned()));
+            return Err(invalid_body("no such FAQ entry".to_owned()));
         };
         let counted = self.propose(Some(id), CrmChange::FaqOpened(counter(entry)));
         counted.await.map(drop)
@@ -154,12 +155,15 @@ impl Reader {
 }
 
 /// The usual questions of a site, ready to be searched.
-async fn questions(context: &Arc<NodeContext>, site: &Arc<Site>) -> Result<Arc<Index>, Refused> {
+async fn questions(
+    context: &Arc<NodeContext>,
+    site: &Arc<Site>,
+) -> Result<Arc<FaqIndex>, ApiError> {
     let look = || {
         let (context, site) = (Arc::clone(context), Arc::clone(site));
-        move |_: &dyn RowsRead| context.questions.of(&site, context.blobs.store())
+        move |_: &dyn RowsRead| context.questions.index_for(&site, context.blobs.store())
     };
-    if let Some(known) = reading(context, look()).await? {
+    if let Some(known) = read_blocking(context, look()).await? {
         return Ok(known);
     }
     // The file of a new site may still be under way to this node.
@@ -167,11 +171,11 @@ async fn questions(context: &Arc<NodeContext>, site: &Arc<Site>) -> Result<Arc<I
         let _turn = context.questions.fetching.lock().await;
         context.blobs.repair_one(&context.cluster, file.blob).await;
     }
-    let known = reading(context, look()).await?;
+    let known = read_blocking(context, look()).await?;
     known.ok_or_else(|| {
         let what = "the FAQ is not available on any reachable node";
         let next = "start the nodes that are down, or reapply the site file";
-        Refused(Fault::new(code::BLOB_MAJORITY, what, next))
+        ApiError(OperatorError::new(code::BLOB_MAJORITY, what, next))
     })
 }
 
@@ -199,7 +203,7 @@ fn shown(rows: &dyn RowsRead, tenant: &TenantId, entry: &FaqEntry) -> api::Faq {
         question: entry.question.clone(),
         answer: entry.answer.clone(),
         keywords: entry.keywords.clone(),
-        opened: faq_use(rows, tenant, &counter(entry)).opened,
+        opened: read_faq_usage(rows, tenant, &counter(entry)).opened,
         client: entry.client.as_ref().map(ToString::to_string),
     }
 }

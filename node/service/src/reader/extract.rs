@@ -8,7 +8,7 @@ use axum::http::request::Parts;
 
 use super::Reader;
 use crate::NodeContext;
-use crate::error::Refused;
+use crate::error::ApiError;
 
 /// The router's state. It is opaque, so a handler cannot extract the context with axum's `State`.
 #[derive(Clone)]
@@ -28,32 +28,35 @@ pub struct Bypass(pub Arc<NodeContext>);
 
 impl Bypass {
     /// Leaves a reader's scope.
-    pub fn of(reader: &Reader) -> Arc<NodeContext> {
+    pub fn from_reader(reader: &Reader) -> Arc<NodeContext> {
         Arc::clone(&reader.context)
     }
 }
 
 impl Unscoped {
     /// For the part of an operation that only principals without a scope may use.
-    pub fn of(reader: &Reader) -> Result<Arc<NodeContext>, Refused> {
-        let context = reader.scope.is_everything().then(|| Bypass::of(reader));
+    pub fn from_reader(reader: &Reader) -> Result<Arc<NodeContext>, ApiError> {
+        let context = reader
+            .scope
+            .is_unrestricted()
+            .then(|| Bypass::from_reader(reader));
         context.ok_or_else(|| reader.forbid("is limited to a client, queues or an agent"))
     }
 }
 
 impl FromRequestParts<ApiState> for Reader {
-    type Rejection = Refused;
+    type Rejection = ApiError;
 
-    async fn from_request_parts(_: &mut Parts, state: &ApiState) -> Result<Self, Refused> {
+    async fn from_request_parts(_: &mut Parts, state: &ApiState) -> Result<Self, ApiError> {
         Self::new(Arc::clone(&state.0))
     }
 }
 
 impl FromRequestParts<ApiState> for Unscoped {
-    type Rejection = Refused;
+    type Rejection = ApiError;
 
-    async fn from_request_parts(_: &mut Parts, state: &ApiState) -> Result<Self, Refused> {
-        Self::of(&Reader::new(Arc::clone(&state.0))?).map(Self)
+    async fn from_request_parts(_: &mut Parts, state: &ApiState) -> Result<Self, ApiError> {
+        Self::from_reader(&Reader::new(Arc::clone(&state.0))?).map(Self)
     }
 }
 

@@ -32,33 +32,33 @@ use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_core::state::command::{Command, CrmChange, Reply};
 use strowger_core::time::TimeMs;
-use strowger_speech::tts::Voices;
-use strowger_statistics::Of;
+use strowger_speech::tts::TtsEngine;
+use strowger_statistics::StatsGrouping;
 
 use crate::NodeContext;
-use crate::commit::note;
+use crate::commit::audit_request;
 use crate::crm::customers::propose;
-use crate::error::Refused;
-use crate::security::access_scope::{CaseSight, Thing};
-use crate::security::principal::Bearer;
+use crate::error::ApiError;
+use crate::security::access_scope::{CaseScope, ScopedResource};
+use crate::security::principal::Principal;
 
 pub use self::extract::{ApiState, Bypass, Unscoped};
-pub use self::talk::Talk;
+pub use self::talk::WritableCall;
 
 /// Reads on behalf of a principal, to which it dereferences.
 #[derive(Clone)]
 pub struct Reader {
     pub(crate) context: Arc<NodeContext>,
-    bearer: Arc<Bearer>,
+    bearer: Arc<Principal>,
     rows: Arc<dyn RowsRead + Send + Sync>,
     /// Computed once per request, because it visits every agent.
-    cases: Arc<OnceLock<CaseSight>>,
+    cases: Arc<OnceLock<CaseScope>>,
 }
 
 impl Deref for Reader {
-    type Target = Bearer;
+    type Target = Principal;
 
-    fn deref(&self) -> &Bearer {
+    fn deref(&self) -> &Principal {
         &self.bearer
     }
 }
@@ -75,9 +75,9 @@ macro_rules! forward {
 
 impl Reader {
     /// The reader of the current request's principal.
-    pub fn new(context: Arc<NodeContext>) -> Result<Self, Refused> {
+    pub fn new(context: Arc<NodeContext>) -> Result<Self, ApiError> {
         Ok(Self {
-            bearer: Arc::new(Bearer::present()?),
+            bearer: Arc::new(Principal::current()?),
             rows: context.cluster.rows(),
             cases: Arc::default(),
             context,
@@ -89,56 +89,56 @@ impl Reader {
         next_id() -> u64;
         tenant() -> TenantId;
         zone() -> TimeZone;
-        site() -> Result<Arc<Site>, Refused>;
-        level_2_site(feature: &str) -> Result<Arc<Site>, Refused>;
+        site() -> Result<Arc<Site>, ApiError>;
+        level_2_site(feature: &str) -> Result<Arc<Site>, ApiError>;
         has_level(level: u32) -> bool;
-        require_level(level: u32, feature: &str) -> Result<(), Refused>;
-        majority() -> impl Future<Output = Result<(), Refused>>;
-        commit(command: &Command) -> impl Future<Output = Result<Reply, Refused>>;
-        named(of: Of, word: Option<&str>) -> Result<Option<String>, Refused>;
-        requested_client(site: &Site, name: Option<&str>) -> Result<Option<ClientName>, Refused>;
-        permit_numbers() -> Result<(), Refused>;
-        permit_names() -> Result<(), Refused>;
-        permit_command(action: &api::Action) -> Result<(), Refused>;
-        count_command(action: &api::Action) -> Result<(), Refused>;
+        require_level(level: u32, feature: &str) -> Result<(), ApiError>;
+        require_quorum() -> impl Future<Output = Result<(), ApiError>>;
+        commit(command: &Command) -> impl Future<Output = Result<Reply, ApiError>>;
+        resolve_filter(of: StatsGrouping, word: Option<&str>) -> Result<Option<String>, ApiError>;
+        requested_client(site: &Site, name: Option<&str>) -> Result<Option<ClientName>, ApiError>;
+        permit_number_search() -> Result<(), ApiError>;
+        permit_name_search() -> Result<(), ApiError>;
+        permit_command(action: &api::Action) -> Result<(), ApiError>;
+        count_command(action: &api::Action) -> Result<(), ApiError>;
     }
 
     /// True unless an object is out of scope.
-    pub fn sees(&self, thing: Thing<'_>) -> bool {
+    pub fn sees(&self, thing: ScopedResource<'_>) -> bool {
         self.scope.sees(&self.state(), thing)
     }
 
     /// Refuses objects that are out of scope, each given as kind and name.
-    pub fn permit_things<'a>(
+    pub fn permit_resources<'a>(
         &self,
         things: impl Iterator<Item = (&'a str, &'a str)>,
-    ) -> Result<(), Refused> {
-        self.context.permit_things(self, things)
+    ) -> Result<(), ApiError> {
+        self.context.permit_resources(self, things)
     }
 
     /// Counts and returns a 403.
-    pub fn forbid(&self, why: &str) -> Refused {
+    pub fn forbid(&self, why: &str) -> ApiError {
         self.context.forbid(self, why)
     }
 
     /// Counts a change against the principal's rate limit.
-    pub fn count_change(&self) -> Result<(), Refused> {
+    pub fn count_change(&self) -> Result<(), ApiError> {
         self.context.count_change(self)
     }
 
     /// Commits a CRM change.
-    pub async fn propose(&self, id: Option<String>, change: CrmChange) -> Result<Reply, Refused> {
+    pub async fn propose(&self, id: Option<String>, change: CrmChange) -> Result<Reply, ApiError> {
         propose(&self.context, id, change).await
     }
 
     /// Writes the audit entry of a request that commits nothing else.
-    pub async fn audit(&self) -> Result<(), Refused> {
-        note(&self.context).await
+    pub async fn audit(&self) -> Result<(), ApiError> {
+        audit_request(&self.context).await
     }
 
     /// The TTS engine.
-    pub fn voices(&self) -> Arc<Voices> {
-        self.context.gauges.voices()
+    pub fn tts(&self) -> Arc<TtsEngine> {
+        self.context.gauges.tts()
     }
 
     /// The lock is not reentrant: while it is held, call no method that takes it.

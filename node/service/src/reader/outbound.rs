@@ -4,11 +4,11 @@ use strowger_api as api;
 use strowger_core::ids::{CampaignName, TaskId};
 use strowger_core::outbound::campaign::CampaignRow;
 use strowger_core::outbound::compliance::read_compliance;
-use strowger_core::outbound::task::{Task, keys, tasks_at};
+use strowger_core::outbound::task::{Task, keys, tasks_by_index};
 
 use super::Reader;
-use crate::crm::customers::reading;
-use crate::error::Refused;
+use crate::crm::customers::read_blocking;
+use crate::error::ApiError;
 use crate::limits;
 use crate::outbound::dnc_repair;
 use crate::view::outbound::{dialer, tasks};
@@ -18,7 +18,7 @@ impl Reader {
     pub async fn campaigns(
         &self,
         only: Option<&CampaignName>,
-    ) -> Result<Vec<api::Campaign>, Refused> {
+    ) -> Result<Vec<api::Campaign>, ApiError> {
         let (site, now) = (self.site()?, self.now());
         let mut all: Vec<_> = site.records.campaigns.iter().collect();
         all.retain(|(name, _)| {
@@ -29,9 +29,9 @@ impl Reader {
             .into_iter()
             .map(|one| tasks::campaign(&self.state(), &site, one))
             .collect();
-        reading(&self.context, move |rows| {
+        read_blocking(&self.context, move |rows| {
             for campaign in &mut list {
-                tasks::take_later_out(rows, (&site.tenant, now), campaign);
+                tasks::exclude_future_tasks(rows, (&site.tenant, now), campaign);
             }
             list
         })
@@ -47,12 +47,12 @@ impl Reader {
     /// Renders a task. Clients do not see customers' cards, and so not their names.
     pub fn task(&self, row: &Task) -> api::Task {
         let mut task = tasks::named_task(self.rows(), &row.tenant, row);
-        task.name.take_if(|_| self.scope.is_clients());
-        self.mask.task(task)
+        task.name.take_if(|_| self.scope.is_client_scope());
+        self.mask.redact_task(task)
     }
 
     /// Waits until this node has checked the DNC list.
-    pub async fn dnc_checked(&self) -> Result<(), Refused> {
+    pub async fn wait_dnc_checked(&self) -> Result<(), ApiError> {
         dnc_repair::until_checked(&self.context).await
     }
 
@@ -68,7 +68,8 @@ impl Reader {
         let mut after = after.map(|id| keys::newest_first(list.to_vec(), id));
         let mut page = api::TaskPage::default();
         for _ in 0..limits::TASK_PAGES {
-            let found = tasks_at(rows, tenant, (list, after.as_deref()), limits::PAGE_DEFAULT);
+            let found =
+                tasks_by_index(rows, tenant, (list, after.as_deref()), limits::PAGE_DEFAULT);
             let Some(last) = found.last().map(|last| last.id) else {
                 page.next = None;
                 return page;

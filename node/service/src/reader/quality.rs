@@ -1,10 +1,10 @@
 //! Quality reviews, scores and training calls.
 
 use strowger_api as api;
-use strowger_core::call::cdr::record_of;
+use strowger_core::call::cdr::read_cdr;
 use strowger_core::ids::ReviewId;
 use strowger_core::quality::score::{ScoreRow, scores};
-use strowger_core::quality::store::{Index, indexed};
+use strowger_core::quality::store::{ReviewIndex, reviews_by_index};
 use strowger_core::quality::{ReviewRequest, ReviewRow, ReviewState};
 use strowger_core::recording::RecordingRow;
 use strowger_core::security::access::Role;
@@ -13,7 +13,7 @@ use strowger_core::training::TrainingRow;
 use strowger_platform::masking::HIDDEN;
 
 use super::Reader;
-use crate::error::Refused;
+use crate::error::ApiError;
 use crate::view;
 
 impl Reader {
@@ -39,7 +39,7 @@ impl Reader {
     }
 
     /// The review's recording, if the bearer may play it. An agent never hears what was said in their absence.
-    pub fn review_recording(&self, review: &ReviewRow) -> Result<RecordingRow, Refused> {
+    pub fn review_recording(&self, review: &ReviewRow) -> Result<RecordingRow, ApiError> {
         let agent_may_play = |recording: &RecordingRow| {
             // Access follows the current configuration, unlike the criteria.
             let site = self.site().unwrap_or_default();
@@ -48,7 +48,7 @@ impl Reader {
                 .scorecards
                 .get(&review.scorecard)
                 .unwrap_or(&review.form);
-            let cdr = record_of(self.rows(), recording.call);
+            let cdr = read_cdr(self.rows(), recording.call);
             card.agent_playback
                 && recording.agents.len() == 1
                 && cdr.is_none_or(|cdr| cdr.transfers.is_empty())
@@ -59,13 +59,13 @@ impl Reader {
             .and_then(|id| self.row::<RecordingRow>(id));
         recording
             .filter(|row| self.role != Role::Agent || agent_may_play(row))
-            .ok_or_else(|| Refused::not_found(format!("recording for {}", review.id)))
+            .ok_or_else(|| ApiError::not_found(format!("recording for {}", review.id)))
     }
 
     /// Refuses a review of work that is out of scope.
-    pub fn permit_review(&self, request: &ReviewRequest) -> Result<(), Refused> {
+    pub fn permit_review(&self, request: &ReviewRequest) -> Result<(), ApiError> {
         let work = self.state().reviewed_work(self.rows(), request);
-        let work = work.map_err(|refusal| Refused::by_state(&refusal))?;
+        let work = work.map_err(|refusal| ApiError::from_rejection(&refusal))?;
         let why = "may not review work in another queue: name the agent of your own";
         self.scope
             .sees_work(&work)
@@ -76,10 +76,10 @@ impl Reader {
     /// The reviews of an index, newest first. Blocks.
     pub fn reviews(
         &self,
-        index: Index<'_>,
+        index: ReviewIndex<'_>,
         after: Option<ReviewId>,
     ) -> impl Iterator<Item = ReviewRow> {
-        indexed(self.rows(), index, after).filter_map(|row| self.admit(row))
+        reviews_by_index(self.rows(), index, after).filter_map(|row| self.admit(row))
     }
 
     /// The scores of a period. Blocks.

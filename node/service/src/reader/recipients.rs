@@ -6,11 +6,11 @@ use strowger_core::site::{AgentSpec, MailboxOwner, Site};
 
 use super::Reader;
 use crate::clients::visible_clients;
-use crate::error::Refused;
+use crate::error::ApiError;
 
 impl Reader {
     /// Refuses another client's agent, team or queue as the owner of a case, lead or conversation.
-    pub fn permit_owner(&self, owner: &CaseOwner) -> Result<(), Refused> {
+    pub fn permit_owner(&self, owner: &CaseOwner) -> Result<(), ApiError> {
         let site = self.site()?;
         let clients = match owner {
             CaseOwner::Queue(queue) => Vec::from_iter(site.client_of_queue(queue)),
@@ -26,11 +26,14 @@ impl Reader {
     }
 
     /// Refuses a scoped principal's case for a client other than that of its call, or of the current work.
-    pub fn permit_client(&self, client: &ClientName, call: Option<CallId>) -> Result<(), Refused> {
-        if self.scope.is_everything() {
+    pub fn permit_client(&self, client: &ClientName, call: Option<CallId>) -> Result<(), ApiError> {
+        if self.scope.is_unrestricted() {
             return Ok(());
         }
-        let (site, talk) = (self.site()?, call.map(|id| self.talk(id)).transpose()?);
+        let (site, talk) = (
+            self.site()?,
+            call.map(|id| self.writable_call(id)).transpose()?,
+        );
         let mut clients = visible_clients(&self.state(), &site, &self.scope);
         clients.extend(
             self.inbox_customers()
@@ -46,7 +49,7 @@ impl Reader {
     }
 
     /// Refuses another client's mailbox as the target of a forward.
-    pub fn permit_mailbox(&self, name: &MailboxName) -> Result<(), Refused> {
+    pub fn permit_mailbox(&self, name: &MailboxName) -> Result<(), ApiError> {
         let site = self.site()?;
         let clients = match site.mailboxes.all.get(name).map(|spec| &spec.owner) {
             None => Vec::new(),
@@ -66,7 +69,7 @@ impl Reader {
         self.permit_recipient(&clients, &format!("mailbox {name}"))
     }
 
-    fn permit_recipient(&self, clients: &[&ClientName], name: &str) -> Result<(), Refused> {
+    fn permit_recipient(&self, clients: &[&ClientName], name: &str) -> Result<(), ApiError> {
         match self.scope.employer() {
             Some(own) if !clients.is_empty() && !clients.contains(&own) => {
                 Err(self.forbid(&format!("has no access to {name}")))

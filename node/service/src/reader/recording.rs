@@ -1,14 +1,14 @@
 //! Recordings and their audio. Playback is audited.
 
 use strowger_api as api;
-use strowger_core::call::cdr::record_of;
+use strowger_core::call::cdr::read_cdr;
 use strowger_core::ids::{CallId, RecordingId};
 use strowger_core::ports::Table;
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_core::training::TrainingRow;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_recording::catalog::Catalog;
 use strowger_recording::layout::{Layout, RATE};
 use strowger_recording::opus;
@@ -16,30 +16,30 @@ use strowger_recording::wav::Wav;
 use tokio::sync::mpsc;
 
 use super::Reader;
-use crate::error::Refused;
-use crate::recording::links::Link;
+use crate::error::ApiError;
+use crate::recording::links::PlaybackLink;
 use crate::reverse_scan::newest_first;
-use crate::security::access_scope::Withheld;
-use crate::security::principal::about;
+use crate::security::access_scope::WithheldNumbers;
+use crate::security::principal::set_audit_target;
 use crate::view::recording::recording;
 
 impl Reader {
     /// The row of a recording that the bearer sees, by its id or that of its call.
-    pub fn find_recording(&self, id: &str) -> Result<RecordingRow, Refused> {
+    pub fn find_recording(&self, id: &str) -> Result<RecordingRow, ApiError> {
         let of_call = || self.recording_of(id.parse().ok()?);
         let row = id
             .parse()
             .ok()
             .or_else(of_call)
             .and_then(|id| self.row::<RecordingRow>(id));
-        let row = row.ok_or_else(|| Refused::not_found(format!("recording {id}")))?;
-        about(&row.id.to_string());
+        let row = row.ok_or_else(|| ApiError::not_found(format!("recording {id}")))?;
+        set_audit_target(&row.id.to_string());
         Ok(row)
     }
 
     fn recording_of(&self, call: CallId) -> Option<RecordingId> {
         let live = self.state().calls.get(&call).map(|row| row.recording.id);
-        live.unwrap_or_else(|| match record_of(self.rows(), call) {
+        live.unwrap_or_else(|| match read_cdr(self.rows(), call) {
             Some(cdr) => cdr.recording,
             None => TrainingRow::read(self.rows(), call)?.recording,
         })
@@ -58,23 +58,23 @@ impl Reader {
     }
 
     /// The numbers of a call that are withheld from the principal.
-    pub fn withheld(&self, call: CallId) -> Withheld {
+    pub fn withheld(&self, call: CallId) -> WithheldNumbers {
         self.scope
             .withheld_in(&self.context.state, self.rows(), call)
     }
 
     /// Writes an audit entry, at most once an hour per key.
-    pub async fn audit_once(&self, key: String) -> Result<(), Refused> {
+    pub async fn audit_once(&self, key: String) -> Result<(), ApiError> {
         let (heard, now) = (&self.context.heard, self.now());
-        if !heard.is_noted(&key, now) {
+        if !heard.was_audited(&key, now) {
             self.audit().await?;
-            heard.note(key, now);
+            heard.record(key, now);
         }
         Ok(())
     }
 
     /// The audio of a visible recording or voicemail.
-    pub async fn audio(&self, id: RecordingId, check_damage: bool) -> Result<Wav, Refused> {
+    pub async fn audio(&self, id: RecordingId, check_damage: bool) -> Result<Wav, ApiError> {
         let mut audio = Wav::find(self.catalog(id)?, id)
             .await
             .map_err(|why| unavailable(id, &why))?
@@ -86,14 +86,14 @@ impl Reader {
     }
 
     /// Streams audio as Ogg Opus.
-    pub fn opus(&self, id: RecordingId, audio: Wav) -> Result<axum::body::Body, Refused> {
+    pub fn opus(&self, id: RecordingId, audio: Wav) -> Result<axum::body::Body, ApiError> {
         let (sender, mut parts) = mpsc::channel(4);
         tokio::spawn(opus::send(self.catalog(id)?, id, audio.layout, sender));
         let parts = futures_util::stream::poll_fn(move |task| parts.poll_recv(task));
         Ok(axum::body::Body::from_stream(parts))
     }
 
-    fn catalog(&self, id: RecordingId) -> Result<Catalog, Refused> {
+    fn catalog(&self, id: RecordingId) -> Result<Catalog, ApiError> {
         if self.row::<RecordingRow>(id).is_none() {
             self.find_voicemail(&id.to_string())?;
         }
@@ -102,7 +102,7 @@ impl Reader {
 
     /// A recording as the bearer sees it.
     pub fn recording(&self, row: &RecordingRow) -> api::Recording {
-        let lost = self.state().has_lost_sound(row) || self.context.gauges.is_audio_lost(row.id);
+        let lost = self.state().has_lost_audio(row) || self.context.gauges.is_audio_lost(row.id);
         let cdr = self.row(row.call).map(|cdr| self.cdr(&cdr, true));
         let (customer, name, outcome) = cdr
             .map(|cdr| (cdr.customer, cdr.name, cdr.summary.outcome))
@@ -120,7 +120,7 @@ impl Reader {
     /// Renders a recording with its gaps and copies.
     pub async fn recording_detail(&self, row: RecordingRow) -> api::Recording {
         let mut layout = match row.archived() {
-            Some(object) => Layout::of_object(object),
+            Some(object) => Layout::from_archive(object),
             None => Layout::find(&self.context.cluster, row.id).await,
         };
         layout.mark_damage(&self.context.cluster, row.id).await;
@@ -130,7 +130,7 @@ impl Reader {
             missing_ms: lasts(gap.samples),
             cause: gap.why.as_str().to_owned(),
         });
-        let copies = self.state().holders_of(&row).len();
+        let copies = self.state().replica_nodes(&row).len();
         let shown = self.recording(&row);
         api::Recording {
             copies: u64::try_from(copies).ok().filter(|copies| *copies > 0),
@@ -142,10 +142,10 @@ impl Reader {
     }
 
     /// Issues a playback link.
-    pub async fn recording_link(&self, id: &str) -> Result<api::RecordingLink, Refused> {
+    pub async fn recording_link(&self, id: &str) -> Result<api::RecordingLink, ApiError> {
         let row = self.find_recording(id)?;
         self.audit().await?;
-        let link = Link::from_now(row.id, self.author, self.now());
+        let link = PlaybackLink::new(row.id, self.author, self.now());
         Ok(api::RecordingLink {
             path: link.path(&self.context.vault),
             expires_at: link.ends_at.rfc3339(),
@@ -154,15 +154,15 @@ impl Reader {
 }
 
 /// The refusal for a recording or message whose sound cannot be heard.
-fn silent(id: RecordingId) -> Refused {
+fn silent(id: RecordingId) -> ApiError {
     let what = format!("the audio of {id} is not available on any reachable node");
     let next = "start the nodes that are down; `strowger doctor` reports whether audio is permanently lost";
-    Refused(Fault::new(code::NOT_FOUND, what, next))
+    ApiError(OperatorError::new(code::NOT_FOUND, what, next))
 }
 
-fn unavailable(id: RecordingId, why: &std::io::Error) -> Refused {
+fn unavailable(id: RecordingId, why: &std::io::Error) -> ApiError {
     let what = format!("{id} cannot be read from the archive: {why}");
-    Refused(Fault::new(
+    ApiError(OperatorError::new(
         code::ARCHIVE,
         what,
         "check the archive storage and [archive] in the node file",

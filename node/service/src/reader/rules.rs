@@ -2,14 +2,14 @@
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use strowger_core::acd::abandoned::UnreachedRow;
+use strowger_core::acd::abandoned::AbandonedCallerRow;
 use strowger_core::acd::agent::AgentRow;
 use strowger_core::acd::outage::OutageRow;
 use strowger_core::acd::shift::ShiftRow;
 use strowger_core::call::CallRow;
-use strowger_core::call::cdr::{CdrRow, record_of};
+use strowger_core::call::cdr::{CdrRow, read_cdr};
 use strowger_core::conversation::{
-    AttachmentRow, Content, ConversationRow, Message, MessageId, read,
+    AttachmentRow, ConversationRow, Message, MessageContent, MessageId, read,
 };
 use strowger_core::crm::case::read_case;
 use strowger_core::crm::{Case, Customer, Interaction, Record};
@@ -37,26 +37,26 @@ use strowger_core::transcript::text::mask_digits;
 use strowger_platform::masking::{HIDDEN, Mask};
 
 use super::Reader;
-use super::security::may_manage;
-use crate::security::access_scope::Thing;
-use crate::security::principal::Bearer;
+use super::security::can_manage;
+use crate::security::access_scope::ScopedResource;
+use crate::security::principal::Principal;
 
 /// A row in memory.
-pub trait Resident: StateRow + Clone {
-    fn is_visible(&self, bearer: &Bearer, state: &State) -> bool;
+pub trait MemoryRow: StateRow + Clone {
+    fn is_visible(&self, bearer: &Principal, state: &State) -> bool;
 }
 
 /// A row on disk.
-pub trait Stored: Serialize + DeserializeOwned + 'static {
+pub trait DiskRow: Serialize + DeserializeOwned + 'static {
     const TABLE: &'static Declaration<Self>;
-    const RULE: Rule<Self>;
+    const RULE: VisibilityRule<Self>;
 
     /// Hides what the response filter, which masks phone numbers, cannot recognise.
     fn mask(&mut self, _: &Mask) {}
 }
 
 /// A row on disk with a public id.
-pub trait Identified: Stored {
+pub trait IdentifiedRow: DiskRow {
     type Id;
     /// Its name in a 404.
     const NOUN: &'static str;
@@ -65,7 +65,7 @@ pub trait Identified: Stored {
 }
 
 /// Which scoped principals see a row on disk.
-pub enum Rule<R> {
+pub enum VisibilityRule<R> {
     /// Those who see its declared parent.
     Parent,
     /// The staff of its declared client.
@@ -76,8 +76,8 @@ pub enum Rule<R> {
 
 macro_rules! resident {
     ($($type:ty: |$row:ident, $bearer:ident, $state:pat_param| $rule:expr;)+) => {$(
-        impl Resident for $type {
-            fn is_visible(&self, $bearer: &Bearer, $state: &State) -> bool {
+        impl MemoryRow for $type {
+            fn is_visible(&self, $bearer: &Principal, $state: &State) -> bool {
                 let $row = self;
                 $rule
             }
@@ -87,9 +87,9 @@ macro_rules! resident {
 
 macro_rules! stored {
     ($($type:ty: $table:expr, $rule:expr $(, $mask:ident)?;)+) => {$(
-        impl Stored for $type {
+        impl DiskRow for $type {
             const TABLE: &'static Declaration<Self> = &$table;
-            const RULE: Rule<Self> = $rule;
+            const RULE: VisibilityRule<Self> = $rule;
             $(fn mask(&mut self, mask: &Mask) {
                 $mask(self, mask);
             })?
@@ -99,7 +99,7 @@ macro_rules! stored {
 
 macro_rules! identified {
     ($($type:ty: $noun:literal, |$reader:ident, $id:ident: $id_type:ty| $load:expr;)+) => {$(
-        impl Identified for $type {
+        impl IdentifiedRow for $type {
             type Id = $id_type;
             const NOUN: &'static str = $noun;
 
@@ -111,48 +111,48 @@ macro_rules! identified {
 }
 
 resident! {
-    AgentRow: |row, to, state| to.scope.sees(state, Thing::Agent(row.id.as_str()));
-    CallRow: |row, to, state| to.scope.is_everything() || to.scope.has_call(state, row);
+    AgentRow: |row, to, state| to.scope.sees(state, ScopedResource::Agent(row.id.as_str()));
+    CallRow: |row, to, state| to.scope.is_unrestricted() || to.scope.has_call(state, row);
     CampaignRow: |row, to, state|
         state.site(&row.tenant).is_some_and(|site| to.scope.sees_campaign(site, &row.name));
-    CanaryRow: |_row, to, _| to.scope.is_everything();
+    CanaryRow: |_row, to, _| to.scope.is_unrestricted();
     ConversationRow: |row, to, _| to.scope.sees_conversation(row);
     OutageRow: |row, to, _| to.scope.sees_outage(row);
     TargetRow: |row, to, state| to.scope.sees_target_check(state, row);
     TokenRow: |row, to, _| to.role == Role::Admin
         || to.scope.is_client_admin() && to.scope.client() == row.spec.client.as_ref();
-    UnreachedRow: |row, to, _| to.scope.sees_unreached(row);
-    UserRow: |row, to, state| may_manage(state, to, &row.access);
+    AbandonedCallerRow: |row, to, _| to.scope.sees_abandoned(row);
+    UserRow: |row, to, state| can_manage(state, to, &row.access);
 }
 
 stored! {
     // An upload has no conversation until it is sent.
     AttachmentRow: conversations::ATTACHMENT,
-        Rule::If(|to, row| row.conversation.is_none_or(|id| to.row::<ConversationRow>(id).is_some()));
-    Case: crm::CASE, Rule::If(|to, row| to.case_scope().sees(row));
-    CdrRow: calls::CDR, Rule::If(|to, row| to.scope.sees_record(row));
-    Content: conversations::CONVERSATION_DRAFT, Rule::Parent;
+        VisibilityRule::If(|to, row| row.conversation.is_none_or(|id| to.row::<ConversationRow>(id).is_some()));
+    Case: crm::CASE, VisibilityRule::If(|to, row| to.case_scope().sees(row));
+    CdrRow: calls::CDR, VisibilityRule::If(|to, row| to.scope.sees_cdr(row));
+    MessageContent: conversations::CONVERSATION_DRAFT, VisibilityRule::Parent;
     ConversationRow: conversations::CLOSED_CONVERSATION,
-        Rule::If(|to, row| to.scope.sees_conversation(row));
-    Customer: crm::CUSTOMER, Rule::If(|to, row| to.sees(Thing::Customer(row.profile.id.as_str())));
-    Interaction: crm::INTERACTION, Rule::Parent;
-    Message: conversations::CONVERSATION_MESSAGE, Rule::Parent, mask_message;
-    OptOut: acd::OPT_OUT, Rule::Client;
+        VisibilityRule::If(|to, row| to.scope.sees_conversation(row));
+    Customer: crm::CUSTOMER, VisibilityRule::If(|to, row| to.sees(ScopedResource::Customer(row.profile.id.as_str())));
+    Interaction: crm::INTERACTION, VisibilityRule::Parent;
+    Message: conversations::CONVERSATION_MESSAGE, VisibilityRule::Parent, mask_message;
+    OptOut: acd::OPT_OUT, VisibilityRule::Client;
     Record: crm::RECORD,
-        Rule::If(|to, row| row.content.customer.iter().all(|id| to.sees(Thing::Customer(id.as_str()))));
-    RecordingRow: calls::RECORDING, Rule::If(|to, row| to.scope.sees_recording(row));
-    ReviewRow: calls::REVIEW, Rule::If(|to, row| to.sees_review(row));
-    ScoreRow: calls::QUALITY_SCORE, Rule::If(|to, row| to.scope.sees_score(to.rows(), row));
-    ShiftRow: acd::SHIFT, Rule::If(|to, row| to.sees(Thing::Agent(row.agent.as_str())));
-    Task: acd::TASK, Rule::If(|to, row| to.site().is_ok_and(|site| to.scope.sees_task(&site, row)));
-    TrainingRow: calls::TRAINING, Rule::If(|to, row| to.scope.sees_training(row.call, &row.training));
-    TranscriptRow: calls::TRANSCRIPT, Rule::Parent, mask_transcript;
+        VisibilityRule::If(|to, row| row.content.customer.iter().all(|id| to.sees(ScopedResource::Customer(id.as_str()))));
+    RecordingRow: calls::RECORDING, VisibilityRule::If(|to, row| to.scope.sees_recording(row));
+    ReviewRow: calls::REVIEW, VisibilityRule::If(|to, row| to.sees_review(row));
+    ScoreRow: calls::QUALITY_SCORE, VisibilityRule::If(|to, row| to.scope.sees_score(to.rows(), row));
+    ShiftRow: acd::SHIFT, VisibilityRule::If(|to, row| to.sees(ScopedResource::Agent(row.agent.as_str())));
+    Task: acd::TASK, VisibilityRule::If(|to, row| to.site().is_ok_and(|site| to.scope.sees_task(&site, row)));
+    TrainingRow: calls::TRAINING, VisibilityRule::If(|to, row| to.scope.sees_training(row.call, &row.training));
+    TranscriptRow: calls::TRANSCRIPT, VisibilityRule::Parent, mask_transcript;
 }
 
 identified! {
     AttachmentRow: "attachment", |reader, id: AttachmentId| read::attachment(reader.rows(), id);
     Case: "case", |reader, id: CaseId| read_case(reader.rows(), &reader.tenant(), id);
-    CdrRow: "CDR", |reader, id: CallId| record_of(reader.rows(), id);
+    CdrRow: "CDR", |reader, id: CallId| read_cdr(reader.rows(), id);
     ConversationRow: "interaction", |reader, id: InteractionId| read::conversation(reader.rows(), id);
     Message: "message", |reader, id: MessageId| read::message(reader.rows(), id);
     RecordingRow: "recording", |reader, id: RecordingId| reader.context.recordings().row(id);
@@ -163,15 +163,15 @@ identified! {
 
 impl Reader {
     /// Applies a row's rule and mask.
-    pub(super) fn admit_at<R: Stored>(&self, key: &[u8], mut row: R) -> Option<R> {
+    pub(super) fn admit_at<R: DiskRow>(&self, key: &[u8], mut row: R) -> Option<R> {
         let is_visible = match R::RULE {
-            Rule::If(holds) => holds(self, &row),
-            Rule::Parent | Rule::Client if self.scope.is_everything() => true,
-            rule @ (Rule::Parent | Rule::Client) => {
+            VisibilityRule::If(holds) => holds(self, &row),
+            VisibilityRule::Parent | VisibilityRule::Client if self.scope.is_unrestricted() => true,
+            rule @ (VisibilityRule::Parent | VisibilityRule::Client) => {
                 let (site, rows) = (&*self.site().ok()?, self.rows());
                 let at = Context { site, rows, key };
                 match rule {
-                    Rule::Parent => self.sees_parent(R::TABLE.parent_of(&at, &row)?),
+                    VisibilityRule::Parent => self.sees_parent(R::TABLE.parent_of(&at, &row)?),
                     _ => R::TABLE.client_of(&at, &row)? == *self.scope.client()?,
                 }
             }
@@ -181,7 +181,7 @@ impl Reader {
     }
 
     /// The same for a row that contains its key.
-    pub(super) fn admit<R: Stored>(&self, row: R) -> Option<R> {
+    pub(super) fn admit<R: DiskRow>(&self, row: R) -> Option<R> {
         self.admit_at(&R::TABLE.key_of(&row)?, row)
     }
 
@@ -191,16 +191,16 @@ impl Reader {
                 let id = key.try_into().map(u64::from_be_bytes).map(InteractionId);
                 id.is_ok_and(|id| self.row::<ConversationRow>(id).is_some())
             }
-            Table::ClosedConversation => self.at::<ConversationRow>(&key).is_some(),
-            Table::Customer => self.at::<Customer>(&key).is_some(),
-            Table::Recording => self.at::<RecordingRow>(&key).is_some(),
+            Table::ClosedConversation => self.row_by_key::<ConversationRow>(&key).is_some(),
+            Table::Customer => self.row_by_key::<Customer>(&key).is_some(),
+            Table::Recording => self.row_by_key::<RecordingRow>(&key).is_some(),
             _ => false,
         }
     }
 }
 
 fn mask_message(row: &mut Message, mask: &Mask) {
-    if !mask.is_open() {
+    if !mask.shows_numbers() {
         row.error = row.error.as_deref().map(mask_addresses);
     }
 }
@@ -211,7 +211,7 @@ fn mask_transcript(row: &mut TranscriptRow, mask: &Mask) {
         row.utterances
             .iter_mut()
             .for_each(|one| HIDDEN.clone_into(&mut one.text));
-    } else if !mask.is_open() {
+    } else if !mask.shows_numbers() {
         mask_digits(&mut row.utterances, DIGITS_MIN);
     }
 }

@@ -12,11 +12,11 @@ use strowger_core::state::State;
 
 use super::Reader;
 use crate::clients::is_suspended;
-use crate::commit::applied;
-use crate::error::Refused;
-use crate::security::access_scope::Thing;
+use crate::commit::wait_applied;
+use crate::error::ApiError;
+use crate::security::access_scope::ScopedResource;
 use crate::security::login::{self, credentials};
-use crate::security::principal::Bearer;
+use crate::security::principal::Principal;
 use crate::{limits, view};
 
 const OUT_OF_SCOPE: &str =
@@ -40,7 +40,7 @@ impl Reader {
     }
 
     /// A user whom the principal may change.
-    pub fn managed_user(&self, name: &str) -> Result<UserRow, Refused> {
+    pub fn managed_user(&self, name: &str) -> Result<UserRow, ApiError> {
         let user = self
             .state()
             .users
@@ -48,13 +48,13 @@ impl Reader {
             .cloned();
         let client = self.scope.client().cloned();
         let user = user.filter(|user| client.is_none() || user.access.client == client);
-        let user = user.ok_or_else(|| Refused::not_found(format!("user {name:.80}")))?;
+        let user = user.ok_or_else(|| ApiError::not_found(format!("user {name:.80}")))?;
         self.authorise(&user.access)?;
         Ok(user)
     }
 
     /// Checks that the bearer may create this user or token.
-    pub fn authorise_new(&self, access: &TokenSpec) -> Result<(), Refused> {
+    pub fn authorise_new(&self, access: &TokenSpec) -> Result<(), ApiError> {
         self.authorise(access)?;
         let state = self.state();
         if is_suspended(&state, access) {
@@ -75,7 +75,7 @@ impl Reader {
         if tokens.clone().chain(users.clone()).any(|other| {
             !other.name.is_empty() && other.name == access.name && other.client != access.client
         }) {
-            return Err(Refused::bad_request(
+            return Err(ApiError::bad_request(
                 format!("the name {} is taken", access.name),
                 "choose another name",
             ));
@@ -90,19 +90,19 @@ impl Reader {
         Ok(())
     }
 
-    fn authorise(&self, access: &TokenSpec) -> Result<(), Refused> {
-        if !may_manage(&self.state(), self, access) {
+    fn authorise(&self, access: &TokenSpec) -> Result<(), ApiError> {
+        if !can_manage(&self.state(), self, access) {
             return Err(self.forbid(OUT_OF_SCOPE));
         }
         self.count_change()
     }
 
     /// Commits a change to a user.
-    pub async fn change_user(&self, user: &UserRow, change: UserChange) -> Result<(), Refused> {
+    pub async fn change_user(&self, user: &UserRow, change: UserChange) -> Result<(), ApiError> {
         let is_logout = matches!(change, UserChange::Logout);
         login::change(&self.context, user, change).await?;
         let is_done = |state: &State| !is_logout || state.sessions_of(user.name()).is_empty();
-        applied(&self.context, is_done).await;
+        wait_applied(&self.context, is_done).await;
         Ok(())
     }
 
@@ -131,7 +131,7 @@ impl Reader {
     pub fn limits(&self) -> Vec<api::Limit> {
         let now = self.now();
         let state = self.state();
-        let mut list = if self.scope.is_everything() {
+        let mut list = if self.scope.is_unrestricted() {
             view::security::limits::limits(&state, now)
         } else {
             Vec::new()
@@ -146,8 +146,8 @@ impl Reader {
 }
 
 /// Whoever holds an invitation can act as its user, so a shared queue or a loan is not enough.
-pub(super) fn may_manage(state: &State, bearer: &Bearer, access: &TokenSpec) -> bool {
-    if bearer.scope.is_clients() && bearer.scope.client() != access.client.as_ref() {
+pub(super) fn can_manage(state: &State, bearer: &Principal, access: &TokenSpec) -> bool {
+    if bearer.scope.is_client_scope() && bearer.scope.client() != access.client.as_ref() {
         return false;
     }
     let Some(agent) = &access.agent else {
@@ -159,6 +159,10 @@ pub(super) fn may_manage(state: &State, bearer: &Bearer, access: &TokenSpec) -> 
     let row = state.agents.get(&(access.tenant.clone(), agent.clone()));
     let loans = row.into_iter().flat_map(|row| row.loans.keys());
     let mut queues = spec.into_iter().flat_map(|spec| &spec.queues).chain(loans);
-    (bearer.scope.is_everything() || spec.is_some_and(|spec| !spec.queues.is_empty()))
-        && queues.all(|queue| bearer.scope.sees(state, Thing::Queue(queue.as_str())))
+    (bearer.scope.is_unrestricted() || spec.is_some_and(|spec| !spec.queues.is_empty()))
+        && queues.all(|queue| {
+            bearer
+                .scope
+                .sees(state, ScopedResource::Queue(queue.as_str()))
+        })
 }

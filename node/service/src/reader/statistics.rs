@@ -11,31 +11,34 @@ use strowger_core::statistics::statement::StatementFigure;
 use strowger_core::targets::canary::CanaryRow;
 use strowger_core::targets::{Goal, TargetSpec};
 use strowger_core::time::TimeMs;
-use strowger_statistics::targets::Meter;
-use strowger_statistics::{Of, Wanted};
+use strowger_statistics::targets::TargetMeter;
+use strowger_statistics::{IntervalSelection, StatsGrouping};
 
 use super::Reader;
-use crate::call::cdr_search::Filter;
-use crate::clients::billing::{Excerpt, Month};
-use crate::crm::customers::reading;
-use crate::error::Refused;
-use crate::named::One;
-use crate::security::access_scope::Thing;
-use crate::security::principal::Bearer;
+use crate::call::cdr_search::CdrSearchFilter;
+use crate::clients::billing::{BillingMonth, StatementCalls};
+use crate::crm::customers::read_blocking;
+use crate::error::ApiError;
+use crate::named::JsonResult;
+use crate::security::access_scope::ScopedResource;
+use crate::security::principal::Principal;
 use crate::statistics::queue_log::Export;
 use crate::view::targets;
 
 impl Reader {
     /// The live statistics of one subject, or of all of a kind.
-    pub fn live_statistics(&self, live: &StatisticsQuery) -> One<Vec<api::Figures>> {
-        let (now, name) = (self.now(), self.named(live.of, live.name.as_deref())?);
+    pub fn live_statistics(&self, live: &StatisticsQuery) -> JsonResult<Vec<api::CallStats>> {
+        let (now, name) = (
+            self.now(),
+            self.resolve_filter(live.of, live.name.as_deref())?,
+        );
         let state = self.state();
         let mut list = strowger_statistics::live_for(&state, live.of, now, &self.scope);
-        list.retain(|one| self.scope.sees_figures(&state, live.of, &one.name));
+        list.retain(|one| self.scope.sees_stats(&state, live.of, &one.name));
         if let Some(name) = &name {
             if !list.iter().any(|one| one.name == *name) {
                 let known = list.iter().map(|one| one.name.as_str());
-                return Err(Refused::unknown("statistics for", name, known));
+                return Err(ApiError::unknown_name("statistics for", name, known));
             }
             list.retain(|one| one.name == *name);
         }
@@ -43,7 +46,7 @@ impl Reader {
     }
 
     /// Statistics by interval.
-    pub async fn intervals(&self, wanted: Wanted) -> One<Vec<api::Figures>> {
+    pub async fn intervals(&self, wanted: IntervalSelection) -> JsonResult<Vec<api::CallStats>> {
         let of = wanted.of;
         let now = self.now();
         let (sources, is_hidden) = {
@@ -56,38 +59,38 @@ impl Reader {
             )
         };
         if let (Some(name), true) = (&wanted.name, is_hidden || sources.is_empty()) {
-            return Err(Refused::not_found(format!("statistics for {name}")));
+            return Err(ApiError::not_found(format!("statistics for {name}")));
         }
-        let list = reading(&self.context, move |rows| {
+        let list = read_blocking(&self.context, move |rows| {
             let sources = strowger_statistics::quality::with_scores(rows, sources, &wanted);
             strowger_statistics::intervals(rows, sources, &wanted)
         })
         .await?;
         let next = "narrow the range, or specify one queue or agent";
-        let mut list = list.map_err(|error| Refused::bad_request(error.to_string(), next))?;
+        let mut list = list.map_err(|error| ApiError::bad_request(error.to_string(), next))?;
         let state = self.state();
         list.retain(|one| self.scope.sees_intervals(&state, of, &one.name));
         Ok(Json(list))
     }
 
     /// The queues or clients in the bearer's scope.
-    pub fn subjects(&self, of: Of) -> Vec<String> {
+    pub fn subjects(&self, of: StatsGrouping) -> Vec<String> {
         let state = self.state();
         let names = strowger_statistics::subjects(&state, of)
             .into_iter()
             .map(|(_, name)| name);
         names
-            .filter(|name| self.scope.sees_figures(&state, of, name))
+            .filter(|name| self.scope.sees_stats(&state, of, name))
             .collect()
     }
 
     /// The `queue_log` of a period. Blocks.
-    pub fn queue_log(&self, period: Range<TimeMs>) -> Result<String, Refused> {
+    pub fn queue_log(&self, period: Range<TimeMs>) -> Result<String, ApiError> {
         let site = self.site()?;
-        let is_visible = |id: &&AgentId| self.sees(Thing::Agent(id.as_str()));
+        let is_visible = |id: &&AgentId| self.sees(ScopedResource::Agent(id.as_str()));
         let export = Export {
             period,
-            bearer: Bearer::clone(self),
+            bearer: Principal::clone(self),
             agents: site.agents.keys().filter(is_visible).cloned().collect(),
             site,
         };
@@ -95,20 +98,20 @@ impl Reader {
     }
 
     /// Parses a client's billing month.
-    pub fn month(&self, client: &ClientName, text: &str) -> Result<Month, Refused> {
+    pub fn billing_month(&self, client: &ClientName, text: &str) -> Result<BillingMonth, ApiError> {
         let (now, next) = (self.now(), "use a month such as 2026-11, or now");
-        let month = Month::named(&self.state(), client, text, now);
-        month.ok_or_else(|| Refused::bad_request(format!("invalid month \"{text}\""), next))
+        let month = BillingMonth::parse(&self.state(), client, text, now);
+        month.ok_or_else(|| ApiError::bad_request(format!("invalid month \"{text}\""), next))
     }
 
     /// The CDR filter for a statement's figure.
-    pub async fn excerpt(
+    pub async fn statement_calls(
         &self,
-        month: Month,
+        month: BillingMonth,
         figure: Option<StatementFigure>,
-    ) -> Result<Excerpt, Refused> {
-        reading(&self.context, move |rows| {
-            Excerpt::read(rows, &month, figure)
+    ) -> Result<StatementCalls, ApiError> {
+        read_blocking(&self.context, move |rows| {
+            StatementCalls::read(rows, &month, figure)
         })
         .await
     }
@@ -144,10 +147,14 @@ impl Reader {
     }
 
     /// Narrows a CDR filter to the calls that missed a goal.
-    pub async fn misses(&self, filter: Filter, goal: Goal) -> Result<Filter, Refused> {
+    pub async fn filter_misses(
+        &self,
+        filter: CdrSearchFilter,
+        goal: Goal,
+    ) -> Result<CdrSearchFilter, ApiError> {
         let (site, now) = (self.site()?, self.now());
-        reading(&self.context, move |rows| {
-            filter.missing(rows, site, goal, now)
+        read_blocking(&self.context, move |rows| {
+            filter.with_goal_misses(rows, site, goal, now)
         })
         .await
     }
@@ -157,8 +164,8 @@ impl Reader {
         targets::canary(&self.state(), row)
     }
 
-    fn meter(&self) -> Option<Meter> {
+    fn meter(&self) -> Option<TargetMeter> {
         let now = self.now();
-        Meter::new(&self.state(), now).map(|meter| meter.restricted(&self.scope))
+        TargetMeter::new(&self.state(), now).map(|meter| meter.restricted(&self.scope))
     }
 }

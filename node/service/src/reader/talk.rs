@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use strowger_api as api;
 use strowger_core::call::Caller;
-use strowger_core::call::cdr::{CdrRow, record_of};
-use strowger_core::crm::lead::lead_in;
+use strowger_core::call::cdr::{CdrRow, read_cdr};
+use strowger_core::crm::lead::lead_for_call;
 use strowger_core::crm::{Customer, Direction};
-use strowger_core::desktop::notes::Summary;
+use strowger_core::desktop::notes::WrapUpSummary;
 use strowger_core::ids::{CallId, ClientName, CustomerId, Extension};
 use strowger_core::number::E164;
 use strowger_core::outbound::task::CallTask;
@@ -16,14 +16,14 @@ use strowger_core::time::TimeMs;
 use strowger_dialplan::{directory, numbering};
 
 use super::Reader;
-use crate::error::Refused;
-use crate::security::access_scope::{AccessScope, Thing};
+use crate::error::ApiError;
+use crate::security::access_scope::{AccessScope, ScopedResource};
 use crate::{tenant, view};
 
-/// A call that the principal may write about. Only [`Reader::talk`] creates one.
+/// A call that the principal may write about. Only [`Reader::writable_call`] creates one.
 #[derive(Clone)]
 #[non_exhaustive]
-pub struct Talk {
+pub struct WritableCall {
     /// Its id.
     pub call: CallId,
     /// Its start.
@@ -37,12 +37,12 @@ pub struct Talk {
     /// The external party's number.
     pub number: Option<E164>,
     /// Its outcome and notes.
-    pub summary: Summary,
+    pub summary: WrapUpSummary,
 }
 
 impl Reader {
     /// Refuses somebody who would write about a talk that the own token does not show.
-    pub fn permit_talk(&self, call: CallId) -> Result<(), Refused> {
+    pub fn permit_call_write(&self, call: CallId) -> Result<(), ApiError> {
         let is_seen = {
             let state = self.state();
             match &self.scope {
@@ -58,11 +58,12 @@ impl Reader {
                             .is_some_and(|last| last.call == call)
                             && !self.scope.sees_last_call(&state, agent)
                     });
-                    !is_hidden && key.is_some_and(|key| state.has_talk(&key, call))
+                    !is_hidden && key.is_some_and(|key| state.is_agents_call(&key, call))
                 }
                 AccessScope::Queues(..) | AccessScope::Client(_) => {
                     let name = call.to_string();
-                    state.calls.contains_key(&call) && self.scope.sees(&state, Thing::Call(&name))
+                    state.calls.contains_key(&call)
+                        && self.scope.sees(&state, ScopedResource::Call(&name))
                 }
             }
         };
@@ -79,18 +80,18 @@ impl Reader {
         Err(self.forbid(&format!("has no access to {call}")))
     }
 
-    /// The call, if [`Self::permit_talk`] allows it.
-    pub fn talk(&self, call: CallId) -> Result<Talk, Refused> {
-        self.permit_talk(call)?;
+    /// The call, if [`Self::permit_call_write`] allows it.
+    pub fn writable_call(&self, call: CallId) -> Result<WritableCall, ApiError> {
+        self.permit_call_write(call)?;
         let (site, live) = (self.site()?, self.state().calls.get(&call).cloned());
         let number = live
             .as_ref()
             .map(|row| view::desktop::known_number(&site, row));
         // Once the CDR is written, edits go there.
         if live.as_ref().is_none_or(|row| row.recorded)
-            && let Some(row) = record_of(self.rows(), call)
+            && let Some(row) = read_cdr(self.rows(), call)
         {
-            return Ok(Talk {
+            return Ok(WritableCall {
                 call,
                 number: number.unwrap_or_else(|| external_number(&site, &row)),
                 started_at: row.started_at,
@@ -100,8 +101,8 @@ impl Reader {
                 summary: row.summary,
             });
         }
-        let row = live.ok_or_else(|| Refused::not_found(call))?;
-        Ok(Talk {
+        let row = live.ok_or_else(|| ApiError::not_found(call))?;
+        Ok(WritableCall {
             call,
             number: number.flatten(),
             started_at: row.started_at,
@@ -113,14 +114,14 @@ impl Reader {
     }
 
     /// The call's customer.
-    pub fn customer_of(&self, talk: &Talk) -> Option<Customer> {
+    pub fn customer_of(&self, talk: &WritableCall) -> Option<Customer> {
         self.any_customer(talk.customer.as_ref()?.as_str())
     }
 
     /// The fields of the call's lead. Blocks.
-    pub fn lead_fields(&self, site: &Site, talk: &Talk) -> BTreeMap<String, String> {
+    pub fn lead_fields(&self, site: &Site, talk: &WritableCall) -> BTreeMap<String, String> {
         let source = (talk.call, talk.customer.as_ref(), talk.client.as_ref());
-        let lead = lead_in(self.rows(), site, source, (talk.started_at, self.now()));
+        let lead = lead_for_call(self.rows(), site, source, (talk.started_at, self.now()));
         lead.map(|lead| lead.content.fields).unwrap_or_default()
     }
 
@@ -128,7 +129,7 @@ impl Reader {
     pub fn products(
         &self,
         site: &Site,
-        talk: &Talk,
+        talk: &WritableCall,
         words: &str,
         limit: usize,
     ) -> Vec<api::DeskProduct> {
@@ -136,7 +137,7 @@ impl Reader {
     }
 
     /// The client whose DNC list gets an opt-out in this call.
-    pub fn dnc_list_of(&self, talk: &Talk) -> Option<ClientName> {
+    pub fn dnc_list_of(&self, talk: &WritableCall) -> Option<ClientName> {
         let tenant = self.tenant();
         self.state()
             .dnc_list_of_call(self.rows(), &tenant, talk.call)
@@ -149,6 +150,6 @@ fn external_number(site: &Site, row: &CdrRow) -> Option<E164> {
         return numbering::e164(&site.numbering, &row.from);
     }
     // Strips the outside line prefix.
-    let from = Caller::at_extension(Extension::from(row.from.as_str()));
-    directory::called(site, &from, &row.to)
+    let from = Caller::from_extension(Extension::from(row.from.as_str()));
+    directory::called_e164(site, &from, &row.to)
 }

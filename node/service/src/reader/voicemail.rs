@@ -7,20 +7,20 @@ use strowger_core::security::access::Role;
 use strowger_core::site::MailboxOwner;
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
-use strowger_core::voicemail::mailbox::MessageRow;
+use strowger_core::voicemail::mailbox::VoicemailRow;
 
 use super::Reader;
-use crate::error::Refused;
-use crate::named::One;
-use crate::security::access_scope::{ANONYMOUS, AccessScope, Thing};
-use crate::security::principal::Bearer;
+use crate::error::ApiError;
+use crate::named::JsonResult;
+use crate::security::access_scope::{ANONYMOUS, AccessScope, ScopedResource};
+use crate::security::principal::Principal;
 use crate::tenant;
-use crate::view::recording::has_lost_sound;
+use crate::view::recording::has_lost_audio;
 
 impl Reader {
     /// The mailboxes.
     pub fn mailboxes(&self) -> Vec<api::Mailbox> {
-        let (_, lost) = self.context.gauges.lost_sounds();
+        let (_, lost) = self.context.gauges.lost_audio();
         let state = self.state();
         let Some(tenant) = tenant(&state) else {
             return Vec::new();
@@ -30,9 +30,9 @@ impl Reader {
         let all = all.filter(|(_, spec)| may_hear(&state, self, &spec.owner));
         let shown = all.map(|(name, spec)| {
             let key = (tenant.clone(), name.clone());
-            let counts = state.message_counts(&key);
-            let silent = state.messages_in(&key);
-            let silent = silent.filter(|row| has_lost_sound(row, &lost));
+            let counts = state.voicemail_counts(&key);
+            let silent = state.voicemails_in(&key);
+            let silent = silent.filter(|row| has_lost_audio(row, &lost));
             let count = |messages: usize| u64::try_from(messages).unwrap_or(u64::MAX);
             let of = match &spec.owner {
                 MailboxOwner::Extension(_) => "extension",
@@ -44,15 +44,15 @@ impl Reader {
                 new: count(counts.new),
                 heard: count(counts.heard),
                 lost: count(silent.count()),
-                greeting: state.own_greeting(&key).map(|row| row.id.to_string()),
+                greeting: state.personal_greeting(&key).map(|row| row.id.to_string()),
             }
         });
         shown.collect()
     }
 
     /// A mailbox's messages.
-    pub fn mailbox(&self, name: String) -> One<Vec<api::Message>> {
-        let (_, lost) = self.context.gauges.lost_sounds();
+    pub fn mailbox(&self, name: String) -> JsonResult<Vec<api::VoicemailMessage>> {
+        let (_, lost) = self.context.gauges.lost_audio();
         let state = self.state();
         let key = tenant(&state).map(|tenant| (tenant, MailboxName::from(name.as_str())));
         let key = key.filter(|key| {
@@ -64,11 +64,11 @@ impl Reader {
             let all = site.into_iter().flat_map(|site| &site.mailboxes.all);
             let own = all.filter(|(_, spec)| may_hear(&state, self, &spec.owner));
             let own: Vec<&str> = own.map(|(name, _)| name.as_str()).collect();
-            return Err(Refused::unknown("mailbox", &name, own.into_iter()));
+            return Err(ApiError::unknown_name("mailbox", &name, own.into_iter()));
         };
-        let all = state.messages_in(&key);
+        let all = state.voicemails_in(&key);
         let all = all.map(|row| {
-            let mut message = shown(row, has_lost_sound(row, &lost));
+            let mut message = shown(row, has_lost_audio(row, &lost));
             if row.from.hidden && self.scope.hides_withheld() {
                 ANONYMOUS.clone_into(&mut message.from);
             }
@@ -78,36 +78,38 @@ impl Reader {
     }
 
     /// The row of a message that the bearer may hear, or of a greeting.
-    pub fn find_voicemail(&self, id: &str) -> Result<MessageRow, Refused> {
+    pub fn find_voicemail(&self, id: &str) -> Result<VoicemailRow, ApiError> {
         let message: Option<RecordingId> = id.parse().ok();
         let state = self.state();
-        let row = message.and_then(|message| state.message_or_greeting(message));
+        let row = message.and_then(|message| state.voicemail_or_greeting(message));
         let row = row.filter(|row| {
             let spec = state.mailbox_spec(&(row.tenant.clone(), row.mailbox.clone()));
             spec.is_some_and(|spec| may_hear(&state, self, &spec.owner))
         });
         row.cloned()
-            .ok_or_else(|| Refused::not_found(format!("voicemail {id}")))
+            .ok_or_else(|| ApiError::not_found(format!("voicemail {id}")))
     }
 }
 
 /// True if the bearer may hear the messages of this extension or queue.
-fn may_hear(state: &State, bearer: &Bearer, owner: &MailboxOwner) -> bool {
+fn may_hear(state: &State, bearer: &Principal, owner: &MailboxOwner) -> bool {
     match owner {
         _ if bearer.role == Role::Admin => true,
-        MailboxOwner::Queue(queue) => bearer.scope.sees(state, Thing::Queue(queue.as_str())),
+        MailboxOwner::Queue(queue) => bearer
+            .scope
+            .sees(state, ScopedResource::Queue(queue.as_str())),
         MailboxOwner::Extension(extension) => {
             let is_agent = matches!(bearer.scope, AccessScope::Agent(..));
             is_agent
                 && bearer
                     .scope
-                    .sees(state, Thing::Extension(extension.as_str()))
+                    .sees(state, ScopedResource::Extension(extension.as_str()))
         }
     }
 }
 
-fn shown(row: &MessageRow, lost: bool) -> api::Message {
-    api::Message {
+fn shown(row: &VoicemailRow, lost: bool) -> api::VoicemailMessage {
+    api::VoicemailMessage {
         id: row.id.to_string(),
         mailbox: row.mailbox.to_string(),
         from: row.from.number.clone(),

@@ -3,14 +3,14 @@
 use strowger_core::ids::RecordingId;
 use strowger_core::security::access::Author;
 use strowger_core::time::TimeMs;
-use strowger_platform::secrets::{Vault, is_secret, secret_hash};
+use strowger_platform::secrets::{Vault, secret_hash, verify_secret};
 
 use crate::NodeContext;
 use crate::limits;
 
 /// A link to a recording.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Link {
+pub struct PlaybackLink {
     /// The recording.
     pub recording: RecordingId,
     /// From then on it does not work any more.
@@ -20,7 +20,7 @@ pub struct Link {
 }
 
 /// A token, as links and listeners name it.
-pub fn word(author: Author) -> String {
+pub fn author_key(author: Author) -> String {
     match author {
         Author::Admin { renewals } => renewals.to_string(),
         Author::Token(token) => token.to_string(),
@@ -36,12 +36,12 @@ fn author(word: &str) -> Option<Author> {
 
 /// The last part of a link. Nobody can guess it, and all nodes know it.
 fn seal(vault: &Vault, words: &str) -> String {
-    vault.alias(&format!("link to a recording {words}"))
+    vault.derive_name(&format!("link to a recording {words}"))
 }
 
-impl Link {
+impl PlaybackLink {
     /// A link for somebody who listens now: it works for an hour.
-    pub fn from_now(recording: RecordingId, author: Author, now: TimeMs) -> Self {
+    pub fn new(recording: RecordingId, author: Author, now: TimeMs) -> Self {
         Self {
             recording,
             ends_at: now.plus(limits::RECORDING_LINK_MS),
@@ -51,15 +51,15 @@ impl Link {
 
     /// Its path.
     pub fn path(&self, vault: &Vault) -> String {
-        let author = word(self.author);
+        let author = author_key(self.author);
         let words = format!("{}.{}.{author}", self.recording, self.ends_at.0);
         format!("/listen/{words}.{}", seal(vault, &words))
     }
 
     /// The link whose path ends with this text. `None` if this exchange has not made it, or if its time is over.
-    pub fn read(vault: &Vault, text: &str, now: TimeMs) -> Option<Self> {
+    pub fn verify(vault: &Vault, text: &str, now: TimeMs) -> Option<Self> {
         let (words, sealed) = text.rsplit_once('.')?;
-        if !is_secret(sealed, &secret_hash(&seal(vault, words))) {
+        if !verify_secret(sealed, &secret_hash(&seal(vault, words))) {
             return None;
         }
         let mut words = words.split('.');
@@ -75,7 +75,7 @@ impl Link {
 /// The path of a link for other programs, which works until then, or until the admin token is renewed.
 pub fn path_until(context: &NodeContext, recording: RecordingId, ends_at: TimeMs) -> String {
     let renewals = context.state.read().meta.admin_renewals;
-    let link = Link {
+    let link = PlaybackLink {
         recording,
         ends_at,
         author: Author::Admin { renewals },
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     /// The part of a path that a request gives back.
-    fn text(link: &Link, vault: &Vault) -> String {
+    fn text(link: &PlaybackLink, vault: &Vault) -> String {
         let path = link.path(vault);
         let text = path.strip_prefix("/listen/").expect("its address");
         text.to_owned()
@@ -100,11 +100,11 @@ mod tests {
     fn a_link_ends_after_an_hour() {
         let (vault, now) = (Vault::new(|_| [7; 32]), TimeMs(1_790_000_000_000));
         for author in [Author::Admin { renewals: 3 }, Author::Token(TokenId(77))] {
-            let link = Link::from_now(RecordingId(5), author, now);
+            let link = PlaybackLink::new(RecordingId(5), author, now);
             let text = text(&link, &vault);
             for (minutes, works) in [(0, true), (59, true), (60, false), (6_000, false)] {
                 let then = now.plus(minutes * 60_000);
-                let read = Link::read(&vault, &text, then);
+                let read = PlaybackLink::verify(&vault, &text, then);
                 assert_eq!(read, works.then_some(link), "after {minutes} minutes");
             }
         }
@@ -114,17 +114,17 @@ mod tests {
     fn nobody_can_change_a_link_or_make_one() {
         let (vault, now) = (Vault::new(|_| [7; 32]), TimeMs(1_790_000_000_000));
         let author = Author::Token(TokenId(77));
-        let link = Link::from_now(RecordingId(5), author, now);
+        let link = PlaybackLink::new(RecordingId(5), author, now);
         let others = [
-            Link {
+            PlaybackLink {
                 recording: RecordingId(6),
                 ..link
             },
-            Link {
+            PlaybackLink {
                 ends_at: link.ends_at.plus(1),
                 ..link
             },
-            Link {
+            PlaybackLink {
                 author: Author::Admin { renewals: 0 },
                 ..link
             },
@@ -135,11 +135,11 @@ mod tests {
             let other = text(&other, &vault);
             let (words, _) = other.rsplit_once('.').expect("its last part");
             let forged = format!("{words}.{sealed}");
-            assert_eq!(Link::read(&vault, &forged, now), None, "{forged}");
+            assert_eq!(PlaybackLink::verify(&vault, &forged, now), None, "{forged}");
         }
         let foreign = text(&link, &Vault::new(|_| [8; 32]));
         for wrong in [&*foreign, "", ".", "rec_1", &own[1..]] {
-            assert_eq!(Link::read(&vault, wrong, now), None, "{wrong}");
+            assert_eq!(PlaybackLink::verify(&vault, wrong, now), None, "{wrong}");
         }
     }
 }

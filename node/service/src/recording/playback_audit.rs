@@ -10,17 +10,17 @@ use crate::limits;
 
 /// When the audit trail has named each listener last. A listener is a token with a recording, or a link.
 #[derive(Debug, Default)]
-pub struct Heard(Mutex<BTreeMap<String, TimeMs>>);
+pub struct PlaybackAudit(Mutex<BTreeMap<String, TimeMs>>);
 
-impl Heard {
+impl PlaybackAudit {
     /// True if the audit trail has named this listener within the last hour.
-    pub fn is_noted(&self, listener: &str, now: TimeMs) -> bool {
+    pub fn was_audited(&self, listener: &str, now: TimeMs) -> bool {
         let noted = self.0.lock();
         noted.get(listener).is_some_and(|at| is_recent(*at, now))
     }
 
     /// The audit trail names this listener now.
-    pub fn note(&self, listener: String, now: TimeMs) {
+    pub fn record(&self, listener: String, now: TimeMs) {
         let mut noted = self.0.lock();
         noted.retain(|_, at| is_recent(*at, now));
         if noted.len() >= limits::LISTENERS_NOTED {
@@ -41,15 +41,15 @@ mod tests {
 
     #[test]
     fn each_listener_is_noted_once_an_hour() {
-        let heard = Heard::default();
+        let heard = PlaybackAudit::default();
         let (first, hour) = (TimeMs(5_000), limits::LISTENER_NOTED_MS);
-        assert!(!heard.is_noted("a", first));
-        heard.note("a".to_owned(), first);
-        assert!(heard.is_noted("a", first.plus(hour - 1)));
-        assert!(!heard.is_noted("b", first));
-        assert!(!heard.is_noted("a", first.plus(hour)));
+        assert!(!heard.was_audited("a", first));
+        heard.record("a".to_owned(), first);
+        assert!(heard.was_audited("a", first.plus(hour - 1)));
+        assert!(!heard.was_audited("b", first));
+        assert!(!heard.was_audited("a", first.plus(hour)));
         for n in 0..=limits::LISTENERS_NOTED {
-            heard.note(n.to_string(), first);
+            heard.record(n.to_string(), first);
         }
         assert!(heard.0.lock().len() <= limits::LISTENERS_NOTED);
     }

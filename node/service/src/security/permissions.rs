@@ -14,10 +14,10 @@ pub trait Permissions {
     fn permits(&self, role: Role, scope: &AccessScope) -> bool {
         match self.grant(role) {
             Grant::No => false,
-            Grant::All => scope.is_everything(),
-            Grant::House => !scope.is_clients(),
-            Grant::Client => scope.is_clients(),
-            Grant::OrClient => scope.is_everything() || scope.is_clients(),
+            Grant::All => scope.is_unrestricted(),
+            Grant::House => !scope.is_client_scope(),
+            Grant::Client => scope.is_client_scope(),
+            Grant::OrClient => scope.is_unrestricted() || scope.is_client_scope(),
             Grant::ClientAdmin => scope.is_client_admin(),
             Grant::Yes | Grant::Queues | Grant::Own => true,
         }
@@ -45,14 +45,14 @@ pub fn all() -> impl Iterator<Item = &'static Operation> {
 
 /// The operations of a method and path: several for commands, otherwise one, or none if it is
 /// unknown here.
-pub fn of_request(method: &str, path: &str) -> impl Iterator<Item = &'static Operation> {
+pub fn for_request(method: &str, path: &str) -> impl Iterator<Item = &'static Operation> {
     // A HEAD request is answered like a GET, without the body.
     let method = if method == "HEAD" { "GET" } else { method };
     all().filter(move |one| one.method == method && one.path == path)
 }
 
 /// The operation of a command, by its type.
-pub fn of_command(command: &str) -> Option<&'static Operation> {
+pub fn for_command(command: &str) -> Option<&'static Operation> {
     ops::COMMANDS
         .iter()
         .find(|one| one.command == Some(command))
@@ -71,7 +71,7 @@ mod tests {
             let command = one.command.map(|command| format!(" `{command}`"));
             let command = command.unwrap_or_default();
             let [supervisor, reader, agent] =
-                [Role::Supervisor, Role::Reader, Role::Agent].map(|role| one.grant(role).word());
+                [Role::Supervisor, Role::Reader, Role::Agent].map(|role| one.grant(role).label());
             let (name, method, path) = (one.name, one.method, one.path);
             text.push_str(&format!(
                 "| {name} | `{method} {path}`{command} | {supervisor} | {reader} | {agent} |\n"

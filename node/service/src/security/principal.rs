@@ -16,16 +16,16 @@ use strowger_core::ids::{AgentId, CallId, TokenId};
 use strowger_core::limits::TOKENS;
 use strowger_core::security::access::{ADMIN, Author, Role, TokenRow};
 use strowger_core::state::State;
-use strowger_core::state::command::{Command, Given};
-use strowger_platform::fault::{Fault, code};
+use strowger_core::state::command::{AuthoredCommand, Command};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::masking::Mask;
-use strowger_platform::secrets::is_secret;
+use strowger_platform::secrets::verify_secret;
 
-use super::access_scope::{AccessScope, Thing};
+use super::access_scope::{AccessScope, ScopedResource};
 use super::permissions::{self, Permissions};
 use crate::NodeContext;
 use crate::clients::is_suspended;
-use crate::error::Refused;
+use crate::error::ApiError;
 
 /// Fields of commands that name the thing concerned, in the order in which the audit trail shows
 /// them.
@@ -43,7 +43,7 @@ const SUBJECTS: [&str; 9] = [
 
 /// The person or program whose token a request carries.
 #[derive(Clone, Debug)]
-pub struct Bearer {
+pub struct Principal {
     /// The token.
     pub author: Author,
     /// Its name in events and in the audit trail.
@@ -58,7 +58,7 @@ pub struct Bearer {
 
 /// The operation that a request asks for, as the audit trail notes it.
 #[derive(Clone, Debug, Default)]
-pub struct Deed {
+pub struct AuditedAction {
     /// Name of the operation.
     pub what: String,
     /// The thing concerned.
@@ -67,8 +67,8 @@ pub struct Deed {
 
 /// A request that is being answered.
 struct Present {
-    bearer: Bearer,
-    deed: RefCell<Deed>,
+    bearer: Principal,
+    deed: RefCell<AuditedAction>,
 }
 
 tokio::task_local! {
@@ -76,17 +76,21 @@ tokio::task_local! {
 }
 
 /// Runs `answering` as the answer to a request of `bearer`.
-pub async fn within<T>(bearer: Bearer, deed: Deed, answering: impl Future<Output = T>) -> T {
+pub async fn with_principal<T>(
+    bearer: Principal,
+    deed: AuditedAction,
+    answering: impl Future<Output = T>,
+) -> T {
     let deed = RefCell::new(deed);
     PRESENT.scope(Present { bearer, deed }, answering).await
 }
 
-impl Bearer {
+impl Principal {
     /// The bearer of the request that is being answered.
     ///
     /// # Errors
     /// If the request carries no token.
-    pub fn present() -> Result<Self, Refused> {
+    pub fn current() -> Result<Self, ApiError> {
         let present = PRESENT.try_with(|present| present.bearer.clone());
         present.map_err(|_| unauthorized("missing access token"))
     }
@@ -117,13 +121,13 @@ impl Bearer {
     /// True if lists and stories of calls may name customers: not to readers, client companies, and roles from
     /// whom the site hides names.
     pub fn sees_names(&self) -> bool {
-        self.role != Role::Reader && !self.scope.is_clients() && !self.mask.hides_names()
+        self.role != Role::Reader && !self.scope.is_client_scope() && !self.mask.hides_names()
     }
 }
 
 /// The things that the bearer of the present request sees; nothing if it carries no token.
 pub fn scope() -> AccessScope {
-    let bearer = Bearer::present();
+    let bearer = Principal::current();
     bearer.map_or(
         AccessScope::Queues(BTreeSet::new(), std::sync::Arc::default()),
         |bearer| bearer.scope,
@@ -131,7 +135,7 @@ pub fn scope() -> AccessScope {
 }
 
 /// Lets work of the present request go on even if nobody awaits the answer any more.
-pub fn going_on<T: Send + 'static>(
+pub fn spawn_with_principal<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> tokio::task::JoinHandle<T> {
     let present = PRESENT.try_with(|present| {
@@ -140,7 +144,7 @@ pub fn going_on<T: Send + 'static>(
     });
     tokio::spawn(async move {
         match present {
-            Ok((bearer, deed)) => within(bearer, deed, work).await,
+            Ok((bearer, deed)) => with_principal(bearer, deed, work).await,
             // Outside a request there is no author.
             Err(_) => work.await,
         }
@@ -148,10 +152,10 @@ pub fn going_on<T: Send + 'static>(
 }
 
 /// The command with its author, if it is proposed within a request.
-pub fn signed(command: &Command) -> Cow<'_, Command> {
+pub fn with_author(command: &Command) -> Cow<'_, Command> {
     let given = PRESENT.try_with(|present| {
-        let Deed { what, on } = present.deed.borrow().clone();
-        Command::Given(Given {
+        let AuditedAction { what, on } = present.deed.borrow().clone();
+        Command::Given(AuthoredCommand {
             author: present.bearer.author,
             what,
             on,
@@ -162,22 +166,22 @@ pub fn signed(command: &Command) -> Cow<'_, Command> {
 }
 
 /// Names the thing that the present request is about, when its path does not.
-pub fn about(thing: &str) {
+pub fn set_audit_target(thing: &str) {
     // Outside a request there is no audit trail to name it in.
     let _ = PRESENT.try_with(|present| thing.clone_into(&mut present.deed.borrow_mut().on));
 }
 
 /// The refusal of a request without a valid token.
-pub fn unauthorized(what: &str) -> Refused {
+pub fn unauthorized(what: &str) -> ApiError {
     let next = "log in (`strowger login`), or specify a token file with --token-file or STROWGER_TOKEN_FILE";
-    Refused(Fault::new(code::UNAUTHORIZED, what, next))
+    ApiError(OperatorError::new(code::UNAUTHORIZED, what, next))
 }
 
 /// Requests refused since the start because their token does not permit them, by its name.
 #[derive(Default)]
-pub struct Forbidden(Mutex<BTreeMap<String, u64>>);
+pub struct ForbiddenCounts(Mutex<BTreeMap<String, u64>>);
 
-impl Forbidden {
+impl ForbiddenCounts {
     fn count(&self, name: &str) {
         let mut counts = self.0.lock();
         // Tokens that were revoked since may still be counted here.
@@ -195,7 +199,7 @@ impl Forbidden {
 
 impl NodeContext {
     /// The bearer of a token; `None` if the token is not valid.
-    pub fn bearer(&self, presented: &str) -> Option<Bearer> {
+    pub fn authenticate(&self, presented: &str) -> Option<Principal> {
         let now = self.now();
         let state = self.state.read();
         if let Some((id, secret)) = presented.split_once('.')
@@ -203,7 +207,7 @@ impl NodeContext {
         {
             let row = state.tokens.get(&id).filter(|row| row.is_valid(now));
             return row
-                .filter(|row| is_secret(secret, &row.spec.hash))
+                .filter(|row| verify_secret(secret, &row.spec.hash))
                 .map(|row| of_row(&state, row));
         }
         let renewals = state.meta.admin_renewals;
@@ -213,7 +217,7 @@ impl NodeContext {
     }
 
     /// The bearer of an author's token; `None` if it is not valid any more.
-    pub fn bearer_of(&self, author: Author) -> Option<Bearer> {
+    pub fn principal_for(&self, author: Author) -> Option<Principal> {
         let now = self.now();
         let state = self.state.read();
         match author {
@@ -229,7 +233,7 @@ impl NodeContext {
 
     /// The time for which a token is still valid unless it is revoked; `None` if it is not valid.
     /// An event stream asks this again after every entry of the log.
-    pub fn valid_for(&self, author: Author) -> Option<Duration> {
+    pub fn remaining_validity(&self, author: Author) -> Option<Duration> {
         let now = self.now();
         let state = self.state.read();
         let ends_at = match author {
@@ -254,15 +258,15 @@ impl NodeContext {
     /// [`code::FORBIDDEN`].
     pub fn permit(
         &self,
-        bearer: &Bearer,
+        bearer: &Principal,
         (method, path): (&str, &str),
         named: &[(String, String)],
-    ) -> Result<Deed, Refused> {
+    ) -> Result<AuditedAction, ApiError> {
         if path != ops::logout::OPERATION.path {
             self.count_request(bearer)?;
             self.check_suspension(bearer)?;
         }
-        let mut operations = permissions::of_request(method, path);
+        let mut operations = permissions::for_request(method, path);
         let first = operations.next();
         let mut all = first.into_iter().chain(operations);
         if bearer.role != Role::Admin && !all.any(|one| one.permits(bearer.role, &bearer.scope)) {
@@ -273,13 +277,13 @@ impl NodeContext {
         let kind = path.split('/').nth(2).unwrap_or_default();
         // Calls of others are not there for a client company: that is what each operation answers then. A
         // refusal would tell that there is such a call.
-        let is_judged_later = bearer.scope.is_clients() && kind == "calls";
+        let is_judged_later = bearer.scope.is_client_scope() && kind == "calls";
         if !is_judged_later {
             let things = named.iter().map(|(_, value)| (kind, value.as_str()));
-            self.permit_things(bearer, things)?;
+            self.permit_resources(bearer, things)?;
         }
         let on: Vec<&str> = named.iter().map(|(_, value)| value.as_str()).collect();
-        Ok(Deed {
+        Ok(AuditedAction {
             what: first.map_or_else(|| format!("{method} {path}"), |one| one.name.to_owned()),
             on: on.join(" "),
         })
@@ -290,14 +294,14 @@ impl NodeContext {
     ///
     /// # Errors
     /// [`code::FORBIDDEN`].
-    pub fn permit_command(&self, action: &api::Action) -> Result<(), Refused> {
-        let bearer = Bearer::present()?;
+    pub fn permit_command(&self, action: &api::Action) -> Result<(), ApiError> {
+        let bearer = Principal::current()?;
         let fields = serde_json::to_value(action).unwrap_or_default();
         let text = |name: &str| fields.get(name).and_then(Value::as_str);
         let kind = text("type").unwrap_or_default();
         // Auto-answer opens a microphone, so it has its own grants.
         let answers = kind == "call_leg" && text("action") == Some("answer");
-        let operation = permissions::of_command(if answers { "answer" } else { kind });
+        let operation = permissions::for_command(if answers { "answer" } else { kind });
         let permits = |one: &Operation| one.permits(bearer.role, &bearer.scope);
         let name = operation.map_or(kind, |one| one.name);
         if bearer.role != Role::Admin && !operation.is_some_and(permits) {
@@ -305,7 +309,7 @@ impl NodeContext {
         }
         // Signing in at an extension changes nothing about it. But the answer may name the agent who works
         // there, and a client company does not know those of others.
-        let is_free = text("agent").is_some() && !bearer.scope.is_clients();
+        let is_free = text("agent").is_some() && !bearer.scope.is_client_scope();
         let dials_from_hot_desk = kind == "call_dial"
             && text("extension").is_some_and(|extension| self.is_own_hot_desk(&bearer, extension));
         let is_place = |name: &str| name == "extension" && (is_free || dials_from_hot_desk);
@@ -326,9 +330,9 @@ impl NodeContext {
             let field = judged_as(kind, &bearer.scope, field)?;
             Some((field, *value))
         });
-        self.permit_things(&bearer, judged)?;
+        self.permit_resources(&bearer, judged)?;
         let on: Vec<&str> = subjects.iter().map(|(_, value)| *value).collect();
-        let deed = Deed {
+        let deed = AuditedAction {
             what: name.to_owned(),
             on: on.join(" "),
         };
@@ -338,7 +342,7 @@ impl NodeContext {
     }
 
     /// True if the bearer is an agent who has signed in at this extension with a PIN.
-    pub fn is_own_hot_desk(&self, bearer: &Bearer, extension: &str) -> bool {
+    pub fn is_own_hot_desk(&self, bearer: &Principal, extension: &str) -> bool {
         let AccessScope::Agent(agent, _) = &bearer.scope else {
             return false;
         };
@@ -363,18 +367,18 @@ impl NodeContext {
     }
 
     /// Refuses things that the bearer does not see.
-    pub fn permit_things<'a>(
+    pub fn permit_resources<'a>(
         &self,
-        bearer: &Bearer,
+        bearer: &Principal,
         mut things: impl Iterator<Item = (&'a str, &'a str)>,
-    ) -> Result<(), Refused> {
-        if bearer.scope.is_everything() {
+    ) -> Result<(), ApiError> {
+        if bearer.scope.is_unrestricted() {
             return Ok(());
         }
         let hidden = {
             let state = self.state.read();
             things.find(|(kind, name)| {
-                let thing = Thing::named(kind, name);
+                let thing = ScopedResource::from_field(kind, name);
                 thing.is_some_and(|thing| !bearer.scope.sees(&state, thing))
                     || !may_change(&state, &bearer.scope, kind, name)
             })
@@ -386,7 +390,7 @@ impl NodeContext {
     }
 
     /// The refusal of something that the bearer may not do, which is counted.
-    pub fn forbid(&self, bearer: &Bearer, why: &str) -> Refused {
+    pub fn forbid(&self, bearer: &Principal, why: &str) -> ApiError {
         self.forbidden.count(&bearer.name);
         let what = format!(
             "token {} with role {} {why}",
@@ -395,7 +399,7 @@ impl NodeContext {
         );
         let next =
             "use a token with the required role and scope; see docs/reference/permissions.md";
-        Refused(Fault::new(code::FORBIDDEN, what, next))
+        ApiError(OperatorError::new(code::FORBIDDEN, what, next))
     }
 }
 
@@ -437,8 +441,8 @@ fn may_change(state: &State, scope: &AccessScope, kind: &str, name: &str) -> boo
     }
 }
 
-fn admin(renewals: u64) -> Bearer {
-    Bearer {
+fn admin(renewals: u64) -> Principal {
+    Principal {
         author: Author::Admin { renewals },
         name: ADMIN.to_owned(),
         role: Role::Admin,
@@ -447,14 +451,14 @@ fn admin(renewals: u64) -> Bearer {
     }
 }
 
-fn of_row(state: &State, row: &TokenRow) -> Bearer {
-    Bearer {
+fn of_row(state: &State, row: &TokenRow) -> Principal {
+    Principal {
         author: Author::Token(row.id),
         name: row.label(),
         role: row.spec.role,
-        scope: AccessScope::of(state, row),
+        scope: AccessScope::for_token(state, row),
         // A client company's reader also gets its cases and recordings.
-        mask: Mask::of_role(state, row.spec.role)
+        mask: Mask::for_role(state, row.spec.role)
             .hiding_content(row.spec.role == Role::Reader && row.spec.client.is_none()),
     }
 }

@@ -10,13 +10,13 @@ use strowger_api::Action;
 use strowger_core::ids::ClientName;
 use strowger_core::limits::TOKENS;
 use strowger_core::security::access::Role;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::rate_limit::Buckets;
 
 use super::access_scope::AccessScope;
-use super::principal::Bearer;
+use super::principal::Principal;
 use crate::NodeContext;
-use crate::error::Refused;
+use crate::error::ApiError;
 
 /// Bytes of a command. The longest that makes sense is a note, in which JSON may double each letter.
 const COMMAND_BYTES: usize = 4_500;
@@ -28,14 +28,14 @@ const AGENT: (u32, Duration) = (50, Duration::from_millis(200));
 const OTHERS: (u32, Duration) = (500, Duration::from_millis(20));
 
 /// The commands given lately, by the name of the token.
-pub struct Allowance {
+pub struct TokenRateLimiter {
     agents: Mutex<Buckets<String>>,
     others: Mutex<Buckets<String>>,
     /// Each client's quota, with a bucket that leaks at that rate.
     clients: Mutex<HashMap<ClientName, (u32, Buckets<()>)>>,
 }
 
-impl Default for Allowance {
+impl Default for TokenRateLimiter {
     fn default() -> Self {
         Self {
             agents: Mutex::new(Buckets::new(TOKENS, AGENT.1)),
@@ -47,7 +47,7 @@ impl Default for Allowance {
 
 impl NodeContext {
     /// Counts a request against the API quota of the bearer's client.
-    pub(crate) fn count_request(&self, bearer: &Bearer) -> Result<(), Refused> {
+    pub(crate) fn count_request(&self, bearer: &Principal) -> Result<(), ApiError> {
         let Some(client) = bearer.scope.client() else {
             return Ok(());
         };
@@ -69,19 +69,19 @@ impl NodeContext {
         if entry.0 != quota {
             *entry = fresh();
         }
-        if entry.1.take((), quota, Instant::now()) {
+        if entry.1.try_acquire((), quota, Instant::now()) {
             return Ok(());
         }
         let what = format!("client {client} exceeded its quota of {quota} API requests per minute");
         let next = "retry in a second; use the event stream or a webhook instead of polling";
-        Err(Refused(Fault::new(code::API_QUOTA, what, next)))
+        Err(ApiError(OperatorError::new(code::API_QUOTA, what, next)))
     }
 
     /// Counts a command of the present bearer.
     ///
     /// # Errors
     /// [`code::BUSY`] if it is one too many; [`code::BAD_REQUEST`] if it is too long.
-    pub fn count_command(&self, action: &Action) -> Result<(), Refused> {
+    pub fn count_command(&self, action: &Action) -> Result<(), ApiError> {
         let bytes = serde_json::to_vec(action).map_or(usize::MAX, |text| text.len());
         let most = match action {
             Action::EndTalk { .. } | Action::Script { .. } => TALK_BYTES,
@@ -89,9 +89,9 @@ impl NodeContext {
         };
         if bytes > most {
             let what = format!("the command is {bytes} bytes; the maximum is {most}");
-            return Err(Refused::bad_request(what, "shorten its text fields"));
+            return Err(ApiError::bad_request(what, "shorten its text fields"));
         }
-        let bearer = Bearer::present()?;
+        let bearer = Principal::current()?;
         // Typing gives many, and few of them are committed.
         let is_typed = match action {
             Action::Note { .. } => true,
@@ -108,7 +108,7 @@ impl NodeContext {
     ///
     /// # Errors
     /// [`code::BUSY`] if it is one too many.
-    pub fn count_change(&self, bearer: &Bearer) -> Result<(), Refused> {
+    pub fn count_change(&self, bearer: &Principal) -> Result<(), ApiError> {
         if bearer.role == Role::Admin {
             return Ok(());
         }
@@ -120,11 +120,12 @@ impl NodeContext {
             }
         };
         let (mut given, now) = (given.lock(), Instant::now());
-        if given.has_room(&bearer.name, most, now) && given.add(bearer.name.clone(), most, now) {
+        if given.has_capacity(&bearer.name, most, now) && given.add(bearer.name.clone(), most, now)
+        {
             return Ok(());
         }
         let what = format!("token {} exceeded the command rate limit", bearer.name);
         let next = "retry in a second; the rate limit is per token";
-        Err(Refused(Fault::new(code::BUSY, what, next)))
+        Err(ApiError(OperatorError::new(code::BUSY, what, next)))
     }
 }

@@ -7,23 +7,23 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{Desired, ExitCause, LegRole, LegRow};
+use strowger_core::call::{DesiredLegState, ExitCause, LegRole, LegRow};
 use strowger_core::ids::{AgentId, LegId, QueueName};
 use strowger_core::operations::event::{EventRow, Value};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::security::tenure::NameKind;
 use strowger_core::site::Site;
 use strowger_core::state::decode_row;
-use strowger_core::statistics::counted::Counted;
+use strowger_core::statistics::counted::CountedFact;
 use strowger_core::statistics::tally::Fact;
 use strowger_core::time::TimeMs;
 use strowger_platform::masking::Mask;
 
 use crate::call::cdr_search::{ended_before, ended_since, scan_from};
-use crate::error::Refused;
+use crate::error::ApiError;
 use crate::limits::PAGE_MAX;
 use crate::security::access_scope::event_id;
-use crate::security::principal::Bearer;
+use crate::security::principal::Principal;
 
 /// Queue calls per export, which is sorted in memory at about 1 KB each.
 const CALLS_MAX: usize = 100_000;
@@ -38,7 +38,7 @@ pub struct Export {
     /// A call belongs to the period in which it ended, so consecutive exports have it once.
     pub period: Range<TimeMs>,
     /// The reader.
-    pub bearer: Bearer,
+    pub bearer: Principal,
     /// The current site.
     pub site: Arc<Site>,
     /// The agents in the reader's scope.
@@ -64,7 +64,7 @@ impl Export {
     ///
     /// # Errors
     /// The period has too many calls.
-    pub fn write(&self, rows: &dyn RowsRead) -> Result<String, Refused> {
+    pub fn write(&self, rows: &dyn RowsRead) -> Result<String, ApiError> {
         let mut lines = self.agent_lines(rows);
         lines.extend(with_positions(self.stays(rows)?));
         lines.sort_by_key(|(at, _)| *at);
@@ -73,7 +73,7 @@ impl Export {
         }))
     }
 
-    fn stays(&self, rows: &dyn RowsRead) -> Result<Vec<Stay>, Refused> {
+    fn stays(&self, rows: &dyn RowsRead) -> Result<Vec<Stay>, ApiError> {
         let mut next = ended_since(rows, self.period.start, 0..u64::MAX);
         let end = ended_before(rows, self.period.end, next..u64::MAX);
         let mut stays = Vec::new();
@@ -89,27 +89,27 @@ impl Export {
             };
             next = last.id.0 + 1;
             for cdr in page.iter().filter(|cdr| {
-                self.period.contains(&cdr.ended_at) && self.bearer.scope.sees_record(cdr)
+                self.period.contains(&cdr.ended_at) && self.bearer.scope.sees_cdr(cdr)
             }) {
                 let visits = cdr.counted.chunk_by(|_, next| next.fact != Fact::Entered);
                 stays.extend(visits.filter_map(|facts| self.stay(cdr, facts)));
             }
         }
-        Err(Refused::bad_request(
+        Err(ApiError::bad_request(
             format!("the period has more than {CALLS_MAX} queue calls"),
             "export shorter periods",
         ))
     }
 
     /// The stay that the first of these facts begins.
-    fn stay(&self, cdr: &CdrRow, facts: &[Counted]) -> Option<Stay> {
+    fn stay(&self, cdr: &CdrRow, facts: &[CountedFact]) -> Option<Stay> {
         let entered = facts.first().filter(|first| first.fact == Fact::Entered)?;
         let queue = entered
             .queue
             .as_ref()
             .filter(|queue| self.bearer.scope.had_queue(queue, cdr.call.0))?;
         let (id, number) = caller(cdr);
-        let number = field(&self.bearer.mask.text(number));
+        let number = field(&self.bearer.mask.redact_text(number));
         let mut lines = vec![self.line(
             entered.at,
             &id,
@@ -362,7 +362,7 @@ fn talk_events(
     let hung_up = cdr
         .legs
         .first()
-        .filter(|caller| !matches!(caller.want, Desired::End(_)));
+        .filter(|caller| !matches!(caller.want, DesiredLegState::End(_)));
     let hung_up_at = hung_up
         .and_then(|caller| caller.ended_at)
         .filter(|at| *at <= left_at);
@@ -374,7 +374,7 @@ fn talk_events(
             at,
             format!(
                 "BLINDTRANSFER|{}|from-internal",
-                field(&mask.text(&transfer.to))
+                field(&mask.redact_text(&transfer.to))
             ),
         ),
         (None, Some(at)) => (at, "COMPLETECALLER".to_owned()),

@@ -12,24 +12,34 @@ fn challenged(verifier: &Verifier, algorithm: Algorithm, now: SystemTime) -> Cli
         realm: "demo.invalid".to_owned(),
         algorithms: vec![algorithm],
     };
-    let values = challenge.values(verifier, PHONE, now, false);
+    let values = challenge.header_values(verifier, PHONE, now, false);
     ClientChallenge::parse(&values[0]).expect("our own challenge")
 }
 
-fn answer_to(seen: &ClientChallenge, password: &str) -> Answer {
+fn answer_to(seen: &ClientChallenge, password: &str) -> DigestResponse {
     let value = authorize(seen, "1001", password, "REGISTER", "sip:demo.invalid");
-    Answer::parse(&value).expect("our own answer")
+    DigestResponse::parse(&value).expect("our own answer")
 }
 
-fn answer(verifier: &Verifier, algorithm: Algorithm, password: &str, now: SystemTime) -> Answer {
+fn answer(
+    verifier: &Verifier,
+    algorithm: Algorithm,
+    password: &str,
+    now: SystemTime,
+) -> DigestResponse {
     answer_to(&challenged(verifier, algorithm, now), password)
 }
 
-fn verdict(verifier: &Verifier, answer: &Answer, now: SystemTime) -> Verdict {
+fn verdict(verifier: &Verifier, answer: &DigestResponse, now: SystemTime) -> DigestVerdict {
     verdict_from(verifier, answer, PHONE, now)
 }
 
-fn verdict_from(verifier: &Verifier, answer: &Answer, source: IpAddr, now: SystemTime) -> Verdict {
+fn verdict_from(
+    verifier: &Verifier,
+    answer: &DigestResponse,
+    source: IpAddr,
+    now: SystemTime,
+) -> DigestVerdict {
     let secret = ha1(answer.algorithm, "1001", "demo.invalid", "secret");
     verifier.verify(answer, source, "REGISTER", &secret, now)
 }
@@ -43,7 +53,7 @@ fn the_example_of_rfc_7616_section_3_9_1() {
             "753927fa0e85d155564e2e272a28d1802ca10daf4496794697cf8db5856cb6c1",
         ),
     ] {
-        let answer = Answer {
+        let answer = DigestResponse {
             user: "Mufasa".to_owned(),
             realm: "http-auth@example.org".to_owned(),
             algorithm,
@@ -67,7 +77,7 @@ fn the_example_of_rfc_7616_section_3_9_1() {
 #[test]
 fn the_corrected_example_of_rfc_7616_section_3_9_2() {
     // Erratum 4897: the values in the RFC were made with another truncation of SHA-512.
-    let answer = Answer {
+    let answer = DigestResponse {
         user: "J\u{e4}s\u{f8}n Doe".to_owned(),
         realm: "api@example.org".to_owned(),
         algorithm: Algorithm::Sha512_256,
@@ -92,7 +102,7 @@ fn the_corrected_example_of_rfc_7616_section_3_9_2() {
 
 #[test]
 fn the_example_of_rfc_2617_section_3_5() {
-    let answer = Answer {
+    let answer = DigestResponse {
         user: "Mufasa".to_owned(),
         realm: "testrealm@host.com".to_owned(),
         algorithm: Algorithm::Md5,
@@ -114,9 +124,9 @@ fn good_and_bad_passwords_with_both_algorithms() {
     for algorithm in [Algorithm::Md5, Algorithm::Sha256] {
         let verifier = Verifier::new();
         let good = answer(&verifier, algorithm, "secret", now);
-        assert_eq!(verdict(&verifier, &good, now), Verdict::Good);
+        assert_eq!(verdict(&verifier, &good, now), DigestVerdict::Good);
         let bad = answer(&verifier, algorithm, "guess", now);
-        assert_eq!(verdict(&verifier, &bad, now), Verdict::Bad);
+        assert_eq!(verdict(&verifier, &bad, now), DigestVerdict::Bad);
     }
 }
 
@@ -125,11 +135,11 @@ fn an_answer_sent_twice_or_late_or_for_a_foreign_nonce_is_stale() {
     let now = SystemTime::now();
     let verifier = Verifier::new();
     let first = answer(&verifier, Algorithm::Md5, "secret", now);
-    assert_eq!(verdict(&verifier, &first, now), Verdict::Good);
-    assert_eq!(verdict(&verifier, &first, now), Verdict::Stale);
+    assert_eq!(verdict(&verifier, &first, now), DigestVerdict::Good);
+    assert_eq!(verdict(&verifier, &first, now), DigestVerdict::Stale);
     let old = answer(&verifier, Algorithm::Md5, "secret", now);
     let late = now + limits::NONCE_AGE_MAX + Duration::from_secs(1);
-    assert_eq!(verdict(&verifier, &old, late), Verdict::Stale);
+    assert_eq!(verdict(&verifier, &old, late), DigestVerdict::Stale);
 }
 
 #[test]
@@ -137,13 +147,13 @@ fn answer_is_valid_only_for_its_verifier_and_source() {
     let now = SystemTime::now();
     let (here, elsewhere) = (Verifier::new(), Verifier::new());
     let one = answer(&here, Algorithm::Md5, "secret", now);
-    assert_eq!(verdict(&elsewhere, &one, now), Verdict::Stale);
-    assert_eq!(verdict_from(&here, &one, OTHER, now), Verdict::Stale);
+    assert_eq!(verdict(&elsewhere, &one, now), DigestVerdict::Stale);
+    assert_eq!(verdict_from(&here, &one, OTHER, now), DigestVerdict::Stale);
     let mapped = "::ffff:192.0.2.7".parse().expect("an address");
-    assert_eq!(verdict_from(&here, &one, mapped, now), Verdict::Good);
+    assert_eq!(verdict_from(&here, &one, mapped, now), DigestVerdict::Good);
     // Another node does not even judge a wrong password, so an attacker learns nothing there.
     let guess = answer(&here, Algorithm::Md5, "guess", now);
-    assert_eq!(verdict(&elsewhere, &guess, now), Verdict::Stale);
+    assert_eq!(verdict(&elsewhere, &guess, now), DigestVerdict::Stale);
 }
 
 #[test]
@@ -157,10 +167,10 @@ fn an_answer_without_qop_counts_once_and_uses_its_nonce_up() {
     };
     let answer = answer_to(&old_phone, "secret");
     assert_eq!(answer.qop, None);
-    assert_eq!(verdict(&verifier, &answer, now), Verdict::Good);
-    assert_eq!(verdict(&verifier, &answer, now), Verdict::Stale);
+    assert_eq!(verdict(&verifier, &answer, now), DigestVerdict::Good);
+    assert_eq!(verdict(&verifier, &answer, now), DigestVerdict::Stale);
     let counted = answer_to(&seen, "secret");
-    assert_eq!(verdict(&verifier, &counted, now), Verdict::Stale);
+    assert_eq!(verdict(&verifier, &counted, now), DigestVerdict::Stale);
 }
 
 #[test]
@@ -174,8 +184,16 @@ fn a_phone_goes_on_with_its_nonce_and_rising_counts() {
         answer.response = response_hash(&answer, "REGISTER", &secret)
             .as_str()
             .to_owned();
-        assert_eq!(verdict(&verifier, &answer, now), Verdict::Good, "{count}");
-        assert_eq!(verdict(&verifier, &answer, now), Verdict::Stale, "{count}");
+        assert_eq!(
+            verdict(&verifier, &answer, now),
+            DigestVerdict::Good,
+            "{count}"
+        );
+        assert_eq!(
+            verdict(&verifier, &answer, now),
+            DigestVerdict::Stale,
+            "{count}"
+        );
     }
 }
 
@@ -248,7 +266,7 @@ fn other_schemes_and_broken_values_are_not_answers() {
         "Digest username=\"a\", realm=\"r\", nonce=\"n\", uri=\"u\", response=\"x\", \
          algorithm=SHA-512-256",
     ] {
-        assert_eq!(Answer::parse(value), None, "{value}");
+        assert_eq!(DigestResponse::parse(value), None, "{value}");
     }
 }
 
@@ -260,9 +278,9 @@ fn the_uri_of_an_answer_names_what_the_request_names() {
             "Digest username=\"a\", realm=\"r\", nonce=\"n\", uri=\"{uri}\", response=\"x\""
         );
         let target = Uri::parse(target).expect("a URI");
-        Answer::parse(&value)
+        DigestResponse::parse(&value)
             .expect("an answer")
-            .is_for(&target, ours)
+            .matches_uri(&target, ours)
     };
     for (uri, target) in [
         ("sip:4008@127.0.0.1", "sip:4008@127.0.0.1"),

@@ -3,7 +3,7 @@
 use crate::limits;
 use crate::timer::Intervals;
 use crate::trace::HepCollector;
-use crate::transport::{OwnCertificate, RateLimits};
+use crate::transport::{LocalCertResolver, RateLimits};
 
 /// Settings of an endpoint.
 #[derive(Debug, Clone)]
@@ -15,12 +15,12 @@ pub struct EndpointConfig {
     /// Largest number of connections. Each takes a descriptor of the process.
     pub connections_max: usize,
     /// Shown to peers that connect over TLS. Without it that is not served.
-    pub certificate: Option<OwnCertificate>,
+    pub certificate: Option<LocalCertResolver>,
     /// T1, T2 and T4; shortened in tests.
     pub intervals: Intervals,
     /// Server and User-Agent header.
     pub product: String,
-    /// If true, the 200 to a peer's BYE waits for [`Leg::end_is_known`](crate::leg::Leg::end_is_known), no longer than
+    /// If true, the 200 to a peer's BYE waits for [`Leg::confirm_end`](crate::leg::Leg::confirm_end), no longer than
     /// [`BYE_HELD`](limits::BYE_HELD). If this node dies meanwhile, the peer gets no 200 and repeats
     /// its BYE to the leg's next owner.
     pub byes_wait: bool,

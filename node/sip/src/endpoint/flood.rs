@@ -11,12 +11,12 @@ use std::net::SocketAddr;
 
 use bytes::Bytes;
 
-use super::Core;
+use super::EndpointCore;
 use super::handler::retry_after;
 use crate::message::Uri;
-use crate::stats::Drop;
-use crate::transaction::Key;
-use crate::transport::{Flow, Receiver, Room};
+use crate::stats::DropReason;
+use crate::transaction::TransactionKey;
+use crate::transport::{FloodBudget, Flow, TransportHandler};
 
 /// The To tag of these refusals. Their ACKs are known by it.
 const TAG: &str = ";tag=overload";
@@ -29,10 +29,10 @@ const FURTHER_VIAS_MAX: usize = 8;
 /// Headers of a call that may have precedence, or goes on with an earlier request.
 const SPECIAL: [&str; 3] = ["Authorization", "Proxy-Authorization", "Replaces"];
 
-impl Core {
+impl EndpointCore {
     /// Refuses a new call that this node has no time for, or drops the ACK of such a refusal. False for any other
     /// datagram, which is then handled as usual.
-    pub(super) fn shed_datagram(&self, raw: &[u8], flow: Flow, room: Room) -> bool {
+    pub(super) fn shed_datagram(&self, raw: &[u8], flow: Flow, room: FloodBudget) -> bool {
         if raw.starts_with(b"ACK ") {
             return Head::read(raw).is_some_and(|head| head.to.ends_with(TAG));
         }
@@ -41,20 +41,18 @@ impl Core {
             let via = TopVia::read(head.via, flow.remote).filter(|_| head.is_new())?;
             let is_known = self
                 .table
-                .is_known(&Key::of_invite(via.branch, via.sent_by)?);
+                .is_known(&TransactionKey::for_invite(via.branch, via.sent_by)?);
             let is_refused = !is_known
-                && !self.handler.is_awaited(head.call_id)
-                && self
-                    .handler
-                    .is_refused_in_flood(&Uri::parse(head.uri)?, room);
+                && !self.handler.is_failover_pending(head.call_id)
+                && self.handler.should_shed(&Uri::parse(head.uri)?, room);
             is_refused.then(|| head.refusal(&via, flow.remote))
         });
         let (Some(refusal), Some(me)) = (refusal, self.me.upgrade()) else {
             return false;
         };
-        self.stats.dropped(Drop::Overload);
+        self.stats.count_dropped(DropReason::Overload);
         if !self.transport.is_quiet() {
-            let receiver: std::sync::Arc<dyn Receiver> = me;
+            let receiver: std::sync::Arc<dyn TransportHandler> = me;
             self.transport.send(&receiver, &flow, &refusal);
         }
         true
@@ -190,11 +188,11 @@ mod tests {
         v: SIP/2.0/TCP far;branch=z9hG4bKb\r\nf: <sip:a@h>;tag=1\r\nTO: <sip:4008@h;user=phone>\r\n\
         Call-ID: one\r\nCSeq: 1 INVITE\r\nMax-Forwards: 70\r\nContent-Length: 0\r\n\r\n";
 
-    fn refusal(text: &str) -> Option<(Key, Bytes)> {
+    fn refusal(text: &str) -> Option<(TransactionKey, Bytes)> {
         let source = "192.0.2.9:6000".parse().expect("an address");
         let head = Head::read(text.as_bytes()).filter(Head::is_new)?;
         let via = TopVia::read(head.via, source)?;
-        let key = Key::of_invite(via.branch, via.sent_by)?;
+        let key = TransactionKey::for_invite(via.branch, via.sent_by)?;
         Some((key, head.refusal(&via, source)))
     }
 
@@ -213,7 +211,7 @@ mod tests {
             let (Ok(Message::Request(invite)), Ok(Message::Response(response))) = parsed else {
                 panic!("{new}: {bytes:?}");
             };
-            assert_eq!(key, Key::of_request(&invite), "{new}");
+            assert_eq!(key, TransactionKey::for_request(&invite), "{new}");
             let headers = &response.headers;
             assert_eq!((response.status, headers.to_tag()), (503, Some("overload")));
             assert_eq!(headers.list(&HeaderName::Via).len(), 2);

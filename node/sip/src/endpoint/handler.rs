@@ -1,13 +1,13 @@
 //! The daemon's side of the endpoint: the trait [`Handler`], and the requests handed to it.
 
-use super::{Core, StartError};
+use super::{EndpointCore, StartError};
 use crate::credentials::Credentials;
-use crate::leg::{Leg, LegCell, LegSink, Machine};
+use crate::leg::{Leg, LegCell, LegMachine, LegSink};
 use crate::limits;
 use crate::message::{HeaderName, Request, Response, Uri, response_to};
 use crate::token::LegToken;
-use crate::transaction::Key;
-use crate::transport::{Flow, Room, Server, TlsClient};
+use crate::transaction::TransactionKey;
+use crate::transport::{FloodBudget, Flow, TlsClient, TlsServer};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::net::{IpAddr, SocketAddr};
@@ -22,7 +22,7 @@ pub fn retry_after() -> String {
 }
 
 /// Returns the present flows to one phone, the most likely first.
-pub type Ways = Arc<dyn Fn() -> Vec<Flow> + Send + Sync>;
+pub type FlowResolver = Arc<dyn Fn() -> Vec<Flow> + Send + Sync>;
 
 /// Implemented by the daemon. Every method is called on a receiving task, so it must not block.
 /// `send_via` is called under locks and must only pass the bytes on.
@@ -42,13 +42,13 @@ pub trait Handler: Send + Sync + 'static {
 
     /// The same for a new call to this Request-URI, without a password, at a socket where more comes than this node
     /// can handle.
-    fn is_refused_in_flood(&self, to: &Uri, room: Room) -> bool {
+    fn should_shed(&self, to: &Uri, room: FloodBudget) -> bool {
         let _ = to;
-        room == Room::UsedUp
+        room == FloodBudget::UsedUp
     }
 
     /// Nobody at this address has acknowledged our refusal of an INVITE over UDP, which was repeated for 64 · T1.
-    fn on_refusal_lost(&self, source: IpAddr) {
+    fn on_rejection_ack_timeout(&self, source: IpAddr) {
         let _ = source;
     }
 
@@ -63,7 +63,7 @@ pub trait Handler: Send + Sync + 'static {
     /// True while this node is about to take over the call with this Call-ID from another node.
     /// The caller's INVITE or CANCEL is then not a new one: the endpoint ignores it, and the
     /// retransmission a moment later finds its transaction.
-    fn is_awaited(&self, call_id: &str) -> bool {
+    fn is_failover_pending(&self, call_id: &str) -> bool {
         let _ = call_id;
         false
     }
@@ -91,7 +91,7 @@ pub trait Handler: Send + Sync + 'static {
 
     /// The flows to the registered phone at the far end of a leg, for use when the connection of
     /// its dialog is closed. `None` if the far end does not register. Called under locks.
-    fn ways_to(&self, token: LegToken) -> Option<Ways> {
+    fn flow_resolver(&self, token: LegToken) -> Option<FlowResolver> {
         let _ = token;
         None
     }
@@ -105,27 +105,27 @@ pub trait Handler: Send + Sync + 'static {
 
     /// The server to which we may connect over TLS at this address, and how it proves who it is. `None`
     /// for a phone: it has to connect to us.
-    fn server_at(&self, remote: SocketAddr) -> Option<Server> {
+    fn tls_server_at(&self, remote: SocketAddr) -> Option<TlsServer> {
         let _ = remote;
         None
     }
 
     /// The far ends at this address that have to prove who they are when they connect to us over TLS. Others at that
-    /// address can connect without a proof: see `Endpoint::has_proved`.
-    fn clients_at(&self, remote: SocketAddr) -> Vec<TlsClient> {
+    /// address can connect without a proof: see `Endpoint::is_peer_verified`.
+    fn tls_clients_at(&self, remote: SocketAddr) -> Vec<TlsClient> {
         let _ = remote;
         Vec::new()
     }
 
     /// The server at this address has proved who it is, or the TLS handshake failed. Then
     /// nothing was sent to it.
-    fn server_proved(&self, remote: SocketAddr, outcome: Result<(), String>) {
+    fn on_tls_handshake(&self, remote: SocketAddr, outcome: Result<(), String>) {
         let _ = (remote, outcome);
     }
 
     /// True if browsers may connect from pages of this origin, such as `https://crm.example` (RFC 6454).
     /// They must still log in.
-    fn admits_origin(&self, origin: &str) -> bool {
+    fn allows_origin(&self, origin: &str) -> bool {
         let _ = origin;
         false
     }
@@ -141,8 +141,8 @@ pub trait Handler: Send + Sync + 'static {
 /// A request that waits for its answer. If it is dropped without one, it is answered with 500,
 /// because a server transaction without an answer would stay for ever.
 pub struct IncomingRequest {
-    pub(super) core: Arc<Core>,
-    pub(super) key: Key,
+    pub(super) core: Arc<EndpointCore>,
+    pub(super) key: TransactionKey,
     pub(super) request: Arc<Request>,
     pub(super) flow: Flow,
     pub(super) settled: bool,
@@ -184,14 +184,14 @@ impl IncomingRequest {
     /// Sends the final response.
     pub fn respond(mut self, response: &Response) {
         self.settled = true;
-        self.core.answer(&self.key, response);
+        self.core.respond(&self.key, response);
     }
 }
 
 /// A new INVITE that has no leg yet. If it is dropped without an answer, it is answered with 500.
 pub struct IncomingInvite {
-    pub(super) core: Arc<Core>,
-    pub(super) key: Key,
+    pub(super) core: Arc<EndpointCore>,
+    pub(super) key: TransactionKey,
     pub(super) request: Arc<Request>,
     pub(super) flow: Flow,
     /// Another node received it.
@@ -248,7 +248,7 @@ impl IncomingInvite {
     /// Sends 100 Trying.
     pub fn trying(&self) {
         self.core
-            .answer(&self.key, &response_to(&self.request, 100, "", None));
+            .respond(&self.key, &response_to(&self.request, 100, "", None));
     }
 
     /// A response with all required headers, To tag included.
@@ -262,27 +262,27 @@ impl IncomingInvite {
     /// an answer.
     pub fn reject(mut self, response: &Response) -> Arc<AtomicBool> {
         self.settled = true;
-        let known = self.core.table.refusal_known(&self.key);
-        self.core.answer(&self.key, response);
+        let known = self.core.table.rejection_ack_flag(&self.key);
+        self.core.respond(&self.key, response);
         known
     }
 
     /// Refuses a call from an unknown source. The refusal is repeated only when the INVITE is, so
     /// that a datagram with a forged source causes one answer to the victim, not ten.
-    pub fn turn_away(self, response: &Response) {
-        self.core.table.answer_once(&self.key);
+    pub fn reject_without_retransmit(self, response: &Response) {
+        self.core.table.disable_retransmit(&self.key);
         self.reject(response);
     }
 
     /// Refuses a call, and keeps nothing of it: if the caller repeats the INVITE, that is a new one.
-    pub fn answer_and_forget(mut self, response: &Response) {
+    pub fn reject_stateless(mut self, response: &Response) {
         self.settled = true;
         let bytes = response.to_bytes();
         self.core.table.respond_once(&*self.core, &self.key, &bytes);
     }
 
     /// Gives no answer at all, as if the INVITE had not arrived. A caller over UDP repeats it.
-    pub fn pass_over(mut self) {
+    pub fn discard(mut self) {
         self.settled = true;
         self.core.abandon(&self.key);
     }
@@ -296,23 +296,25 @@ impl IncomingInvite {
         self.settled = true;
         let core = &self.core;
         let (key, request) = (self.key.clone(), Arc::clone(&self.request));
-        let machine = Machine::incoming(core, token, key, request, self.flow, sink);
+        let machine = LegMachine::incoming(core, token, key, request, self.flow, sink);
         let cell = Arc::new(LegCell {
             machine: Mutex::new(machine),
         });
         if let Err(error) = core.add_leg(token, Arc::clone(&cell)) {
             let busy = self.response(503);
-            let busy = busy.with(HeaderName::RetryAfter, retry_after());
-            core.answer(&self.key, &busy);
+            let busy = busy.with_header(HeaderName::RetryAfter, retry_after());
+            core.respond(&self.key, &busy);
             return Err(error);
         }
-        match core.table.adopt(&self.key, token) {
+        match core.table.attach_leg(&self.key, token) {
             None => {
                 core.remove_leg(token);
                 return Err(StartError::Gone);
             }
             Some(true) => cell.machine.lock().on_cancel(core),
-            Some(false) => core.transport.keep(&self.flow, limits::CALL_FLOW_KEPT),
+            Some(false) => core
+                .transport
+                .retain_flow(&self.flow, limits::CALL_FLOW_KEPT),
         }
         Ok(Leg {
             token,
@@ -324,7 +326,7 @@ impl IncomingInvite {
 impl Drop for IncomingRequest {
     fn drop(&mut self) {
         if !self.settled {
-            self.core.answer(&self.key, &self.response(500));
+            self.core.respond(&self.key, &self.response(500));
         }
     }
 }
@@ -332,12 +334,12 @@ impl Drop for IncomingRequest {
 impl Drop for IncomingInvite {
     fn drop(&mut self) {
         if !self.settled {
-            self.core.answer(&self.key, &self.response(500));
+            self.core.respond(&self.key, &self.response(500));
         }
     }
 }
 
-fn final_response(core: &Core, request: &Request, status: u16) -> Response {
+fn final_response(core: &EndpointCore, request: &Request, status: u16) -> Response {
     let tag = format!("{:016x}", rand::random::<u64>());
     let mut response = response_to(request, status, "", Some(&tag));
     response

@@ -14,26 +14,29 @@ mod revival;
 mod wire;
 
 pub use config::EndpointConfig;
-pub use handler::{Handler, IncomingInvite, IncomingRequest, Ways, retry_after};
-pub(crate) use orphaned::LastBye;
+pub use handler::{FlowResolver, Handler, IncomingInvite, IncomingRequest, retry_after};
+pub(crate) use orphaned::OrphanBye;
 pub use orphaned::OrphanedInvite;
-pub use revival::Revival;
+pub use revival::RestoredInvite;
 
 use crate::credentials::Credentials;
 use crate::dialog::{Dialog, TrunkRouter, contact_of};
-use crate::ladder::{Carried, Ladder};
-use crate::leg::{InviteSpec, Leg, LegCell, LegSink, Machine};
+use crate::ladder::{Ladder, TracedMessage};
+use crate::leg::{InviteSpec, Leg, LegCell, LegMachine, LegSink};
 use crate::limits;
-use crate::message::{HeaderName, Method, Request, Response, Scheme, host_of, response_to};
-use crate::stats::{Drop, Stats};
-use crate::subscription::Package;
-use crate::timer::{Due, Intervals, LegTimer, Timers};
+use crate::message::{HeaderName, Method, Request, Response, Scheme, format_host, response_to};
+use crate::stats::{DropReason, Stats};
+use crate::subscription::EventPackage;
+use crate::timer::{Intervals, LegTimer, TimerEvent, Timers};
 use crate::token::{BRANCH_COOKIE, LegToken, TokenKey};
 use crate::trace::Tracer;
-use crate::transaction::{Arrival, Class, ClientOwner, Key, Table, Unsent, Wire, renumber};
+use crate::transaction::{
+    Arrival, ClientOwner, SendClass, TransactionIo, TransactionKey, TransactionTable,
+    TransactionTableFull, renumber,
+};
 use crate::transport::{
-    BindError, Bound, Flow, Held, Network, Peers, Ports, PublicAddress, Receiver, Sent, Transport,
-    Vacated,
+    BindError, BoundAddresses, Flow, Network, Peers, Ports, PublicAddress, SendStatus,
+    SourceRestriction, Transport, TransportHandler, VacatedListeners,
 };
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
@@ -77,23 +80,23 @@ pub enum RequestError {
 /// The signalling of one node; cheap to clone.
 #[derive(Clone)]
 pub struct Endpoint {
-    core: Arc<Core>,
+    core: Arc<EndpointCore>,
 }
 
 impl std::fmt::Debug for Endpoint {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Endpoint")
-            .field("bound", &self.bound())
+            .field("bound", &self.bound_addresses())
             .finish()
     }
 }
 
 /// State shared by the endpoint, its legs and its transactions.
-pub(crate) struct Core {
-    me: Weak<Core>,
+pub(crate) struct EndpointCore {
+    me: Weak<EndpointCore>,
     transport: Arc<Transport>,
     lease: Mutex<wire::SendLease>,
-    table: Table,
+    table: TransactionTable,
     timers: Timers,
     legs: Vec<Mutex<HashMap<LegToken, Arc<LegCell>>>>,
     leg_count: AtomicUsize,
@@ -114,7 +117,7 @@ impl Endpoint {
     #[must_use]
     pub fn start(config: EndpointConfig, handler: Arc<dyn Handler>) -> Self {
         let stats = Arc::new(Stats::default());
-        let core = Arc::new_cyclic(|me| Core {
+        let core = Arc::new_cyclic(|me| EndpointCore {
             me: me.clone(),
             transport: Arc::new(Transport::new(
                 config.rate,
@@ -123,7 +126,7 @@ impl Endpoint {
                 Arc::clone(&stats),
             )),
             lease: Mutex::default(),
-            table: Table::new(config.intervals),
+            table: TransactionTable::new(config.intervals),
             timers: Timers::default(),
             legs: (0..limits::SHARDS).map(|_| Mutex::default()).collect(),
             leg_count: AtomicUsize::new(0),
@@ -154,7 +157,7 @@ impl Endpoint {
         ip: IpAddr,
         udp_port: u16,
         tcp_port: Option<u16>,
-    ) -> Result<Bound, BindError> {
+    ) -> Result<BoundAddresses, BindError> {
         let ports = Ports {
             udp: udp_port,
             tcp: tcp_port,
@@ -168,27 +171,28 @@ impl Endpoint {
     ///
     /// # Errors
     /// As [`Endpoint::bind`].
-    pub fn bind_ports(&self, ip: IpAddr, ports: &Ports) -> Result<Bound, BindError> {
-        let receiver: Arc<dyn Receiver> = Arc::clone(&self.core) as Arc<dyn Receiver>;
+    pub fn bind_ports(&self, ip: IpAddr, ports: &Ports) -> Result<BoundAddresses, BindError> {
+        let receiver: Arc<dyn TransportHandler> =
+            Arc::clone(&self.core) as Arc<dyn TransportHandler>;
         self.core.transport.bind(&receiver, ip, ports)
     }
 
     /// Ports at our addresses at which nobody can connect, because another program has them.
     #[must_use]
-    pub fn taken_ports(&self) -> Vec<SocketAddr> {
-        self.core.transport.taken()
+    pub fn conflicting_ports(&self) -> Vec<SocketAddr> {
+        self.core.transport.conflicting_ports()
     }
 
     /// Stops serving an address; its connections are closed when this returns. Until the result is dropped,
     /// phones that connect there get no answer, and are not refused. `None` if the address was not bound.
-    pub async fn unbind(&self, ip: IpAddr) -> Option<Vacated> {
+    pub async fn unbind(&self, ip: IpAddr) -> Option<VacatedListeners> {
         self.core.transport.unbind(ip).await
     }
 
     /// The addresses bound here.
     #[must_use]
-    pub fn bound(&self) -> Vec<IpAddr> {
-        self.core.transport.bound()
+    pub fn bound_addresses(&self) -> Vec<IpAddr> {
+        self.core.transport.bound_addresses()
     }
 
     /// How long an address has been bound here; `None` when it is not.
@@ -199,8 +203,8 @@ impl Endpoint {
 
     /// Says that a phone is registered over this flow for the time `lasts`: it gets an allowance
     /// of its own, and its connection is kept open. Flows of calls are kept without this.
-    pub fn keep(&self, flow: &Flow, lasts: Duration) {
-        self.core.transport.keep(flow, lasts);
+    pub fn retain_flow(&self, flow: &Flow, lasts: Duration) {
+        self.core.transport.retain_flow(flow, lasts);
     }
 
     /// Replaces the trunks and fixed devices, that is, sources that are known without
@@ -210,25 +214,25 @@ impl Endpoint {
     }
 
     /// Replaces the sources that are held back. Known flows and peers there go on.
-    pub fn set_held(&self, held: impl IntoIterator<Item = (Network, Held)>) {
-        self.core.transport.set_held(held);
+    pub fn set_bans(&self, held: impl IntoIterator<Item = (Network, SourceRestriction)>) {
+        self.core.transport.set_bans(held);
     }
 
     /// Says by which address far ends beyond a router know us; `None` if all reach our own
     /// addresses.
-    pub fn set_public(&self, public: Option<PublicAddress>) {
+    pub fn set_public_address(&self, public: Option<PublicAddress>) {
         *self.core.public.write() = public;
     }
 
     /// That address.
     #[must_use]
-    pub fn public(&self) -> Option<PublicAddress> {
+    pub fn public_address(&self) -> Option<PublicAddress> {
         self.core.public.read().clone()
     }
 
     /// An address of ours as the far end at `host` reaches it.
     #[must_use]
-    pub fn seen_from(&self, host: IpAddr, ours: SocketAddr) -> SocketAddr {
+    pub fn advertised_address(&self, host: IpAddr, ours: SocketAddr) -> SocketAddr {
         self.core.seen_from(host, ours)
     }
 
@@ -248,8 +252,8 @@ impl Endpoint {
 
     /// True while a flow can be used. Except over UDP, that needs a connection to the peer.
     #[must_use]
-    pub fn stands(&self, flow: &Flow) -> bool {
-        self.core.stands(flow)
+    pub fn is_flow_alive(&self, flow: &Flow) -> bool {
+        self.core.is_flow_alive(flow)
     }
 
     /// Completes when the connection that a flow has now is closed; at once if it has none.
@@ -264,16 +268,17 @@ impl Endpoint {
     }
 
     /// True if the peer of this connection has proved with a certificate that it is the far end that
-    /// `Handler::clients_at` has given this name.
+    /// `Handler::tls_clients_at` has given this name.
     #[must_use]
-    pub fn has_proved(&self, flow: &Flow, name: &str) -> bool {
-        self.core.transport.has_proved(flow, name)
+    pub fn is_peer_verified(&self, flow: &Flow, name: &str) -> bool {
+        self.core.transport.is_peer_verified(flow, name)
     }
 
     /// Connects over plain TCP to a far end that may listen, unless there is a connection to it. True if
     /// there is one then. Takes as long as the system tries; dropping the future ends that.
     pub async fn connect(&self, flow: &Flow) -> bool {
-        let receiver: Arc<dyn Receiver> = Arc::clone(&self.core) as Arc<dyn Receiver>;
+        let receiver: Arc<dyn TransportHandler> =
+            Arc::clone(&self.core) as Arc<dyn TransportHandler>;
         self.core.transport.connect(&receiver, flow).await
     }
 
@@ -282,29 +287,29 @@ impl Endpoint {
     /// # Errors
     /// [`StartError`] when the leg cannot be kept.
     pub fn invite(&self, spec: InviteSpec, sink: LegSink) -> Result<Leg, StartError> {
-        self.invite_within(spec, None, sink)
+        self.invite_with_router(spec, None, sink)
     }
 
     /// The same for a call that follows redirects and Record-Route within the addresses of a trunk.
     ///
     /// # Errors
     /// As [`Endpoint::invite`].
-    pub fn invite_within(
+    pub fn invite_with_router(
         &self,
         spec: InviteSpec,
         router: Option<TrunkRouter>,
         sink: LegSink,
     ) -> Result<Leg, StartError> {
         let token = spec.token;
-        let mut machine = Machine::outgoing(&self.core, &spec, sink);
+        let mut machine = LegMachine::outgoing(&self.core, &spec, sink);
         machine.router = router;
         let cell = Arc::new(LegCell {
             machine: Mutex::new(machine),
         });
         self.core.add_leg(token, Arc::clone(&cell))?;
         let flow = spec.flow;
-        cell.machine.lock().call(&self.core, spec);
-        self.keep(&flow, limits::CALL_FLOW_KEPT);
+        cell.machine.lock().start_invite(&self.core, spec);
+        self.retain_flow(&flow, limits::CALL_FLOW_KEPT);
         Ok(self.leg_handle(token))
     }
 
@@ -316,7 +321,7 @@ impl Endpoint {
     pub fn import(&self, dialog: Dialog, epoch: u32, sink: LegSink) -> Result<Leg, StartError> {
         let token = dialog.token;
         let cell = Arc::new(LegCell {
-            machine: Mutex::new(Machine::imported(dialog, epoch, sink, &self.core)),
+            machine: Mutex::new(LegMachine::imported(dialog, epoch, sink, &self.core)),
         });
         self.core.add_leg(token, cell)?;
         Ok(self.leg_handle(token))
@@ -329,32 +334,32 @@ impl Endpoint {
     ///
     /// # Errors
     /// [`StartError`]: `Gone` when the transaction table is full.
-    pub fn revive(
+    pub fn restore_invite(
         &self,
-        Revival {
+        RestoredInvite {
             request,
             flow,
             reply,
-        }: Revival,
+        }: RestoredInvite,
         (token, epoch): (LegToken, u32),
         sink: LegSink,
     ) -> Result<Leg, StartError> {
         let core = &self.core;
-        let key = Key::of_request(&request);
+        let key = TransactionKey::for_request(&request);
         let request = Arc::new(request);
         core.table.forget_answered(&key);
         if matches!(
-            core.table.arrive(&**core, &key, &request, reply),
+            core.table.on_request(&**core, &key, &request, reply),
             Arrival::Full
         ) {
             return Err(StartError::Gone);
         }
-        let machine = Machine::revived(core, (token, epoch), key.clone(), request, flow, sink);
+        let machine = LegMachine::restored(core, (token, epoch), key.clone(), request, flow, sink);
         let cell = Arc::new(LegCell {
             machine: Mutex::new(machine),
         });
         core.add_leg(token, Arc::clone(&cell))?;
-        if core.table.adopt(&key, token) == Some(true) {
+        if core.table.attach_leg(&key, token) == Some(true) {
             cell.machine.lock().on_cancel(core);
         }
         Ok(self.leg_handle(token))
@@ -362,10 +367,10 @@ impl Endpoint {
 
     /// The dialog that a kept INVITE began, for a caller of this method that only has to end it.
     #[must_use]
-    pub fn dialog_of(&self, raw: &[u8], flow: Flow, token: LegToken) -> Option<Dialog> {
-        let Revival { request, flow, .. } = Revival::read(raw, flow)?;
+    pub fn dialog_from_invite(&self, raw: &[u8], flow: Flow, token: LegToken) -> Option<Dialog> {
+        let RestoredInvite { request, flow, .. } = RestoredInvite::parse(raw, flow)?;
         let tag = self.core.tokens.tag(token);
-        Some(Dialog::of_invite(&request, token, tag, flow))
+        Some(Dialog::from_invite(&request, token, tag, flow))
     }
 
     /// The leg of this token, if it is on this node.
@@ -382,36 +387,37 @@ impl Endpoint {
     }
 
     /// The messages of legs that this node sent and received itself, oldest first: by the Call-IDs of
-    /// the legs, or what [`crate::ladder::thread_of`] and [`crate::trace`] say.
+    /// the legs, or what [`crate::ladder::leg_thread`] and [`crate::trace`] say.
     #[must_use]
-    pub fn carried(&self, threads: &[String]) -> Vec<Carried> {
-        self.core.tracer.carried(threads)
+    pub fn traced_messages(&self, threads: &[String]) -> Vec<TracedMessage> {
+        self.core.tracer.traced_messages(threads)
     }
 
     /// The memory that these messages take, in bytes.
     #[must_use]
-    pub fn carried_bytes(&self) -> usize {
+    pub fn trace_bytes(&self) -> usize {
         self.core.tracer.ladders().map(Ladder::size).sum()
     }
 
     /// Forgets the messages of calls of which `is_written` is true for the text of one message.
-    pub fn forget_carried(&self, is_written: impl Fn(&str) -> bool) {
+    pub fn erase_traces(&self, is_written: impl Fn(&str) -> bool) {
         for ladder in self.core.tracer.ladders() {
-            ladder.forget(&is_written);
+            ladder.erase_matching(&is_written);
         }
     }
 
     /// Reads a message that another node received for a leg on this node.
     pub fn inject(&self, raw: &[u8], flow: Flow) {
-        self.core.take_in(raw, flow, true);
+        self.core.handle_message(raw, flow, true);
     }
 
     /// Sends bytes that another node wrote, from an address bound here. False when it is not
     /// bound.
     #[must_use]
     pub fn send_raw(&self, flow: &Flow, bytes: &Bytes) -> bool {
-        let receiver: Arc<dyn Receiver> = Arc::clone(&self.core) as Arc<dyn Receiver>;
-        self.core.transport.send(&receiver, flow, bytes) != Sent::Elsewhere
+        let receiver: Arc<dyn TransportHandler> =
+            Arc::clone(&self.core) as Arc<dyn TransportHandler>;
+        self.core.transport.send(&receiver, flow, bytes) != SendStatus::Elsewhere
     }
 
     /// Sends a request outside any leg (REGISTER, OPTIONS …) and waits for its final response.
@@ -433,7 +439,7 @@ impl Endpoint {
     ///
     /// # Errors
     /// [`RequestError`] without a final response.
-    pub async fn request_as(
+    pub async fn request_with_auth(
         &self,
         mut request: Request,
         flow: Flow,
@@ -441,7 +447,7 @@ impl Endpoint {
     ) -> Result<Response, RequestError> {
         let mut response = self.exchange(&mut request, flow).await?;
         for _ in 0..limits::CHALLENGES_MAX {
-            if !credentials.is_some_and(|own| own.answer(&mut request, &response)) {
+            if !credentials.is_some_and(|own| own.answer_challenge(&mut request, &response)) {
                 break;
             }
             let number = request.headers.cseq().map_or(0, |cseq| cseq.number);
@@ -454,7 +460,7 @@ impl Endpoint {
     async fn exchange(&self, request: &mut Request, flow: Flow) -> Result<Response, RequestError> {
         let (sender, receiver) = oneshot::channel();
         let branch = self.core.stamp_plain(request, &flow);
-        let key = Key::of_sent(&branch, &request.method);
+        let key = TransactionKey::for_client(&branch, &request.method);
         let owner = ClientOwner::Once(Box::new(move |response| {
             // If the waiting task is gone, nobody needs the response.
             let _ = sender.send(response);
@@ -471,7 +477,7 @@ impl Endpoint {
 
     /// Reads and makes the tokens in tags, Call-IDs and branches.
     #[must_use]
-    pub fn tokens(&self) -> &TokenKey {
+    pub fn token_key(&self) -> &TokenKey {
         &self.core.tokens
     }
 
@@ -501,7 +507,7 @@ impl Endpoint {
 
     /// Closes every socket and stops the timers. Legs are dropped without telling their peers.
     pub async fn shutdown(&self) {
-        for ip in self.bound() {
+        for ip in self.bound_addresses() {
             self.unbind(ip).await;
         }
         for task in self.core.tasks.lock().drain(..) {
@@ -513,10 +519,10 @@ impl Endpoint {
     }
 }
 
-async fn run_timers(core: Arc<Core>) {
+async fn run_timers(core: Arc<EndpointCore>) {
     let mut due = Vec::new();
     loop {
-        core.timers.due(&mut due).await;
+        core.timers.wait_expired(&mut due).await;
         for one in due.drain(..) {
             core.fire(one);
         }
@@ -524,30 +530,30 @@ async fn run_timers(core: Arc<Core>) {
 }
 
 /// Keeps the flows that calls use, and closes idle connections.
-async fn keep_flows(core: Arc<Core>) {
+async fn keep_flows(core: Arc<EndpointCore>) {
     loop {
         tokio::time::sleep(limits::SWEEP_INTERVAL).await;
         for shard in &core.legs {
             let legs: Vec<Arc<LegCell>> = shard.lock().values().map(Arc::clone).collect();
             for leg in legs {
                 if let Some(flow) = leg.machine.lock().flow_in_use() {
-                    core.transport.keep(&flow, limits::CALL_FLOW_KEPT);
+                    core.transport.retain_flow(&flow, limits::CALL_FLOW_KEPT);
                 }
             }
         }
         core.transport.sweep();
-        let has_to_prove = |peer| !core.handler.clients_at(peer).is_empty();
-        core.transport.ask_anew(has_to_prove);
+        let has_to_prove = |peer| !core.handler.tls_clients_at(peer).is_empty();
+        core.transport.close_unverified(has_to_prove);
     }
 }
 
-impl Core {
-    fn fire(&self, due: Due) {
+impl EndpointCore {
+    fn fire(&self, due: TimerEvent) {
         match due {
-            Due::Server(key, kind) => self.server_due(&key, kind),
-            Due::Client(key, kind) => {
+            TimerEvent::Server(key, kind) => self.on_server_timer(&key, kind),
+            TimerEvent::Client(key, kind) => {
                 let stands = |token| self.leg(token).is_some();
-                match self.table.client_timer(self, &key, kind, stands) {
+                match self.table.on_client_timer(self, &key, kind, stands) {
                     Some(ClientOwner::Leg(token)) => {
                         let method = key.method();
                         if let (Some(cell), Some(method)) = (self.leg(token), method) {
@@ -558,7 +564,7 @@ impl Core {
                     Some(ClientOwner::Nobody) | None => {}
                 }
             }
-            Due::Leg(token, timer, generation) => {
+            TimerEvent::Leg(token, timer, generation) => {
                 if let Some(cell) = self.leg(token) {
                     cell.machine.lock().on_timer(self, timer, generation);
                 }
@@ -597,11 +603,11 @@ impl Core {
         }
     }
 
-    pub(crate) fn tokens(&self) -> &TokenKey {
+    pub(crate) fn token_key(&self) -> &TokenKey {
         &self.tokens
     }
 
-    pub(crate) fn times(&self) -> &Intervals {
+    pub(crate) fn intervals(&self) -> &Intervals {
         &self.intervals
     }
 
@@ -612,46 +618,47 @@ impl Core {
         generation: u32,
         after: Duration,
     ) {
-        self.timers.arm(after, Due::Leg(token, timer, generation));
+        self.timers
+            .arm(after, TimerEvent::Leg(token, timer, generation));
     }
 
     /// Answers a request through its server transaction.
-    pub(crate) fn answer(&self, key: &Key, response: &Response) {
+    pub(crate) fn respond(&self, key: &TransactionKey, response: &Response) {
         self.table
             .respond(self, key, response.status, response.to_bytes());
     }
 
     /// True when the 200 to a BYE waits until the end of the call is committed. That holds for a quiet
     /// node too: it may be about to die, or to lose its calls to another node.
-    pub(crate) fn byes_wait(&self) -> bool {
+    pub(crate) fn defers_bye_response(&self) -> bool {
         self.byes_wait
     }
 
     /// Drops a server transaction that will never be answered here.
-    pub(crate) fn abandon(&self, key: &Key) {
+    pub(crate) fn abandon(&self, key: &TransactionKey) {
         self.table.abandon(key);
     }
 
     /// Stops retransmitting a request. Its responses are still delivered.
-    pub(crate) fn stop_repeating(&self, key: &Key) {
-        self.table.stop_repeating(key);
+    pub(crate) fn stop_retransmitting(&self, key: &TransactionKey) {
+        self.table.stop_retransmitting(key);
     }
 
     /// The request of ours that a response belongs to.
     pub(crate) fn request_of(&self, response: &Response) -> Option<Request> {
         let (via, cseq) = (response.headers.via_ref()?, response.headers.cseq()?);
         self.table
-            .request(&Key::of_sent(via.branch()?, &cseq.method))
+            .request(&TransactionKey::for_client(via.branch()?, &cseq.method))
     }
 
     /// The flows to the registered phone at the far end of a leg.
-    pub(crate) fn ways_to(&self, token: LegToken) -> Option<Ways> {
-        self.handler.ways_to(token)
+    pub(crate) fn flow_resolver(&self, token: LegToken) -> Option<FlowResolver> {
+        self.handler.flow_resolver(token)
     }
 
     /// True while a flow can be used. Except over UDP, that needs a connection to the peer.
-    pub(crate) fn stands(&self, flow: &Flow) -> bool {
-        self.transport.stands(flow)
+    pub(crate) fn is_flow_alive(&self, flow: &Flow) -> bool {
+        self.transport.is_flow_alive(flow)
     }
 
     /// True while this node serves our address of a flow.
@@ -660,27 +667,27 @@ impl Core {
     }
 
     /// Counts a message that a leg dropped.
-    pub(crate) fn count_drop(&self, cause: Drop) {
-        self.stats.dropped(cause);
+    pub(crate) fn count_drop(&self, cause: DropReason) {
+        self.stats.count_dropped(cause);
     }
 
     /// Sends outside any transaction: an ACK for a 2xx, or a repeated 2xx.
     pub(crate) fn transmit(&self, flow: &Flow, bytes: &Bytes) {
-        self.send(flow, bytes, Class::Ordinary);
+        self.send(flow, bytes, SendClass::Ordinary);
     }
 
     pub(crate) fn send_request(
         &self,
-        key: &Key,
+        key: &TransactionKey,
         request: Request,
         flow: Flow,
         owner: ClientOwner,
-    ) -> Result<(), Unsent> {
+    ) -> Result<(), TransactionTableFull> {
         self.table.send(self, key, request, flow, owner)
     }
 
     /// Adds our Via to a request of a leg, and our Contact if the request sets our target.
-    pub(crate) fn stamp(&self, request: &mut Request, token: LegToken, flow: &Flow) -> String {
+    pub(crate) fn stamp_via(&self, request: &mut Request, token: LegToken, flow: &Flow) -> String {
         let branch = self.tokens.branch(token, rand::random());
         self.put_via(request, &branch, flow);
         branch
@@ -688,14 +695,16 @@ impl Core {
 
     /// The same for the INVITE that begins a leg, which may be sent again with another number.
     /// Another node can work out its branch.
-    pub(crate) fn stamp_first(
+    pub(crate) fn stamp_initial_invite(
         &self,
         request: &mut Request,
         token: LegToken,
         flow: &Flow,
     ) -> String {
         let number = request.headers.cseq().map_or(1, |cseq| cseq.number);
-        let branch = self.tokens.branch(token, orphaned::first_invite(number));
+        let branch = self
+            .tokens
+            .branch(token, orphaned::initial_branch_seed(number));
         self.put_via(request, &branch, flow);
         branch
     }
@@ -704,7 +713,7 @@ impl Core {
     /// the sender dies and another node sends the request as well, the far end takes that for a
     /// repetition (RFC 3261 §17.2.3). The number of the BYE is another one, because nobody knows which
     /// numbers a dead node has used.
-    pub(crate) fn stamp_alike(
+    pub(crate) fn stamp_deterministic(
         &self,
         request: &mut Request,
         token: LegToken,
@@ -715,7 +724,7 @@ impl Core {
         let number = cseq.map_or_else(String::new, |cseq| cseq.number.to_string());
         let peer = headers.to_tag().unwrap_or("");
         let parts = [request.method.as_str(), peer, number.as_str()];
-        let branch = self.tokens.branch_of(token, &parts);
+        let branch = self.tokens.deterministic_branch(token, &parts);
         self.put_via(request, &branch, flow);
         branch
     }
@@ -723,7 +732,7 @@ impl Core {
     fn seen_from(&self, host: IpAddr, ours: SocketAddr) -> SocketAddr {
         let public = self.public.read();
         let public = public.as_ref();
-        public.map_or(ours, |public| public.seen_from(host, ours))
+        public.map_or(ours, |public| public.advertised_address(host, ours))
     }
 
     /// True for the address by which far ends beyond a router know us.
@@ -743,7 +752,7 @@ impl Core {
     fn put_via(&self, request: &mut Request, branch: &str, flow: &Flow) {
         let protocol = flow.protocol.as_str();
         let ours = self.seen_from(flow.remote.ip(), flow.local);
-        let (host, port) = (host_of(ours.ip()), ours.port());
+        let (host, port) = (format_host(ours.ip()), ours.port());
         let via = format!("SIP/2.0/{protocol} {host}:{port};rport;branch={branch}");
         let headers = &mut request.headers;
         headers.push_front(HeaderName::Via, via);
@@ -782,16 +791,16 @@ impl Core {
     }
 
     /// The methods we accept.
-    pub(crate) fn allow(&self) -> &'static str {
+    pub(crate) fn allowed_methods(&self) -> &'static str {
         "INVITE, ACK, BYE, CANCEL, OPTIONS, INFO, UPDATE, PRACK, REFER, REGISTER, SUBSCRIBE"
     }
 
     pub(crate) fn options_response(&self, request: &Request) -> Response {
         let tag = format!("{:016x}", rand::random::<u64>());
         response_to(request, 200, "", Some(&tag))
-            .with(HeaderName::Allow, self.allow())
-            .with(HeaderName::Accept, "application/sdp")
-            .with(HeaderName::Supported, SUPPORTED)
-            .with(HeaderName::AllowEvents, Package::names())
+            .with_header(HeaderName::Allow, self.allowed_methods())
+            .with_header(HeaderName::Accept, "application/sdp")
+            .with_header(HeaderName::Supported, SUPPORTED)
+            .with_header(HeaderName::AllowEvents, EventPackage::allow_events())
     }
 }

@@ -1,7 +1,7 @@
 //! Ends dialogs and INVITEs whose owner died. The node that holds the address now tells their far
 //! ends, using the committed rows or the messages that the far ends themselves send.
 
-use super::{Core, Endpoint, RequestError};
+use super::{Endpoint, EndpointCore, RequestError};
 use crate::credentials::Credentials;
 use crate::dialog::{Dialog, Role};
 use crate::limits;
@@ -9,7 +9,7 @@ use crate::message::{
     HeaderName, Method, NameAddr, ReasonValue, Request, Response, Uri, new_request,
 };
 use crate::token::LegToken;
-use crate::transaction::{ClientOwner, Key, renumber};
+use crate::transaction::{ClientOwner, TransactionKey, renumber};
 use crate::transport::Flow;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 
 /// Makes the branch of the INVITE that begins a leg. It follows from the number in its CSeq, so
 /// that another node can cancel the INVITE.
-pub(crate) fn first_invite(number: u32) -> u64 {
+pub(crate) fn initial_branch_seed(number: u32) -> u64 {
     u64::from(number.saturating_sub(1))
 }
 
@@ -78,10 +78,10 @@ impl Endpoint {
         q850: u16,
         credentials: Option<&Credentials>,
     ) -> Result<u16, RequestError> {
-        let mut dialog = dialog.imported(epoch);
+        let mut dialog = dialog.into_resumed(epoch);
         self.core.acknowledge_orphaned(&dialog);
         let (tell, told) = oneshot::channel();
-        self.core.send_last_bye(LastBye {
+        self.core.send_orphan_bye(OrphanBye {
             request: bye_of(&mut dialog, q850),
             token: dialog.token,
             flow: dialog.flow,
@@ -109,7 +109,7 @@ impl Endpoint {
 
     fn cancel_numbered(&self, invite: &OrphanedInvite, number: u32) {
         let core = &self.core;
-        let tokens = core.tokens();
+        let tokens = core.token_key();
         let mut request = new_request(Method::Cancel, invite.target.clone());
         let headers = &mut request.headers;
         for route in &invite.route {
@@ -121,13 +121,13 @@ impl Endpoint {
         headers.push(HeaderName::CallId, tokens.call_id(invite.token));
         headers.push(HeaderName::CSeq, format!("{number} CANCEL"));
         headers.push(HeaderName::Reason, ReasonValue::q850(invite.q850));
-        let branch = tokens.branch(invite.token, first_invite(number));
+        let branch = tokens.branch(invite.token, initial_branch_seed(number));
         let named = Flow {
             local: invite.sent_by,
             ..invite.flow
         };
         core.put_via(&mut request, &branch, &named);
-        let key = Key::of_sent(&branch, &Method::Cancel);
+        let key = TransactionKey::for_client(&branch, &Method::Cancel);
         let owner = if named == invite.flow {
             ClientOwner::Nobody
         } else {
@@ -154,13 +154,13 @@ impl Endpoint {
     }
 }
 
-impl Core {
+impl EndpointCore {
     /// Sends the ACK for a 2xx, because the owner may have died before it did. A second ACK does
     /// no harm.
     fn acknowledge_orphaned(&self, dialog: &Dialog) {
         if dialog.role == Role::Uac && !dialog.acked {
             let mut ack = dialog.ack();
-            self.stamp_alike(&mut ack, dialog.token, &dialog.flow);
+            self.stamp_deterministic(&mut ack, dialog.token, &dialog.flow);
             self.transmit(&dialog.flow, &ack.to_bytes());
         }
     }
@@ -220,10 +220,10 @@ impl Core {
         }
         dialog.establish(response);
         self.acknowledge_orphaned(&dialog);
-        let mut dialog = dialog.imported(0);
+        let mut dialog = dialog.into_resumed(0);
         let handler = Arc::clone(&self.handler);
         // If the transaction table is full, the far end repeats its answer and we try again then.
-        self.send_last_bye(LastBye {
+        self.send_orphan_bye(OrphanBye {
             request: bye_of(&mut dialog, NOBODY_THERE),
             token,
             flow,
@@ -237,18 +237,18 @@ impl Core {
 
     /// Sends a BYE for a dialog that has no leg. Does nothing while one is under way: a far end that
     /// repeats its answer to an INVITE gets no second one.
-    pub(crate) fn send_last_bye(&self, mut bye: LastBye) {
+    pub(crate) fn send_orphan_bye(&self, mut bye: OrphanBye) {
         let named = Flow {
             local: bye.sent_by,
             ..bye.flow
         };
         let branch = if bye.challenges == 0 {
-            self.stamp_alike(&mut bye.request, bye.token, &named)
+            self.stamp_deterministic(&mut bye.request, bye.token, &named)
         } else {
-            self.stamp(&mut bye.request, bye.token, &named)
+            self.stamp_via(&mut bye.request, bye.token, &named)
         };
-        let key = Key::of_sent(&branch, &Method::Bye);
-        if self.table.is_awaited(&key) {
+        let key = TransactionKey::for_client(&branch, &Method::Bye);
+        if self.table.is_pending(&key) {
             return;
         }
         let (request, flow, core) = (bye.request.clone(), bye.flow, self.me.clone());
@@ -262,25 +262,25 @@ impl Core {
     }
 
     /// Sends the BYE again with our answer if the far end has challenged it.
-    fn last_bye_answered(&self, mut bye: LastBye, answer: &Response) {
+    fn last_bye_answered(&self, mut bye: OrphanBye, answer: &Response) {
         let is_challenge = matches!(answer.status, 401 | 407);
         if is_challenge && bye.credentials.is_none() {
             bye.credentials = self.handler.credentials(bye.token);
         }
         let own = bye.credentials.as_ref();
         let own = own.filter(|_| is_challenge && bye.challenges < limits::CHALLENGES_MAX);
-        if own.is_some_and(|own| own.answer(&mut bye.request, answer)) {
+        if own.is_some_and(|own| own.answer_challenge(&mut bye.request, answer)) {
             bye.challenges += 1;
             let number = bye.request.headers.cseq().map_or(0, |cseq| cseq.number);
             renumber(&mut bye.request, number + 1);
-            return self.send_last_bye(bye);
+            return self.send_orphan_bye(bye);
         }
         (bye.ended)(answer.status);
     }
 }
 
 /// The BYE for a dialog that has no leg.
-pub(crate) struct LastBye {
+pub(crate) struct OrphanBye {
     pub(crate) request: Request,
     /// The leg whose INVITE began the dialog.
     pub(crate) token: LegToken,

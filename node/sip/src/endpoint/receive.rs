@@ -1,42 +1,45 @@
 //! Handles messages that arrived, in the order of RFC 3261 §8.2, §12.2.2, §17 and §18.
 
-use super::Core;
+use super::EndpointCore;
 use super::handler::{IncomingInvite, IncomingRequest, retry_after};
 use crate::limits;
 use crate::message::{
-    self, Content, HeaderName, Message, Method, Request, Response, Scheme, response_to,
+    self, BodyContent, HeaderName, Message, Method, Request, Response, Scheme, response_to,
 };
-use crate::stats::Drop;
-use crate::timer::Kind;
+use crate::stats::DropReason;
+use crate::timer::TransactionTimer;
 use crate::token::LegToken;
-use crate::transaction::{Acked, Arrival, Cancelled, Class, ClientOwner, Key, Wire, response_flow};
-use crate::transport::{Flow, Receiver, Room, Server, TlsClient};
+use crate::transaction::{
+    AckMatch, Arrival, CancelEffect, ClientOwner, SendClass, TransactionIo, TransactionKey,
+    response_flow,
+};
+use crate::transport::{FloodBudget, Flow, TlsClient, TlsServer, TransportHandler};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-impl Receiver for Core {
-    fn received(&self, bytes: &[u8], flow: Flow) {
-        self.take_in(bytes, flow, false);
+impl TransportHandler for EndpointCore {
+    fn on_message(&self, bytes: &[u8], flow: Flow) {
+        self.handle_message(bytes, flow, false);
     }
 
-    fn shed(&self, bytes: &[u8], flow: Flow, room: Room) -> bool {
+    fn shed(&self, bytes: &[u8], flow: Flow, room: FloodBudget) -> bool {
         self.shed_datagram(bytes, flow, room)
     }
 
-    fn server_at(&self, remote: SocketAddr) -> Option<Server> {
-        self.handler.server_at(remote)
+    fn tls_server_at(&self, remote: SocketAddr) -> Option<TlsServer> {
+        self.handler.tls_server_at(remote)
     }
 
-    fn clients_at(&self, remote: SocketAddr) -> Vec<TlsClient> {
-        self.handler.clients_at(remote)
+    fn tls_clients_at(&self, remote: SocketAddr) -> Vec<TlsClient> {
+        self.handler.tls_clients_at(remote)
     }
 
-    fn server_proved(&self, remote: SocketAddr, outcome: Result<(), String>) {
-        self.handler.server_proved(remote, outcome);
+    fn on_tls_handshake(&self, remote: SocketAddr, outcome: Result<(), String>) {
+        self.handler.on_tls_handshake(remote, outcome);
     }
 
-    fn admits_origin(&self, origin: &str) -> bool {
-        self.handler.admits_origin(origin)
+    fn allows_origin(&self, origin: &str) -> bool {
+        self.handler.allows_origin(origin)
     }
 }
 
@@ -47,8 +50,8 @@ struct Arrived<'a> {
     injected: bool,
 }
 
-impl Core {
-    pub(super) fn take_in(&self, raw: &[u8], flow: Flow, injected: bool) {
+impl EndpointCore {
+    pub(super) fn handle_message(&self, raw: &[u8], flow: Flow, injected: bool) {
         let arrived = Arrived {
             raw,
             flow,
@@ -59,16 +62,16 @@ impl Core {
         if let Ok(message) = &parsed
             && !injected
         {
-            self.tracer.received(&flow, raw, message);
+            self.tracer.record_received(&flow, raw, message);
         }
         match parsed {
             Ok(Message::Request(request)) => self.on_request(request, &arrived),
             Ok(Message::Response(response)) => self.on_response(&response, &arrived),
             Err(rejected) => {
-                self.stats.dropped(Drop::Malformed);
+                self.stats.count_dropped(DropReason::Malformed);
                 tracing::debug!(source = %flow.remote, error = %rejected.error, "malformed");
                 if let Some(response) = rejected.response {
-                    self.send(&flow, &response.to_bytes(), Class::Ordinary);
+                    self.send(&flow, &response.to_bytes(), SendClass::Ordinary);
                 }
             }
         }
@@ -81,7 +84,7 @@ impl Core {
 
     fn on_response(&self, response: &Response, arrived: &Arrived<'_>) {
         let (Some(via), Some(cseq)) = (response.headers.via_ref(), response.headers.cseq()) else {
-            return self.stats.dropped(Drop::MisroutedResponse);
+            return self.stats.count_dropped(DropReason::MisroutedResponse);
         };
         // RFC 3261 §18.1.2: a response whose top Via is not ours is dropped. The address in ours may
         // have left the site meanwhile, or belong to a node that died. Then its branch proves that it
@@ -91,10 +94,10 @@ impl Core {
         let is_here = |ip: IpAddr| ip == arrived.flow.local.ip() || self.is_public(ip);
         let ours = host.parse().is_ok_and(is_here) || self.tokens.from_branch(branch).is_some();
         if !ours {
-            return self.stats.dropped(Drop::MisroutedResponse);
+            return self.stats.count_dropped(DropReason::MisroutedResponse);
         }
-        let key = Key::of_sent(branch, &cseq.method);
-        match self.table.response(self, &key, response) {
+        let key = TransactionKey::for_client(branch, &cseq.method);
+        match self.table.on_response(self, &key, response) {
             Some(ClientOwner::Leg(token)) => match self.leg(token) {
                 Some(cell) => cell.machine.lock().on_response(self, response),
                 // The leg was given up meanwhile; its transaction still receives repeated
@@ -113,7 +116,7 @@ impl Core {
     /// in a call alone.
     fn on_stray_response(&self, branch: &str, response: &Response, arrived: &Arrived<'_>) {
         let Some(token) = self.tokens.from_branch(branch) else {
-            return self.stats.dropped(Drop::UnmatchedResponse);
+            return self.stats.count_dropped(DropReason::UnmatchedResponse);
         };
         match self.leg(token) {
             Some(cell) => {
@@ -124,21 +127,21 @@ impl Core {
                 if invite && response.is_success() {
                     cell.machine.lock().on_response(self, response);
                 } else {
-                    self.stats.dropped(Drop::UnmatchedResponse);
+                    self.stats.count_dropped(DropReason::UnmatchedResponse);
                 }
             }
             None => {
                 if !self.pass_on(token, arrived)
                     && !self.end_orphaned(token, response, arrived.flow)
                 {
-                    self.stats.dropped(Drop::UnmatchedResponse);
+                    self.stats.count_dropped(DropReason::UnmatchedResponse);
                 }
             }
         }
     }
 
     fn on_request(&self, mut request: Request, arrived: &Arrived<'_>) {
-        let key = Key::of_request(&request);
+        let key = TransactionKey::for_request(&request);
         if request.method == Method::Ack {
             return self.on_ack(&key, &request, arrived);
         }
@@ -156,9 +159,9 @@ impl Core {
         }
         if token.is_none()
             && matches!(request.method, Method::Invite | Method::Cancel)
-            && self.handler.is_awaited(request.headers.call_id())
+            && self.handler.is_failover_pending(request.headers.call_id())
         {
-            return self.stats.dropped(Drop::TooEarly);
+            return self.stats.count_dropped(DropReason::TooEarly);
         }
         let reply = response_flow(&mut request, arrived.flow);
         if token.is_none()
@@ -166,12 +169,12 @@ impl Core {
             && !self.table.is_known(&key)
             && self.handler.is_too_busy(&request)
         {
-            return self.put_off(&request, &reply, Drop::Overload);
+            return self.put_off(&request, &reply, DropReason::Overload);
         }
         let request = Arc::new(request);
-        match self.table.arrive(self, &key, &request, reply) {
+        match self.table.on_request(self, &key, &request, reply) {
             Arrival::Absorbed => return,
-            Arrival::Full => return self.put_off(&request, &reply, Drop::TableFull),
+            Arrival::Full => return self.put_off(&request, &reply, DropReason::TableFull),
             Arrival::New => {}
         }
         if request.method == Method::Cancel {
@@ -184,60 +187,61 @@ impl Core {
     }
 
     /// A timer of a request that we have received has fired.
-    pub(super) fn server_due(&self, key: &Key, kind: Kind) {
-        if let Some(source) = self.table.server_timer(self, key, kind) {
-            self.handler.on_refusal_lost(source);
+    pub(super) fn on_server_timer(&self, key: &TransactionKey, kind: TransactionTimer) {
+        if let Some(source) = self.table.on_server_timer(self, key, kind) {
+            self.handler.on_rejection_ack_timeout(source);
         }
     }
 
     /// Refuses a request, and keeps nothing of it.
-    fn put_off(&self, request: &Request, reply: &Flow, why: Drop) {
-        self.stats.dropped(why);
-        let busy = response_to(request, 503, "", None).with(HeaderName::RetryAfter, retry_after());
-        self.send(reply, &busy.to_bytes(), Class::Ordinary);
+    fn put_off(&self, request: &Request, reply: &Flow, why: DropReason) {
+        self.stats.count_dropped(why);
+        let busy =
+            response_to(request, 503, "", None).with_header(HeaderName::RetryAfter, retry_after());
+        self.send(reply, &busy.to_bytes(), SendClass::Ordinary);
     }
 
-    fn on_ack(&self, key: &Key, request: &Request, arrived: &Arrived<'_>) {
+    fn on_ack(&self, key: &TransactionKey, request: &Request, arrived: &Arrived<'_>) {
         let token = request
             .headers
             .to_tag()
             .and_then(|tag| self.tokens.from_tag(tag));
-        match self.table.ack(self, key, token) {
-            Acked::Refusal | Acked::Over => return,
-            Acked::RefusedElsewhere(leg) => {
+        match self.table.on_ack(self, key, token) {
+            AckMatch::Refusal | AckMatch::Over => return,
+            AckMatch::RefusedElsewhere(leg) => {
                 if let Some(cell) = leg.and_then(|leg| self.leg(leg)) {
                     cell.machine.lock().on_cancel(self);
                 }
                 return;
             }
-            Acked::Success => {}
+            AckMatch::Success => {}
         }
         let Some(token) = token else {
-            return self.stats.dropped(Drop::UnmatchedAck);
+            return self.stats.count_dropped(DropReason::UnmatchedAck);
         };
         match self.leg(token) {
             Some(cell) => cell.machine.lock().on_ack(self, request),
             None => {
                 if !self.pass_on(token, arrived) {
-                    self.stats.dropped(Drop::UnmatchedAck);
+                    self.stats.count_dropped(DropReason::UnmatchedAck);
                 }
             }
         }
     }
 
-    fn on_cancel(&self, key: &Key, request: &Request) {
-        let invite = Key::of_cancelled(request);
+    fn on_cancel(&self, key: &TransactionKey, request: &Request) {
+        let invite = TransactionKey::for_cancel_target(request);
         match self.table.cancel(&invite) {
-            Cancelled::Unknown => self.refuse(key, request, 481),
-            Cancelled::TooLate => self.answer(key, &response_to(request, 200, "", None)),
-            Cancelled::Leg(token) => {
-                self.answer(key, &response_to(request, 200, "", None));
+            CancelEffect::Unknown => self.refuse(key, request, 481),
+            CancelEffect::TooLate => self.respond(key, &response_to(request, 200, "", None)),
+            CancelEffect::Leg(token) => {
+                self.respond(key, &response_to(request, 200, "", None));
                 if let Some(cell) = self.leg(token) {
                     cell.machine.lock().on_cancel(self);
                 }
             }
-            Cancelled::Pending(pending) => {
-                self.answer(key, &response_to(request, 200, "", None));
+            CancelEffect::Pending(pending) => {
+                self.respond(key, &response_to(request, 200, "", None));
                 // The table has marked the INVITE as cancelled, so a leg made later learns of it.
                 // Until then the INVITE gets no 487, because its To tag must be the leg's.
                 tracing::trace!(call_id = pending.headers.call_id(), "cancelled early");
@@ -248,7 +252,7 @@ impl Core {
     fn on_dialog_request(
         &self,
         token: Option<LegToken>,
-        key: &Key,
+        key: &TransactionKey,
         request: &Arc<Request>,
         arrived: &Arrived<'_>,
     ) {
@@ -257,7 +261,7 @@ impl Core {
             if let Some(name) = name {
                 response.headers.push(name, value);
             }
-            return self.answer(key, &response);
+            return self.respond(key, &response);
         }
         let known = token.and_then(|token| Some((token, self.leg(token)?)));
         let Some((token, cell)) = known else {
@@ -265,27 +269,27 @@ impl Core {
             // call is over by then, the phone has its wish.
             let is_over = |token| self.handler.on_orphaned_leg(token);
             if request.method == Method::Bye && token.is_some_and(is_over) {
-                return self.answer(key, &response_to(request, 200, "", None));
+                return self.respond(key, &response_to(request, 200, "", None));
             }
             return self.refuse(key, request, 481);
         };
         if request.method == Method::Invite {
-            self.table.adopt(key, token);
+            self.table.attach_leg(key, token);
         }
         let mut machine = cell.machine.lock();
         if !arrived.injected {
-            machine.reached_over(arrived.flow, request);
+            machine.update_flow(arrived.flow, request);
         }
         machine.on_request(self, key, request);
     }
 
-    fn on_new_request(&self, key: Key, request: Arc<Request>, arrived: &Arrived<'_>) {
+    fn on_new_request(&self, key: TransactionKey, request: Arc<Request>, arrived: &Arrived<'_>) {
         if let Some((status, name, value)) = self.refusal(&request) {
             let mut response = self.tagged(&request, status);
             if let Some(name) = name {
                 response.headers.push(name, value);
             }
-            return self.answer(&key, &response);
+            return self.respond(&key, &response);
         }
         if self.table.is_merged(&key, &request) {
             return self.refuse(&key, &request, 482);
@@ -295,7 +299,7 @@ impl Core {
         };
         let flow = arrived.flow;
         match request.method {
-            Method::Options => self.answer(&key, &self.options_response(&request)),
+            Method::Options => self.respond(&key, &self.options_response(&request)),
             Method::Invite => self.handler.on_invite(IncomingInvite {
                 core,
                 key,
@@ -321,15 +325,19 @@ impl Core {
         response_to(request, status, "", Some(&tag))
     }
 
-    fn refuse(&self, key: &Key, request: &Request, status: u16) {
-        self.answer(key, &self.tagged(request, status));
+    fn refuse(&self, key: &TransactionKey, request: &Request, status: u16) {
+        self.respond(key, &self.tagged(request, status));
     }
 
     /// The checks of RFC 3261 §8.2.1 to §8.2.3. Returns the refusal of a request that fails one.
     fn refusal(&self, request: &Request) -> Option<(u16, Option<HeaderName>, String)> {
         let headers = &request.headers;
         if matches!(request.method, Method::Notify | Method::Other(_)) {
-            return Some((405, Some(HeaderName::Allow), self.allow().to_owned()));
+            return Some((
+                405,
+                Some(HeaderName::Allow),
+                self.allowed_methods().to_owned(),
+            ));
         }
         if !matches!(request.uri.scheme, Scheme::Sip | Scheme::Sips | Scheme::Tel) {
             return Some((416, None, String::new()));
@@ -353,7 +361,7 @@ impl Core {
             request.method,
             Method::Invite | Method::Update | Method::Prack
         ) {
-            if message::content_of(headers, &request.body) == Content::Foreign {
+            if message::classify_body(headers, &request.body) == BodyContent::Foreign {
                 let accepted = "application/sdp, multipart/mixed".to_owned();
                 return Some((415, Some(HeaderName::Accept), accepted));
             }

@@ -4,20 +4,20 @@ use crate::message::{self, Message, Method, Request};
 use crate::transaction::response_flow;
 use crate::transport::Flow;
 
-/// A kept INVITE that was read again, for [`Endpoint::revive`](super::Endpoint::revive). Its flows are without the
+/// A kept INVITE that was read again, for [`Endpoint::restore_invite`](super::Endpoint::restore_invite). Its flows are without the
 /// connection, which ended with the old owner.
 #[derive(Debug)]
-pub struct Revival {
+pub struct RestoredInvite {
     pub(super) request: Request,
     pub(super) flow: Flow,
     /// The flow of its responses.
     pub(super) reply: Flow,
 }
 
-impl Revival {
+impl RestoredInvite {
     /// Reads the bytes of an INVITE that came over `flow`. `None` when they are no INVITE.
     #[must_use]
-    pub fn read(raw: &[u8], mut flow: Flow) -> Option<Self> {
+    pub fn parse(raw: &[u8], mut flow: Flow) -> Option<Self> {
         let Ok(Message::Request(mut request)) = message::parse(raw) else {
             return None;
         };

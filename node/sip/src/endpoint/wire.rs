@@ -7,20 +7,20 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
-use super::{Core, Endpoint};
+use super::{Endpoint, EndpointCore};
 use crate::limits;
 use crate::message::{self, Message, Method};
-use crate::stats::Drop;
-use crate::timer::Due;
-use crate::transaction::{Class, Wire};
-use crate::transport::{Flow, Receiver, Sent};
+use crate::stats::DropReason;
+use crate::timer::TimerEvent;
+use crate::transaction::{SendClass, TransactionIo};
+use crate::transport::{Flow, SendStatus, TransportHandler};
 
 /// Until when this node may send, and the messages that wait because that time has passed.
 #[derive(Default)]
 pub(super) struct SendLease {
     /// `None` for an endpoint that needs no lease.
     until: Option<Instant>,
-    /// See [`Endpoint::send_until`].
+    /// See [`Endpoint::set_send_lease`].
     era: u64,
     held: VecDeque<(Flow, Bytes)>,
 }
@@ -29,7 +29,7 @@ impl Endpoint {
     /// Lets the endpoint send until `until`. Afterwards it holds back what a quiet endpoint would drop,
     /// since the lease is usually extended a moment later. These messages go out with the next call,
     /// unless that names another `era`: then another node may have taken over their calls.
-    pub fn send_until(&self, until: Instant, era: u64) {
+    pub fn set_send_lease(&self, until: Instant, era: u64) {
         let core = &self.core;
         if std::mem::replace(&mut core.lease.lock().era, era) != era {
             core.drop_held();
@@ -48,11 +48,11 @@ impl Endpoint {
     }
 }
 
-impl Core {
+impl EndpointCore {
     /// Drops the messages that wait for a lease.
     pub(super) fn drop_held(&self) {
         for _ in std::mem::take(&mut self.lease.lock().held) {
-            self.stats.dropped(Drop::Quiet);
+            self.stats.count_dropped(DropReason::Quiet);
         }
     }
 
@@ -78,7 +78,7 @@ impl Core {
         if lease.held.len() < limits::HELD_MAX {
             lease.held.push_back((*flow, bytes.clone()));
         } else {
-            self.stats.dropped(Drop::Quiet);
+            self.stats.count_dropped(DropReason::Quiet);
         }
         true
     }
@@ -87,25 +87,25 @@ impl Core {
         let Some(me) = self.me.upgrade() else {
             return;
         };
-        let receiver: Arc<dyn Receiver> = me;
+        let receiver: Arc<dyn TransportHandler> = me;
         // Before it leaves: its answer has a later time then.
-        self.tracer.sent(flow, bytes);
-        let elsewhere = self.transport.send(&receiver, flow, bytes) == Sent::Elsewhere;
+        self.tracer.record_sent(flow, bytes);
+        let elsewhere = self.transport.send(&receiver, flow, bytes) == SendStatus::Elsewhere;
         if elsewhere && !self.handler.send_via(*flow, bytes.clone()) {
-            self.stats.dropped(Drop::NotBound);
+            self.stats.count_dropped(DropReason::NotBound);
         }
     }
 }
 
-impl Wire for Core {
-    fn send(&self, flow: &Flow, bytes: &Bytes, class: Class) {
-        if self.transport.is_quiet() && class == Class::Ordinary {
+impl TransactionIo for EndpointCore {
+    fn send(&self, flow: &Flow, bytes: &Bytes, class: SendClass) {
+        if self.transport.is_quiet() && class == SendClass::Ordinary {
             if self.is_exempt(bytes) {
                 return self.put_on_wire(flow, bytes);
             }
-            return self.stats.dropped(Drop::Quiet);
+            return self.stats.count_dropped(DropReason::Quiet);
         }
-        if class != Class::Ordinary || !self.holds_back(flow, bytes) {
+        if class != SendClass::Ordinary || !self.holds_back(flow, bytes) {
             self.put_on_wire(flow, bytes);
         }
     }
@@ -120,7 +120,7 @@ impl Wire for Core {
         self.transport.trusts(source)
     }
 
-    fn arm(&self, after: Duration, due: Due) {
+    fn arm(&self, after: Duration, due: TimerEvent) {
         self.timers.arm(after, due);
     }
 }

@@ -1,16 +1,16 @@
 //! Digest challenges of the far end to requests of a leg (RFC 3261 §22): INVITE, BYE, UPDATE and
 //! all others but ACK and CANCEL, which cannot be challenged.
 
-use super::machine::Machine;
-use crate::endpoint::Core;
+use super::machine::LegMachine;
+use crate::endpoint::EndpointCore;
 use crate::limits;
 use crate::message::{Method, Response};
 use crate::transaction::renumber;
 
-impl Machine {
+impl LegMachine {
     /// Sends a challenged request again with our answer. False for any other response, and when the
     /// challenge cannot be answered.
-    pub(super) fn answer_challenge(&mut self, core: &Core, response: &Response) -> bool {
+    pub(super) fn answer_challenge(&mut self, core: &EndpointCore, response: &Response) -> bool {
         if response.is_provisional() {
             return false;
         }
@@ -23,14 +23,14 @@ impl Machine {
         let Some((credentials, mut request)) = credentials.zip(core.request_of(response)) else {
             return false;
         };
-        if !credentials.answer(&mut request, response) {
+        if !credentials.answer_challenge(&mut request, response) {
             return false;
         }
         self.challenges += 1;
         if request.method == Method::Invite {
-            self.repeat_invite(core, request);
+            self.retry_invite(core, request);
         } else {
-            let number = self.next_number(&request);
+            let number = self.next_retry_cseq(&request);
             renumber(&mut request, number);
             self.send_request(core, request);
         }

@@ -1,7 +1,7 @@
 //! Authorisation of early media in IMS networks: the P-Early-Media header (RFC 5009).
 
 use super::LegEvent;
-use super::machine::{Machine, Phase};
+use super::machine::{LegMachine, Phase};
 use crate::message::{HeaderName, Headers, Request, Response};
 
 const NAME: &str = "P-Early-Media";
@@ -30,9 +30,9 @@ fn values(headers: &Headers) -> impl Iterator<Item = String> {
         .map(|value| value.trim().to_ascii_lowercase())
 }
 
-impl Machine {
+impl LegMachine {
     /// Reports the authorisation in a message of an early dialog. The first direction is that of the audio.
-    pub(super) fn note_early_media(&mut self, headers: &Headers) {
+    pub(super) fn report_early_media(&mut self, headers: &Headers) {
         if self.phase != Phase::Outgoing {
             return;
         }

@@ -5,8 +5,8 @@
 //! nothing listens. So the BYE goes over the flow that the phone is registered on now. If it has not
 //! registered again yet, the BYE waits a while for that.
 
-use super::machine::Machine;
-use crate::endpoint::{Core, Ways};
+use super::machine::LegMachine;
+use crate::endpoint::{EndpointCore, FlowResolver};
 use crate::message::{HeaderName, Method, ReasonValue, Response};
 use crate::timer::LegTimer;
 use crate::transport::Flow;
@@ -14,7 +14,7 @@ use std::time::Instant;
 
 /// A BYE that has not reached its peer yet.
 pub(super) struct ByeDelivery {
-    ways: Ways,
+    ways: FlowResolver,
     /// The flow of the dialog.
     own: Flow,
     /// The flows already tried, in order.
@@ -24,20 +24,20 @@ pub(super) struct ByeDelivery {
     until: Instant,
 }
 
-impl Machine {
+impl LegMachine {
     /// Sends the BYE of this leg.
-    pub(super) fn deliver_bye(&mut self, core: &Core) {
+    pub(super) fn deliver_bye(&mut self, core: &EndpointCore) {
         if self.dialog.flow.protocol.is_reliable()
-            && let Some(ways) = core.ways_to(self.token)
+            && let Some(ways) = core.flow_resolver(self.token)
         {
             self.bye_delivery = Some(ByeDelivery {
                 ways,
                 own: self.dialog.flow,
                 tried: Vec::new(),
                 delivered: false,
-                until: Instant::now() + core.times().patience(),
+                until: Instant::now() + core.intervals().transaction_timeout(),
             });
-            return self.try_next_way(core);
+            return self.try_next_bye_flow(core);
         }
         self.send_bye_request(core);
     }
@@ -45,19 +45,19 @@ impl Machine {
     /// Follows a phone that has connected anew: the dialog continues over the flow that the phone
     /// is registered on now. With several registered flows it could be another phone's, so
     /// nothing changes.
-    pub(super) fn follow_phone(&mut self, core: &Core) {
-        if !self.dialog.flow.protocol.is_reliable() || core.stands(&self.dialog.flow) {
+    pub(super) fn follow_reconnect(&mut self, core: &EndpointCore) {
+        if !self.dialog.flow.protocol.is_reliable() || core.is_flow_alive(&self.dialog.flow) {
             return;
         }
-        let ways = core.ways_to(self.token).map(|ways| ways());
+        let ways = core.flow_resolver(self.token).map(|ways| ways());
         if let Some([way]) = ways.as_deref()
-            && core.stands(way)
+            && core.is_flow_alive(way)
         {
             self.dialog.flow = *way;
         }
     }
 
-    fn send_bye_request(&mut self, core: &Core) {
+    fn send_bye_request(&mut self, core: &EndpointCore) {
         let mut request = self.dialog.request(Method::Bye);
         if let Some(cause) = self.end_cause {
             request
@@ -68,7 +68,7 @@ impl Machine {
     }
 
     /// Sends the BYE over the next flow that was not tried. If there is none, waits for one.
-    pub(super) fn try_next_way(&mut self, core: &Core) {
+    pub(super) fn try_next_bye_flow(&mut self, core: &EndpointCore) {
         let Some(bye_delivery) = &mut self.bye_delivery else {
             return;
         };
@@ -76,39 +76,39 @@ impl Machine {
             return;
         }
         if Instant::now() >= bye_delivery.until {
-            return self.over(core, self.end_cause);
+            return self.finish_ended(core, self.end_cause);
         }
         let own = bye_delivery.own;
         let registered = (bye_delivery.ways)();
         let is_own = |flow: &Flow| flow.connection == own.connection && flow.remote == own.remote;
         let mut ways = registered;
-        if ways.iter().any(is_own) && core.stands(&own) {
+        if ways.iter().any(is_own) && core.is_flow_alive(&own) {
             ways.retain(|flow| !is_own(flow));
             ways.insert(0, own);
-        } else if bye_delivery.tried.is_empty() || core.stands(&own) {
+        } else if bye_delivery.tried.is_empty() || core.is_flow_alive(&own) {
             // No phone is registered over this flow, but the peer may be reachable all the same.
             ways.push(own);
         }
-        let next = ways
-            .into_iter()
-            .find(|flow| !bye_delivery.tried.contains(flow) && (core.stands(flow) || *flow == own));
+        let next = ways.into_iter().find(|flow| {
+            !bye_delivery.tried.contains(flow) && (core.is_flow_alive(flow) || *flow == own)
+        });
         if let Some(flow) = next {
             bye_delivery.tried.push(flow);
             self.dialog.flow = flow;
             self.send_bye_request(core);
         }
-        self.arm(core, LegTimer::ByeUnanswered, core.times().t1 * 2);
+        self.arm(core, LegTimer::ByeUnanswered, core.intervals().t1 * 2);
     }
 
     /// True unless our BYE has gone out over another flow before. Each further one is a request of its
     /// own: another phone of the extension may have answered the first.
-    pub(super) fn is_first_way(&self) -> bool {
+    pub(super) fn is_first_bye_attempt(&self) -> bool {
         let delivery = self.bye_delivery.as_ref();
         delivery.is_none_or(|delivery| delivery.tried.len() <= 1)
     }
 
     /// Handles an answer to our BYE. True when the peer knows that the leg is over.
-    pub(super) fn is_bye_delivered(&mut self, core: &Core, response: &Response) -> bool {
+    pub(super) fn is_bye_delivered(&mut self, core: &EndpointCore, response: &Response) -> bool {
         let Some(bye_delivery) = &mut self.bye_delivery else {
             return true;
         };
@@ -124,7 +124,7 @@ impl Machine {
             self.disarm(LegTimer::ByeUnanswered);
             return true;
         }
-        self.try_next_way(core);
+        self.try_next_bye_flow(core);
         false
     }
 }

@@ -8,15 +8,15 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use super::LegError;
-use super::machine::{Machine, Phase};
+use super::machine::{LegMachine, Phase};
 use crate::dialog::Dialog;
-use crate::endpoint::Core;
+use crate::endpoint::EndpointCore;
 use crate::limits;
 use crate::message::{HeaderName, Method, Request, Response};
 
 /// The INFO requests of a leg that are not answered yet.
 #[derive(Default)]
-pub(super) struct Infos {
+pub(super) struct InfoQueue {
     /// Content-Type and body of those that were not sent.
     waiting: VecDeque<(String, Bytes)>,
     /// One was sent, and has no final response.
@@ -25,10 +25,10 @@ pub(super) struct Infos {
     early: Option<Box<Dialog>>,
 }
 
-impl Machine {
-    pub(super) fn info(
+impl LegMachine {
+    pub(super) fn send_info(
         &mut self,
-        core: &Core,
+        core: &EndpointCore,
         content_type: &str,
         body: Bytes,
     ) -> Result<(), LegError> {
@@ -46,7 +46,7 @@ impl Machine {
     }
 
     /// An INFO of ours has its final response, or none came.
-    pub(super) fn info_is_over(&mut self, core: &Core) {
+    pub(super) fn on_info_finished(&mut self, core: &EndpointCore) {
         self.infos.is_open = false;
         self.send_next_info(core);
     }
@@ -62,7 +62,7 @@ impl Machine {
 
     fn open_info(&mut self) -> Option<Request> {
         if self.phase != Phase::Outgoing {
-            return self.open_request(Method::Info).ok();
+            return self.new_dialog_request(Method::Info).ok();
         }
         let mut dialog = self.infos.early.clone()?;
         dialog.local_cseq = self.advance_early_cseq(&dialog.remote_tag)?;
@@ -70,7 +70,7 @@ impl Machine {
         Some(dialog.request(Method::Info))
     }
 
-    fn send_next_info(&mut self, core: &Core) {
+    fn send_next_info(&mut self, core: &EndpointCore) {
         if self.infos.is_open || self.infos.waiting.is_empty() {
             return;
         }

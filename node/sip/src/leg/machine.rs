@@ -1,23 +1,23 @@
 //! The state of one leg, and what both roles share: in-dialog requests, ending, timers.
 
 use super::ending::ByeDelivery;
-use super::info::Infos;
+use super::info::InfoQueue;
 use super::refer::Refer;
-use super::reliable::{EarlyDialog, Reliable};
-use super::reminder::Reminder;
-use super::uac::Calling;
-use super::uas::Answering;
-use super::update::{Offered, Purpose};
-use super::{By, LegError, LegEvent, LegSink};
+use super::reliable::{EarlyDialog, ReliableProvisionals};
+use super::reminder::OkProbe;
+use super::uac::UacInvite;
+use super::uas::UasInvite;
+use super::update::{PendingOffer, UpdatePurpose};
+use super::{LegEndedBy, LegError, LegEvent, LegSink};
 use crate::credentials::Credentials;
-use crate::dialog::{Dialog, Order, TrunkRouter};
-use crate::endpoint::Core;
+use crate::dialog::{CSeqOrder, Dialog, TrunkRouter};
+use crate::endpoint::EndpointCore;
 use crate::limits;
 use crate::message::{HeaderName, Method, ReasonValue, Request, Response, response_to};
-use crate::stats::Drop;
+use crate::stats::DropReason;
 use crate::timer::LegTimer;
 use crate::token::LegToken;
-use crate::transaction::{ClientOwner, Key};
+use crate::transaction::{ClientOwner, TransactionKey};
 use crate::transport::{Flow, UNDELIVERED};
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -46,26 +46,26 @@ pub(super) enum Phase {
 }
 
 pub(crate) struct LegCell {
-    pub(crate) machine: Mutex<Machine>,
+    pub(crate) machine: Mutex<LegMachine>,
 }
 
-pub(crate) struct Machine {
+pub(crate) struct LegMachine {
     pub(super) token: LegToken,
     pub(super) sink: LegSink,
     pub(super) dialog: Dialog,
     pub(super) phase: Phase,
     /// Our INVITE or re-INVITE that has no final response or no ACK yet.
-    pub(super) calling: Option<Calling>,
+    pub(super) calling: Option<UacInvite>,
     /// The peer's INVITE or re-INVITE that we have not answered, or whose ACK is missing.
-    pub(super) answering: Option<Answering>,
+    pub(super) answering: Option<UasInvite>,
     /// Our last answer, if it can be repeated to see whether the peer is there.
-    pub(super) reminder: Option<Reminder>,
+    pub(super) reminder: Option<OkProbe>,
     /// The peer's UPDATE or PRACK whose offer the owner has not answered.
-    pub(super) offered: Option<Offered>,
+    pub(super) offered: Option<PendingOffer>,
     /// Our UPDATE that has no final response yet.
-    pub(super) updating: Option<Purpose>,
+    pub(super) updating: Option<UpdatePurpose>,
     /// Our provisional responses, if the peer requires reliable ones.
-    pub(super) reliable: Option<Reliable>,
+    pub(super) reliable: Option<ReliableProvisionals>,
     /// The early dialogs that our INVITE has begun.
     pub(super) early: Vec<EarlyDialog>,
     /// Headers that say with whom the peer is connected.
@@ -83,9 +83,9 @@ pub(crate) struct Machine {
     pub(super) sdp_before: Option<(Option<String>, u64)>,
     pub(super) end_cause: Option<u16>,
     pub(super) requests_open: usize,
-    pub(super) infos: Infos,
+    pub(super) infos: InfoQueue,
     /// The peer's BYE with our 200 to it, which waits until the end of the leg is committed.
-    held_bye: Option<(Key, Response)>,
+    held_bye: Option<(TransactionKey, Response)>,
     /// Our BYE to a phone that may have connected anew.
     pub(super) bye_delivery: Option<ByeDelivery>,
     /// The ACK for our answer must come soon, because the INVITE's source may be forged.
@@ -113,7 +113,7 @@ struct Alarm {
 /// and comes back, its old entries must not match.
 static ENTRIES: AtomicU32 = AtomicU32::new(0);
 
-impl Machine {
+impl LegMachine {
     pub(super) fn new(dialog: Dialog, phase: Phase, sink: LegSink) -> Self {
         Self {
             token: dialog.token,
@@ -136,7 +136,7 @@ impl Machine {
             sdp_before: None,
             end_cause: None,
             requests_open: 0,
-            infos: Infos::default(),
+            infos: InfoQueue::default(),
             held_bye: None,
             bye_delivery: None,
             ack_hurried: false,
@@ -149,13 +149,13 @@ impl Machine {
     }
 
     /// A leg taken over from another node.
-    pub(crate) fn imported(dialog: Dialog, epoch: u32, sink: LegSink, core: &Core) -> Self {
-        let mut machine = Self::new(taken_over(dialog, epoch, core), Phase::Up, sink);
+    pub(crate) fn imported(dialog: Dialog, epoch: u32, sink: LegSink, core: &EndpointCore) -> Self {
+        let mut machine = Self::new(adopt_dialog(dialog, epoch, core), Phase::Up, sink);
         if !machine.dialog.acked {
             let cseq = machine.dialog.invite_cseq;
-            machine.calling = Some(Calling::answered(cseq, true));
+            machine.calling = Some(UacInvite::answered(cseq, true));
         }
-        machine.start_session(core);
+        machine.start_session_timer(core);
         machine
     }
 
@@ -173,7 +173,7 @@ impl Machine {
         let mut dialog = has_dialog.then(|| self.dialog.clone())?;
         let answering = self.answering.as_ref().filter(|one| !one.awaits_ack());
         let update = self.offered.as_ref().map(|(_, request)| request);
-        let open = update.or(answering.map(Answering::request));
+        let open = update.or(answering.map(UasInvite::request));
         if let Some(open) = open.filter(|_| self.phase == Phase::Up) {
             // The next owner has not answered this change. The peer will repeat it, and its number
             // must then count as new.
@@ -187,7 +187,7 @@ impl Machine {
         (self.sink)(self.token, event);
     }
 
-    pub(super) fn arm(&mut self, core: &Core, timer: LegTimer, after: Duration) {
+    pub(super) fn arm(&mut self, core: &EndpointCore, timer: LegTimer, after: Duration) {
         let due = Instant::now() + after;
         let Some(alarm) = self.alarms.get_mut(timer as usize) else {
             return;
@@ -203,7 +203,7 @@ impl Machine {
     }
 
     /// Lets a timer fire now, if it is armed.
-    pub(super) fn expire(&mut self, core: &Core, timer: LegTimer) {
+    pub(super) fn expire(&mut self, core: &EndpointCore, timer: LegTimer) {
         let alarm = self.alarms.get(timer as usize);
         if alarm.is_some_and(|alarm| alarm.due.is_some()) {
             self.arm(core, timer, Duration::ZERO);
@@ -216,7 +216,7 @@ impl Machine {
         }
     }
 
-    pub(crate) fn on_timer(&mut self, core: &Core, timer: LegTimer, entry: u32) {
+    pub(crate) fn on_timer(&mut self, core: &EndpointCore, timer: LegTimer, entry: u32) {
         let Some(alarm) = self.alarms.get_mut(timer as usize) else {
             return;
         };
@@ -231,21 +231,21 @@ impl Machine {
         }
         match timer {
             LegTimer::RetransmitOk => self.retransmit_ok(core),
-            LegTimer::AckOverdue => self.ack_overdue(core),
+            LegTimer::AckOverdue => self.on_ack_timeout(core),
             LegTimer::Provisional => self.repeat_provisional(core),
-            LegTimer::RepeatReliable => self.repeat_reliable(core),
-            LegTimer::PrackOverdue => self.prack_overdue(core),
+            LegTimer::RepeatReliable => self.retransmit_reliable(core),
+            LegTimer::PrackOverdue => self.on_prack_timeout(core),
             LegTimer::CancelOverdue => self.fail(core, 487, "Request Terminated"),
             LegTimer::Glare => self.retry_reinvite(core),
-            LegTimer::Refresh => self.refresh(core),
+            LegTimer::Refresh => self.refresh_session(core),
             LegTimer::Expire => {
                 self.end_cause = Some(102);
-                self.send_bye(core, By::Lost);
+                self.send_bye(core, LegEndedBy::Lost);
             }
-            LegTimer::Crossed | LegTimer::Unanswered => self.send_bye(core, By::Us),
-            LegTimer::HeldBye => self.end_is_known(core),
-            LegTimer::Unheard => self.unheard(core),
-            LegTimer::ByeUnanswered => self.try_next_way(core),
+            LegTimer::Crossed | LegTimer::Unanswered => self.send_bye(core, LegEndedBy::Us),
+            LegTimer::HeldBye => self.confirm_end(core),
+            LegTimer::Unheard => self.abort_if_no_response(core),
+            LegTimer::ByeUnanswered => self.try_next_bye_flow(core),
             LegTimer::InviteExpired if self.phase == Phase::Incoming => self.on_cancel(core),
             LegTimer::InviteExpired => {}
             LegTimer::Linger => core.remove_leg(self.token),
@@ -255,7 +255,7 @@ impl Machine {
     /// Our Contact. It names the conference to which the leg leads, so that the peer can pass others on to
     /// it (RFC 4579 §3.1). All messages of the leg have the same one: some phones take the conference to be
     /// over when `isfocus` is missing in a later one.
-    pub(super) fn contact(&self, core: &Core) -> String {
+    pub(super) fn contact(&self, core: &EndpointCore) -> String {
         let theirs = &self.dialog.remote_target.scheme;
         let contact = core.contact(&self.dialog.flow, theirs);
         match &self.focus {
@@ -265,7 +265,7 @@ impl Machine {
     }
 
     /// Puts that Contact on a request if the leg leads to a conference. Others get theirs with the Via.
-    pub(super) fn name_conference(&self, core: &Core, request: &mut Request) {
+    pub(super) fn set_focus_contact(&self, core: &EndpointCore, request: &mut Request) {
         let has_contact = matches!(
             request.method,
             Method::Invite | Method::Update | Method::Notify
@@ -286,22 +286,27 @@ impl Machine {
     }
 
     /// Puts our Via and Contact on a dialog request and sends it in a new client transaction.
-    pub(super) fn send_request(&mut self, core: &Core, request: Request) {
+    pub(super) fn send_request(&mut self, core: &EndpointCore, request: Request) {
         if request.method != Method::Bye {
-            self.follow_phone(core);
+            self.follow_reconnect(core);
         }
         self.send_request_over(core, request, self.request_flow());
     }
 
-    pub(super) fn send_request_over(&mut self, core: &Core, mut request: Request, flow: Flow) {
-        self.name_conference(core, &mut request);
-        let is_first = self.challenges == 0 && self.is_first_way();
+    pub(super) fn send_request_over(
+        &mut self,
+        core: &EndpointCore,
+        mut request: Request,
+        flow: Flow,
+    ) {
+        self.set_focus_contact(core, &mut request);
+        let is_first = self.challenges == 0 && self.is_first_bye_attempt();
         let branch = if request.method == Method::Bye && is_first {
-            core.stamp_alike(&mut request, self.token, &flow)
+            core.stamp_deterministic(&mut request, self.token, &flow)
         } else {
-            core.stamp(&mut request, self.token, &flow)
+            core.stamp_via(&mut request, self.token, &flow)
         };
-        let key = Key::of_sent(&branch, &request.method);
+        let key = TransactionKey::for_client(&branch, &request.method);
         let owner = ClientOwner::Leg(self.token);
         let cseq = request.headers.cseq();
         if core.send_request(&key, request, flow, owner).is_err()
@@ -314,7 +319,7 @@ impl Machine {
     }
 
     /// A response to a request of this leg.
-    pub(crate) fn on_response(&mut self, core: &Core, response: &Response) {
+    pub(crate) fn on_response(&mut self, core: &EndpointCore, response: &Response) {
         let Some(cseq) = response.headers.cseq() else {
             return;
         };
@@ -325,7 +330,7 @@ impl Machine {
             Method::Invite => self.on_invite_response(core, cseq.number, response),
             Method::Bye => {
                 if !response.is_provisional() && self.is_bye_delivered(core, response) {
-                    self.over(core, self.end_cause);
+                    self.finish_ended(core, self.end_cause);
                 }
             }
             Method::Update if !response.is_provisional() => {
@@ -347,20 +352,20 @@ impl Machine {
                 // Some phones answer every OPTIONS as if it belonged to no call. So a 481 to it ends
                 // nothing: the owner asks by a re-INVITE.
                 if (&cseq.method, response.status) != (&Method::Options, 481) {
-                    self.lost_if_dead(core, response.status);
+                    self.end_if_dialog_gone(core, response.status);
                 }
                 if cseq.method == Method::Info {
-                    self.info_is_over(core);
+                    self.on_info_finished(core);
                 }
             }
         }
     }
 
     /// No final response came in time to a request of this leg.
-    pub(crate) fn on_no_response(&mut self, core: &Core, method: &Method) {
+    pub(crate) fn on_no_response(&mut self, core: &EndpointCore, method: &Method) {
         match method {
             Method::Invite => self.on_invite_timeout(core),
-            Method::Bye => self.over(core, self.end_cause),
+            Method::Bye => self.finish_ended(core, self.end_cause),
             Method::Cancel | Method::Ack | Method::Prack => {}
             Method::Update => self.on_update_timeout(core),
             Method::Notify => self.requests_open = self.requests_open.saturating_sub(1),
@@ -369,9 +374,9 @@ impl Machine {
                 if self.phase == Phase::Up {
                     self.emit(LegEvent::Replied { status: 408 });
                 }
-                self.lost_if_dead(core, 408);
+                self.end_if_dialog_gone(core, 408);
                 if *method == Method::Info {
-                    self.info_is_over(core);
+                    self.on_info_finished(core);
                 }
             }
         }
@@ -379,16 +384,22 @@ impl Machine {
 
     /// Ends the leg if the response says that the dialog is gone: 481 or 408 to an in-dialog
     /// request (RFC 3261 §12.2.1.2). After a 481 no BYE is sent, since the peer itself said so.
-    pub(super) fn lost_if_dead(&mut self, core: &Core, status: u16) {
+    pub(super) fn end_if_dialog_gone(&mut self, core: &EndpointCore, status: u16) {
         if self.phase != Phase::Up {
             return;
         }
         match status {
-            408 => self.send_bye(core, By::Lost),
+            408 => self.send_bye(core, LegEndedBy::Lost),
             481 => {
-                self.refuse_pending(core, 487);
+                self.reject_pending(core, 487);
                 let q850 = self.end_cause;
-                self.finish(core, LegEvent::Ended { by: By::Peer, q850 });
+                self.finish(
+                    core,
+                    LegEvent::Ended {
+                        by: LegEndedBy::Peer,
+                        q850,
+                    },
+                );
             }
             _ => {}
         }
@@ -397,7 +408,7 @@ impl Machine {
     /// The peer sent a request over this flow. If both flows are connections, use the new one from now
     /// on: after a reconnect the peer's Contact may name its old connection. A leg whose signalling is
     /// encrypted stays so.
-    pub(crate) fn reached_over(&mut self, flow: Flow, request: &Request) {
+    pub(crate) fn update_flow(&mut self, flow: Flow, request: &Request) {
         let both_connected = [flow, self.dialog.flow]
             .iter()
             .all(|flow| flow.protocol.is_reliable());
@@ -408,12 +419,17 @@ impl Machine {
     }
 
     /// Handles a request inside the dialog (not ACK, not CANCEL).
-    pub(crate) fn on_request(&mut self, core: &Core, key: &Key, request: &Arc<Request>) {
+    pub(crate) fn on_request(
+        &mut self,
+        core: &EndpointCore,
+        key: &TransactionKey,
+        request: &Arc<Request>,
+    ) {
         let number = request.headers.cseq().map_or(0, |cseq| cseq.number);
         if !self.is_from_peer(request) {
             // Our tag matches and the peer's does not: this is another fork of our INVITE,
             // already ended.
-            return core.answer(key, &response_to(request, 481, "", None));
+            return core.respond(key, &response_to(request, 481, "", None));
         }
         // After a refusal, the PRACK for an earlier response may still come (RFC 3262 §3).
         if self.phase == Phase::Over && request.method != Method::Prack {
@@ -422,16 +438,16 @@ impl Machine {
             } else {
                 481
             };
-            return core.answer(key, &response_to(request, status, "", None));
+            return core.respond(key, &response_to(request, status, "", None));
         }
-        if request.method != Method::Bye && !self.has_allowance(core) {
-            let busy = response_to(request, 503, "", None).with(HeaderName::RetryAfter, "1");
-            return core.answer(key, &busy);
+        if request.method != Method::Bye && !self.check_rate_limit(core) {
+            let busy = response_to(request, 503, "", None).with_header(HeaderName::RetryAfter, "1");
+            return core.respond(key, &busy);
         }
-        if self.order(request, number) == Order::Old {
-            return core.answer(key, &response_to(request, 500, "CSeq Out Of Order", None));
+        if self.check_cseq(request, number) == CSeqOrder::Old {
+            return core.respond(key, &response_to(request, 500, "CSeq Out Of Order", None));
         }
-        self.note_early_media(&request.headers);
+        self.report_early_media(&request.headers);
         match request.method {
             Method::Bye => self.on_bye(core, key, request),
             Method::Invite => self.on_reinvite(core, key, request),
@@ -439,23 +455,23 @@ impl Machine {
             Method::Prack => self.on_prack(core, key, request),
             Method::Refer => self.on_refer(core, key, request),
             Method::Info => {
-                core.answer(key, &response_to(request, 200, "", None));
+                core.respond(key, &response_to(request, 200, "", None));
                 let content_type = request.headers.get(&HeaderName::ContentType);
                 self.emit(LegEvent::Info {
                     content_type: content_type.unwrap_or("").to_owned(),
                     body: request.body.clone(),
                 });
             }
-            _ => core.answer(key, &core.options_response(request)),
+            _ => core.respond(key, &core.options_response(request)),
         }
     }
 
     /// Takes one message from the peer's allowance within the dialog. If none is left, counts a
     /// drop and returns false.
-    pub(super) fn has_allowance(&mut self, core: &Core) -> bool {
+    pub(super) fn check_rate_limit(&mut self, core: &EndpointCore) -> bool {
         let left = self.allowance.take(Instant::now());
         if !left {
-            core.count_drop(Drop::LegFlooded);
+            core.count_drop(DropReason::LegFlooded);
         }
         left
     }
@@ -469,7 +485,7 @@ impl Machine {
     }
 
     /// Drops the transactions of a leg that is given up without telling the peer.
-    pub(super) fn forget(&mut self, core: &Core) {
+    pub(super) fn drop_transactions(&mut self, core: &EndpointCore) {
         if let Some(answering) = self.answering.take() {
             core.abandon(answering.key());
         }
@@ -484,56 +500,58 @@ impl Machine {
         }
     }
 
-    fn on_bye(&mut self, core: &Core, key: &Key, request: &Request) {
+    fn on_bye(&mut self, core: &EndpointCore, key: &TransactionKey, request: &Request) {
         let ok = response_to(request, 200, "", None);
-        if self.phase == Phase::Up && core.byes_wait() {
+        if self.phase == Phase::Up && core.defers_bye_response() {
             self.held_bye = Some((key.clone(), ok));
             self.arm(
                 core,
                 LegTimer::HeldBye,
-                core.times().scale(limits::BYE_HELD),
+                core.intervals().scale(limits::BYE_HELD),
             );
         } else {
-            core.answer(key, &ok);
+            core.respond(key, &ok);
         }
         if self.phase == Phase::Incoming {
             // The caller may also end an early dialog with BYE (RFC 3261 §15).
             return self.on_cancel(core);
         }
-        self.refuse_pending(core, 487);
+        self.reject_pending(core, 487);
         if self.phase == Phase::Outgoing {
             // The callee ended an early dialog. The final response to the INVITE decides.
             return;
         }
         let (by, q850) = match self.phase {
-            Phase::Ending | Phase::EndingOnAck | Phase::EndingOnAnswer => (By::Us, self.end_cause),
-            _ => (By::Peer, request.headers.q850()),
+            Phase::Ending | Phase::EndingOnAck | Phase::EndingOnAnswer => {
+                (LegEndedBy::Us, self.end_cause)
+            }
+            _ => (LegEndedBy::Peer, request.headers.q850()),
         };
         self.finish(core, LegEvent::Ended { by, q850 });
     }
 
     /// The end told by the peer's BYE is committed: send the 200 that waits for it.
-    pub(super) fn end_is_known(&mut self, core: &Core) {
+    pub(super) fn confirm_end(&mut self, core: &EndpointCore) {
         if let Some((key, ok)) = self.held_bye.take() {
-            core.answer(&key, &ok);
+            core.respond(&key, &ok);
         }
     }
 
-    pub(super) fn give_up(&mut self, core: &Core) -> Result<(), LegError> {
+    pub(super) fn end_as_lost(&mut self, core: &EndpointCore) -> Result<(), LegError> {
         if self.phase != Phase::Up {
             return Err(LegError::WrongState);
         }
-        self.lost_if_dead(core, 408);
+        self.end_if_dialog_gone(core, 408);
         Ok(())
     }
 
-    pub(super) fn options(&mut self, core: &Core) -> Result<(), LegError> {
-        let request = self.open_request(Method::Options)?;
+    pub(super) fn send_options(&mut self, core: &EndpointCore) -> Result<(), LegError> {
+        let request = self.new_dialog_request(Method::Options)?;
         self.send_request(core, request);
         Ok(())
     }
 
-    pub(super) fn open_request(&mut self, method: Method) -> Result<Request, LegError> {
+    pub(super) fn new_dialog_request(&mut self, method: Method) -> Result<Request, LegError> {
         if self.phase != Phase::Up {
             return Err(LegError::WrongState);
         }
@@ -544,21 +562,21 @@ impl Machine {
         Ok(self.dialog.request(method))
     }
 
-    pub(super) fn bye(&mut self, core: &Core, q850: Option<u16>) -> Result<(), LegError> {
+    pub(super) fn bye(&mut self, core: &EndpointCore, q850: Option<u16>) -> Result<(), LegError> {
         match self.phase {
             Phase::Incoming => self.reject(core, 480, "", &reason_headers(q850)),
             Phase::Outgoing => self.cancel(core, q850),
             Phase::Up => {
                 self.end_cause = q850;
                 let initial = self.dialog.is_unused();
-                let awaits_ack = self.answering.as_ref().is_some_and(Answering::awaits_ack);
+                let awaits_ack = self.answering.as_ref().is_some_and(UasInvite::awaits_ack);
                 if initial && awaits_ack {
                     self.phase = Phase::EndingOnAck;
                 } else if self.awaits_answer() {
                     self.phase = Phase::EndingOnAnswer;
-                    self.arm(core, LegTimer::Unanswered, core.times().t1 * 2);
+                    self.arm(core, LegTimer::Unanswered, core.intervals().t1 * 2);
                 } else {
-                    self.send_bye(core, By::Us);
+                    self.send_bye(core, LegEndedBy::Us);
                 }
                 Ok(())
             }
@@ -569,38 +587,38 @@ impl Machine {
 
     /// Sends the BYE. If the peer does not respond any more, the end is reported to the owner at
     /// once.
-    pub(super) fn send_bye(&mut self, core: &Core, by: By) {
+    pub(super) fn send_bye(&mut self, core: &EndpointCore, by: LegEndedBy) {
         if matches!(self.phase, Phase::Ending | Phase::Over) {
             return;
         }
-        self.refuse_pending(core, 487);
-        if self.calling.as_ref().is_some_and(Calling::is_answered) {
+        self.reject_pending(core, 487);
+        if self.calling.as_ref().is_some_and(UacInvite::is_answered) {
             // The peer waits for this ACK; without it, it would go on repeating the 2xx after our
             // BYE.
             self.send_ack(core, None);
         }
         self.phase = Phase::Ending;
-        if by == By::Lost {
+        if by == LegEndedBy::Lost {
             let q850 = self.end_cause;
             self.finish(core, LegEvent::Ended { by, q850 });
         }
         self.deliver_bye(core);
     }
 
-    pub(super) fn over(&mut self, core: &Core, q850: Option<u16>) {
-        let by = By::Us;
+    pub(super) fn finish_ended(&mut self, core: &EndpointCore, q850: Option<u16>) {
+        let by = LegEndedBy::Us;
         self.finish(core, LegEvent::Ended { by, q850 });
     }
 
     /// Ends the leg with its last event. The leg stays for a while to answer late messages.
-    pub(super) fn finish(&mut self, core: &Core, event: LegEvent) {
+    pub(super) fn finish(&mut self, core: &EndpointCore, event: LegEvent) {
         if self.phase == Phase::Over {
             return;
         }
         self.phase = Phase::Over;
         // Without a REFER that is unanswered, this does nothing.
         let _ = self.answer_refer(core, 481);
-        self.refuse_offered(core, 487);
+        self.reject_pending_offer(core, 487);
         self.answering = None;
         self.reminder = None;
         self.dialog.local_sdp = None;
@@ -620,7 +638,11 @@ impl Machine {
         ] {
             self.disarm(timer);
         }
-        self.arm(core, LegTimer::Linger, core.times().patience());
+        self.arm(
+            core,
+            LegTimer::Linger,
+            core.intervals().transaction_timeout(),
+        );
         self.emit(event);
     }
 }
@@ -662,9 +684,9 @@ impl Allowance {
 
 /// A dialog of another owner as this node continues it. If another node holds our address in it, the
 /// peer's connection to that node is still of use.
-pub(super) fn taken_over(dialog: Dialog, epoch: u32, core: &Core) -> Dialog {
+pub(super) fn adopt_dialog(dialog: Dialog, epoch: u32, core: &EndpointCore) -> Dialog {
     let flow = dialog.flow;
-    let mut dialog = dialog.imported(epoch);
+    let mut dialog = dialog.into_resumed(epoch);
     if !core.is_bound(&flow) {
         dialog.flow = flow;
     }

@@ -26,13 +26,13 @@ mod uac;
 mod uas;
 mod update;
 
-pub(crate) use machine::{LegCell, Machine};
+pub(crate) use machine::{LegCell, LegMachine};
 pub use uac::InviteSpec;
 
 pub use self::early_media::early_media_supported;
 use crate::credentials::Credentials;
 use crate::dialog::{Dialog, TrunkRouter};
-use crate::endpoint::Core;
+use crate::endpoint::EndpointCore;
 use crate::message::{HeaderName, Replaces, Uri, escape_user};
 use crate::timer::LegTimer;
 use crate::token::LegToken;
@@ -42,7 +42,7 @@ use std::sync::Arc;
 
 /// The side that ended a leg.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum By {
+pub enum LegEndedBy {
     /// We did, on command.
     Us,
     /// The peer sent BYE, or a 481 because it does not know the dialog any more.
@@ -164,7 +164,7 @@ pub enum LegEvent {
     /// The leg is over.
     Ended {
         /// The side that ended it.
-        by: By,
+        by: LegEndedBy,
         /// Q.850 cause of the Reason header.
         q850: Option<u16>,
     },
@@ -202,7 +202,7 @@ pub enum LegError {
 #[derive(Clone)]
 pub struct Leg {
     pub(crate) token: LegToken,
-    pub(crate) core: Arc<Core>,
+    pub(crate) core: Arc<EndpointCore>,
 }
 
 impl std::fmt::Debug for Leg {
@@ -220,7 +220,7 @@ impl Leg {
 
     fn with<T>(
         &self,
-        act: impl FnOnce(&mut Machine, &Core) -> Result<T, LegError>,
+        act: impl FnOnce(&mut LegMachine, &EndpointCore) -> Result<T, LegError>,
     ) -> Result<T, LegError> {
         let cell = self.core.leg(self.token).ok_or(LegError::Gone)?;
         let mut machine = cell.machine.lock();
@@ -246,17 +246,17 @@ impl Leg {
 
     /// Says with whom the peer is connected, by these headers. They stand in our responses to its
     /// INVITE. If the call is up, and the peer allows UPDATE, it is told at once.
-    pub fn identify(&self, identity: Vec<(HeaderName, String)>) {
+    pub fn set_connected_identity(&self, identity: Vec<(HeaderName, String)>) {
         // A leg that is gone shows nothing.
         let _ = self.with(|machine, core| {
-            machine.identify(core, identity);
+            machine.set_connected_identity(core, identity);
             Ok(())
         });
     }
 
     /// Says that the leg leads to a conference, which the peer reaches by this user part. Our Contact names
     /// it from now on.
-    pub fn leads_to_conference(&self, user: &str) {
+    pub fn set_conference_focus(&self, user: &str) {
         // A leg that is gone leads nowhere.
         let _ = self.with(|machine, _| {
             machine.focus = Some(escape_user(user));
@@ -274,7 +274,7 @@ impl Leg {
 
     /// UAS: says that the source of the INVITE may be forged. Our answer then waits for its ACK, or
     /// for a PRACK before it, no longer than [`ACK_HURRIED`](crate::limits::ACK_HURRIED).
-    pub fn hurry_ack(&self) {
+    pub fn shorten_ack_timeout(&self) {
         // A leg that is gone waits for nothing.
         let _ = self.with(|machine, _| {
             machine.ack_hurried = true;
@@ -284,7 +284,7 @@ impl Leg {
 
     /// UAS: our answer waits no longer for its ACK, or for a PRACK before it. The leg ends as if that time had run
     /// out. Does nothing if neither is awaited.
-    pub fn give_up_ack(&self) {
+    pub fn expire_ack_timeout(&self) {
         // A leg that is gone waits for nothing.
         let _ = self.with(|machine, core| {
             machine.expire(core, LegTimer::AckOverdue);
@@ -307,8 +307,8 @@ impl Leg {
     ///
     /// # Errors
     /// [`LegError`] when the INVITE was answered already or the leg is gone.
-    pub fn answered_before(&self, sdp: String) -> Result<(), LegError> {
-        self.with(|machine, core| machine.answered_before(core, sdp))
+    pub fn restore_answered(&self, sdp: String) -> Result<(), LegError> {
+        self.with(|machine, core| machine.restore_answered(core, sdp))
     }
 
     /// UAS: refuses the INVITE with 300 to 699. `Ended{by: Us}` follows at once.
@@ -335,7 +335,7 @@ impl Leg {
     }
 
     /// From now on, requests follow Record-Route and Contact within the addresses of a trunk.
-    pub fn route_within(&self, router: TrunkRouter) {
+    pub fn set_trunk_router(&self, router: TrunkRouter) {
         // A leg that is gone sends nothing.
         let _ = self.with(|machine, _| {
             machine.router = Some(router);
@@ -356,8 +356,8 @@ impl Leg {
     ///
     /// # Errors
     /// [`LegError`] when there is nothing to acknowledge or the leg is gone.
-    pub fn acknowledged_before(&self) -> Result<(), LegError> {
-        self.with(|machine, core| machine.acknowledged_before(core))
+    pub fn restore_acknowledged(&self) -> Result<(), LegError> {
+        self.with(|machine, core| machine.restore_acknowledged(core))
     }
 
     /// UAC: cancels the INVITE; waits for a provisional response first if none came.
@@ -377,9 +377,9 @@ impl Leg {
     ///
     /// # Errors
     /// [`LegError::Gone`].
-    pub fn give_up_unheard(&self) -> Result<(), LegError> {
+    pub fn abort_if_no_response(&self) -> Result<(), LegError> {
         self.with(|machine, core| {
-            machine.unheard(core);
+            machine.abort_if_no_response(core);
             Ok(())
         })
     }
@@ -394,10 +394,10 @@ impl Leg {
 
     /// Says that the end told by the peer's BYE is committed: the BYE is answered now. Matters
     /// only with [`EndpointConfig::byes_wait`](crate::endpoint::EndpointConfig::byes_wait).
-    pub fn end_is_known(&self) {
+    pub fn confirm_end(&self) {
         // A leg that is gone has answered its BYE already.
         let _ = self.with(|machine, core| {
-            machine.end_is_known(core);
+            machine.confirm_end(core);
             Ok(())
         });
     }
@@ -444,8 +444,8 @@ impl Leg {
 
     /// True while a re-INVITE or UPDATE of the peer waits for our answer. The peer may cancel it.
     #[must_use]
-    pub fn is_asked(&self) -> bool {
-        self.with(|machine, _| Ok(machine.is_asked()))
+    pub fn has_pending_reinvite(&self) -> bool {
+        self.with(|machine, _| Ok(machine.has_pending_reinvite()))
             .unwrap_or(false)
     }
 
@@ -461,9 +461,9 @@ impl Leg {
     ///
     /// # Errors
     /// [`LegError`] outside a confirmed dialog or early media, or with too many requests waiting.
-    pub fn info(&self, content_type: &str, body: impl Into<Bytes>) -> Result<(), LegError> {
+    pub fn send_info(&self, content_type: &str, body: impl Into<Bytes>) -> Result<(), LegError> {
         let body = body.into();
-        self.with(|machine, core| machine.info(core, content_type, body))
+        self.with(|machine, core| machine.send_info(core, content_type, body))
     }
 
     /// Answers the peer's REFER.
@@ -479,31 +479,31 @@ impl Leg {
     ///
     /// # Errors
     /// [`LegError`] outside a confirmed dialog, or with too many requests waiting.
-    pub fn report_refer(&self, request: u32, status: u16) -> Result<(), LegError> {
-        self.with(|machine, core| machine.report_refer(core, request, status))
+    pub fn notify_refer(&self, request: u32, status: u16) -> Result<(), LegError> {
+        self.with(|machine, core| machine.notify_refer(core, request, status))
     }
 
     /// Sends an OPTIONS in the dialog; `Replied` follows.
     ///
     /// # Errors
     /// [`LegError`] outside a confirmed dialog, or with too many requests waiting.
-    pub fn options(&self) -> Result<(), LegError> {
-        self.with(|machine, core| machine.options(core))
+    pub fn send_options(&self) -> Result<(), LegError> {
+        self.with(|machine, core| machine.send_options(core))
     }
 
     /// True if the peer has said what it takes, as phones do: it answers OPTIONS, if only by 405. Others may not expect
     /// one: a machine that follows a script ends its call when another message comes than the next one of the script.
     #[must_use]
-    pub fn takes_options(&self) -> bool {
+    pub fn supports_options(&self) -> bool {
         self.with(|machine, _| Ok(machine.dialog.peer_options))
             .unwrap_or(false)
     }
 
-    /// UAS: true if [`Leg::remind`] is possible: over UDP, for a peer that may not expect OPTIONS. Not after a re-INVITE
+    /// UAS: true if [`Leg::probe_with_ok`] is possible: over UDP, for a peer that may not expect OPTIONS. Not after a re-INVITE
     /// of ours, and not for a leg that was taken over.
     #[must_use]
-    pub fn can_remind(&self) -> bool {
-        self.with(|machine, _| Ok(machine.can_remind()))
+    pub fn can_probe_with_ok(&self) -> bool {
+        self.with(|machine, _| Ok(machine.can_probe_with_ok()))
             .unwrap_or(false)
     }
 
@@ -511,24 +511,24 @@ impl Leg {
     /// `Reacknowledged` follows.
     ///
     /// # Errors
-    /// [`LegError`] when [`Leg::can_remind`] is false.
-    pub fn remind(&self) -> Result<(), LegError> {
-        self.with(|machine, core| machine.remind(core))
+    /// [`LegError`] when [`Leg::can_probe_with_ok`] is false.
+    pub fn probe_with_ok(&self) -> Result<(), LegError> {
+        self.with(|machine, core| machine.probe_with_ok(core))
     }
 
     /// Ends a leg whose peer does not respond any more; `Ended{by: Lost}` follows.
     ///
     /// # Errors
     /// [`LegError`] outside a confirmed dialog.
-    pub fn give_up(&self) -> Result<(), LegError> {
-        self.with(|machine, core| machine.give_up(core))
+    pub fn end_as_lost(&self) -> Result<(), LegError> {
+        self.with(|machine, core| machine.end_as_lost(core))
     }
 
     /// UAC: true once any response to our INVITE came, even a 100; also true when the leg is
     /// gone.
     #[must_use]
-    pub fn is_heard(&self) -> bool {
-        self.with(|machine, _| Ok(machine.is_heard()))
+    pub fn has_response(&self) -> bool {
+        self.with(|machine, _| Ok(machine.has_response()))
             .unwrap_or(true)
     }
 
@@ -548,9 +548,9 @@ impl Leg {
     }
 
     /// Drops the leg without telling the peer, for example because another node took it over.
-    pub fn forget(&self) {
+    pub fn detach(&self) {
         if let Some(cell) = self.core.leg(self.token) {
-            cell.machine.lock().forget(&self.core);
+            cell.machine.lock().drop_transactions(&self.core);
         }
         self.core.remove_leg(self.token);
     }

@@ -2,11 +2,11 @@
 //!
 //! A redirect to another number is left to the leg's owner, since it would bypass call barring and spending limits.
 
-use super::machine::Machine;
-use crate::endpoint::Core;
+use super::machine::LegMachine;
+use crate::endpoint::EndpointCore;
 use crate::limits;
 use crate::message::{HeaderName, Response, Uri};
-use crate::registrar::redirections;
+use crate::registrar::redirect_targets;
 use crate::transport::Flow;
 
 /// The target set of an INVITE.
@@ -16,9 +16,9 @@ pub(super) struct Redirects {
     tried: usize,
 }
 
-impl Machine {
+impl LegMachine {
     /// Sends the INVITE to the next target after a redirect or a server failure. False if there is none.
-    pub(super) fn follow_redirect(&mut self, core: &Core, response: &Response) -> bool {
+    pub(super) fn follow_redirect(&mut self, core: &EndpointCore, response: &Response) -> bool {
         let (Some(router), Some(calling)) = (&self.router, &mut self.calling) else {
             return false;
         };
@@ -26,7 +26,7 @@ impl Machine {
             return false;
         }
         let (dialog, redirects) = (&mut self.dialog, &mut calling.redirects);
-        for mut uri in redirections(response) {
+        for mut uri in redirect_targets(response) {
             uri.headers.clear();
             uri.user = uri.user.or_else(|| dialog.remote_target.user.clone());
             let is_new = uri != dialog.remote_target
@@ -57,7 +57,7 @@ impl Machine {
         ] {
             request.headers.remove(&name);
         }
-        self.repeat_invite(core, request);
+        self.retry_invite(core, request);
         true
     }
 }

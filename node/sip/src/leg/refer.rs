@@ -1,12 +1,12 @@
 //! The peer's REFER, and the reports on the transfer it asks for (RFC 3515). A peer that wants no
 //! reports says so in Refer-Sub (RFC 4488).
 
-use super::machine::{Machine, Phase};
+use super::machine::{LegMachine, Phase};
 use super::uas::final_response;
 use super::{LegError, LegEvent};
-use crate::endpoint::Core;
+use crate::endpoint::EndpointCore;
 use crate::message::{HeaderName, Method, NameAddr, Replaces, Request, reason_phrase, response_to};
-use crate::transaction::Key;
+use crate::transaction::TransactionKey;
 use std::sync::Arc;
 
 /// The last REFER of the peer.
@@ -14,13 +14,18 @@ pub(super) struct Refer {
     /// Its CSeq, which the reports name.
     number: u32,
     /// The request, while it is unanswered.
-    pub(super) open: Option<(Key, Arc<Request>)>,
+    pub(super) open: Option<(TransactionKey, Arc<Request>)>,
     wants_reports: bool,
 }
 
-impl Machine {
-    pub(super) fn on_refer(&mut self, core: &Core, key: &Key, request: &Arc<Request>) {
-        let answer = |status| core.answer(key, &response_to(request, status, "", None));
+impl LegMachine {
+    pub(super) fn on_refer(
+        &mut self,
+        core: &EndpointCore,
+        key: &TransactionKey,
+        request: &Arc<Request>,
+    ) {
+        let answer = |status| core.respond(key, &response_to(request, status, "", None));
         let number = request.headers.cseq().map_or(0, |cseq| cseq.number);
         if self.phase != Phase::Up {
             return answer(481);
@@ -38,7 +43,7 @@ impl Machine {
         let Some(to) = NameAddr::parse(target).map(|target| target.uri) else {
             return answer(400);
         };
-        let Ok(replaces) = Replaces::of_uri(&to) else {
+        let Ok(replaces) = Replaces::from_uri(&to) else {
             return answer(400);
         };
         let wants_no_reports = request.headers.has_token(&HeaderName::ReferSub, "false");
@@ -55,23 +60,27 @@ impl Machine {
     }
 
     /// Answers the peer's REFER.
-    pub(super) fn answer_refer(&mut self, core: &Core, status: u16) -> Result<(), LegError> {
+    pub(super) fn answer_refer(
+        &mut self,
+        core: &EndpointCore,
+        status: u16,
+    ) -> Result<(), LegError> {
         let open = self.refer.as_mut().and_then(|refer| refer.open.take());
         let (key, request) = open.ok_or(LegError::WrongState)?;
         let mut response = final_response(&request, status);
         if response.is_success() {
-            response = response.with(HeaderName::Contact, self.contact(core));
+            response = response.with_header(HeaderName::Contact, self.contact(core));
             if request.headers.has_token(&HeaderName::ReferSub, "false") {
-                response = response.with(HeaderName::ReferSub, "false");
+                response = response.with_header(HeaderName::ReferSub, "false");
             }
         }
-        core.answer(&key, &response);
+        core.respond(&key, &response);
         Ok(())
     }
 
-    pub(super) fn report_refer(
+    pub(super) fn notify_refer(
         &mut self,
-        core: &Core,
+        core: &EndpointCore,
         number: u32,
         status: u16,
     ) -> Result<(), LegError> {
@@ -95,7 +104,7 @@ impl Machine {
         if !wants_reports {
             return Ok(());
         }
-        let mut notify = self.open_request(Method::Notify)?;
+        let mut notify = self.new_dialog_request(Method::Notify)?;
         let state = match status {
             100..=199 => "active;expires=60",
             _ => "terminated;reason=noresource",

@@ -1,17 +1,21 @@
 //! Our re-INVITEs: answers, refusals, and glare (RFC 3261 §14.1).
 
-use super::machine::{Machine, Phase};
-use super::uac::Calling;
+use super::machine::{LegMachine, Phase};
+use super::uac::UacInvite;
 use super::{LegError, LegEvent};
 use crate::dialog::Role;
-use crate::endpoint::Core;
+use crate::endpoint::EndpointCore;
 use crate::limits;
 use crate::message::{HeaderName, Response};
 use crate::timer::LegTimer;
 use std::time::Duration;
 
-impl Machine {
-    pub(super) fn reinvite(&mut self, core: &Core, sdp: Option<String>) -> Result<(), LegError> {
+impl LegMachine {
+    pub(super) fn reinvite(
+        &mut self,
+        core: &EndpointCore,
+        sdp: Option<String>,
+    ) -> Result<(), LegError> {
         if self.phase != Phase::Up {
             return Err(LegError::WrongState);
         }
@@ -22,27 +26,32 @@ impl Machine {
         Ok(())
     }
 
-    pub(super) fn start_reinvite(&mut self, core: &Core, sdp: Option<String>, refresh: bool) {
+    pub(super) fn start_reinvite(
+        &mut self,
+        core: &EndpointCore,
+        sdp: Option<String>,
+        refresh: bool,
+    ) {
         // The peer would not expect an answer to its own INVITE any more.
         self.reminder = None;
         let before = (self.dialog.local_sdp.clone(), self.dialog.sdp_version);
         let had_offer = sdp.is_some();
         let request = self.invite_request(core, sdp);
-        let mut calling = Calling::new(request.clone(), had_offer);
+        let mut calling = UacInvite::new(request.clone(), had_offer);
         calling.refresh = refresh;
         self.calling = Some(calling);
         self.sdp_before = Some(before);
         self.send_invite(core, request);
     }
 
-    pub(super) fn on_reinvite_answer(&mut self, core: &Core, response: &Response) {
+    pub(super) fn on_reinvite_answer(&mut self, core: &EndpointCore, response: &Response) {
         self.dialog.refresh_target(&response.headers);
         let sdp = response.sdp();
         if sdp.is_some() {
             self.dialog.remote_sdp.clone_from(&sdp);
         }
         self.sdp_before = None;
-        self.session_answered(core, response);
+        self.accept_session_timer(core, response);
         let Some(calling) = &self.calling else {
             return;
         };
@@ -53,16 +62,16 @@ impl Machine {
         if !refresh && self.phase == Phase::Up {
             self.emit(LegEvent::ReinviteAnswered { sdp });
         }
-        self.tell_identity(core);
+        self.send_identity_update(core);
     }
 
-    pub(super) fn on_reinvite_refusal(&mut self, core: &Core, response: &Response) {
+    pub(super) fn on_reinvite_rejected(&mut self, core: &EndpointCore, response: &Response) {
         if self.answer_challenge(core, response) {
             return;
         }
         let longer = self.learn_min_se(response);
         if longer && let Some(mut request) = self.calling.as_mut().and_then(|c| c.request.take()) {
-            self.ask_longer_session(&mut request);
+            self.apply_min_se(&mut request);
             if let Some(calling) = &mut self.calling {
                 calling.request = Some(request);
             }
@@ -75,7 +84,7 @@ impl Machine {
         if retry {
             calling.attempts += 1;
             calling.backing_off = true;
-            let wait = self.wait_after(core, response);
+            let wait = self.retry_delay(core, response);
             return self.arm(core, LegTimer::Glare, wait);
         }
         let refresh = calling.refresh;
@@ -88,12 +97,12 @@ impl Machine {
         if !refresh {
             self.emit(LegEvent::ReinviteFailed { status });
         }
-        self.lost_if_dead(core, status);
-        self.tell_identity(core);
+        self.end_if_dialog_gone(core, status);
+        self.send_identity_update(core);
     }
 
     /// How long to wait before a refused change is asked for again.
-    pub(super) fn wait_after(&self, core: &Core, response: &Response) -> Duration {
+    pub(super) fn retry_delay(&self, core: &EndpointCore, response: &Response) -> Duration {
         let wait = match (response.status, response.headers.retry_after()) {
             (422, _) => Duration::ZERO,
             // RFC 3261 §14.1: the owner of the Call-ID waits longer.
@@ -103,16 +112,16 @@ impl Machine {
             (491, _) => Duration::from_millis(rand::random_range(0..=200_u64) * 10),
             (_, seconds) => Duration::from_secs(u64::from(seconds.unwrap_or(1).min(10))),
         };
-        core.times().scale(wait)
+        core.intervals().scale(wait)
     }
 
-    pub(super) fn retry_reinvite(&mut self, core: &Core) {
+    pub(super) fn retry_reinvite(&mut self, core: &EndpointCore) {
         if self.phase != Phase::Up {
             return;
         }
         if self.answering.is_some() || self.offered.is_some() {
             // The peer's change came first: ours follows when that one is finished.
-            return self.arm(core, LegTimer::Glare, core.times().t1);
+            return self.arm(core, LegTimer::Glare, core.intervals().t1);
         }
         let Some(calling) = &mut self.calling else {
             return;
@@ -128,7 +137,7 @@ impl Machine {
             if !refresh {
                 self.emit(LegEvent::ReinviteFailed { status: 491 });
             }
-            return self.tell_identity(core);
+            return self.send_identity_update(core);
         }
         self.dialog.local_cseq += 1;
         self.dialog.invite_cseq = self.dialog.local_cseq;
@@ -155,7 +164,7 @@ impl Machine {
 
     /// True while an INVITE of ours blocks the peer's. One that waits for its retry after glare
     /// does not.
-    pub(super) fn is_calling(&self) -> bool {
+    pub(super) fn has_outgoing_invite(&self) -> bool {
         self.calling
             .as_ref()
             .is_some_and(|calling| !calling.backing_off)

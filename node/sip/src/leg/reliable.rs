@@ -5,15 +5,15 @@
 //! offer the extension, and acknowledge each such response within its early dialog. A forked INVITE
 //! begins several of these.
 
-use super::machine::{Machine, Phase};
-use super::uas::Answering;
-use super::{By, LegEvent};
-use crate::dialog::{Order, order};
-use crate::endpoint::Core;
+use super::machine::{LegMachine, Phase};
+use super::uas::UasInvite;
+use super::{LegEndedBy, LegEvent};
+use crate::dialog::{CSeqOrder, advance_cseq};
+use crate::endpoint::EndpointCore;
 use crate::limits;
 use crate::message::{HeaderName, Headers, Method, Request, Response, response_to};
 use crate::timer::LegTimer;
-use crate::transaction::Key;
+use crate::transaction::TransactionKey;
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +31,7 @@ enum Told {
 }
 
 /// Our reliable responses to the peer's INVITE.
-pub(super) struct Reliable {
+pub(super) struct ReliableProvisionals {
     /// Sequence number of the INVITE.
     cseq: u32,
     /// True if the INVITE had an offer; otherwise we make one.
@@ -53,9 +53,9 @@ pub(super) struct Reliable {
     pub(super) taken_over: bool,
 }
 
-impl Reliable {
+impl ReliableProvisionals {
     /// `None` if the peer does not require them.
-    pub(super) fn of(invite: &Request) -> Option<Self> {
+    pub(super) fn for_invite(invite: &Request) -> Option<Self> {
         let headers = &invite.headers;
         headers.has_token(&HeaderName::Require, TAG).then(|| Self {
             cseq: headers.cseq().map_or(0, |cseq| cseq.number),
@@ -78,7 +78,7 @@ impl Reliable {
     }
 
     /// True if the peer has our SDP, so that the 200 carries none.
-    pub(super) fn is_told(&self) -> bool {
+    pub(super) fn is_sdp_sent(&self) -> bool {
         self.told == Told::Known
     }
 
@@ -115,15 +115,19 @@ fn rseq_of(response: &Response) -> Option<u32> {
 }
 
 /// The called side.
-impl Machine {
+impl LegMachine {
     /// True if a provisional response has to carry our offer.
     pub(super) fn needs_offer(&self) -> bool {
         let waits = self.phase == Phase::Incoming;
-        waits && self.reliable.as_ref().is_some_and(Reliable::needs_offer)
+        waits
+            && self
+                .reliable
+                .as_ref()
+                .is_some_and(ReliableProvisionals::needs_offer)
     }
 
     /// Sends a provisional response reliably, after the PRACK for the last one.
-    pub(super) fn ring_reliably(&mut self, core: &Core, response: Response) {
+    pub(super) fn ring_reliably(&mut self, core: &EndpointCore, response: Response) {
         let Some(reliable) = &mut self.reliable else {
             return;
         };
@@ -138,7 +142,7 @@ impl Machine {
         self.send_reliable(core, response);
     }
 
-    fn send_reliable(&mut self, core: &Core, mut response: Response) {
+    fn send_reliable(&mut self, core: &EndpointCore, mut response: Response) {
         let Some(reliable) = &mut self.reliable else {
             return;
         };
@@ -152,20 +156,24 @@ impl Machine {
         }
         reliable.rseq += 1;
         reliable.is_open = true;
-        reliable.interval = core.times().t1;
+        reliable.interval = core.intervals().t1;
         let (rseq, interval) = (reliable.rseq, reliable.interval);
         response.headers.set(HeaderName::Require, TAG);
         response.headers.set(HeaderName::RSeq, rseq.to_string());
         if sdp.is_some() {
-            self.note_local_sdp(sdp);
+            self.record_local_sdp(sdp);
         }
         self.send_provisional(core, response);
         self.arm(core, LegTimer::RepeatReliable, interval);
-        self.arm(core, LegTimer::PrackOverdue, core.times().patience());
+        self.arm(
+            core,
+            LegTimer::PrackOverdue,
+            core.intervals().transaction_timeout(),
+        );
     }
 
     /// Sends the last response again, because its PRACK has not come.
-    pub(super) fn repeat_reliable(&mut self, core: &Core) {
+    pub(super) fn retransmit_reliable(&mut self, core: &EndpointCore) {
         let waits = self.phase == Phase::Incoming;
         let Some(reliable) = self.reliable.as_mut().filter(|one| waits && one.is_open) else {
             return;
@@ -179,11 +187,11 @@ impl Machine {
 
     /// Says once more that the call still rings (RFC 3261 §13.3.1.1). False if the peer requires no
     /// reliable responses.
-    pub(super) fn ring_on_reliably(&mut self, core: &Core) -> bool {
+    pub(super) fn refresh_reliable_provisional(&mut self, core: &EndpointCore) -> bool {
         let Some(reliable) = &self.reliable else {
             return false;
         };
-        let last = self.answering.as_ref().and_then(Answering::provisional);
+        let last = self.answering.as_ref().and_then(UasInvite::provisional);
         let last = last.filter(|_| !reliable.is_open).cloned();
         if let Some(last) = last {
             self.send_reliable(core, last);
@@ -192,7 +200,7 @@ impl Machine {
     }
 
     /// No PRACK has come in time: the peer is gone (RFC 3262 §3).
-    pub(super) fn prack_overdue(&mut self, core: &Core) {
+    pub(super) fn on_prack_timeout(&mut self, core: &EndpointCore) {
         let waits = self.phase == Phase::Incoming;
         let Some(reliable) = self.reliable.as_mut().filter(|one| waits && one.is_open) else {
             return;
@@ -200,24 +208,29 @@ impl Machine {
         if reliable.taken_over {
             reliable.is_open = false;
             self.disarm(LegTimer::RepeatReliable);
-            return self.go_on(core);
+            return self.send_deferred_response(core);
         }
         let tag = self.dialog.local_tag.clone();
         if let Some(answering) = &self.answering {
             let refusal = response_to(answering.request(), 504, "", Some(&tag));
-            core.answer(answering.key(), &refusal);
+            core.respond(answering.key(), &refusal);
         }
-        let (by, q850) = (By::Lost, Some(102));
+        let (by, q850) = (LegEndedBy::Lost, Some(102));
         self.finish(core, LegEvent::Ended { by, q850 });
     }
 
     /// Handles the peer's PRACK. It may answer our offer, or make one (RFC 3262 §5).
-    pub(super) fn on_prack(&mut self, core: &Core, key: &Key, request: &Arc<Request>) {
-        let answer = |status| core.answer(key, &response_to(request, status, "", None));
+    pub(super) fn on_prack(
+        &mut self,
+        core: &EndpointCore,
+        key: &TransactionKey,
+        request: &Arc<Request>,
+    ) {
+        let answer = |status| core.respond(key, &response_to(request, status, "", None));
         let Some(of) = acknowledged(&request.headers) else {
             return answer(400);
         };
-        let fits = |one: &&mut Reliable| one.is_open && of == (one.rseq, one.cseq);
+        let fits = |one: &&mut ReliableProvisionals| one.is_open && of == (one.rseq, one.cseq);
         let Some(reliable) = self.reliable.as_mut().filter(fits) else {
             return answer(481);
         };
@@ -236,12 +249,12 @@ impl Machine {
             return self.on_update(core, key, request);
         }
         answer(200);
-        self.go_on(core);
+        self.send_deferred_response(core);
     }
 
     /// True if our 200 has to wait for a PRACK, or for our answer to an offer. The 200 is then sent
     /// with this SDP as soon as that has come.
-    pub(super) fn delays_ok(&mut self, sdp: &str) -> bool {
+    pub(super) fn defer_ok(&mut self, sdp: &str) -> bool {
         let is_asked = self.offered.is_some();
         let Some(reliable) = &mut self.reliable else {
             return false;
@@ -254,7 +267,7 @@ impl Machine {
     }
 
     /// Sends the response that has waited for a PRACK.
-    pub(super) fn go_on(&mut self, core: &Core) {
+    pub(super) fn send_deferred_response(&mut self, core: &EndpointCore) {
         if self.phase != Phase::Incoming || self.offered.is_some() {
             return;
         }
@@ -287,7 +300,7 @@ pub(super) struct EarlyDialog {
 }
 
 /// The calling side.
-impl Machine {
+impl LegMachine {
     /// The early dialog with this tag of the peer. `None` beyond the limit of forks.
     fn early_dialog(&mut self, tag: &str) -> Option<&mut EarlyDialog> {
         let place = match self.early.iter().position(|one| one.tag == tag) {
@@ -310,7 +323,7 @@ impl Machine {
 
     /// Sends the PRACK for a reliable response (RFC 3262 §4). False if the response must not be read:
     /// it has come before, or one before it is missing.
-    pub(super) fn acknowledge_early(&mut self, core: &Core, response: &Response) -> bool {
+    pub(super) fn send_prack(&mut self, core: &EndpointCore, response: &Response) -> bool {
         let (Some(rseq), Some(tag)) = (rseq_of(response), response.headers.to_tag()) else {
             return true;
         };
@@ -331,7 +344,7 @@ impl Machine {
         let mut prack = dialog.request(Method::Prack);
         let headers = &mut prack.headers;
         headers.push(HeaderName::RAck, format!("{rseq} {invite} INVITE"));
-        self.follow_phone(core);
+        self.follow_reconnect(core);
         dialog.flow = self.dialog.flow;
         self.send_request_over(core, prack, dialog.request_flow(self.router.as_ref()));
         true
@@ -382,7 +395,7 @@ impl Machine {
     }
 
     /// The peer's offer in this request is accepted before the call is answered.
-    pub(super) fn change_early(&mut self, request: &Request) {
+    pub(super) fn record_early_offer(&mut self, request: &Request) {
         if let Some(tag) = request.headers.from_tag()
             && let Some(early) = self.early_dialog(tag)
         {
@@ -391,18 +404,18 @@ impl Machine {
     }
 
     /// Judges the sequence number of the peer's request. Each early dialog counts for itself.
-    pub(super) fn order(&mut self, request: &Request, number: u32) -> Order {
+    pub(super) fn check_cseq(&mut self, request: &Request, number: u32) -> CSeqOrder {
         if self.phase == Phase::Outgoing
             && let Some(tag) = request.headers.from_tag()
             && let Some(early) = self.early_dialog(tag)
         {
-            return order(&mut early.remote_cseq, number);
+            return advance_cseq(&mut early.remote_cseq, number);
         }
-        self.dialog.order(number)
+        self.dialog.check_cseq(number)
     }
 
     /// The next sequence number for a request that is sent again.
-    pub(super) fn next_number(&mut self, request: &Request) -> u32 {
+    pub(super) fn next_retry_cseq(&mut self, request: &Request) -> u32 {
         if self.phase == Phase::Outgoing
             && let Some(tag) = request.headers.to_tag()
             && let Some(early) = self.early_dialog(tag)

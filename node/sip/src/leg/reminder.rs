@@ -7,23 +7,23 @@
 
 use bytes::Bytes;
 
-use super::machine::{Machine, Phase};
+use super::machine::{LegMachine, Phase};
 use super::{LegError, LegEvent};
 use crate::dialog::Dialog;
-use crate::endpoint::Core;
+use crate::endpoint::EndpointCore;
 use crate::transport::Protocol;
 
 /// Our last 2xx that the peer has acknowledged.
-pub(super) struct Reminder {
+pub(super) struct OkProbe {
     cseq: u32,
     ok: Bytes,
     /// It was repeated, and no ACK has come since.
     is_open: bool,
 }
 
-impl Reminder {
+impl OkProbe {
     /// Keeps a 2xx with this CSeq; `None` if it is not to be repeated to this peer.
-    pub(super) fn of(dialog: &Dialog, cseq: u32, ok: Bytes) -> Option<Self> {
+    pub(super) fn for_dialog(dialog: &Dialog, cseq: u32, ok: Bytes) -> Option<Self> {
         let is_wanted = dialog.flow.protocol == Protocol::Udp && !dialog.peer_options;
         is_wanted.then_some(Self {
             cseq,
@@ -33,13 +33,13 @@ impl Reminder {
     }
 }
 
-impl Machine {
-    pub(super) fn can_remind(&self) -> bool {
+impl LegMachine {
+    pub(super) fn can_probe_with_ok(&self) -> bool {
         self.phase == Phase::Up && self.answering.is_none() && self.reminder.is_some()
     }
 
-    pub(super) fn remind(&mut self, core: &Core) -> Result<(), LegError> {
-        if !self.can_remind() {
+    pub(super) fn probe_with_ok(&mut self, core: &EndpointCore) -> Result<(), LegError> {
+        if !self.can_probe_with_ok() {
             return Err(LegError::WrongState);
         }
         let flow = self.dialog.flow;
@@ -51,7 +51,7 @@ impl Machine {
     }
 
     /// An ACK has come for which no answer waits.
-    pub(super) fn acknowledged_again(&mut self, cseq: u32) {
+    pub(super) fn on_repeated_ack(&mut self, cseq: u32) {
         let reminder = self.reminder.as_mut();
         let open = reminder.filter(|one| one.is_open && one.cseq == cseq);
         if let Some(reminder) = open {

@@ -2,10 +2,10 @@
 //! ends a session whose refreshes stop.
 
 use super::LegError;
-use super::machine::{Machine, Phase};
-use super::update::Purpose;
+use super::machine::{LegMachine, Phase};
+use super::update::UpdatePurpose;
 use crate::dialog::SessionTimer;
-use crate::endpoint::Core;
+use crate::endpoint::EndpointCore;
 use crate::limits;
 use crate::message::{HeaderName, Method, Request, Response, SessionExpires};
 use crate::timer::LegTimer;
@@ -20,9 +20,14 @@ fn interval(named: u32) -> u32 {
     )
 }
 
-impl Machine {
+impl LegMachine {
     /// Reads the session timer of the peer's INVITE or UPDATE, and writes ours into the 2xx.
-    pub(super) fn session_asked(&mut self, core: &Core, request: &Request, ok: &mut Response) {
+    pub(super) fn negotiate_session_timer(
+        &mut self,
+        core: &EndpointCore,
+        request: &Request,
+        ok: &mut Response,
+    ) {
         let supported = request.headers.has_token(&HeaderName::Supported, "timer");
         let asked = request.headers.session_expires();
         let is_long_enough =
@@ -37,7 +42,7 @@ impl Machine {
             {
                 self.dialog.session = None;
             }
-            return self.start_session(core);
+            return self.start_session_timer(core);
         };
         // The sender of a request is its UAC, whatever its role in the dialog. If a proxy has asked
         // for a sender that knows no timers, we refresh (RFC 4028 §9, table 2).
@@ -55,11 +60,11 @@ impl Machine {
             interval_s: agreed.seconds,
             we_refresh: !peer_refreshes,
         });
-        self.start_session(core);
+        self.start_session_timer(core);
     }
 
     /// Reads the session timer in the 2xx to our INVITE or UPDATE.
-    pub(super) fn session_answered(&mut self, core: &Core, response: &Response) {
+    pub(super) fn accept_session_timer(&mut self, core: &EndpointCore, response: &Response) {
         self.dialog.session = response
             .headers
             .session_expires()
@@ -67,11 +72,11 @@ impl Machine {
                 interval_s: interval(agreed.seconds),
                 we_refresh: agreed.refresher_uac.unwrap_or(true),
             });
-        self.start_session(core);
+        self.start_session_timer(core);
     }
 
     /// Restarts the timers of the agreement.
-    pub(super) fn start_session(&mut self, core: &Core) {
+    pub(super) fn start_session_timer(&mut self, core: &EndpointCore) {
         self.disarm(LegTimer::Refresh);
         self.disarm(LegTimer::Expire);
         let Some(session) = self.dialog.session else {
@@ -89,7 +94,7 @@ impl Machine {
 
     /// Sends our refresh: an UPDATE if the peer supports it, otherwise a re-INVITE with the same
     /// SDP.
-    pub(super) fn refresh(&mut self, core: &Core) {
+    pub(super) fn refresh_session(&mut self, core: &EndpointCore) {
         // The refusal of an earlier refresh may come after the end of the call.
         let session = self.dialog.session.filter(|_| self.phase == Phase::Up);
         let Some(session) = session else {
@@ -97,7 +102,7 @@ impl Machine {
         };
         if self.is_busy() || self.updating.is_some() {
             // The exchange under way refreshes the session, or ends soon.
-            return self.arm(core, LegTimer::Refresh, core.times().t2);
+            return self.arm(core, LegTimer::Refresh, core.intervals().t2);
         }
         // If this refresh brings no new agreement, there is time for another one.
         self.arm(
@@ -109,7 +114,7 @@ impl Machine {
     }
 
     /// The peer has refused our UPDATE, and the session has to be refreshed all the same.
-    pub(super) fn refresh_refused(&mut self, core: &Core, response: &Response) {
+    pub(super) fn on_refresh_rejected(&mut self, core: &EndpointCore, response: &Response) {
         let session = self.dialog.session;
         if session.is_none_or(|session| !session.we_refresh) {
             return;
@@ -117,12 +122,12 @@ impl Machine {
         // Unless it collided with another change, a re-INVITE follows: some phones list UPDATE and
         // do not take it.
         self.dialog.peer_updates &= response.status == 491;
-        let wait = self.wait_after(core, response);
+        let wait = self.retry_delay(core, response);
         self.arm(core, LegTimer::Refresh, wait);
     }
 
     /// Sends a refresh early, even if the peer is the refresher; see [`super::Leg::probe`].
-    pub(super) fn probe(&mut self, core: &Core) -> Result<(), LegError> {
+    pub(super) fn probe(&mut self, core: &EndpointCore) -> Result<(), LegError> {
         if self.phase != Phase::Up {
             return Err(LegError::WrongState);
         }
@@ -135,12 +140,12 @@ impl Machine {
         Ok(())
     }
 
-    fn send_refresh(&mut self, core: &Core, interval_s: u32, we_refresh: bool) {
+    fn send_refresh(&mut self, core: &EndpointCore, interval_s: u32, we_refresh: bool) {
         if self.dialog.peer_updates {
             let mut request = self.dialog.request(Method::Update);
             request.headers.push(HeaderName::Supported, "timer");
             self.ask_session(&mut request, interval_s, Some(we_refresh));
-            self.updating = Some(Purpose::Refresh);
+            self.updating = Some(UpdatePurpose::Refresh);
             return self.send_request(core, request);
         }
         let sdp = self.dialog.local_sdp.clone();
@@ -148,7 +153,7 @@ impl Machine {
     }
 
     /// Adds Session-Expires to our own re-INVITE, so that it keeps the agreement.
-    pub(super) fn session_of_request(&self, request: &mut Request) {
+    pub(super) fn add_session_expires(&self, request: &mut Request) {
         if let Some(session) = self.dialog.session {
             self.ask_session(request, session.interval_s, Some(session.we_refresh));
         }
@@ -184,8 +189,8 @@ impl Machine {
         true
     }
 
-    /// Writes the interval learnt by [`Machine::learn_min_se`] into a request that is sent again.
-    pub(super) fn ask_longer_session(&self, request: &mut Request) {
+    /// Writes the interval learnt by [`LegMachine::learn_min_se`] into a request that is sent again.
+    pub(super) fn apply_min_se(&self, request: &mut Request) {
         let before = request.headers.session_expires();
         let seconds = before.map_or(0, |before| before.seconds);
         self.ask_session(

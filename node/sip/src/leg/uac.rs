@@ -1,16 +1,16 @@
 //! The calling side: our INVITE, its CANCEL and ACK, and further forks.
 
-use super::machine::{Machine, Phase, reason_headers};
+use super::machine::{LegMachine, Phase, reason_headers};
 use super::redirect::Redirects;
-use super::{By, LegError, LegEvent, LegSink};
+use super::{LegEndedBy, LegError, LegEvent, LegSink};
 use crate::credentials::Credentials;
 use crate::dialog::{Dialog, Role};
-use crate::endpoint::{Core, LastBye, SUPPORTED};
+use crate::endpoint::{EndpointCore, OrphanBye, SUPPORTED};
 use crate::limits;
 use crate::message::{HeaderName, Method, NameAddr, Request, Response, Uri};
 use crate::timer::LegTimer;
 use crate::token::LegToken;
-use crate::transaction::{ClientOwner, Key, cancel_of, renumber};
+use crate::transaction::{ClientOwner, TransactionKey, build_cancel, renumber};
 use crate::transport::Flow;
 use bytes::Bytes;
 use std::time::Duration;
@@ -50,7 +50,7 @@ pub struct InviteSpec {
 }
 
 /// An INVITE of ours that is not finished.
-pub(super) struct Calling {
+pub(super) struct UacInvite {
     pub(super) request: Option<Request>,
     pub(super) cseq: u32,
     pub(super) had_offer: bool,
@@ -72,7 +72,7 @@ pub(super) struct Calling {
     early: Vec<(Option<String>, String)>,
 }
 
-impl Calling {
+impl UacInvite {
     pub(super) fn new(request: Request, had_offer: bool) -> Self {
         Self {
             cseq: request.headers.cseq().map_or(0, |cseq| cseq.number),
@@ -138,10 +138,10 @@ impl Calling {
     }
 }
 
-impl Machine {
-    /// The leg of an outgoing INVITE. Nothing is sent before [`Machine::call`].
-    pub(crate) fn outgoing(core: &Core, spec: &InviteSpec, sink: LegSink) -> Self {
-        let tokens = core.tokens();
+impl LegMachine {
+    /// The leg of an outgoing INVITE. Nothing is sent before [`LegMachine::start_invite`].
+    pub(crate) fn outgoing(core: &EndpointCore, spec: &InviteSpec, sink: LegSink) -> Self {
+        let tokens = core.token_key();
         let mut local = spec.from.clone();
         local.params.clear();
         let path: Vec<String> = spec
@@ -180,7 +180,7 @@ impl Machine {
     }
 
     /// Sends the INVITE.
-    pub(crate) fn call(&mut self, core: &Core, spec: InviteSpec) {
+    pub(crate) fn start_invite(&mut self, core: &EndpointCore, spec: InviteSpec) {
         let mut request = self.invite_request(core, spec.sdp);
         for (name, value) in spec.headers {
             match name {
@@ -188,7 +188,7 @@ impl Machine {
                 _ => request.headers.push(name, value),
             }
         }
-        let mut calling = Calling::new(request.clone(), !request.body.is_empty());
+        let mut calling = UacInvite::new(request.clone(), !request.body.is_empty());
         calling.keeps_crossed = spec.keeps_crossed;
         calling.other_sdps = spec.other_sdps;
         self.calling = Some(calling);
@@ -200,8 +200,8 @@ impl Machine {
 
     /// Gives up a far end that has sent nothing. If it responds later, it gets a CANCEL, or a BYE
     /// if it has answered.
-    pub(super) fn unheard(&mut self, core: &Core) {
-        let unheard = |calling: &&mut Calling| !calling.provisional && !calling.answered;
+    pub(super) fn abort_if_no_response(&mut self, core: &EndpointCore) {
+        let unheard = |calling: &&mut UacInvite| !calling.provisional && !calling.answered;
         let Some(calling) = self.calling.as_mut().filter(unheard) else {
             return;
         };
@@ -214,7 +214,7 @@ impl Machine {
             .as_ref()
             .and_then(|request| request.headers.via());
         if let Some(branch) = via.as_ref().and_then(|via| via.branch()) {
-            core.stop_repeating(&Key::of_sent(branch, &Method::Invite));
+            core.stop_retransmitting(&TransactionKey::for_client(branch, &Method::Invite));
         }
         if cancelled {
             self.finish_failed(core, 487, "Request Terminated");
@@ -223,9 +223,11 @@ impl Machine {
         }
     }
 
-    pub(super) fn invite_request(&mut self, core: &Core, sdp: Option<String>) -> Request {
+    pub(super) fn invite_request(&mut self, core: &EndpointCore, sdp: Option<String>) -> Request {
         let mut request = self.dialog.request(Method::Invite);
-        request.headers.push(HeaderName::Allow, core.allow());
+        request
+            .headers
+            .push(HeaderName::Allow, core.allowed_methods());
         // A PRACK of ours carries no answer, so there must be no offer in a provisional response.
         let supported = if self.phase == Phase::Outgoing && sdp.is_some() {
             SUPPORTED
@@ -233,27 +235,27 @@ impl Machine {
             SUPPORTED_WITHIN
         };
         request.headers.push(HeaderName::Supported, supported);
-        self.session_of_request(&mut request);
+        self.add_session_expires(&mut request);
         if let Some(sdp) = sdp {
             request
                 .headers
                 .push(HeaderName::ContentType, "application/sdp");
             request.body = Bytes::from(sdp.clone());
-            self.note_local_sdp(Some(sdp));
+            self.record_local_sdp(Some(sdp));
         }
         request
     }
 
-    pub(super) fn send_invite(&mut self, core: &Core, mut request: Request) {
+    pub(super) fn send_invite(&mut self, core: &EndpointCore, mut request: Request) {
         let first = self.phase == Phase::Outgoing;
-        self.name_conference(core, &mut request);
+        self.set_focus_contact(core, &mut request);
         let flow = self.request_flow();
         let branch = if first {
-            core.stamp_first(&mut request, self.token, &flow)
+            core.stamp_initial_invite(&mut request, self.token, &flow)
         } else {
-            core.stamp(&mut request, self.token, &flow)
+            core.stamp_via(&mut request, self.token, &flow)
         };
-        let key = Key::of_sent(&branch, &Method::Invite);
+        let key = TransactionKey::for_client(&branch, &Method::Invite);
         if let Some(calling) = &mut self.calling {
             calling.request = Some(request.clone());
         }
@@ -263,7 +265,12 @@ impl Machine {
         }
     }
 
-    pub(super) fn on_invite_response(&mut self, core: &Core, number: u32, response: &Response) {
+    pub(super) fn on_invite_response(
+        &mut self,
+        core: &EndpointCore,
+        number: u32,
+        response: &Response,
+    ) {
         if number != self.dialog.invite_cseq {
             if response.is_success() && self.phase == Phase::Up {
                 self.acknowledge_for_another(core, number, response);
@@ -279,12 +286,12 @@ impl Machine {
         }
         match self.phase {
             Phase::Outgoing => self.on_refusal(core, response),
-            Phase::Up => self.on_reinvite_refusal(core, response),
+            Phase::Up => self.on_reinvite_rejected(core, response),
             Phase::EndingOnAnswer => {
                 self.calling = None;
                 match response.status {
-                    481 => self.over(core, self.end_cause),
-                    _ => self.send_bye(core, By::Us),
+                    481 => self.finish_ended(core, self.end_cause),
+                    _ => self.send_bye(core, LegEndedBy::Us),
                 }
             }
             _ => self.calling = None,
@@ -293,17 +300,17 @@ impl Machine {
 
     /// A 2xx to a re-INVITE of the leg's old owner, which died before it could send the ACK.
     /// Without an ACK the peer would end the call (RFC 3261 §14.2).
-    fn acknowledge_for_another(&mut self, core: &Core, number: u32, response: &Response) {
+    fn acknowledge_for_another(&mut self, core: &EndpointCore, number: u32, response: &Response) {
         // A higher number belongs to a newer owner, which wants the answer itself.
         let is_older = number < self.dialog.local_cseq;
         if is_older && response.headers.to_tag() == Some(self.dialog.remote_tag.as_str()) {
-            let mut ack = self.dialog.ack_of(number);
-            core.stamp_alike(&mut ack, self.token, &self.request_flow());
+            let mut ack = self.dialog.ack_for(number);
+            core.stamp_deterministic(&mut ack, self.token, &self.request_flow());
             core.transmit(&self.request_flow(), &ack.to_bytes());
         }
     }
 
-    fn on_provisional(&mut self, core: &Core, response: &Response) {
+    fn on_provisional(&mut self, core: &EndpointCore, response: &Response) {
         let Some(calling) = &mut self.calling else {
             return;
         };
@@ -315,13 +322,13 @@ impl Machine {
             }
             return;
         }
-        if self.phase != Phase::Outgoing || response.status == 100 || !self.has_allowance(core) {
+        if self.phase != Phase::Outgoing || response.status == 100 || !self.check_rate_limit(core) {
             return;
         }
-        if !self.acknowledge_early(core, response) {
+        if !self.send_prack(core, response) {
             return;
         }
-        self.note_early_media(&response.headers);
+        self.report_early_media(&response.headers);
         let sdp = self.early_sdp(response);
         if sdp.is_some() {
             self.allow_early_info(response);
@@ -337,7 +344,7 @@ impl Machine {
         }
     }
 
-    fn on_ok(&mut self, core: &Core, number: u32, response: &Response) {
+    fn on_ok(&mut self, core: &EndpointCore, number: u32, response: &Response) {
         let tag = response.headers.to_tag().unwrap_or("");
         let ours = self.phase == Phase::Outgoing || tag == self.dialog.remote_tag;
         if !ours {
@@ -364,12 +371,12 @@ impl Machine {
         } else {
             self.on_reinvite_answer(core, response);
             if self.phase == Phase::EndingOnAnswer {
-                self.send_bye(core, By::Us);
+                self.send_bye(core, LegEndedBy::Us);
             }
         }
     }
 
-    fn on_answer(&mut self, core: &Core, response: &Response) {
+    fn on_answer(&mut self, core: &EndpointCore, response: &Response) {
         let crossed = self.calling.as_ref().filter(|calling| calling.cancelled);
         let crossed = crossed.map(|calling| calling.keeps_crossed);
         let changed = self.confirm_early(response);
@@ -384,7 +391,7 @@ impl Machine {
             if keeps {
                 self.dialog.remote_sdp.clone_from(&sdp);
                 // If its owner does not end the leg, this timer does.
-                let longest = core.times().scale(limits::CROSSED_MAX);
+                let longest = core.intervals().scale(limits::CROSSED_MAX);
                 self.arm(core, LegTimer::Crossed, longest);
                 return self.emit(LegEvent::Crossed { sdp });
             }
@@ -393,7 +400,7 @@ impl Machine {
             return self.send_request(core, bye);
         }
         self.dialog.remote_sdp.clone_from(&sdp);
-        self.session_answered(core, response);
+        self.accept_session_timer(core, response);
         self.emit(LegEvent::Answered {
             sdp,
             remote_tag: self.dialog.remote_tag.clone(),
@@ -402,7 +409,7 @@ impl Machine {
     }
 
     /// Sends ACK and BYE for a 2xx from a further fork (RFC 3261 §13.2.2.4).
-    fn end_fork(&mut self, core: &Core, response: &Response) {
+    fn end_fork(&mut self, core: &EndpointCore, response: &Response) {
         let tag = response.headers.to_tag().unwrap_or("").to_owned();
         let mut fork = self.dialog.clone();
         fork.establish(response);
@@ -415,11 +422,11 @@ impl Machine {
         }
         fork.local_cseq = fork.local_cseq.max(self.early_cseq(&tag));
         let mut ack = fork.ack();
-        core.stamp_alike(&mut ack, self.token, &fork.flow);
+        core.stamp_deterministic(&mut ack, self.token, &fork.flow);
         let ack = ack.to_bytes();
         core.transmit(&fork.flow, &ack);
         self.forks.push((tag, ack));
-        core.send_last_bye(LastBye {
+        core.send_orphan_bye(OrphanBye {
             request: fork.request(Method::Bye),
             token: self.token,
             flow: fork.flow,
@@ -430,7 +437,7 @@ impl Machine {
         });
     }
 
-    fn on_refusal(&mut self, core: &Core, response: &Response) {
+    fn on_refusal(&mut self, core: &EndpointCore, response: &Response) {
         let cancelled = self
             .calling
             .as_ref()
@@ -448,7 +455,7 @@ impl Machine {
             .q850()
             .or(if cancelled { self.end_cause } else { None });
         self.calling = None;
-        let contacts = crate::registrar::redirections(response);
+        let contacts = crate::registrar::redirect_targets(response);
         if !contacts.is_empty() {
             let status = response.status;
             return self.finish(core, LegEvent::Redirected { status, contacts });
@@ -466,7 +473,7 @@ impl Machine {
 
     /// After a 422, sends the INVITE again with a longer session interval; false if that is not
     /// possible.
-    fn ask_again(&mut self, core: &Core, response: &Response) -> bool {
+    fn ask_again(&mut self, core: &EndpointCore, response: &Response) -> bool {
         let waits = self.calling.as_ref().is_some_and(|calling| {
             !calling.cancelled && calling.attempts < limits::SESSION_RETRIES_MAX
         });
@@ -480,14 +487,14 @@ impl Machine {
         let Some(mut request) = request else {
             return false;
         };
-        self.ask_longer_session(&mut request);
-        self.repeat_invite(core, request);
+        self.apply_min_se(&mut request);
+        self.retry_invite(core, request);
         true
     }
 
     /// After a refusal of our offer, sends the INVITE again with the next form of it; false if there is none
     /// any more.
-    fn offer_other(&mut self, core: &Core, response: &Response) -> bool {
+    fn offer_other(&mut self, core: &EndpointCore, response: &Response) -> bool {
         if !matches!(response.status, 415 | 488 | 606) {
             return false;
         }
@@ -501,13 +508,13 @@ impl Machine {
             return false;
         };
         request.body = Bytes::from(sdp.clone());
-        self.note_local_sdp(Some(sdp));
-        self.repeat_invite(core, request);
+        self.record_local_sdp(Some(sdp));
+        self.retry_invite(core, request);
         true
     }
 
     /// Sends a refused INVITE again, as a new transaction.
-    pub(super) fn repeat_invite(&mut self, core: &Core, mut request: Request) {
+    pub(super) fn retry_invite(&mut self, core: &EndpointCore, mut request: Request) {
         self.dialog.local_cseq += 1;
         self.dialog.invite_cseq = self.dialog.local_cseq;
         let cseq = self.dialog.local_cseq;
@@ -521,7 +528,7 @@ impl Machine {
     }
 
     /// True once any response to our INVITE came.
-    pub(super) fn is_heard(&self) -> bool {
+    pub(super) fn has_response(&self) -> bool {
         let waiting = self
             .calling
             .as_ref()
@@ -529,7 +536,7 @@ impl Machine {
         waiting.is_none_or(|calling| calling.provisional)
     }
 
-    pub(super) fn on_invite_timeout(&mut self, core: &Core) {
+    pub(super) fn on_invite_timeout(&mut self, core: &EndpointCore) {
         match self.phase {
             Phase::Outgoing => {
                 let calling = self.calling.take();
@@ -541,22 +548,22 @@ impl Machine {
             Phase::Up => {
                 self.calling = None;
                 self.emit(LegEvent::ReinviteFailed { status: 408 });
-                self.lost_if_dead(core, 408);
+                self.end_if_dialog_gone(core, 408);
             }
             Phase::EndingOnAnswer => {
                 self.calling = None;
-                self.send_bye(core, By::Us);
+                self.send_bye(core, LegEndedBy::Us);
             }
             _ => self.calling = None,
         }
     }
 
-    pub(super) fn fail(&mut self, core: &Core, status: u16, reason: &str) {
+    pub(super) fn fail(&mut self, core: &EndpointCore, status: u16, reason: &str) {
         self.calling = None;
         self.finish_failed(core, status, reason);
     }
 
-    fn finish_failed(&mut self, core: &Core, status: u16, reason: &str) {
+    fn finish_failed(&mut self, core: &EndpointCore, status: u16, reason: &str) {
         let event = LegEvent::Failed {
             status,
             reason: reason.to_owned(),
@@ -566,7 +573,11 @@ impl Machine {
         self.finish(core, event);
     }
 
-    pub(super) fn cancel(&mut self, core: &Core, q850: Option<u16>) -> Result<(), LegError> {
+    pub(super) fn cancel(
+        &mut self,
+        core: &EndpointCore,
+        q850: Option<u16>,
+    ) -> Result<(), LegError> {
         let calling = match &mut self.calling {
             Some(calling) if self.phase == Phase::Outgoing => calling,
             _ => return Err(LegError::WrongState),
@@ -582,7 +593,7 @@ impl Machine {
         Ok(())
     }
 
-    fn send_cancel(&mut self, core: &Core) {
+    fn send_cancel(&mut self, core: &EndpointCore) {
         let request = self
             .calling
             .as_ref()
@@ -590,7 +601,7 @@ impl Machine {
         let Some(request) = request else {
             return;
         };
-        let mut cancel = cancel_of(request);
+        let mut cancel = build_cancel(request);
         for (name, value) in reason_headers(self.end_cause) {
             cancel.headers.push(name, value);
         }
@@ -598,30 +609,34 @@ impl Machine {
             .headers
             .via()
             .and_then(|via| via.branch().map(str::to_owned));
-        let key = Key::of_sent(&branch.unwrap_or_default(), &Method::Cancel);
+        let key = TransactionKey::for_client(&branch.unwrap_or_default(), &Method::Cancel);
         // If the transaction table is full, the timer below still ends the leg.
         let _ = core.send_request(&key, cancel, self.dialog.flow, ClientOwner::Nobody);
-        self.arm(core, LegTimer::CancelOverdue, core.times().patience());
+        self.arm(
+            core,
+            LegTimer::CancelOverdue,
+            core.intervals().transaction_timeout(),
+        );
     }
 
-    pub(super) fn ack(&mut self, core: &Core, sdp: Option<String>) -> Result<(), LegError> {
-        if !self.calling.as_ref().is_some_and(Calling::is_answered) {
+    pub(super) fn ack(&mut self, core: &EndpointCore, sdp: Option<String>) -> Result<(), LegError> {
+        if !self.calling.as_ref().is_some_and(UacInvite::is_answered) {
             return Err(LegError::WrongState);
         }
         self.send_ack(core, sdp);
-        self.tell_identity(core);
+        self.send_identity_update(core);
         Ok(())
     }
 
-    pub(super) fn send_ack(&mut self, core: &Core, sdp: Option<String>) {
+    pub(super) fn send_ack(&mut self, core: &EndpointCore, sdp: Option<String>) {
         let bytes = self.make_ack(core, sdp);
         core.transmit(&self.request_flow(), &bytes);
     }
 
     /// Like [`Self::ack`], without sending anything. If the peer has had no ACK, it repeats its
     /// 2xx and gets the ACK then.
-    pub(super) fn acknowledged_before(&mut self, core: &Core) -> Result<(), LegError> {
-        if !self.calling.as_ref().is_some_and(Calling::is_answered) {
+    pub(super) fn restore_acknowledged(&mut self, core: &EndpointCore) -> Result<(), LegError> {
+        if !self.calling.as_ref().is_some_and(UacInvite::is_answered) {
             return Err(LegError::WrongState);
         }
         self.make_ack(core, None);
@@ -629,7 +644,7 @@ impl Machine {
     }
 
     /// Makes the ACK for the last 2xx, and keeps it in case the 2xx is repeated.
-    fn make_ack(&mut self, core: &Core, sdp: Option<String>) -> Bytes {
+    fn make_ack(&mut self, core: &EndpointCore, sdp: Option<String>) -> Bytes {
         let invite = self.calling.take().and_then(|calling| calling.request);
         self.dialog.acked = true;
         let mut ack = self.dialog.ack();
@@ -643,11 +658,11 @@ impl Machine {
                 ack.headers.push(name.clone(), answer);
             }
         }
-        core.stamp_alike(&mut ack, self.token, &self.request_flow());
+        core.stamp_deterministic(&mut ack, self.token, &self.request_flow());
         if let Some(sdp) = sdp {
             ack.headers.push(HeaderName::ContentType, "application/sdp");
             ack.body = Bytes::from(sdp.clone());
-            self.note_local_sdp(Some(sdp));
+            self.record_local_sdp(Some(sdp));
         }
         let bytes = ack.to_bytes();
         self.ack = Some((self.dialog.invite_cseq, bytes.clone()));

@@ -1,17 +1,17 @@
 //! The answering side: the peer's INVITE and re-INVITE.
 
-use super::machine::{Machine, Phase, sdp_version, taken_over};
-use super::reliable::Reliable;
-use super::reminder::Reminder;
-use super::update::ask_later;
-use super::{By, LegError, LegEvent, LegSink};
+use super::machine::{LegMachine, Phase, adopt_dialog, sdp_version};
+use super::reliable::ReliableProvisionals;
+use super::reminder::OkProbe;
+use super::update::retry_later_response;
+use super::{LegEndedBy, LegError, LegEvent, LegSink};
 use crate::dialog::Dialog;
-use crate::endpoint::{Core, SUPPORTED};
+use crate::endpoint::{EndpointCore, SUPPORTED};
 use crate::limits;
 use crate::message::{HeaderName, Request, Response, response_to};
 use crate::timer::LegTimer;
 use crate::token::LegToken;
-use crate::transaction::Key;
+use crate::transaction::TransactionKey;
 use crate::transport::Flow;
 use bytes::Bytes;
 use std::sync::Arc;
@@ -21,8 +21,8 @@ use std::time::Duration;
 const PROVISIONAL_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A peer's INVITE or re-INVITE that is not finished.
-pub(super) struct Answering {
-    key: Key,
+pub(super) struct UasInvite {
+    key: TransactionKey,
     request: Arc<Request>,
     cseq: u32,
     /// The last provisional response.
@@ -32,8 +32,8 @@ pub(super) struct Answering {
     interval: Duration,
 }
 
-impl Answering {
-    fn new(key: Key, request: Arc<Request>) -> Self {
+impl UasInvite {
+    fn new(key: TransactionKey, request: Arc<Request>) -> Self {
         Self {
             key,
             cseq: request.headers.cseq().map_or(0, |cseq| cseq.number),
@@ -44,7 +44,7 @@ impl Answering {
         }
     }
 
-    pub(super) fn key(&self) -> &Key {
+    pub(super) fn key(&self) -> &TransactionKey {
         &self.key
     }
 
@@ -65,32 +65,32 @@ impl Answering {
     }
 }
 
-impl Machine {
+impl LegMachine {
     /// The leg of an incoming INVITE.
     pub(crate) fn incoming(
-        core: &Core,
+        core: &EndpointCore,
         token: LegToken,
-        key: Key,
+        key: TransactionKey,
         request: Arc<Request>,
         flow: Flow,
         sink: LegSink,
     ) -> Self {
-        let dialog = Dialog::of_invite(&request, token, core.tokens().tag(token), flow);
+        let dialog = Dialog::from_invite(&request, token, core.token_key().tag(token), flow);
         Self::of_dialog(core, dialog, key, request, sink)
     }
 
     /// The same for an INVITE that another node received.
-    pub(crate) fn revived(
-        core: &Core,
+    pub(crate) fn restored(
+        core: &EndpointCore,
         (token, epoch): (LegToken, u32),
-        key: Key,
+        key: TransactionKey,
         request: Arc<Request>,
         flow: Flow,
         sink: LegSink,
     ) -> Self {
-        let dialog = Dialog::of_invite(&request, token, core.tokens().tag(token), flow);
+        let dialog = Dialog::from_invite(&request, token, core.token_key().tag(token), flow);
         let mut machine =
-            Self::of_dialog(core, taken_over(dialog, epoch, core), key, request, sink);
+            Self::of_dialog(core, adopt_dialog(dialog, epoch, core), key, request, sink);
         if let Some(reliable) = &mut machine.reliable {
             reliable.taken_over = true;
         }
@@ -98,14 +98,14 @@ impl Machine {
     }
 
     fn of_dialog(
-        core: &Core,
+        core: &EndpointCore,
         dialog: Dialog,
-        key: Key,
+        key: TransactionKey,
         request: Arc<Request>,
         sink: LegSink,
     ) -> Self {
         let mut machine = Self::new(dialog, Phase::Incoming, sink);
-        machine.reliable = Reliable::of(&request);
+        machine.reliable = ReliableProvisionals::for_invite(&request);
         // Zero is taken as "no limit": nobody places a call that is not to ring.
         if let Some(seconds) = request
             .headers
@@ -118,11 +118,11 @@ impl Machine {
                 Duration::from_secs(seconds.into()),
             );
         }
-        machine.answering = Some(Answering::new(key, request));
+        machine.answering = Some(UasInvite::new(key, request));
         machine
     }
 
-    fn open_invite(&mut self) -> Result<&mut Answering, LegError> {
+    fn open_invite(&mut self) -> Result<&mut UasInvite, LegError> {
         match &mut self.answering {
             Some(answering) if self.phase == Phase::Incoming => Ok(answering),
             _ => Err(LegError::WrongState),
@@ -131,7 +131,7 @@ impl Machine {
 
     pub(super) fn ring(
         &mut self,
-        core: &Core,
+        core: &EndpointCore,
         status: u16,
         sdp: Option<String>,
     ) -> Result<(), LegError> {
@@ -144,7 +144,9 @@ impl Machine {
         let mut response = response_to(&answering.request, status, "", Some(&tag));
         copy_routes(&answering.request, &mut response);
         response.headers.push(HeaderName::Contact, contact);
-        response.headers.push(HeaderName::Allow, core.allow());
+        response
+            .headers
+            .push(HeaderName::Allow, core.allowed_methods());
         if let Some(sdp) = &sdp {
             response = response.with_body("application/sdp", sdp.clone());
             super::early_media::authorise(&answering.request, &mut response);
@@ -158,43 +160,43 @@ impl Machine {
         }
         self.send_provisional(core, response);
         if sdp.is_some() {
-            self.note_local_sdp(sdp);
+            self.record_local_sdp(sdp);
         }
         Ok(())
     }
 
-    pub(super) fn send_provisional(&mut self, core: &Core, response: Response) {
+    pub(super) fn send_provisional(&mut self, core: &EndpointCore, response: Response) {
         if let Some(answering) = &mut self.answering {
-            core.answer(&answering.key, &response);
+            core.respond(&answering.key, &response);
             answering.provisional = Some(response);
         }
         self.arm(core, LegTimer::Provisional, PROVISIONAL_INTERVAL);
     }
 
-    pub(super) fn resend_provisional(&self, core: &Core) {
+    pub(super) fn resend_provisional(&self, core: &EndpointCore) {
         if let Some(answering) = &self.answering
             && let Some(response) = &answering.provisional
         {
-            core.answer(&answering.key, response);
+            core.respond(&answering.key, response);
         }
     }
 
-    pub(super) fn repeat_provisional(&mut self, core: &Core) {
+    pub(super) fn repeat_provisional(&mut self, core: &EndpointCore) {
         if self.phase != Phase::Incoming {
             return;
         }
-        if !self.ring_on_reliably(core) {
+        if !self.refresh_reliable_provisional(core) {
             self.resend_provisional(core);
         }
         self.arm(core, LegTimer::Provisional, PROVISIONAL_INTERVAL);
     }
 
-    pub(super) fn answer(&mut self, core: &Core, sdp: String) -> Result<(), LegError> {
+    pub(super) fn answer(&mut self, core: &EndpointCore, sdp: String) -> Result<(), LegError> {
         self.open_invite()?;
-        if self.delays_ok(&sdp) {
+        if self.defer_ok(&sdp) {
             if self.ack_hurried {
                 // A PRACK proves as much as an ACK.
-                let patience = core.times().scale(limits::ACK_HURRIED);
+                let patience = core.intervals().scale(limits::ACK_HURRIED);
                 self.arm(core, LegTimer::PrackOverdue, patience);
             }
             return Ok(());
@@ -203,14 +205,17 @@ impl Machine {
         self.disarm(LegTimer::Provisional);
         self.disarm(LegTimer::RepeatReliable);
         self.disarm(LegTimer::PrackOverdue);
-        let is_told = self.reliable.as_ref().is_some_and(Reliable::is_told);
+        let is_told = self
+            .reliable
+            .as_ref()
+            .is_some_and(ReliableProvisionals::is_sdp_sent);
         self.send_ok(core, Some(sdp).filter(|_| !is_told));
         Ok(())
     }
 
     /// Like [`Self::answer`], for a caller who may have an answer from the old owner already. The
     /// answer is sent once, and a re-INVITE may follow at once.
-    pub(super) fn answer_once(&mut self, core: &Core, sdp: String) -> Result<(), LegError> {
+    pub(super) fn answer_once(&mut self, core: &EndpointCore, sdp: String) -> Result<(), LegError> {
         self.answer(core, sdp)?;
         self.answering = None;
         self.disarm(LegTimer::RetransmitOk);
@@ -220,20 +225,24 @@ impl Machine {
 
     /// Brings the leg into the state after [`Self::answer`] and its ACK, without sending
     /// anything.
-    pub(super) fn answered_before(&mut self, core: &Core, sdp: String) -> Result<(), LegError> {
+    pub(super) fn restore_answered(
+        &mut self,
+        core: &EndpointCore,
+        sdp: String,
+    ) -> Result<(), LegError> {
         self.open_invite()?;
         self.phase = Phase::Up;
         if let Some(answering) = self.answering.take() {
             core.abandon(&answering.key);
             let mut unsent = response_to(&answering.request, 200, "", None);
-            self.session_asked(core, &answering.request, &mut unsent);
+            self.negotiate_session_timer(core, &answering.request, &mut unsent);
         }
-        self.note_local_sdp(Some(sdp));
+        self.record_local_sdp(Some(sdp));
         Ok(())
     }
 
     /// Sends the 2xx to the INVITE or re-INVITE that is open.
-    fn send_ok(&mut self, core: &Core, sdp: Option<String>) {
+    fn send_ok(&mut self, core: &EndpointCore, sdp: Option<String>) {
         let Some(mut answering) = self.answering.take() else {
             return;
         };
@@ -242,30 +251,30 @@ impl Machine {
         copy_routes(&answering.request, &mut response);
         let headers = &mut response.headers;
         headers.push(HeaderName::Contact, self.contact(core));
-        headers.push(HeaderName::Allow, core.allow());
+        headers.push(HeaderName::Allow, core.allowed_methods());
         headers.push(HeaderName::Supported, SUPPORTED);
         for (name, value) in &self.identity {
             headers.push(name.clone(), value.as_str());
         }
         self.is_identity_due = false;
-        self.session_asked(core, &answering.request, &mut response);
+        self.negotiate_session_timer(core, &answering.request, &mut response);
         if let Some(sdp) = &sdp {
             response = response.with_body("application/sdp", sdp.clone());
-            self.note_local_sdp(Some(sdp.clone()));
+            self.record_local_sdp(Some(sdp.clone()));
         }
-        core.answer(&answering.key, &response);
+        core.respond(&answering.key, &response);
         answering.ok = Some(response.to_bytes());
-        answering.interval = core.times().t1;
+        answering.interval = core.intervals().t1;
         self.arm(core, LegTimer::RetransmitOk, answering.interval);
         let patience = match self.ack_hurried {
-            true => core.times().scale(limits::ACK_HURRIED),
-            false => core.times().patience(),
+            true => core.intervals().scale(limits::ACK_HURRIED),
+            false => core.intervals().transaction_timeout(),
         };
         self.arm(core, LegTimer::AckOverdue, patience);
         self.answering = Some(answering);
     }
 
-    pub(super) fn retransmit_ok(&mut self, core: &Core) {
+    pub(super) fn retransmit_ok(&mut self, core: &EndpointCore) {
         let flow = self.dialog.flow;
         let Some(answering) = &mut self.answering else {
             return;
@@ -274,26 +283,26 @@ impl Machine {
             return;
         };
         core.transmit(&flow, ok);
-        answering.interval = core.times().double(answering.interval);
+        answering.interval = core.intervals().backoff(answering.interval);
         let interval = answering.interval;
         self.arm(core, LegTimer::RetransmitOk, interval);
     }
 
-    pub(super) fn ack_overdue(&mut self, core: &Core) {
+    pub(super) fn on_ack_timeout(&mut self, core: &EndpointCore) {
         self.answering = None;
         self.disarm(LegTimer::RetransmitOk);
         self.emit(LegEvent::AckTimeout);
         if self.phase == Phase::EndingOnAck {
             self.phase = Phase::Up;
-            return self.send_bye(core, By::Us);
+            return self.send_bye(core, LegEndedBy::Us);
         }
         // Report the end now: the other party must not wait until the BYE times out too.
         self.end_cause = Some(102);
-        self.send_bye(core, By::Lost);
+        self.send_bye(core, LegEndedBy::Lost);
     }
 
     /// Handles an ACK for a 2xx of ours.
-    pub(crate) fn on_ack(&mut self, core: &Core, request: &Request) {
+    pub(crate) fn on_ack(&mut self, core: &EndpointCore, request: &Request) {
         let cseq = request.headers.cseq().map_or(0, |cseq| cseq.number);
         let matches = self
             .answering
@@ -303,18 +312,21 @@ impl Machine {
             return;
         }
         if !matches {
-            return self.acknowledged_again(cseq);
+            return self.on_repeated_ack(cseq);
         }
         self.acknowledged(core, request.sdp());
     }
 
-    fn acknowledged(&mut self, core: &Core, sdp: Option<String>) {
+    fn acknowledged(&mut self, core: &EndpointCore, sdp: Option<String>) {
         let answered = self.answering.take();
         let answer = answered.and_then(|one| Some((one.cseq, one.ok?)));
-        self.reminder = answer.and_then(|(cseq, ok)| Reminder::of(&self.dialog, cseq, ok));
+        self.reminder = answer.and_then(|(cseq, ok)| OkProbe::for_dialog(&self.dialog, cseq, ok));
         self.disarm(LegTimer::RetransmitOk);
         self.disarm(LegTimer::AckOverdue);
-        let early = self.reliable.as_mut().and_then(Reliable::take_answer);
+        let early = self
+            .reliable
+            .as_mut()
+            .and_then(ReliableProvisionals::take_answer);
         let sdp = sdp.or(early);
         if sdp.is_some() {
             self.dialog.remote_sdp.clone_from(&sdp);
@@ -322,14 +334,14 @@ impl Machine {
         self.emit(LegEvent::Acked { sdp });
         if self.phase == Phase::EndingOnAck {
             self.phase = Phase::Up;
-            return self.send_bye(core, By::Us);
+            return self.send_bye(core, LegEndedBy::Us);
         }
-        self.tell_identity(core);
+        self.send_identity_update(core);
     }
 
     pub(super) fn reject(
         &mut self,
-        core: &Core,
+        core: &EndpointCore,
         status: u16,
         reason: &str,
         headers: &[(HeaderName, String)],
@@ -345,19 +357,19 @@ impl Machine {
         for (name, value) in headers {
             response.headers.push(name.clone(), value.as_str());
         }
-        core.answer(&answering.key, &response);
-        let (by, q850) = (By::Us, None);
+        core.respond(&answering.key, &response);
+        let (by, q850) = (LegEndedBy::Us, None);
         self.finish(core, LegEvent::Ended { by, q850 });
         Ok(())
     }
 
     /// The peer cancelled its INVITE. The CANCEL itself was answered already.
-    pub(crate) fn on_cancel(&mut self, core: &Core) {
+    pub(crate) fn on_cancel(&mut self, core: &EndpointCore) {
         let tag = self.dialog.local_tag.clone();
         match &self.answering {
             Some(answering) if !answering.awaits_ack() => {
                 let response = response_to(&answering.request, 487, "", Some(&tag));
-                core.answer(&answering.key, &response);
+                core.respond(&answering.key, &response);
             }
             _ => return,
         }
@@ -369,54 +381,59 @@ impl Machine {
     }
 
     /// Handles a re-INVITE (RFC 3261 §14.2).
-    pub(super) fn on_reinvite(&mut self, core: &Core, key: &Key, request: &Arc<Request>) {
+    pub(super) fn on_reinvite(
+        &mut self,
+        core: &EndpointCore,
+        key: &TransactionKey,
+        request: &Arc<Request>,
+    ) {
         // A peer that sends a re-INVITE has received our answer, even if its ACK was lost or went
         // to the leg's old owner (RFC 5407 §3.1.4). So it stands for the ACK, unless our 2xx carried
         // the offer: then only the ACK can answer it.
-        let answered = |answering: &Answering| answering.awaits_ack() && answering.has_offer();
+        let answered = |answering: &UasInvite| answering.awaits_ack() && answering.has_offer();
         if self.phase == Phase::Up && self.answering.as_ref().is_some_and(answered) {
             self.acknowledged(core, None);
         }
         if self.phase == Phase::Incoming || self.answering.is_some() || self.offered.is_some() {
-            return core.answer(key, &ask_later(request));
+            return core.respond(key, &retry_later_response(request));
         }
-        if self.phase == Phase::Outgoing || self.is_calling() {
-            return core.answer(key, &response_to(request, 491, "", None));
+        if self.phase == Phase::Outgoing || self.has_outgoing_invite() {
+            return core.respond(key, &response_to(request, 491, "", None));
         }
         if self.phase != Phase::Up {
-            return core.answer(key, &response_to(request, 481, "", None));
+            return core.respond(key, &response_to(request, 481, "", None));
         }
         self.dialog.refresh_target(&request.headers);
         let sdp = request.sdp();
-        self.answering = Some(Answering::new(key.clone(), Arc::clone(request)));
+        self.answering = Some(UasInvite::new(key.clone(), Arc::clone(request)));
         // A session refresh changes nothing, so the owner need not decide (RFC 4028 §7.4). While an
         // offer of ours waits to be repeated, the owner knows what is in force.
         if sdp.is_some() && sdp == self.dialog.remote_sdp && self.calling.is_none() {
             let ours = self.dialog.local_sdp.clone();
             return self.send_ok(core, ours);
         }
-        core.answer(key, &response_to(request, 100, "", None));
+        core.respond(key, &response_to(request, 100, "", None));
         self.emit(LegEvent::Reinvited { sdp });
     }
 
-    fn open_offer(&self) -> Result<&Answering, LegError> {
+    fn open_offer(&self) -> Result<&UasInvite, LegError> {
         match &self.answering {
             Some(answering) if self.phase == Phase::Up && !answering.awaits_ack() => Ok(answering),
             _ => Err(LegError::WrongState),
         }
     }
 
-    pub(super) fn is_asked(&self) -> bool {
+    pub(super) fn has_pending_reinvite(&self) -> bool {
         self.offered.is_some() || self.open_offer().is_ok()
     }
 
     pub(super) fn accept_reinvite(
         &mut self,
-        core: &Core,
+        core: &EndpointCore,
         sdp: Option<String>,
     ) -> Result<(), LegError> {
         if self.offered.is_some() {
-            self.accept_offered(core, sdp);
+            self.accept_pending_offer(core, sdp);
             return Ok(());
         }
         let offer = self.open_offer()?.request.sdp();
@@ -427,7 +444,11 @@ impl Machine {
         Ok(())
     }
 
-    pub(super) fn reject_reinvite(&mut self, core: &Core, status: u16) -> Result<(), LegError> {
+    pub(super) fn reject_reinvite(
+        &mut self,
+        core: &EndpointCore,
+        status: u16,
+    ) -> Result<(), LegError> {
         let is_update = self.offered.is_some();
         if !is_update {
             self.open_offer()?;
@@ -438,29 +459,29 @@ impl Machine {
             488
         };
         if is_update {
-            self.refuse_offered(core, status);
+            self.reject_pending_offer(core, status);
         } else {
-            self.refuse_pending(core, status);
+            self.reject_pending(core, status);
         }
         Ok(())
     }
 
     /// Refuses an open re-INVITE or UPDATE, and stops repeating a 2xx.
-    pub(super) fn refuse_pending(&mut self, core: &Core, status: u16) {
-        self.refuse_offered(core, status);
+    pub(super) fn reject_pending(&mut self, core: &EndpointCore, status: u16) {
+        self.reject_pending_offer(core, status);
         if self.phase == Phase::Incoming {
             return;
         }
         if let Some(answering) = self.answering.take()
             && !answering.awaits_ack()
         {
-            core.answer(&answering.key, &final_response(&answering.request, status));
+            core.respond(&answering.key, &final_response(&answering.request, status));
         }
         self.disarm(LegTimer::RetransmitOk);
         self.disarm(LegTimer::AckOverdue);
     }
 
-    pub(super) fn note_local_sdp(&mut self, sdp: Option<String>) {
+    pub(super) fn record_local_sdp(&mut self, sdp: Option<String>) {
         if let Some(version) = sdp.as_deref().and_then(sdp_version) {
             self.dialog.sdp_version = version;
         }
@@ -473,7 +494,7 @@ impl Machine {
 pub(super) fn final_response(request: &Request, status: u16) -> Response {
     let response = response_to(request, status, "", None);
     match status {
-        500 => response.with(HeaderName::RetryAfter, "1"),
+        500 => response.with_header(HeaderName::RetryAfter, "1"),
         _ => response,
     }
 }

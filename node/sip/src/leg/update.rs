@@ -2,37 +2,42 @@
 //! Ours have no SDP: they refresh the session, or tell the peer with whom it is connected.
 
 use super::LegEvent;
-use super::machine::{Machine, Phase};
-use super::reliable::Reliable;
-use super::uas::{Answering, final_response};
-use crate::endpoint::{Core, SUPPORTED};
+use super::machine::{LegMachine, Phase};
+use super::reliable::ReliableProvisionals;
+use super::uas::{UasInvite, final_response};
+use crate::endpoint::{EndpointCore, SUPPORTED};
 use crate::message::{HeaderName, Method, Request, Response, response_to};
 use crate::timer::LegTimer;
-use crate::transaction::Key;
+use crate::transaction::TransactionKey;
 use std::sync::Arc;
 
 /// The peer's UPDATE or PRACK whose offer the owner has not answered yet.
-pub(super) type Offered = (Key, Arc<Request>);
+pub(super) type PendingOffer = (TransactionKey, Arc<Request>);
 
 /// The reason for an UPDATE of ours.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Purpose {
+pub(super) enum UpdatePurpose {
     Refresh,
     Identity,
 }
 
-impl Machine {
+impl LegMachine {
     /// Handles an UPDATE, or a PRACK with an offer (RFC 3311 §5.2).
-    pub(super) fn on_update(&mut self, core: &Core, key: &Key, request: &Arc<Request>) {
+    pub(super) fn on_update(
+        &mut self,
+        core: &EndpointCore,
+        key: &TransactionKey,
+        request: &Arc<Request>,
+    ) {
         if !matches!(self.phase, Phase::Incoming | Phase::Outgoing | Phase::Up) {
-            return core.answer(key, &response_to(request, 481, "", None));
+            return core.respond(key, &response_to(request, 481, "", None));
         }
         let offer = request.sdp();
         if offer.is_some() && self.awaits_their_answer(request) {
-            return core.answer(key, &response_to(request, 491, "", None));
+            return core.respond(key, &response_to(request, 491, "", None));
         }
         if self.offered.is_some() || offer.is_some() && self.owes_answer() {
-            return core.answer(key, &ask_later(request));
+            return core.respond(key, &retry_later_response(request));
         }
         if self.phase != Phase::Outgoing {
             self.dialog.refresh_target(&request.headers);
@@ -45,7 +50,7 @@ impl Machine {
         if is_settled && offer == self.dialog.remote_sdp {
             let ours = self.dialog.local_sdp.clone();
             self.accept_update(core, key, request, ours);
-            return self.go_on(core);
+            return self.send_deferred_response(core);
         }
         self.offered = Some((key.clone(), Arc::clone(request)));
         match offer {
@@ -58,10 +63,13 @@ impl Machine {
     fn awaits_their_answer(&self, request: &Request) -> bool {
         match self.phase {
             Phase::Outgoing => !self.is_answered_early(request),
-            Phase::Incoming => self.reliable.as_ref().is_some_and(Reliable::awaits_answer),
+            Phase::Incoming => self
+                .reliable
+                .as_ref()
+                .is_some_and(ReliableProvisionals::awaits_answer),
             _ => {
-                let offers = |one: &Answering| one.awaits_ack() && !one.has_offer();
-                self.is_calling() || self.answering.as_ref().is_some_and(offers)
+                let offers = |one: &UasInvite| one.awaits_ack() && !one.has_offer();
+                self.has_outgoing_invite() || self.answering.as_ref().is_some_and(offers)
             }
         }
     }
@@ -71,7 +79,10 @@ impl Machine {
         match self.phase {
             Phase::Outgoing => false,
             // An answer in an ordinary provisional response may not have arrived.
-            Phase::Incoming => self.reliable.as_ref().is_none_or(Reliable::owes_answer),
+            Phase::Incoming => self
+                .reliable
+                .as_ref()
+                .is_none_or(ReliableProvisionals::owes_answer),
             _ => {
                 let answering = self.answering.as_ref();
                 answering.is_some_and(|one| !one.awaits_ack())
@@ -80,58 +91,68 @@ impl Machine {
     }
 
     /// Sends the 200 to an UPDATE or PRACK, with our answer if it has an offer.
-    fn accept_update(&mut self, core: &Core, key: &Key, request: &Request, sdp: Option<String>) {
+    fn accept_update(
+        &mut self,
+        core: &EndpointCore,
+        key: &TransactionKey,
+        request: &Request,
+        sdp: Option<String>,
+    ) {
         let mut ok = response_to(request, 200, "", None);
         if request.method == Method::Update {
             let headers = &mut ok.headers;
             headers.push(HeaderName::Contact, self.contact(core));
-            headers.push(HeaderName::Allow, core.allow());
+            headers.push(HeaderName::Allow, core.allowed_methods());
             headers.push(HeaderName::Supported, SUPPORTED);
             if self.phase == Phase::Up {
-                self.session_asked(core, request, &mut ok);
+                self.negotiate_session_timer(core, request, &mut ok);
             }
         }
         if let Some(sdp) = sdp {
             ok = ok.with_body("application/sdp", sdp.clone());
-            self.note_local_sdp(Some(sdp));
+            self.record_local_sdp(Some(sdp));
         }
-        core.answer(key, &ok);
+        core.respond(key, &ok);
     }
 
     /// Accepts the open offer with our answer.
-    pub(super) fn accept_offered(&mut self, core: &Core, sdp: Option<String>) {
+    pub(super) fn accept_pending_offer(&mut self, core: &EndpointCore, sdp: Option<String>) {
         let Some((key, request)) = self.offered.take() else {
             return;
         };
         if self.phase == Phase::Outgoing {
-            self.change_early(&request);
+            self.record_early_offer(&request);
         } else {
             self.dialog.remote_sdp = request.sdp();
         }
         self.accept_update(core, &key, &request, sdp);
-        self.go_on(core);
-        self.tell_identity(core);
+        self.send_deferred_response(core);
+        self.send_identity_update(core);
     }
 
     /// Refuses the open offer, if there is one.
-    pub(super) fn refuse_offered(&mut self, core: &Core, status: u16) {
+    pub(super) fn reject_pending_offer(&mut self, core: &EndpointCore, status: u16) {
         let Some((key, request)) = self.offered.take() else {
             return;
         };
-        core.answer(&key, &final_response(&request, status));
-        self.go_on(core);
+        core.respond(&key, &final_response(&request, status));
+        self.send_deferred_response(core);
     }
 
     /// From now on our responses to the peer's INVITE carry these headers, which say with whom it is
     /// connected. In a call that is up an UPDATE says so at once, if the peer takes any.
-    pub(super) fn identify(&mut self, core: &Core, identity: Vec<(HeaderName, String)>) {
+    pub(super) fn set_connected_identity(
+        &mut self,
+        core: &EndpointCore,
+        identity: Vec<(HeaderName, String)>,
+    ) {
         self.is_identity_due |= self.identity != identity;
         self.identity = identity;
-        self.tell_identity(core);
+        self.send_identity_update(core);
     }
 
     /// Sends the UPDATE that is due, unless another exchange is under way.
-    pub(super) fn tell_identity(&mut self, core: &Core) {
+    pub(super) fn send_identity_update(&mut self, core: &EndpointCore) {
         let may = self.phase == Phase::Up && self.dialog.peer_updates;
         if !self.is_identity_due || !may || self.is_busy() || self.updating.is_some() {
             return;
@@ -139,17 +160,17 @@ impl Machine {
         self.is_identity_due = false;
         let mut update = self.dialog.request(Method::Update);
         update.headers.push(HeaderName::Supported, "timer");
-        self.session_of_request(&mut update);
+        self.add_session_expires(&mut update);
         for (name, value) in &self.identity {
             update.headers.push(name.clone(), value.as_str());
         }
-        self.updating = Some(Purpose::Identity);
+        self.updating = Some(UpdatePurpose::Identity);
         self.send_request(core, update);
     }
 
     /// The final response to an UPDATE of ours.
-    pub(super) fn on_update_response(&mut self, core: &Core, response: &Response) {
-        let for_identity = self.updating.take() == Some(Purpose::Identity);
+    pub(super) fn on_update_response(&mut self, core: &EndpointCore, response: &Response) {
+        let for_identity = self.updating.take() == Some(UpdatePurpose::Identity);
         if response.is_success() {
             self.dialog.refresh_target(&response.headers);
             // Some phones leave the session timer out of this answer. Then our refreshes go on, and
@@ -157,31 +178,31 @@ impl Machine {
             let session = self.dialog.session;
             let is_ours = session.is_some_and(|session| session.we_refresh);
             if !for_identity || !is_ours || response.headers.session_expires().is_some() {
-                self.session_answered(core, response);
+                self.accept_session_timer(core, response);
             }
         } else if for_identity {
             // No call ends because of a name.
         } else if self.learn_min_se(response) {
-            self.arm(core, LegTimer::Refresh, core.times().t1);
+            self.arm(core, LegTimer::Refresh, core.intervals().t1);
         } else {
-            self.refresh_refused(core, response);
-            self.lost_if_dead(core, response.status);
+            self.on_refresh_rejected(core, response);
+            self.end_if_dialog_gone(core, response.status);
         }
-        self.tell_identity(core);
+        self.send_identity_update(core);
     }
 
     /// No response came to an UPDATE of ours.
-    pub(super) fn on_update_timeout(&mut self, core: &Core) {
-        if self.updating.take() == Some(Purpose::Identity) {
+    pub(super) fn on_update_timeout(&mut self, core: &EndpointCore) {
+        if self.updating.take() == Some(UpdatePurpose::Identity) {
             self.dialog.peer_updates = false;
         } else {
-            self.lost_if_dead(core, 408);
+            self.end_if_dialog_gone(core, 408);
         }
     }
 }
 
 /// Asks the peer to repeat a request later: we still have to answer an earlier one (RFC 3261 §14.2).
-pub(super) fn ask_later(request: &Request) -> Response {
+pub(super) fn retry_later_response(request: &Request) -> Response {
     let seconds = rand::random_range(0..10_u32).to_string();
-    response_to(request, 500, "", None).with(HeaderName::RetryAfter, seconds)
+    response_to(request, 500, "", None).with_header(HeaderName::RetryAfter, seconds)
 }

@@ -54,7 +54,7 @@ impl NameAddr {
 
     /// Length in bytes of the URI and the parameters of one well-formed address, without its
     /// display name. `None` for any other text.
-    pub(super) fn length(text: &str) -> Option<usize> {
+    pub(super) fn len_without_name(text: &str) -> Option<usize> {
         let parts = NameAddrRef::parse(text)?;
         UriRef::parse(parts.uri)?;
         Some(parts.uri.len() + parts.params.len())
@@ -131,7 +131,10 @@ impl<'a> NameAddrRef<'a> {
                 return Self::parse_bare(text);
             }
             let name = trim(name);
-            if !name.bytes().all(|byte| TOKEN.has(byte) || BLANK.has(byte)) {
+            if !name
+                .bytes()
+                .all(|byte| TOKEN.contains(byte) || BLANK.contains(byte))
+            {
                 return None;
             }
             let words = if name.is_empty() {
@@ -227,7 +230,7 @@ impl<'a> ViaRef<'a> {
             return None;
         }
         let (transport, rest) = BLANK.split_before(trim(rest));
-        if transport.is_empty() || !TOKEN.has_all(transport) {
+        if transport.is_empty() || !TOKEN.matches_all(transport) {
             return None;
         }
         let (sent_by, params) = split_before(rest, b';');
@@ -262,7 +265,7 @@ impl<'a> ViaRef<'a> {
 
     /// Appends the value with the real source of the request: `received` always, `rport` if the sender asked for
     /// it (RFC 3261 §18.2.1, RFC 3581 §4).
-    pub(crate) fn write_marked(&self, source: SocketAddr, out: &mut String) {
+    pub(crate) fn write_with_received(&self, source: SocketAddr, out: &mut String) {
         out.push_str("SIP/2.0/");
         out.extend(self.transport.chars().map(|c| c.to_ascii_uppercase()));
         out.extend([" ", &self.host]);
@@ -394,7 +397,7 @@ pub fn split_list(value: &str) -> impl Iterator<Item = &str> {
 }
 
 fn list_end(text: &str) -> usize {
-    const MARKS: AsciiSet = AsciiSet::of(",<>\"");
+    const MARKS: AsciiSet = AsciiSet::new(",<>\"");
     let (mut rest, mut depth) = (text, 0_u32);
     if memchr::memchr(b',', text.as_bytes()).is_none() {
         return text.len();
@@ -424,7 +427,7 @@ fn behind_mark(text: &str) -> Option<&str> {
 
 /// The first parameter of `a=b;c`, and the rest from its `;` on. `None` if a quote in it is not closed.
 fn first_param(text: &str) -> Option<(&str, &str)> {
-    const MARKS: AsciiSet = AsciiSet::of(";\"");
+    const MARKS: AsciiSet = AsciiSet::new(";\"");
     let mut rest = MARKS.split_before(text).1;
     while rest.starts_with('"') {
         rest = MARKS.split_before(behind_mark(rest)?).1;
@@ -506,7 +509,7 @@ fn push_param(out: &mut String, name: &str, value: Option<&str>) {
 
 /// Parameters without the white space around `;` and `=`.
 fn tidy_params(params: &str) -> String {
-    if !BLANK.has_any(params) {
+    if !BLANK.matches_any(params) {
         return params.to_owned();
     }
     let mut out = String::with_capacity(params.len());
@@ -532,9 +535,9 @@ pub(super) fn valid_params(params: &str) -> bool {
 }
 
 fn valid_param(param: &str) -> bool {
-    const QUOTED_ONLY: AsciiSet = AsciiSet::of(" \t,<>\"");
+    const QUOTED_ONLY: AsciiSet = AsciiSet::new(" \t,<>\"");
     let (name, value) = name_and_value(param);
     let value_fits =
-        value.is_none_or(|v| !v.is_empty() && (v.starts_with('"') || !QUOTED_ONLY.has_any(v)));
-    !name.is_empty() && TOKEN.has_all(name) && value_fits
+        value.is_none_or(|v| !v.is_empty() && (v.starts_with('"') || !QUOTED_ONLY.matches_any(v)));
+    !name.is_empty() && TOKEN.matches_all(name) && value_fits
 }

@@ -15,7 +15,7 @@ const PARTS_MAX: usize = 32;
 
 /// Content of a body, as far as we need it.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Content<'a> {
+pub(crate) enum BodyContent<'a> {
     /// No SDP, and no part that we must understand.
     Nothing,
     /// The session description.
@@ -25,9 +25,9 @@ pub(crate) enum Content<'a> {
 }
 
 /// The content of a body that came with these headers.
-pub(crate) fn content_of<'a>(headers: &Headers, body: &'a [u8]) -> Content<'a> {
+pub(crate) fn classify_body<'a>(headers: &Headers, body: &'a [u8]) -> BodyContent<'a> {
     if body.trim_ascii().is_empty() {
-        return Content::Nothing;
+        return BodyContent::Nothing;
     }
     let disposition = headers.get(&HeaderName::ContentDisposition);
     let encoding = headers.get(&HeaderName::ContentEncoding);
@@ -44,7 +44,7 @@ pub(crate) fn content_of<'a>(headers: &Headers, body: &'a [u8]) -> Content<'a> {
     };
     // A body with a single part must be understood, unless it says otherwise.
     match part.content(0) {
-        Content::Nothing if !part.is_optional() && !part.is_multipart() => Content::Foreign,
+        BodyContent::Nothing if !part.is_optional() && !part.is_multipart() => BodyContent::Foreign,
         content => content,
     }
 }
@@ -102,35 +102,36 @@ impl<'a> Part<'a, '_> {
             .any(|one| kind.eq_ignore_ascii_case(one))
     }
 
-    fn content(&self, depth: usize) -> Content<'a> {
+    fn content(&self, depth: usize) -> BodyContent<'a> {
         if self.is_multipart() && depth < DEPTH_MAX {
             return self.content_of_parts(depth);
         }
         let is_description = self.kind().eq_ignore_ascii_case("application/sdp");
         if is_description && self.is_of_session() && !self.encoded {
-            return Content::Description(self.body);
+            return BodyContent::Description(self.body);
         }
         if self.is_required() {
-            Content::Foreign
+            BodyContent::Foreign
         } else {
-            Content::Nothing
+            BodyContent::Nothing
         }
     }
 
-    fn content_of_parts(&self, depth: usize) -> Content<'a> {
+    fn content_of_parts(&self, depth: usize) -> BodyContent<'a> {
         let Some(boundary) = self.param("boundary").filter(|text| !text.is_empty()) else {
-            return Content::Nothing;
+            return BodyContent::Nothing;
         };
         let contents = parts(self.body, boundary.trim_end())
             .into_iter()
             .take(PARTS_MAX)
             .map(|body| part(body).content(depth + 1));
-        let contents: Vec<Content<'a>> = contents.collect();
+        let contents: Vec<BodyContent<'a>> = contents.collect();
         let alternative = self.kind().eq_ignore_ascii_case("multipart/alternative");
-        if !alternative && contents.contains(&Content::Foreign) && !self.is_optional() {
-            return Content::Foreign;
+        if !alternative && contents.contains(&BodyContent::Foreign) && !self.is_optional() {
+            return BodyContent::Foreign;
         }
-        let is_description = |content: &Content<'_>| matches!(content, Content::Description(_));
+        let is_description =
+            |content: &BodyContent<'_>| matches!(content, BodyContent::Description(_));
         let mut descriptions = contents.into_iter().filter(is_description);
         // Among alternatives the sender prefers the last one (RFC 2046 §5.1.4).
         let chosen = if alternative {
@@ -138,7 +139,7 @@ impl<'a> Part<'a, '_> {
         } else {
             descriptions.next()
         };
-        chosen.unwrap_or(Content::Nothing)
+        chosen.unwrap_or(BodyContent::Nothing)
     }
 }
 
@@ -241,10 +242,10 @@ mod tests {
         for (name, value) in lines {
             headers.push(name.clone(), *value);
         }
-        match content_of(&headers, body.as_bytes()) {
-            Content::Nothing => Ok(None),
-            Content::Description(sdp) => Ok(Some(String::from_utf8_lossy(sdp).into_owned())),
-            Content::Foreign => Err(()),
+        match classify_body(&headers, body.as_bytes()) {
+            BodyContent::Nothing => Ok(None),
+            BodyContent::Description(sdp) => Ok(Some(String::from_utf8_lossy(sdp).into_owned())),
+            BodyContent::Foreign => Err(()),
         }
     }
 

@@ -85,11 +85,11 @@ impl Headers {
     /// An empty list with room for a usual message.
     #[must_use]
     pub fn new() -> Self {
-        Self::with_room(USUAL_VALUE_BYTES)
+        Self::with_capacity(USUAL_VALUE_BYTES)
     }
 
     /// An empty list with room for so many bytes of values.
-    pub(super) fn with_room(bytes: usize) -> Self {
+    pub(super) fn with_capacity(bytes: usize) -> Self {
         Self {
             fields: Vec::with_capacity(USUAL_FIELDS),
             values: String::with_capacity(bytes),

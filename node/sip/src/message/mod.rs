@@ -17,12 +17,12 @@ mod uri;
 
 pub use address::{CSeq, NameAddr, ReasonValue, SessionExpires, Via, split_list};
 pub(crate) use address::{ViaRef, unquote};
-pub(crate) use body::{Content, content_of};
+pub(crate) use body::{BodyContent, classify_body};
 pub use build::{new_request, reason_phrase, response_to};
 pub use headers::{HeaderName, Headers};
-pub use parse::{ParseError, Rejected, parse, parse_length};
+pub use parse::{ParseError, RejectedMessage, parse, parse_length};
 pub use replaces::Replaces;
-pub use uri::{Scheme, Uri, escape_user, host_of};
+pub use uri::{Scheme, Uri, escape_user, format_host};
 
 use bytes::Bytes;
 use std::fmt::{self, Write};
@@ -203,7 +203,7 @@ impl Response {
 
     /// Adds a header; for building answers in one expression.
     #[must_use]
-    pub fn with(mut self, name: HeaderName, value: impl AsRef<str>) -> Self {
+    pub fn with_header(mut self, name: HeaderName, value: impl AsRef<str>) -> Self {
         self.headers.push(name, value);
         self
     }
@@ -248,9 +248,9 @@ fn finish(mut out: String, headers: &Headers, body: &Bytes) -> Bytes {
 }
 
 fn sdp_of(headers: &Headers, body: &Bytes) -> Option<String> {
-    match content_of(headers, body) {
-        Content::Description(sdp) => Some(String::from_utf8_lossy(sdp).into_owned()),
-        Content::Nothing | Content::Foreign => None,
+    match classify_body(headers, body) {
+        BodyContent::Description(sdp) => Some(String::from_utf8_lossy(sdp).into_owned()),
+        BodyContent::Nothing | BodyContent::Foreign => None,
     }
 }
 
@@ -259,7 +259,7 @@ mod tests {
     use super::*;
 
     /// The text of a small request with these header lines.
-    fn request(lines: &str) -> Result<Message, Rejected> {
+    fn request(lines: &str) -> Result<Message, RejectedMessage> {
         let text = format!(
             "OPTIONS sip:a@b SIP/2.0\r\nVia: SIP/2.0/UDP h;branch=z9hG4bKx\r\nCall-ID: c\r\n\
              CSeq: 1 OPTIONS\r\n{lines}\r\n\r\n"

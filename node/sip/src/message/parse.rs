@@ -2,7 +2,7 @@
 //!
 //! This takes two steps: frame (start line, header lines, body), then check. A message that fails
 //! the check gets one [`repair`]. A request that still fails is answered if it contains a return
-//! address; `Rejected::response` is that answer.
+//! address; `RejectedMessage::response` is that answer.
 
 use super::address::{CSeq, NameAddr, Via, param_of, split_list};
 use super::build::response_to;
@@ -34,14 +34,14 @@ impl ParseError {
 
 /// A message that was not accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Rejected {
+pub struct RejectedMessage {
     /// The fault.
     pub error: ParseError,
     /// The answer to send, if the message is a request with a usable return address.
     pub response: Option<Box<Response>>,
 }
 
-impl From<ParseError> for Rejected {
+impl From<ParseError> for RejectedMessage {
     fn from(error: ParseError) -> Self {
         Self {
             error,
@@ -53,8 +53,8 @@ impl From<ParseError> for Rejected {
 /// Parses one datagram or one stream frame.
 ///
 /// # Errors
-/// [`Rejected`] with the fault, and with the 400 or 505 to send where one can be built.
-pub fn parse(bytes: &[u8]) -> Result<Message, Rejected> {
+/// [`RejectedMessage`] with the fault, and with the 400 or 505 to send where one can be built.
+pub fn parse(bytes: &[u8]) -> Result<Message, RejectedMessage> {
     if bytes.len() > limits::MESSAGE_BYTES_MAX {
         return Err(ParseError::new("message too large", None).into());
     }
@@ -183,7 +183,7 @@ fn unfold(text: &str) -> String {
 /// goes on, so that a request can still be answered.
 fn header_lines(text: &str) -> (Headers, Option<ParseError>) {
     // The names leave room for the source that is added to Via.
-    let mut headers = Headers::with_room(text.len());
+    let mut headers = Headers::with_capacity(text.len());
     let mut fault = None;
     for line in lines(text) {
         let Some((name, value)) = header_line(line) else {
@@ -205,10 +205,10 @@ fn header_lines(text: &str) -> (Headers, Option<ParseError>) {
 fn header_line(line: &str) -> Option<(HeaderName, &str)> {
     let (name, value) = split_once(line, b':')?;
     let name = name.trim_end();
-    (!name.is_empty() && TOKEN.has_all(name)).then(|| (HeaderName::from_text(name), value))
+    (!name.is_empty() && TOKEN.matches_all(name)).then(|| (HeaderName::from_text(name), value))
 }
 
-fn response(line: &str, mut headers: Headers, body: &[u8]) -> Result<Response, Rejected> {
+fn response(line: &str, mut headers: Headers, body: &[u8]) -> Result<Response, RejectedMessage> {
     let (version, rest) = line.split_once(' ').unwrap_or((line, ""));
     if version != "2.0" {
         return Err(ParseError::new("unknown protocol version", None).into());
@@ -236,7 +236,7 @@ fn request(
     headers: Headers,
     body: &[u8],
     fault: Option<ParseError>,
-) -> Result<Request, Rejected> {
+) -> Result<Request, RejectedMessage> {
     let version_at = start
         .as_bytes()
         .windows(4)
@@ -250,7 +250,7 @@ fn request(
         headers,
         body: Bytes::new(),
     };
-    let method_fits = TOKEN.has_all(request.method.as_str());
+    let method_fits = TOKEN.matches_all(request.method.as_str());
     if request.method.as_str().is_empty() || !method_fits {
         return Err(ParseError::new("malformed method", None).into());
     }
@@ -309,7 +309,7 @@ fn request_uri(start: &str) -> Result<Uri, ParseError> {
 
 /// Builds the answer to a request that failed its check, if the request has a usable return
 /// address.
-fn refuse(request: &Request, status: u16, error: ParseError) -> Rejected {
+fn refuse(request: &Request, status: u16, error: ParseError) -> RejectedMessage {
     let headers = &request.headers;
     let answerable = request.method != Method::Ack
         && headers.get(&HeaderName::Via).is_some()
@@ -331,7 +331,7 @@ fn refuse(request: &Request, status: u16, error: ParseError) -> Rejected {
         };
         Box::new(response_to(request, status, &text, None))
     });
-    Rejected { error, response }
+    RejectedMessage { error, response }
 }
 
 fn check_request(request: &Request) -> Result<(), ParseError> {
@@ -399,7 +399,7 @@ fn check_addresses(request: &Request) -> Result<(), ParseError> {
 
 /// Checks that an address is well formed and not longer than what may be stored.
 fn check_address(value: &str, name: &HeaderName) -> Result<(), ParseError> {
-    match NameAddr::length(value) {
+    match NameAddr::len_without_name(value) {
         None => Err(ParseError::new("malformed address", Some(name))),
         Some(length) if length > limits::URI_BYTES_MAX => {
             Err(ParseError::new("address too long", Some(name)))

@@ -40,7 +40,7 @@ impl Replaces {
     ///
     /// # Errors
     /// [`ParseError`] when it breaks the grammar.
-    pub fn of_uri(uri: &Uri) -> Result<Option<Self>, ParseError> {
+    pub fn from_uri(uri: &Uri) -> Result<Option<Self>, ParseError> {
         let headers = uri.headers.trim_start_matches('?').split('&');
         let mut named = headers.filter_map(|header| header.split_once('='));
         let found = named.find(|(name, _)| name.eq_ignore_ascii_case("Replaces"));
@@ -72,7 +72,7 @@ mod tests {
         ] {
             let uri = Uri::parse(address).expect(address);
             assert_eq!(
-                Replaces::of_uri(&uri),
+                Replaces::from_uri(&uri),
                 Ok(Some(dialog.clone())),
                 "{address}"
             );
@@ -95,8 +95,8 @@ mod tests {
             assert_eq!(Replaces::parse(value), None, "{value}");
         }
         let uri = Uri::parse("sip:h?Replaces=a").expect("an address");
-        assert!(Replaces::of_uri(&uri).is_err());
+        assert!(Replaces::from_uri(&uri).is_err());
         let uri = Uri::parse("sip:1003@h").expect("an address");
-        assert_eq!(Replaces::of_uri(&uri), Ok(None));
+        assert_eq!(Replaces::from_uri(&uri), Ok(None));
     }
 }

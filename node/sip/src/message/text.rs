@@ -7,13 +7,13 @@
 pub(crate) struct AsciiSet([bool; 256]);
 
 /// The characters of a token (RFC 3261 §25.1).
-pub(crate) const TOKEN: AsciiSet = AsciiSet::of("-.!%*_+`'~").and_alphanumerics();
+pub(crate) const TOKEN: AsciiSet = AsciiSet::new("-.!%*_+`'~").and_alphanumerics();
 /// White space within a line.
-pub(crate) const BLANK: AsciiSet = AsciiSet::of(" \t");
+pub(crate) const BLANK: AsciiSet = AsciiSet::new(" \t");
 
 impl AsciiSet {
     /// The set of these characters.
-    pub(crate) const fn of(members: &str) -> Self {
+    pub(crate) const fn new(members: &str) -> Self {
         let (mut set, mut left) = (Self([false; 256]), members.as_bytes());
         while let [first, rest @ ..] = left {
             set = set.and_range(*first, *first);
@@ -40,23 +40,23 @@ impl AsciiSet {
     }
 
     /// True for a member.
-    pub(crate) fn has(&self, byte: u8) -> bool {
+    pub(crate) fn contains(&self, byte: u8) -> bool {
         self.0[usize::from(byte)]
     }
 
     /// True if the text consists of members, or is empty.
-    pub(crate) fn has_all(&self, text: &str) -> bool {
-        text.bytes().all(|byte| self.has(byte))
+    pub(crate) fn matches_all(&self, text: &str) -> bool {
+        text.bytes().all(|byte| self.contains(byte))
     }
 
     /// True if there is a member in the text.
-    pub(crate) fn has_any(&self, text: &str) -> bool {
-        text.bytes().any(|byte| self.has(byte))
+    pub(crate) fn matches_any(&self, text: &str) -> bool {
+        text.bytes().any(|byte| self.contains(byte))
     }
 
     /// The text before the first member, and the rest, which is empty without a member.
     pub(crate) fn split_before<'t>(&self, text: &'t str) -> (&'t str, &'t str) {
-        split(text, text.bytes().position(|byte| self.has(byte)))
+        split(text, text.bytes().position(|byte| self.contains(byte)))
     }
 }
 
@@ -103,9 +103,9 @@ mod tests {
             prop_assert_eq!(trim(&text), text.trim());
             prop_assert_eq!(split_once(&text, b'='), text.split_once('='));
             let blank = text.find([' ', '\t']);
-            prop_assert_eq!(BLANK.has_any(&text), blank.is_some());
+            prop_assert_eq!(BLANK.matches_any(&text), blank.is_some());
             prop_assert_eq!(BLANK.split_before(&text), text.split_at(blank.unwrap_or(text.len())));
-            prop_assert_eq!(TOKEN.has_all(&text), text.chars().all(|c| c == 'a'));
+            prop_assert_eq!(TOKEN.matches_all(&text), text.chars().all(|c| c == 'a'));
         }
     }
 }

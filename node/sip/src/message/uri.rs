@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 use std::fmt::{self, Write};
 
 /// Characters that stand nowhere in a URI,
-const FORBIDDEN: AsciiSet = AsciiSet::of("<>\"\x7f").and_range(0, b' ');
+const FORBIDDEN: AsciiSet = AsciiSet::new("<>\"\x7f").and_range(0, b' ');
 /// and those that do not stand in its user part.
-const NOT_IN_USER: AsciiSet = AsciiSet::of("@[]\\^");
+const NOT_IN_USER: AsciiSet = AsciiSet::new("@[]\\^");
 /// The characters of a host name or an IPv4 address.
-const HOST: AsciiSet = AsciiSet::of(".-_").and_alphanumerics();
+const HOST: AsciiSet = AsciiSet::new(".-_").and_alphanumerics();
 /// Parameters and headers begin with these.
-const BEHIND_PORT: AsciiSet = AsciiSet::of(";?");
+const BEHIND_PORT: AsciiSet = AsciiSet::new(";?");
 
 /// The scheme of a URI.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -78,7 +78,7 @@ impl SchemeRef<'_> {
 
 impl<'a> UriRef<'a> {
     pub(super) fn parse(text: &'a str) -> Option<Self> {
-        if FORBIDDEN.has_any(text) {
+        if FORBIDDEN.matches_any(text) {
             return None;
         }
         let (scheme, rest) = split_once(text, b':')?;
@@ -142,8 +142,8 @@ impl Uri {
 
     /// A `sip:` URI for a socket address.
     #[must_use]
-    pub fn of_address(user: Option<&str>, address: std::net::SocketAddr) -> Self {
-        Self::sip(user, &host_of(address.ip()), Some(address.port()))
+    pub fn from_address(user: Option<&str>, address: std::net::SocketAddr) -> Self {
+        Self::sip(user, &format_host(address.ip()), Some(address.port()))
     }
 
     /// Reads a URI; `None` when it breaks the grammar.
@@ -277,7 +277,7 @@ impl std::str::FromStr for Uri {
 
 /// A host as written in a URI or Via: IPv6 gets brackets.
 #[must_use]
-pub fn host_of(ip: std::net::IpAddr) -> String {
+pub fn format_host(ip: std::net::IpAddr) -> String {
     match ip {
         std::net::IpAddr::V4(ip) => ip.to_string(),
         std::net::IpAddr::V6(ip) => format!("[{ip}]"),
@@ -343,7 +343,7 @@ fn parse_scheme(text: &str) -> Option<SchemeRef<'_>> {
 }
 
 fn valid_user(user: &str) -> bool {
-    !user.is_empty() && !NOT_IN_USER.has_any(user) && valid_escapes(user)
+    !user.is_empty() && !NOT_IN_USER.matches_any(user) && valid_escapes(user)
 }
 
 fn valid_escapes(text: &str) -> bool {
@@ -384,7 +384,7 @@ pub(super) fn parse_hostport(text: &str) -> Option<(&str, Option<u16>)> {
             None => (text, None),
         }
     };
-    let valid = host.starts_with('[') || (!host.is_empty() && HOST.has_all(host));
+    let valid = host.starts_with('[') || (!host.is_empty() && HOST.matches_all(host));
     if !valid {
         return None;
     }

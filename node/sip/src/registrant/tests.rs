@@ -48,7 +48,7 @@ impl Bench {
             let due = self.registrant.due().expect("something is to be done");
             self.now = self.now.max(due);
             self.number += 1;
-            if let Some(request) = self.registrant.request(self.now, self.number) {
+            if let Some(request) = self.registrant.next_request(self.now, self.number) {
                 return request;
             }
         }
@@ -62,14 +62,14 @@ impl Bench {
         for (name, value) in headers {
             response.headers.push(name.clone(), *value);
         }
-        self.registrant.answered(self.now, 1.0, Ok(&response));
+        self.registrant.on_response(self.now, 1.0, Ok(&response));
         self.pause()
     }
 
     fn silence(&mut self) -> Duration {
         self.request();
         let why = Err("no answer");
-        self.registrant.answered(self.now, 1.0, why);
+        self.registrant.on_response(self.now, 1.0, why);
         self.pause()
     }
 
@@ -166,7 +166,7 @@ fn another_address_of_the_registrar_is_asked_at_once() {
     bench.answer(401, &[(HeaderName::WwwAuthenticate, CHALLENGE)]);
     let first = bench.request();
     assert!(first.headers.get(&HeaderName::Authorization).is_some());
-    bench.registrant.elsewhere();
+    bench.registrant.fail_over();
     assert_eq!(bench.pause(), seconds(0));
     let second = bench.request();
     let number = |request: &Request| request.headers.cseq().map_or(0, |cseq| cseq.number);
@@ -209,7 +209,7 @@ fn contacts_of_an_earlier_address_are_removed() {
     assert_eq!(contacts, ["<sip:line@192.0.2.2:5060>"]);
     assert_eq!(header(&tidy, &HeaderName::Expires), "0");
     let response = response_to(&tidy, 200, "", None);
-    bench.registrant.answered(bench.now, 1.0, Ok(&response));
+    bench.registrant.on_response(bench.now, 1.0, Ok(&response));
     assert_eq!(bench.pause(), seconds(100));
     // A registrar that writes an address of its own into the list knows only one contact.
     let mut bench = Bench::new();
@@ -223,7 +223,7 @@ fn another_contact_is_named_from_the_next_request_on() {
     bench.answer(200, &[]);
     let outside = "sip:line@203.0.113.5:5061";
     let at = |contact| Uri::parse(contact).expect("a URI");
-    bench.registrant.reach_at(at(outside));
+    bench.registrant.set_contact(at(outside));
     assert_eq!(bench.pause(), seconds(150), "the old one lasts until then");
     let listed = format!("<{CONTACT}>;expires=150, <{outside}>;expires=300");
     let contact = (HeaderName::Contact, listed.as_str());
@@ -232,8 +232,8 @@ fn another_contact_is_named_from_the_next_request_on() {
     let old = format!("<{CONTACT}>");
     assert_eq!(header(&tidy, &HeaderName::Contact), old);
     // The contact that is removed at the end is the one that the registrar has.
-    bench.registrant.leave(bench.now);
-    bench.registrant.reach_at(at(CONTACT));
+    bench.registrant.unregister(bench.now);
+    bench.registrant.set_contact(at(CONTACT));
     let last = bench.request();
     let own = format!("<{outside}>");
     assert_eq!(header(&last, &HeaderName::Contact), own);
@@ -244,11 +244,11 @@ fn leaving_removes_the_contact_and_ends() {
     for status in [200, 503] {
         let mut bench = Bench::new();
         bench.answer(200, &[]);
-        bench.registrant.leave(bench.now);
+        bench.registrant.unregister(bench.now);
         let last = bench.request();
         assert_eq!(header(&last, &HeaderName::Expires), "0");
         let response = response_to(&last, status, "", None);
-        bench.registrant.answered(bench.now, 1.0, Ok(&response));
+        bench.registrant.on_response(bench.now, 1.0, Ok(&response));
         assert_eq!(bench.registrant.due(), None);
     }
 }
@@ -285,7 +285,7 @@ fn lost_connection_registers_again_with_backoff() {
     let mut bench = Bench::new();
     for pause in [0, 1, 2, 4, 8, 16, 32, 64, 128, 150, 150] {
         bench.answer(200, &[]);
-        bench.registrant.flow_lost(bench.now);
+        bench.registrant.on_flow_lost(bench.now);
         assert_eq!(bench.pause(), seconds(pause));
     }
     bench.silence();

@@ -10,8 +10,8 @@ use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 
-use super::crypto::Chosen;
-use super::{LocalMedia, Media, Refused, Sdp};
+use super::crypto::SelectedMedia;
+use super::{LocalMedia, Media, OfferRejection, Sdp};
 
 /// The protocol of browsers in an `m=` line (RFC 8829 §5.1.2).
 const PROTOCOL: &str = "UDP/TLS/RTP/SAVPF";
@@ -27,7 +27,7 @@ const PRIORITY: u32 = 2_130_706_431;
 
 /// Which side begins the handshake (RFC 4145 §4).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Setup {
+pub enum DtlsSetup {
     /// The one that writes this.
     Active,
     /// The other one.
@@ -37,7 +37,7 @@ pub enum Setup {
     ActPass,
 }
 
-impl Setup {
+impl DtlsSetup {
     const ALL: [Self; 3] = [Self::Active, Self::Passive, Self::ActPass];
 
     fn as_str(self) -> &'static str {
@@ -51,7 +51,7 @@ impl Setup {
 
 /// One side of a session with a browser.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WebRtc {
+pub struct WebRtcAttributes {
     /// Its name in checks (`ice-ufrag`).
     pub name: String,
     /// Its password in checks (`ice-pwd`).
@@ -59,7 +59,7 @@ pub struct WebRtc {
     /// SHA-256 of its certificate.
     pub fingerprint: Option<[u8; 32]>,
     /// Whether it begins the handshake.
-    pub setup: Setup,
+    pub setup: DtlsSetup,
     /// The name of the section (`mid`).
     pub mid: Option<String>,
     /// Reports come at the port of the sound.
@@ -68,24 +68,24 @@ pub struct WebRtc {
 
 /// Both sides of a session with a browser.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WithBrowser {
+pub struct NegotiatedWebRtc {
     /// Ours.
-    pub ours: WebRtc,
+    pub ours: WebRtcAttributes,
     /// The browser's.
-    pub theirs: WebRtc,
+    pub theirs: WebRtcAttributes,
 }
 
-impl WithBrowser {
+impl NegotiatedWebRtc {
     /// True if the way and the keys stay as they are.
     #[must_use]
-    pub fn is_same(&self, other: &Self) -> bool {
-        self.ours.has_same_way(&other.ours)
-            && self.theirs.has_same_way(&other.theirs)
+    pub fn has_same_transport(&self, other: &Self) -> bool {
+        self.ours.has_same_ice_credentials(&other.ours)
+            && self.theirs.has_same_ice_credentials(&other.theirs)
             && self.theirs.fingerprint == other.theirs.fingerprint
     }
 }
 
-impl WebRtc {
+impl WebRtcAttributes {
     /// Our side, with a name and password for checks that nobody can guess.
     #[must_use]
     pub fn new(name: String, password: String, fingerprint: [u8; 32]) -> Self {
@@ -93,7 +93,7 @@ impl WebRtc {
             name,
             password,
             fingerprint: Some(fingerprint),
-            setup: Setup::ActPass,
+            setup: DtlsSetup::ActPass,
             mid: None,
             rtcp_mux: true,
         }
@@ -102,17 +102,17 @@ impl WebRtc {
     /// True if checks go on with the same credentials. Others mean that the browser seeks another way (RFC 8839
     /// §4.4.1.1.1).
     #[must_use]
-    pub fn has_same_way(&self, other: &Self) -> bool {
+    pub fn has_same_ice_credentials(&self, other: &Self) -> bool {
         (&self.name, &self.password) == (&other.name, &other.password)
     }
 
     /// The section's part for a protocol; `None` unless browsers use it.
-    pub(super) fn of_protocol(protocol: &str) -> Option<Self> {
+    pub(super) fn from_protocol(protocol: &str) -> Option<Self> {
         (protocol == PROTOCOL).then(Self::default)
     }
 
     /// Takes in an attribute. Others are dropped.
-    pub(super) fn read(&mut self, name: &str, value: &str) {
+    pub(super) fn parse_attribute(&mut self, name: &str, value: &str) {
         let value = value.trim();
         match name {
             "ice-ufrag" => value.clone_into(&mut self.name),
@@ -120,7 +120,7 @@ impl WebRtc {
             // There may be several, each with another hash.
             "fingerprint" => self.fingerprint = self.fingerprint.or_else(|| sha256(value)),
             "setup" => {
-                let mut all = Setup::ALL.into_iter();
+                let mut all = DtlsSetup::ALL.into_iter();
                 self.setup = all.find(|one| one.as_str() == value).unwrap_or_default();
             }
             "mid" => self.mid = Some(value.to_owned()),
@@ -138,7 +138,7 @@ impl WebRtc {
             self.password.clone_from(&common.password);
         }
         self.fingerprint = self.fingerprint.or(common.fingerprint);
-        if self.setup == Setup::default() {
+        if self.setup == DtlsSetup::default() {
             self.setup = common.setup;
         }
     }
@@ -159,17 +159,21 @@ impl WebRtc {
             && self.fingerprint.is_some()
             && self.rtcp_mux
             // We never begin the handshake.
-            && self.setup != Setup::Passive
+            && self.setup != DtlsSetup::Passive
     }
 
     /// The lines before all sections.
-    pub(super) fn write_common(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    pub(super) fn write_session_attributes(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mid = self.mid.as_deref().unwrap_or(MID);
         write!(f, "a=group:BUNDLE {mid}\r\na=ice-lite\r\n")
     }
 
     /// The lines of the section. Its address and port are the only place where we take sound.
-    pub(super) fn write(&self, media: &Media, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    pub(super) fn write_media_attributes(
+        &self,
+        media: &Media,
+        f: &mut fmt::Formatter<'_>,
+    ) -> fmt::Result {
         let Self { name, password, .. } = self;
         let mid = self.mid.as_deref().unwrap_or(MID);
         write!(f, "a=mid:{mid}\r\na=rtcp-mux\r\n")?;
@@ -202,45 +206,51 @@ fn sha256(value: &str) -> Option<[u8; 32]> {
 
 /// The browser's side of an offer or answer; `None` if it is of another phone.
 #[must_use]
-pub fn webrtc_of(sdp: &str) -> Option<WebRtc> {
+pub fn parse_webrtc(sdp: &str) -> Option<WebRtcAttributes> {
     super::parse(sdp).ok()?.audio()?.web.clone()
 }
 
 /// Both sides of a session with a browser, `None` for another phone. Each side must be one: sound is never
 /// sealed by one side only.
-pub(super) fn agreed(local: &LocalMedia, theirs: &Media) -> Result<Option<WithBrowser>, Refused> {
+pub(super) fn negotiate_webrtc(
+    local: &LocalMedia,
+    theirs: &Media,
+) -> Result<Option<NegotiatedWebRtc>, OfferRejection> {
     match (&local.web, &theirs.web) {
         (None, None) => Ok(None),
-        (Some(ours), Some(theirs)) if theirs.is_whole() => Ok(Some(WithBrowser {
+        (Some(ours), Some(theirs)) if theirs.is_whole() => Ok(Some(NegotiatedWebRtc {
             ours: ours.clone(),
             theirs: theirs.clone(),
         })),
-        (Some(_), Some(_)) => Err(Refused::NotWhole),
-        (Some(_), None) | (None, Some(_)) => Err(Refused::NoAudio),
+        (Some(_), Some(_)) => Err(OfferRejection::NotWhole),
+        (Some(_), None) | (None, Some(_)) => Err(OfferRejection::NoAudio),
     }
 }
 
 /// The section of a browser's offer that is answered.
-pub(super) fn answered<'a>(offer: &'a Sdp, local: &LocalMedia) -> Result<Chosen<'a>, Refused> {
-    let section = offer.audio().ok_or(Refused::NoAudio)?;
-    Ok(Chosen {
+pub(super) fn select_webrtc_media<'a>(
+    offer: &'a Sdp,
+    local: &LocalMedia,
+) -> Result<SelectedMedia<'a>, OfferRejection> {
+    let section = offer.audio().ok_or(OfferRejection::NoAudio)?;
+    Ok(SelectedMedia {
         section,
         srtp: None,
-        web: agreed(local, section)?,
+        web: negotiate_webrtc(local, section)?,
     })
 }
 
 /// Makes a section of ours one for a browser, if the far end is one. In an answer to `theirs` the browser
 /// begins the handshake, and our section has the name of its own.
-pub(super) fn dressed(local: &LocalMedia, plain: Media, theirs: Option<&Media>) -> Media {
+pub(super) fn with_webrtc(local: &LocalMedia, plain: Media, theirs: Option<&Media>) -> Media {
     let Some(ours) = &local.web else {
         return plain;
     };
     let their_mid = theirs.and_then(|theirs| theirs.web.as_ref()?.mid.clone());
-    let web = WebRtc {
+    let web = WebRtcAttributes {
         setup: match theirs {
-            Some(_) => Setup::Passive,
-            None => Setup::ActPass,
+            Some(_) => DtlsSetup::Passive,
+            None => DtlsSetup::ActPass,
         },
         mid: their_mid.or_else(|| ours.mid.clone()),
         ..ours.clone()

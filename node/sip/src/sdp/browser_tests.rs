@@ -47,7 +47,7 @@ fn firefox() -> String {
 }
 
 fn local() -> LocalMedia {
-    let ours = WebRtc::new("ours".to_owned(), "o".repeat(24), [0xab; 32]);
+    let ours = WebRtcAttributes::new("ours".to_owned(), "o".repeat(24), [0xab; 32]);
     LocalMedia {
         ip: "192.0.2.1".parse().expect("valid"),
         port: 20_000,
@@ -57,7 +57,7 @@ fn local() -> LocalMedia {
         session: 77,
         previous: None,
         fax: None,
-        protection: Protection::Off,
+        protection: SrtpPolicy::Off,
         web: Some(ours),
     }
 }
@@ -109,8 +109,8 @@ fn browser_answers_our_offer_and_offers_go_on() {
     assert_eq!(agreed.web.map(|web| web.ours), ours.web);
 
     // Another node reads our side from what we have written.
-    let read = webrtc_of(&first).expect("ours");
-    assert!(read.has_same_way(ours.web.as_ref().expect("ours")));
+    let read = parse_webrtc(&first).expect("ours");
+    assert!(read.has_same_ice_credentials(ours.web.as_ref().expect("ours")));
     ours.web = Some(read);
     assert_eq!(offer(&ours), first, "nothing has changed");
 
@@ -133,7 +133,7 @@ fn session_with_a_browser_is_the_same_until_way_or_key_change() {
         ("12:DF", "13:DF", false),
     ] {
         let after = agreed(&chromium().replace(from, to));
-        assert_eq!(before.is_same(&after), is_same, "{to}");
+        assert_eq!(before.has_same_transport(&after), is_same, "{to}");
     }
 }
 
@@ -149,21 +149,41 @@ fn sound_is_never_sealed_by_one_side_only() {
     let without = |line: &str| chromium().replace(line, "");
     let changed = |from: &str, to: &str| chromium().replace(from, to);
     for (offer, local, expected) in [
-        (chromium(), &phone, Refused::NoAudio),
-        (plain.to_owned(), &local(), Refused::NoAudio),
+        (chromium(), &phone, OfferRejection::NoAudio),
+        (plain.to_owned(), &local(), OfferRejection::NoAudio),
         (
             changed("UDP/TLS/RTP/SAVPF", "RTP/SAVPF"),
             &local(),
-            Refused::NoAudio,
+            OfferRejection::NoAudio,
         ),
-        (without(&hash), &local(), Refused::NotWhole),
-        (without("a=rtcp-mux\r\n"), &local(), Refused::NotWhole),
-        (without("a=ice-ufrag:Vx+7\r\n"), &local(), Refused::NotWhole),
-        (changed(PASSWORD, "short"), &local(), Refused::NotWhole),
-        (changed("Vx+7", "a b c"), &local(), Refused::NotWhole),
-        (changed("sha-256", "sha-1"), &local(), Refused::NotWhole),
-        (changed("12:DF", "12DF"), &local(), Refused::NotWhole),
-        (changed("actpass", "passive"), &local(), Refused::NotWhole),
+        (without(&hash), &local(), OfferRejection::NotWhole),
+        (
+            without("a=rtcp-mux\r\n"),
+            &local(),
+            OfferRejection::NotWhole,
+        ),
+        (
+            without("a=ice-ufrag:Vx+7\r\n"),
+            &local(),
+            OfferRejection::NotWhole,
+        ),
+        (
+            changed(PASSWORD, "short"),
+            &local(),
+            OfferRejection::NotWhole,
+        ),
+        (changed("Vx+7", "a b c"), &local(), OfferRejection::NotWhole),
+        (
+            changed("sha-256", "sha-1"),
+            &local(),
+            OfferRejection::NotWhole,
+        ),
+        (changed("12:DF", "12DF"), &local(), OfferRejection::NotWhole),
+        (
+            changed("actpass", "passive"),
+            &local(),
+            OfferRejection::NotWhole,
+        ),
     ] {
         let refused = Err(NegotiateError::Refused(expected));
         assert_eq!(answer(&offer, local), refused, "{offer}");
@@ -174,11 +194,11 @@ fn sound_is_never_sealed_by_one_side_only() {
 #[test]
 fn browser_needs_no_keys_in_messages_on_any_line() {
     for protection in [
-        Protection::Off,
-        Protection::Wanted(OwnKeys::draw()),
-        Protection::Required(OwnKeys::draw()),
+        SrtpPolicy::Off,
+        SrtpPolicy::Wanted(LocalSrtpKeys::draw()),
+        SrtpPolicy::Required(LocalSrtpKeys::draw()),
     ] {
-        assert_eq!(check_protection(&chromium(), &protection), Ok(()));
+        assert_eq!(check_srtp_policy(&chromium(), &protection), Ok(()));
         let mut ours = LocalMedia {
             protection,
             ..local()

@@ -14,7 +14,7 @@ use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use strowger_types::srtp::{KEY_BYTES_MAX, MasterKey, SrtpKeys, Suite};
 
-use super::{LocalMedia, Media, NegotiateError, Refused, Sdp, WithBrowser};
+use super::{LocalMedia, Media, NegotiateError, NegotiatedWebRtc, OfferRejection, Sdp};
 
 /// Some phones leave out the padding.
 static BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -28,7 +28,7 @@ const OFFERED: [Suite; 3] = [Suite::Gcm256, Suite::Gcm128, Suite::Counter80];
 
 /// A line `a=crypto`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Crypto {
+pub struct CryptoAttribute {
     /// Its number. An answer repeats that of the line it takes.
     pub tag: u32,
     /// The key of the writer's packets.
@@ -37,10 +37,10 @@ pub struct Crypto {
     pub mki: u8,
 }
 
-impl Crypto {
+impl CryptoAttribute {
     /// Reads the value of a line. `None` for one that we cannot use: another way of encryption, several
     /// keys, or terms beyond them.
-    pub(super) fn read(value: &str) -> Option<Self> {
+    pub(super) fn parse(value: &str) -> Option<Self> {
         let mut words = value.split_ascii_whitespace();
         let tag = words.next()?.parse().ok()?;
         let suite = Suite::from_name(words.next()?)?;
@@ -62,7 +62,7 @@ impl Crypto {
     }
 }
 
-impl fmt::Display for Crypto {
+impl fmt::Display for CryptoAttribute {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let suite = self.key.suite().as_str();
         let key = BASE64.encode(self.key.as_bytes());
@@ -72,9 +72,9 @@ impl fmt::Display for Crypto {
 
 /// Our keys for a leg, one for each way of encryption.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct OwnKeys(Vec<MasterKey>);
+pub struct LocalSrtpKeys(Vec<MasterKey>);
 
-impl OwnKeys {
+impl LocalSrtpKeys {
     /// New ones.
     #[must_use]
     pub fn draw() -> Self {
@@ -88,17 +88,17 @@ impl OwnKeys {
 
 /// How our side wants the sound of a leg to travel.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum Protection {
+pub enum SrtpPolicy {
     /// In the clear.
     #[default]
     Off,
     /// Encrypted, if the peer can do that.
-    Wanted(OwnKeys),
+    Wanted(LocalSrtpKeys),
     /// Encrypted, and not otherwise.
-    Required(OwnKeys),
+    Required(LocalSrtpKeys),
 }
 
-impl Protection {
+impl SrtpPolicy {
     /// True if nothing goes in the clear.
     #[must_use]
     pub fn is_required(&self) -> bool {
@@ -106,13 +106,13 @@ impl Protection {
     }
 
     /// From now on, sound that is encrypted may not go in the clear any more.
-    pub fn insist(&mut self) {
+    pub fn require(&mut self) {
         if let Self::Wanted(keys) = self {
             *self = Self::Required(std::mem::take(keys));
         }
     }
 
-    fn keys(&self) -> Option<&OwnKeys> {
+    fn keys(&self) -> Option<&LocalSrtpKeys> {
         match self {
             Self::Off => None,
             Self::Wanted(keys) | Self::Required(keys) => Some(keys),
@@ -121,19 +121,19 @@ impl Protection {
 }
 
 /// The section of an offer that is answered, and how its sound is encrypted.
-pub(super) struct Chosen<'a> {
+pub(super) struct SelectedMedia<'a> {
     pub(super) section: &'a Media,
     /// Our line for the answer, and the keys of both sides.
-    pub(super) srtp: Option<(Crypto, SrtpKeys)>,
+    pub(super) srtp: Option<(CryptoAttribute, SrtpKeys)>,
     /// The way and the keys, if the peer is a browser.
-    pub(super) web: Option<WithBrowser>,
+    pub(super) web: Option<NegotiatedWebRtc>,
 }
 
 /// Checks whether we could answer an offer under these terms.
 ///
 /// # Errors
 /// [`NegotiateError`] if not.
-pub fn check_protection(offer: &str, protection: &Protection) -> Result<(), NegotiateError> {
+pub fn check_srtp_policy(offer: &str, protection: &SrtpPolicy) -> Result<(), NegotiateError> {
     let offer = super::parse(offer)?;
     // The sound of a browser is always encrypted.
     let is_browser = offer.audio().is_some_and(|audio| audio.web.is_some());
@@ -147,19 +147,21 @@ pub fn check_protection(offer: &str, protection: &Protection) -> Result<(), Nego
 /// offer still has it.
 fn choose<'a>(
     offer: &'a Sdp,
-    protection: &Protection,
+    protection: &SrtpPolicy,
     in_force: Option<Suite>,
-) -> Result<(&'a Media, Option<&'a Crypto>), Refused> {
+) -> Result<(&'a Media, Option<&'a CryptoAttribute>), OfferRejection> {
     let sound = || {
         let sections = offer.media.iter();
         sections.filter(|media| media.is_audio() && media.port != 0 && media.web.is_none())
     };
     if sound().next().is_none() {
-        return Err(Refused::NoAudio);
+        return Err(OfferRejection::NoAudio);
     }
     let plain = || sound().find(|media| !media.is_secured());
-    if *protection == Protection::Off {
-        return plain().map(|media| (media, None)).ok_or(Refused::Encrypted);
+    if *protection == SrtpPolicy::Off {
+        return plain()
+            .map(|media| (media, None))
+            .ok_or(OfferRejection::Encrypted);
     }
     for suite in in_force.into_iter().chain(Suite::ALL) {
         let with_it = |media: &'a Media| {
@@ -171,14 +173,17 @@ fn choose<'a>(
         }
     }
     match plain() {
-        _ if protection.is_required() => Err(Refused::InTheClear),
+        _ if protection.is_required() => Err(OfferRejection::InTheClear),
         Some(media) => Ok((media, None)),
-        None => Err(Refused::NoCommonSuite),
+        None => Err(OfferRejection::NoCommonSuite),
     }
 }
 
 /// The same for our answer, with our own key.
-pub(super) fn answered<'a>(offer: &'a Sdp, local: &LocalMedia) -> Result<Chosen<'a>, Refused> {
+pub(super) fn select_for_answer<'a>(
+    offer: &'a Sdp,
+    local: &LocalMedia,
+) -> Result<SelectedMedia<'a>, OfferRejection> {
     let last = last_lines(local);
     let in_force = match last.as_slice() {
         [only] => Some(only.key.suite()),
@@ -187,14 +192,14 @@ pub(super) fn answered<'a>(offer: &'a Sdp, local: &LocalMedia) -> Result<Chosen<
     let (section, line) = choose(offer, &local.protection, in_force)?;
     let Some(line) = line else {
         let (srtp, web) = (None, None);
-        return Ok(Chosen { section, srtp, web });
+        return Ok(SelectedMedia { section, srtp, web });
     };
     let suite = line.key.suite();
     let drawn = local.protection.keys().into_iter().flat_map(|keys| &keys.0);
     let mut own = last.iter().map(|line| &line.key).chain(drawn);
     let own = own.find(|key| key.suite() == suite);
-    let ours = *own.ok_or(Refused::NoCommonSuite)?;
-    let answer = Crypto {
+    let ours = *own.ok_or(OfferRejection::NoCommonSuite)?;
+    let answer = CryptoAttribute {
         tag: line.tag,
         key: ours,
         mki: 0,
@@ -204,7 +209,7 @@ pub(super) fn answered<'a>(offer: &'a Sdp, local: &LocalMedia) -> Result<Chosen<
         theirs: line.key,
         mki: line.mki,
     };
-    Ok(Chosen {
+    Ok(SelectedMedia {
         section,
         srtp: Some((answer, keys)),
         web: None,
@@ -212,11 +217,14 @@ pub(super) fn answered<'a>(offer: &'a Sdp, local: &LocalMedia) -> Result<Chosen<
 }
 
 /// The keys on which an answer to our offer has agreed; `None` = sound in the clear.
-pub(super) fn accepted(theirs: &Media, local: &LocalMedia) -> Result<Option<SrtpKeys>, Refused> {
+pub(super) fn keys_from_answer(
+    theirs: &Media,
+    local: &LocalMedia,
+) -> Result<Option<SrtpKeys>, OfferRejection> {
     let ours = last_lines(local);
     let agreed = |has_tag: bool| {
         ours.iter().find_map(|own| {
-            let fits = |line: &&Crypto| {
+            let fits = |line: &&CryptoAttribute| {
                 line.key.suite() == own.key.suite() && (line.tag == own.tag || !has_tag)
             };
             let line = theirs.crypto.iter().find(fits)?;
@@ -230,20 +238,20 @@ pub(super) fn accepted(theirs: &Media, local: &LocalMedia) -> Result<Option<Srtp
     // Some phones number their lines anew.
     match agreed(true).or_else(|| agreed(false)) {
         Some(keys) => Ok(Some(keys)),
-        None if local.protection.is_required() => Err(Refused::InTheClear),
-        None if theirs.is_secured() => Err(Refused::NoCommonSuite),
+        None if local.protection.is_required() => Err(OfferRejection::InTheClear),
+        None if theirs.is_secured() => Err(OfferRejection::NoCommonSuite),
         None => Ok(None),
     }
 }
 
 /// Adds our keys to the section of an offer. A session that was agreed without any goes on so, unless that
 /// is not allowed.
-pub(super) fn offered(mut ours: Media, local: &LocalMedia) -> Media {
+pub(super) fn with_offer_keys(mut ours: Media, local: &LocalMedia) -> Media {
     let Some(keys) = local.protection.keys() else {
         return ours;
     };
     let is_required = local.protection.is_required();
-    match super::negotiate::last_sound(local) {
+    match super::negotiate::last_audio(local) {
         Some(last) if !last.crypto.is_empty() => {
             (ours.protocol, ours.crypto) = (last.protocol, last.crypto);
         }
@@ -251,7 +259,7 @@ pub(super) fn offered(mut ours: Media, local: &LocalMedia) -> Media {
         Some(_) | None => {
             let of = |suite: &Suite| keys.0.iter().find(|key| key.suite() == *suite);
             let lines = (1..).zip(OFFERED.iter().filter_map(of));
-            let lines = lines.map(|(tag, key)| Crypto {
+            let lines = lines.map(|(tag, key)| CryptoAttribute {
                 tag,
                 key: *key,
                 mki: 0,
@@ -266,11 +274,11 @@ pub(super) fn offered(mut ours: Media, local: &LocalMedia) -> Media {
 }
 
 /// The lines in our last description.
-fn last_lines(local: &LocalMedia) -> Vec<Crypto> {
-    if local.protection == Protection::Off {
+fn last_lines(local: &LocalMedia) -> Vec<CryptoAttribute> {
+    if local.protection == SrtpPolicy::Off {
         return Vec::new();
     }
-    let last = super::negotiate::last_sound(local);
+    let last = super::negotiate::last_audio(local);
     last.map_or_else(Vec::new, |last| last.crypto)
 }
 

@@ -58,7 +58,7 @@ impl ErrorCorrection {
 
 /// The terms of one side. Those that it did not name are `None` or false.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fax {
+pub struct T38Params {
     /// Version of T.38.
     pub version: Option<u32>,
     /// Highest rate of the modem, in bit/s.
@@ -79,9 +79,9 @@ pub struct Fax {
     pub error_correction: Option<ErrorCorrection>,
 }
 
-impl Fax {
+impl T38Params {
     /// Takes in an attribute of a section. Unknown ones are dropped.
-    pub(super) fn read(&mut self, name: &str, value: &str) {
+    pub(super) fn parse_attribute(&mut self, name: &str, value: &str) {
         let value = value.trim();
         let number: Option<u32> = value.parse().ok();
         // Its name alone says that a side can do something. Old gateways write `:0` and `:1` behind it.
@@ -110,7 +110,7 @@ impl Fax {
     }
 }
 
-impl fmt::Display for Fax {
+impl fmt::Display for T38Params {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut number = |name: &str, value: Option<u32>| match value {
             Some(value) => write!(f, "a={name}:{value}\r\n"),

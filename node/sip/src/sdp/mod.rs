@@ -9,12 +9,12 @@ mod fax;
 mod negotiate;
 mod text;
 
-pub use browser::{Setup, WebRtc, WithBrowser, webrtc_of};
-pub use crypto::{Crypto, OwnKeys, Protection, check_protection};
-pub use fax::{ErrorCorrection, Fax, RateManagement};
+pub use browser::{DtlsSetup, NegotiatedWebRtc, WebRtcAttributes, parse_webrtc};
+pub use crypto::{CryptoAttribute, LocalSrtpKeys, SrtpPolicy, check_srtp_policy};
+pub use fax::{ErrorCorrection, RateManagement, T38Params};
 pub use negotiate::{
-    Answered, LocalMedia, NegotiateError, Refused, accept_answer, after_refusal, answer, codec_of,
-    is_telephone_event, offer,
+    LocalMedia, NegotiateError, NegotiatedMedia, OfferRejection, accept_answer, answer, codec_of,
+    is_telephone_event, offer, rollback_sdp,
 };
 pub use strowger_types::codec::Codec;
 pub use text::{SdpError, parse};
@@ -72,7 +72,7 @@ impl Direction {
 
     /// The direction with this sending and receiving.
     #[must_use]
-    pub fn of(sends: bool, receives: bool) -> Self {
+    pub fn from_flags(sends: bool, receives: bool) -> Self {
         match (sends, receives) {
             (true, true) => Self::SendRecv,
             (true, false) => Self::SendOnly,
@@ -115,11 +115,11 @@ pub struct Media {
     /// Packet time in ms.
     pub ptime_ms: Option<u32>,
     /// The terms of fax, for a section that has T.38 over UDPTL.
-    pub fax: Option<Fax>,
+    pub fax: Option<T38Params>,
     /// Keys for encrypted sound, as far as we know their kinds.
-    pub crypto: Vec<Crypto>,
+    pub crypto: Vec<CryptoAttribute>,
     /// The way and the keys, for a section of a browser.
-    pub web: Option<WebRtc>,
+    pub web: Option<WebRtcAttributes>,
 }
 
 /// The `o=` line.
@@ -208,7 +208,7 @@ impl fmt::Display for Sdp {
         let common = common.map_or_else(|| address.clone(), |ip| ip.to_string());
         write!(f, "s=-\r\nc=IN {} {common}\r\nt=0 0\r\n", family(&common))?;
         if let Some(web) = self.audio().and_then(|audio| audio.web.as_ref()) {
-            web.write_common(f)?;
+            web.write_session_attributes(f)?;
         }
         for media in &self.media {
             write!(f, "m={} {} {}", media.kind, media.port, media.protocol)?;
@@ -251,7 +251,7 @@ impl fmt::Display for Sdp {
             }
             write!(f, "a={}\r\n", media.direction.as_str())?;
             if let Some(web) = &media.web {
-                web.write(media, f)?;
+                web.write_media_attributes(media, f)?;
             }
         }
         Ok(())

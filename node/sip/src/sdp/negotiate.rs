@@ -5,9 +5,9 @@
 //! media in an offer are answered with port 0. The version in `o=` rises only when our SDP
 //! changes.
 
-use super::text::origin_of;
-use super::{Direction, Fax, Media, Origin, Payload, Protection, Sdp};
-use super::{WebRtc, WithBrowser, browser, crypto};
+use super::text::parse_origin;
+use super::{Direction, Media, Origin, Payload, Sdp, SrtpPolicy, T38Params};
+use super::{NegotiatedWebRtc, WebRtcAttributes, browser, crypto};
 use serde::{Deserialize, Serialize};
 use std::fmt::Write;
 use std::net::{IpAddr, SocketAddr};
@@ -53,18 +53,18 @@ pub struct LocalMedia {
     /// Fax on these terms takes the place of sound: we offer nothing else, and accept it if the peer
     /// offers it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fax: Option<Fax>,
+    pub fax: Option<T38Params>,
     /// Whether the sound is encrypted, and our keys for that. They never leave this process in this form.
     #[serde(skip)]
-    pub protection: Protection,
+    pub protection: SrtpPolicy,
     /// Our side of the way and the keys, if the peer is a browser.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub web: Option<WebRtc>,
+    pub web: Option<WebRtcAttributes>,
 }
 
 /// The result of offer and answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answered {
+pub struct NegotiatedMedia {
     /// Our SDP to send; empty from [`accept_answer`], after which nothing is sent.
     pub sdp: String,
     /// The codec both sides send.
@@ -88,17 +88,17 @@ pub struct Answered {
     pub ptime_ms: Option<u32>,
     /// The terms of the answer if fax takes the place of sound. The codec is then the one that we would
     /// like best afterwards.
-    pub fax: Option<Fax>,
+    pub fax: Option<T38Params>,
     /// The keys of both sides; `None` = nothing is encrypted.
     pub srtp: Option<SrtpKeys>,
     /// The way and the keys, if the peer is a browser. It has no `remote` then.
-    pub web: Option<WithBrowser>,
+    pub web: Option<NegotiatedWebRtc>,
 }
 
 /// The offer cannot be met: answer 488.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
-pub enum Refused {
+pub enum OfferRejection {
     /// No audio over RTP.
     #[error("no audio over RTP/AVP or RTP/SAVP in the offer")]
     NoAudio,
@@ -132,7 +132,7 @@ pub enum NegotiateError {
     Malformed(#[from] super::SdpError),
     /// It is well formed but cannot be met: answer 488.
     #[error(transparent)]
-    Refused(#[from] Refused),
+    Refused(#[from] OfferRejection),
 }
 
 /// Our offer.
@@ -146,8 +146,8 @@ pub fn offer(local: &LocalMedia) -> String {
             let known = known.map_or(&[][..], |audio| &audio.payloads);
             let plain = audio(local, offered(local, known), local.direction);
             match &local.web {
-                Some(_) => browser::dressed(local, plain, None),
-                None => crypto::offered(plain, local),
+                Some(_) => browser::with_webrtc(local, plain, None),
+                None => crypto::with_offer_keys(plain, local),
             }
         }
     };
@@ -173,7 +173,7 @@ pub fn offer(local: &LocalMedia) -> String {
 ///
 /// # Errors
 /// [`NegotiateError`]; the offer is then refused and nothing changes.
-pub fn answer(offer: &str, local: &LocalMedia) -> Result<Answered, NegotiateError> {
+pub fn answer(offer: &str, local: &LocalMedia) -> Result<NegotiatedMedia, NegotiateError> {
     let offer = super::parse(offer)?;
     // Fax has no encryption of its own.
     if let (Some(fax), Some(theirs)) = (&local.fax, offer.fax())
@@ -184,8 +184,8 @@ pub fn answer(offer: &str, local: &LocalMedia) -> Result<Answered, NegotiateErro
         return Ok(with_fax(sdp, local, theirs, fax.clone()));
     }
     let chosen = match &local.web {
-        Some(_) => browser::answered(&offer, local)?,
-        None => crypto::answered(&offer, local)?,
+        Some(_) => browser::select_webrtc_media(&offer, local)?,
+        None => crypto::select_for_answer(&offer, local)?,
     };
     let theirs = chosen.section;
     // Among the codecs they offer, our preference decides.
@@ -196,25 +196,25 @@ pub fn answer(offer: &str, local: &LocalMedia) -> Result<Answered, NegotiateErro
             let found = theirs.payloads.iter().find(|p| codec_of(p) == Some(*codec));
             found.map(|payload| (*codec, payload.number))
         })
-        .ok_or(Refused::NoCommonCodec)?;
+        .ok_or(OfferRejection::NoCommonCodec)?;
     let (codec, payload_type) = codec;
     let events = events_of(theirs, codec).filter(|_| local.events);
     let telephone_event = events.map(|event| event.number);
     let event_rate = events.map_or(codec.clock_rate(), |event| event.rate);
-    let direction = Direction::of(
+    let direction = Direction::from_flags(
         local.direction.sends() && theirs.direction.receives(),
         local.direction.receives() && theirs.direction.sends(),
     );
     let mut payloads = vec![payload(payload_type, codec)];
     payloads.extend(telephone_event.map(|number| event(number, event_rate)));
-    let mut ours = browser::dressed(local, audio(local, payloads, direction), Some(theirs));
+    let mut ours = browser::with_webrtc(local, audio(local, payloads, direction), Some(theirs));
     if chosen.srtp.is_some() || theirs.protocol == "RTP/AVPF" {
         ours.protocol.clone_from(&theirs.protocol);
     }
     if let Some((line, _)) = chosen.srtp {
         ours.crypto.push(line);
     }
-    Ok(Answered {
+    Ok(NegotiatedMedia {
         sdp: write(local, in_place(&offer, theirs, &ours)),
         codec,
         payload_type,
@@ -235,32 +235,32 @@ pub fn answer(offer: &str, local: &LocalMedia) -> Result<Answered, NegotiateErro
 ///
 /// # Errors
 /// [`NegotiateError`] when it is malformed, refuses what we offered or names no codec of ours.
-pub fn accept_answer(answer: &str, local: &LocalMedia) -> Result<Answered, NegotiateError> {
+pub fn accept_answer(answer: &str, local: &LocalMedia) -> Result<NegotiatedMedia, NegotiateError> {
     let answer = super::parse(answer)?;
     if local.fax.is_some() {
-        let theirs = answer.fax().ok_or(Refused::NoFax)?;
+        let theirs = answer.fax().ok_or(OfferRejection::NoFax)?;
         let fax = theirs.fax.clone().unwrap_or_default();
         return Ok(with_fax(String::new(), local, theirs, fax));
     }
-    let theirs = answer.audio().ok_or(Refused::NoAudio)?;
-    let web = browser::agreed(local, theirs)?;
+    let theirs = answer.audio().ok_or(OfferRejection::NoAudio)?;
+    let web = browser::negotiate_webrtc(local, theirs)?;
     let srtp = match &web {
         Some(_) => None,
-        None => crypto::accepted(theirs, local)?,
+        None => crypto::keys_from_answer(theirs, local)?,
     };
     let (codec, payload_type) = theirs
         .payloads
         .iter()
         .filter_map(|payload| Some((codec_of(payload)?, payload.number)))
         .find(|(codec, _)| local.codecs.contains(codec))
-        .ok_or(Refused::NoCommonCodec)?;
+        .ok_or(OfferRejection::NoCommonCodec)?;
     let events = events_of(theirs, codec).filter(|_| local.events);
     let event_rate = events.map_or(codec.clock_rate(), |event| event.rate);
-    let ours = last_sound(local).map_or_else(Vec::new, |audio| audio.payloads);
+    let ours = last_audio(local).map_or_else(Vec::new, |audio| audio.payloads);
     let own = ours.iter().find(|ours| codec_of(ours) == Some(codec));
     let mut own_events = ours.iter().filter(|ours| is_telephone_event(ours));
     let own_events = own_events.find(|event| event.rate == event_rate);
-    Ok(Answered {
+    Ok(NegotiatedMedia {
         sdp: String::new(),
         codec,
         payload_type,
@@ -269,7 +269,7 @@ pub fn accept_answer(answer: &str, local: &LocalMedia) -> Result<Answered, Negot
         own_telephone_event: own_events.map(|event| event.number),
         event_rate,
         remote: remote_of(theirs),
-        direction: Direction::of(
+        direction: Direction::from_flags(
             local.direction.sends() && theirs.direction.receives(),
             local.direction.receives() && theirs.direction.sends(),
         ),
@@ -284,7 +284,7 @@ pub fn accept_answer(answer: &str, local: &LocalMedia) -> Result<Answered, Negot
 /// of the other: some peers compare only versions, and would ignore our next change under a number that
 /// they have seen.
 #[must_use]
-pub fn after_refusal(ours: &str, refused: &str) -> String {
+pub fn rollback_sdp(ours: &str, refused: &str) -> String {
     let (Ok(mut sdp), Ok(later)) = (super::parse(ours), super::parse(refused)) else {
         return ours.to_owned();
     };
@@ -315,7 +315,7 @@ fn previous(local: &LocalMedia) -> Option<Sdp> {
 }
 
 /// The section with sound of our last SDP.
-pub(super) fn last_sound(local: &LocalMedia) -> Option<Media> {
+pub(super) fn last_audio(local: &LocalMedia) -> Option<Media> {
     previous(local)?.media.into_iter().find(Media::has_sound)
 }
 
@@ -394,7 +394,7 @@ fn audio(local: &LocalMedia, payloads: Vec<Payload>, direction: Direction) -> Me
     }
 }
 
-fn image(local: &LocalMedia, fax: Fax) -> Media {
+fn image(local: &LocalMedia, fax: T38Params) -> Media {
     Media {
         kind: "image".to_owned(),
         port: local.port,
@@ -411,9 +411,9 @@ fn image(local: &LocalMedia, fax: Fax) -> Media {
 }
 
 /// The result when fax takes the place of sound.
-fn with_fax(sdp: String, local: &LocalMedia, theirs: &Media, fax: Fax) -> Answered {
+fn with_fax(sdp: String, local: &LocalMedia, theirs: &Media, fax: T38Params) -> NegotiatedMedia {
     let codec = local.codecs.first().copied().unwrap_or(Codec::Pcmu);
-    Answered {
+    NegotiatedMedia {
         sdp,
         codec,
         payload_type: codec.payload_type(),
@@ -464,7 +464,7 @@ fn refused(section: &Media) -> Media {
 
 /// Writes our SDP; the version rises only when it differs from the previous one.
 fn write(local: &LocalMedia, media: Vec<Media>) -> String {
-    let (version, address) = match local.previous.as_deref().and_then(origin_of) {
+    let (version, address) = match local.previous.as_deref().and_then(parse_origin) {
         // RFC 3264 §8: in `o=` only the version changes, even if the media address does.
         Some(origin) => (origin.version, origin.address),
         None => (1, local.ip.to_string()),

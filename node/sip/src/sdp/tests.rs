@@ -16,7 +16,7 @@ fn local() -> LocalMedia {
         session: 77,
         previous: None,
         fax: None,
-        protection: Protection::Off,
+        protection: SrtpPolicy::Off,
         web: None,
     }
 }
@@ -112,7 +112,7 @@ fn only_the_wanted_codecs_are_offered_and_accepted() {
     assert_eq!((accepted.codec, accepted.payload_type), (Codec::Pcma, 8));
     assert_eq!(accepted.telephone_event, None);
     let other = OFFER.replace("AVP 8 0", "AVP 0");
-    let refused = Err(NegotiateError::Refused(Refused::NoCommonCodec));
+    let refused = Err(NegotiateError::Refused(OfferRejection::NoCommonCodec));
     assert_eq!(answer(&other, &only), refused);
     assert_eq!(accept_answer(&other, &only), refused);
 }
@@ -241,15 +241,15 @@ fn further_media_are_refused_in_place() {
 }
 
 /// The terms of a usual gateway.
-fn terms() -> Fax {
-    Fax {
+fn terms() -> T38Params {
+    T38Params {
         version: Some(0),
         bit_rate: Some(14_400),
         rate_management: Some(RateManagement::Transferred),
         buffer: Some(262),
         datagram: Some(176),
         error_correction: Some(ErrorCorrection::Redundancy),
-        ..Fax::default()
+        ..T38Params::default()
     }
 }
 
@@ -290,19 +290,19 @@ fn terms_of_fax_are_read_as_gateways_write_them() {
         "T38FaxMaxBuffer:many",
         "T38FaxUdpEC:t38UDPFEC",
     ];
-    let able = Fax {
+    let able = T38Params {
         removes_fill_bits: true,
         converts_mmr: true,
         rate_management: Some(RateManagement::Local),
         datagram: Some(1_400),
         error_correction: Some(ErrorCorrection::Parity),
-        ..Fax::default()
+        ..T38Params::default()
     };
     for (section, attributes, expected) in [
         ("m=image 4100 udptl t38", &usual[..], terms()),
         ("m=image 4100 UDPTL T38", &old, terms()),
         ("m=image 4100 udptl t38", &own_words, able),
-        ("m=image 4100 udptl t38", &[], Fax::default()),
+        ("m=image 4100 udptl t38", &[], T38Params::default()),
     ] {
         let offer = parse(&fax_offer(section, attributes)).expect("valid");
         let fax = offer.fax().and_then(|media| media.fax.clone());
@@ -344,7 +344,7 @@ fn fax_is_answered_only_when_the_other_side_has_it() {
         assert_eq!(remote, Some(if has_fax { 4_100 } else { 4_000 }));
         let without = answer(&offer, &local()).map(|answered| answered.fax);
         let expected = match has_fax {
-            true => Err(NegotiateError::Refused(Refused::NoAudio)),
+            true => Err(NegotiateError::Refused(OfferRejection::NoAudio)),
             false => Ok(None),
         };
         assert_eq!(without, expected, "{sections}");
@@ -367,7 +367,7 @@ fn fax_takes_the_place_of_sound_and_gives_it_back() {
     let section = "m=image 20000 udptl t38\r\na=T38FaxVersion:0\r\na=T38MaxBitRate:14400\r\n";
     assert!(fax.contains(section) && !fax.contains("m=audio"), "{fax}");
     assert!(fax.contains("o=strowger 77 2 "), "{fax}");
-    let theirs = Fax {
+    let theirs = T38Params {
         datagram: Some(72),
         ..terms()
     };
@@ -382,7 +382,7 @@ fn fax_takes_the_place_of_sound_and_gives_it_back() {
     assert_eq!(agreed.remote.map(|remote| remote.port()), Some(30_000));
     for refused in ["m=image 0 udptl t38", "m=audio 4000 RTP/AVP 0"] {
         let refused = accept_answer(&fax_offer(refused, &[]), &with_fax);
-        assert_eq!(refused, Err(NegotiateError::Refused(Refused::NoFax)));
+        assert_eq!(refused, Err(NegotiateError::Refused(OfferRejection::NoFax)));
     }
     let back = LocalMedia {
         previous: Some(fax.clone()),
@@ -393,7 +393,7 @@ fn fax_takes_the_place_of_sound_and_gives_it_back() {
     assert!(back.contains("o=strowger 77 3 "), "{back}");
 
     // The offer of fax was refused: sound goes on, and the next change has a number of its own.
-    let kept = after_refusal(&sound, &fax);
+    let kept = rollback_sdp(&sound, &fax);
     assert_eq!(kept, sound.replace(" 77 1 ", " 77 2 "));
     let held = LocalMedia {
         direction: Direction::SendOnly,
@@ -432,9 +432,9 @@ fn what_does_not_fit_is_refused() {
     let video = OFFER.replace("m=audio", "m=video");
     let secure = OFFER.replace("RTP/AVP", "RTP/SAVP");
     for (offer, expected) in [
-        (only_g729, Refused::NoCommonCodec),
-        (video, Refused::NoAudio),
-        (secure, Refused::Encrypted),
+        (only_g729, OfferRejection::NoCommonCodec),
+        (video, OfferRejection::NoAudio),
+        (secure, OfferRejection::Encrypted),
     ] {
         assert_eq!(
             answer(&offer, &local()),

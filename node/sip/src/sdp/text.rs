@@ -1,6 +1,6 @@
 //! Reads an SDP line by line, within limits.
 
-use super::{Crypto, Direction, Fax, Media, Origin, Payload, Sdp, WebRtc};
+use super::{CryptoAttribute, Direction, Media, Origin, Payload, Sdp, T38Params, WebRtcAttributes};
 use crate::limits;
 use std::net::IpAddr;
 
@@ -20,7 +20,7 @@ struct Reader<'t> {
     address: Option<(Option<IpAddr>, bool)>,
     direction: Option<Direction>,
     ptime_ms: Option<u32>,
-    web: WebRtc,
+    web: WebRtcAttributes,
     sections: Vec<Section<'t>>,
     /// The first reason for which a media section was rejected.
     fault: Option<&'static str>,
@@ -45,7 +45,7 @@ pub fn parse(text: &str) -> Result<Sdp, SdpError> {
         address: None,
         direction: None,
         ptime_ms: None,
-        web: WebRtc::default(),
+        web: WebRtcAttributes::default(),
         sections: Vec::new(),
         fault: None,
     };
@@ -70,7 +70,7 @@ pub fn parse(text: &str) -> Result<Sdp, SdpError> {
 }
 
 /// The `o=` line of an SDP that we have written, without reading the rest.
-pub(super) fn origin_of(text: &str) -> Option<Origin> {
+pub(super) fn parse_origin(text: &str) -> Option<Origin> {
     origin(lines(text).find_map(|line| line.strip_prefix("o="))?).ok()
 }
 
@@ -131,7 +131,7 @@ impl<'t> Reader<'t> {
             } else if name == "ptime" {
                 self.ptime_ms = rest.trim().parse().ok();
             } else {
-                self.web.read(name, rest);
+                self.web.parse_attribute(name, rest);
             }
             return;
         };
@@ -142,7 +142,7 @@ impl<'t> Reader<'t> {
         match name {
             "ptime" => section.media.ptime_ms = rest.trim().parse().ok(),
             "rtpmap" => section.maps.extend(rtpmap(rest)),
-            "crypto" => section.media.crypto.extend(Crypto::read(rest)),
+            "crypto" => section.media.crypto.extend(CryptoAttribute::parse(rest)),
             "fmtp" => {
                 let (number, params) = cut(rest.trim(), b' ').unwrap_or((rest.trim(), ""));
                 section
@@ -151,10 +151,10 @@ impl<'t> Reader<'t> {
             }
             _ => {
                 if let Some(fax) = &mut section.media.fax {
-                    fax.read(name.trim(), rest);
+                    fax.parse_attribute(name.trim(), rest);
                 }
                 if let Some(web) = &mut section.media.web {
-                    web.read(name.trim(), rest);
+                    web.parse_attribute(name.trim(), rest);
                 }
             }
         }
@@ -207,7 +207,7 @@ impl Section<'_> {
             .unwrap_or(Direction::SendRecv);
         if hold && media.web.is_none() {
             // This is the hold of RFC 2543: the writer has no address to receive at.
-            media.direction = Direction::of(media.direction.sends(), false);
+            media.direction = Direction::from_flags(media.direction.sends(), false);
         }
         media.ptime_ms = media.ptime_ms.or(ptime_ms);
         if media.protocol.starts_with("RTP/") || media.web.is_some() {
@@ -316,9 +316,9 @@ fn section<'t>(value: &'t str, fault: &mut Option<&'static str>) -> Section<'t> 
             address: None,
             direction: Direction::SendRecv,
             ptime_ms: None,
-            fax: is_fax.then(Fax::default),
+            fax: is_fax.then(T38Params::default),
             crypto: Vec::new(),
-            web: WebRtc::of_protocol(protocol),
+            web: WebRtcAttributes::from_protocol(protocol),
         },
         own_address: None,
         own_direction: None,

@@ -2,10 +2,10 @@
 //!
 //! Signalling never waits for the collector: a message that cannot be queued or sent is dropped and counted.
 
-use crate::ladder::without_secrets;
+use crate::ladder::redact_secrets;
 use crate::limits;
 use crate::message::HeaderName;
-use crate::stats::{Drop, Stats};
+use crate::stats::{DropReason, Stats};
 use crate::transport::Flow;
 use bytes::Bytes;
 use std::io;
@@ -63,7 +63,7 @@ impl Exporter {
             is_sent,
         };
         if self.queue.try_send(captured).is_err() {
-            self.stats.dropped(Drop::Hep);
+            self.stats.count_dropped(DropReason::Hep);
         }
     }
 }
@@ -88,7 +88,7 @@ async fn run(
             _ => false,
         };
         if !is_sent {
-            stats.dropped(Drop::Hep);
+            stats.count_dropped(DropReason::Hep);
         }
     }
 }
@@ -152,7 +152,7 @@ fn frame(tag: [u8; 4], value: &[u8]) -> Option<Vec<u8>> {
 
 /// The redacted message, with a Content-Length that matches its body again.
 fn payload(bytes: &[u8]) -> String {
-    let text = without_secrets(&String::from_utf8_lossy(bytes));
+    let text = redact_secrets(&String::from_utf8_lossy(bytes));
     let (head, body) = text.split_once("\r\n\r\n").unwrap_or((&text, ""));
     let is_length = |line: &str| {
         line.split_once(':').is_some_and(|(name, _)| {

@@ -3,9 +3,9 @@
 //! INVITE: Calling → Proceeding → Completed (non-2xx) or Accepted (2xx, RFC 6026).
 //! Others: Calling → Proceeding → Completed.
 
-use super::{Class, Key, Wire, ack_of};
+use super::{SendClass, TransactionIo, TransactionKey, build_ack};
 use crate::message::{Method, Request, Response};
-use crate::timer::{Due, Intervals, Kind};
+use crate::timer::{Intervals, TimerEvent, TransactionTimer};
 use crate::token::LegToken;
 use crate::transport::Flow;
 use bytes::Bytes;
@@ -78,11 +78,11 @@ impl ClientTx {
     }
 
     /// True until its final response.
-    pub(super) fn is_awaited(&self) -> bool {
+    pub(super) fn is_pending(&self) -> bool {
         matches!(self.state, State::Calling | State::Proceeding)
     }
 
-    pub(super) fn stop_repeating(&mut self) {
+    pub(super) fn stop_retransmitting(&mut self) {
         self.given_up = true;
     }
 
@@ -90,20 +90,31 @@ impl ClientTx {
         self.request.method == Method::Invite
     }
 
-    pub(super) fn start(&mut self, wire: &dyn Wire, times: &Intervals, key: &Key) {
-        wire.send(&self.flow, &self.bytes, Class::Ordinary);
+    pub(super) fn start(
+        &mut self,
+        wire: &dyn TransactionIo,
+        times: &Intervals,
+        key: &TransactionKey,
+    ) {
+        wire.send(&self.flow, &self.bytes, SendClass::Ordinary);
         if !wire.is_reliable(&self.flow) {
             self.interval = times.t1;
-            wire.arm(self.interval, Due::Client(key.clone(), Kind::Retransmit));
+            wire.arm(
+                self.interval,
+                TimerEvent::Client(key.clone(), TransactionTimer::Retransmit),
+            );
         }
-        wire.arm(times.patience(), Due::Client(key.clone(), Kind::GiveUp));
+        wire.arm(
+            times.transaction_timeout(),
+            TimerEvent::Client(key.clone(), TransactionTimer::GiveUp),
+        );
     }
 
-    pub(super) fn response(
+    pub(super) fn on_response(
         &mut self,
-        wire: &dyn Wire,
+        wire: &dyn TransactionIo,
         times: &Intervals,
-        key: &Key,
+        key: &TransactionKey,
         response: &Response,
     ) -> Effect {
         let waiting = matches!(self.state, State::Calling | State::Proceeding);
@@ -112,12 +123,20 @@ impl ClientTx {
                 return Effect::Nothing;
             }
             if self.is_invite() && self.state == State::Calling {
-                wire.arm(RINGING_MAX, Due::Client(key.clone(), Kind::GiveUp));
+                wire.arm(
+                    RINGING_MAX,
+                    TimerEvent::Client(key.clone(), TransactionTimer::GiveUp),
+                );
             }
             self.state = State::Proceeding;
             return Effect::Deliver;
         }
-        let forget = |after| wire.arm(after, Due::Client(key.clone(), Kind::Forget));
+        let forget = |after| {
+            wire.arm(
+                after,
+                TimerEvent::Client(key.clone(), TransactionTimer::Forget),
+            )
+        };
         if !self.is_invite() {
             if !waiting {
                 return Effect::Nothing;
@@ -133,34 +152,34 @@ impl ClientTx {
                 State::Calling | State::Proceeding => {
                     self.state = State::Accepted;
                     self.bytes = Bytes::new();
-                    forget(times.patience());
+                    forget(times.transaction_timeout());
                 }
             }
             return Effect::Deliver;
         }
         match (self.state, &self.ack) {
             (State::Completed, Some(ack)) => {
-                wire.send(&self.flow, ack, Class::Ordinary);
+                wire.send(&self.flow, ack, SendClass::Ordinary);
                 Effect::Nothing
             }
             (State::Completed | State::Accepted, _) => Effect::Nothing,
             (State::Calling | State::Proceeding, _) => {
-                let ack = ack_of(&self.request, response).to_bytes();
-                wire.send(&self.flow, &ack, Class::Ordinary);
+                let ack = build_ack(&self.request, response).to_bytes();
+                wire.send(&self.flow, &ack, SendClass::Ordinary);
                 self.ack = Some(ack);
                 self.state = State::Completed;
-                forget(times.patience());
+                forget(times.transaction_timeout());
                 Effect::Deliver
             }
         }
     }
 
-    pub(super) fn timer(
+    pub(super) fn on_timer(
         &mut self,
-        wire: &dyn Wire,
+        wire: &dyn TransactionIo,
         times: &Intervals,
-        key: &Key,
-        kind: Kind,
+        key: &TransactionKey,
+        kind: TransactionTimer,
     ) -> Effect {
         let repeats = match self.state {
             State::Calling => true,
@@ -168,34 +187,37 @@ impl ClientTx {
             State::Completed | State::Accepted => false,
         };
         match kind {
-            Kind::Retransmit => {
+            TransactionTimer::Retransmit => {
                 if repeats && !self.given_up {
-                    wire.send(&self.flow, &self.bytes, Class::Ordinary);
+                    wire.send(&self.flow, &self.bytes, SendClass::Ordinary);
                     // Timer A doubles without end, Timer E up to T2 (RFC 3261 §17.1.1.2, .2.2).
                     self.interval = match (self.is_invite(), self.state) {
                         (true, _) => self.interval * 2,
                         (false, State::Proceeding) => times.t2,
-                        (false, _) => times.double(self.interval),
+                        (false, _) => times.backoff(self.interval),
                     };
-                    wire.arm(self.interval, Due::Client(key.clone(), Kind::Retransmit));
+                    wire.arm(
+                        self.interval,
+                        TimerEvent::Client(key.clone(), TransactionTimer::Retransmit),
+                    );
                 }
                 Effect::Nothing
             }
             // Timer B is void once an INVITE has a provisional response. A later timer was armed
             // then, and that one counts. `interval` is set to its maximum when the first of the
             // two fires.
-            Kind::GiveUp if repeats => Effect::Timeout,
-            Kind::GiveUp if self.state == State::Proceeding => {
+            TransactionTimer::GiveUp if repeats => Effect::Timeout,
+            TransactionTimer::GiveUp if self.state == State::Proceeding => {
                 if self.interval == Duration::MAX {
                     return Effect::Timeout;
                 }
                 self.interval = Duration::MAX;
                 Effect::Nothing
             }
-            Kind::GiveUp => Effect::Nothing,
+            TransactionTimer::GiveUp => Effect::Nothing,
             // It was armed for an earlier request with the same branch.
-            Kind::Forget if self.is_awaited() => Effect::Nothing,
-            Kind::Forget => Effect::Over,
+            TransactionTimer::Forget if self.is_pending() => Effect::Nothing,
+            TransactionTimer::Forget => Effect::Over,
         }
     }
 }

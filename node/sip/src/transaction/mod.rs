@@ -10,11 +10,11 @@ mod server;
 mod table;
 
 pub(crate) use client::ClientOwner;
-pub(crate) use server::{Acked, Arrival};
-pub(crate) use table::{Cancelled, Table, Unsent};
+pub(crate) use server::{AckMatch, Arrival};
+pub(crate) use table::{CancelEffect, TransactionTable, TransactionTableFull};
 
 use crate::message::{HeaderName, Method, NameAddr, Request, Response, ViaRef, new_request};
-use crate::timer::Due;
+use crate::timer::TimerEvent;
 use crate::token::BRANCH_COOKIE;
 use crate::transport::Flow;
 use bytes::Bytes;
@@ -29,13 +29,13 @@ const USUAL_KEY_BYTES: usize = 128;
 
 /// Names one transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Key {
+pub struct TransactionKey {
     /// Of the text. Each message looks its transaction up several times, so the hash is worked out once.
     hash: u64,
     text: Arc<str>,
 }
 
-impl Hash for Key {
+impl Hash for TransactionKey {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_u64(self.hash);
     }
@@ -43,7 +43,7 @@ impl Hash for Key {
 
 /// Class of an outgoing message, which decides whether a quiet node may send it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Class {
+pub(crate) enum SendClass {
     /// A 200 to a BYE: goes out even when this node has gone quiet.
     ByeOk,
     /// A 503 to a request outside dialogs: the caller should try another node, and no call of
@@ -54,17 +54,17 @@ pub(crate) enum Class {
 }
 
 /// The effects of transactions on network and timers.
-pub(crate) trait Wire {
-    fn send(&self, flow: &Flow, bytes: &Bytes, class: Class);
+pub(crate) trait TransactionIo {
+    fn send(&self, flow: &Flow, bytes: &Bytes, class: SendClass);
     /// True when the transport delivers the message or reports its failure, so that it need not
     /// be repeated.
     fn is_reliable(&self, flow: &Flow) -> bool;
     /// True for a source that is not limited.
     fn trusts(&self, source: IpAddr) -> bool;
-    fn arm(&self, after: Duration, due: Due);
+    fn arm(&self, after: Duration, due: TimerEvent);
 }
 
-impl Key {
+impl TransactionKey {
     fn new(text: &str) -> Self {
         // Its key is drawn by chance, so that no sender can choose branches with equal hashes.
         static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
@@ -81,17 +81,17 @@ impl Key {
 
     /// The server transaction a request belongs to; an ACK belongs to its INVITE's
     /// (RFC 3261 §17.2.3).
-    pub(crate) fn of_request(request: &Request) -> Self {
+    pub(crate) fn for_request(request: &Request) -> Self {
         Self::server(request, &request.method)
     }
 
     /// The INVITE server transaction a CANCEL is about.
-    pub(crate) fn of_cancelled(request: &Request) -> Self {
+    pub(crate) fn for_cancel_target(request: &Request) -> Self {
         Self::server(request, &Method::Invite)
     }
 
     /// The server transaction of an INVITE with these parts in its top Via. `None` for a branch of RFC 2543.
-    pub(crate) fn of_invite(branch: &str, sent_by: &str) -> Option<Self> {
+    pub(crate) fn for_invite(branch: &str, sent_by: &str) -> Option<Self> {
         let has_port = !sent_by.ends_with(']') && sent_by.contains(':');
         let no_port = if has_port { "" } else { ":0" };
         let text = || [branch, "|", sent_by, no_port, "|INVITE"].concat();
@@ -130,13 +130,13 @@ impl Key {
     }
 
     /// The client transaction of a request we send.
-    pub(crate) fn of_sent(branch: &str, method: &Method) -> Self {
+    pub(crate) fn for_client(branch: &str, method: &Method) -> Self {
         Self::new(&[branch, "|", method.as_str()].concat())
     }
 }
 
 /// The ACK for a non-2xx final response (RFC 3261 §17.1.1.3).
-pub(crate) fn ack_of(request: &Request, response: &Response) -> Request {
+pub(crate) fn build_ack(request: &Request, response: &Response) -> Request {
     let mut ack = derived(request, Method::Ack);
     if let Some(to) = response.headers.get(&HeaderName::To) {
         ack.headers.set(HeaderName::To, to);
@@ -152,7 +152,7 @@ pub(crate) fn renumber(request: &mut Request, number: u32) {
 }
 
 /// The CANCEL for an INVITE (RFC 3261 §9.1).
-pub(crate) fn cancel_of(request: &Request) -> Request {
+pub(crate) fn build_cancel(request: &Request) -> Request {
     derived(request, Method::Cancel)
 }
 
@@ -193,7 +193,7 @@ pub(crate) fn response_flow(request: &mut Request, flow: Flow) -> Flow {
     let port = via.port.unwrap_or(5060);
     let first = request.headers.get(&HeaderName::Via).unwrap_or("");
     let mut marked = String::with_capacity(first.len() + 64);
-    via.write_marked(flow.remote, &mut marked);
+    via.write_with_received(flow.remote, &mut marked);
     for other in crate::message::split_list(first).skip(1) {
         marked.extend([", ", other]);
     }

@@ -3,9 +3,9 @@
 //! INVITE: Proceeding → Completed (non-2xx) → Confirmed, or Accepted (2xx, RFC 6026).
 //! Others: Trying → Proceeding → Completed.
 
-use super::{Class, Key, Wire};
+use super::{SendClass, TransactionIo, TransactionKey};
 use crate::message::Request;
-use crate::timer::{Due, Intervals, Kind};
+use crate::timer::{Intervals, TimerEvent, TransactionTimer};
 use crate::token::LegToken;
 use crate::transport::Flow;
 use bytes::Bytes;
@@ -39,7 +39,7 @@ pub(crate) enum Arrival {
 
 /// The response that an ACK belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Acked {
+pub(crate) enum AckMatch {
     /// A 2xx, or no transaction here: the ACK is for the leg.
     Success,
     /// Our refusal.
@@ -115,7 +115,7 @@ impl ServerTx {
     }
 
     /// Handles a retransmission of the request.
-    pub(super) fn again(&self, wire: &dyn Wire) {
+    pub(super) fn on_retransmission(&self, wire: &dyn TransactionIo) {
         // In Accepted the leg repeats the 2xx by its own timer. Answering here too would double
         // the traffic for a lost 200.
         if matches!(self.state, State::Proceeding | State::Completed)
@@ -126,16 +126,16 @@ impl ServerTx {
     }
 
     /// Sends a response that is never repeated.
-    pub(super) fn send_once(&self, wire: &dyn Wire, bytes: &Bytes) {
+    pub(super) fn send_once(&self, wire: &dyn TransactionIo, bytes: &Bytes) {
         wire.send(&self.flow, bytes, self.class());
     }
 
     /// Sends a response. True when the transaction is over at once.
     pub(super) fn respond(
         &mut self,
-        wire: &dyn Wire,
+        wire: &dyn TransactionIo,
         times: &Intervals,
-        key: &Key,
+        key: &TransactionKey,
         status: u16,
         bytes: Bytes,
     ) -> bool {
@@ -150,94 +150,100 @@ impl ServerTx {
         }
         self.request = None;
         let reliable = self.flow.protocol.is_reliable();
-        let arm = |after, kind| wire.arm(after, Due::Server(key.clone(), kind));
+        let arm = |after, kind| wire.arm(after, TimerEvent::Server(key.clone(), kind));
         if !self.invite {
             self.state = State::Completed;
             self.last = Some(bytes);
             if !reliable {
-                arm(times.patience(), Kind::Forget);
+                arm(times.transaction_timeout(), TransactionTimer::Forget);
             }
             return reliable;
         }
         if status < 300 {
             self.state = State::Accepted;
             self.last = None;
-            arm(times.patience(), Kind::Forget);
+            arm(times.transaction_timeout(), TransactionTimer::Forget);
             return false;
         }
         self.state = State::Completed;
         self.last = Some(bytes);
         if !reliable && !self.answers_once {
             self.interval = times.t1;
-            arm(self.interval, Kind::Retransmit);
+            arm(self.interval, TransactionTimer::Retransmit);
         }
-        arm(times.patience(), Kind::GiveUp);
+        arm(times.transaction_timeout(), TransactionTimer::GiveUp);
         false
     }
 
     /// Handles an ACK; `answered` is the leg whose tag it carries.
-    pub(super) fn ack(
+    pub(super) fn on_ack(
         &mut self,
-        wire: &dyn Wire,
+        wire: &dyn TransactionIo,
         times: &Intervals,
-        key: &Key,
+        key: &TransactionKey,
         answered: Option<LegToken>,
-    ) -> Acked {
+    ) -> AckMatch {
         let same =
             |(ours, theirs): (LegToken, LegToken)| (ours.index, ours.n) == (theirs.index, theirs.n);
         match self.state {
-            State::Accepted => Acked::Success,
+            State::Accepted => AckMatch::Success,
             State::Completed => {
                 self.state = State::Confirmed;
                 self.refusal_known.store(true, Ordering::Release);
                 self.last = None;
                 if self.flow.protocol.is_reliable() {
-                    return Acked::Over;
+                    return AckMatch::Over;
                 }
-                wire.arm(times.t4, Due::Server(key.clone(), Kind::Forget));
-                Acked::Refusal
+                wire.arm(
+                    times.t4,
+                    TimerEvent::Server(key.clone(), TransactionTimer::Forget),
+                );
+                AckMatch::Refusal
             }
             // The ACK is for an answer that the leg's old owner sent with our tag.
-            State::Proceeding if self.leg.zip(answered).is_some_and(same) => Acked::Success,
+            State::Proceeding if self.leg.zip(answered).is_some_and(same) => AckMatch::Success,
             State::Proceeding if self.invite => {
                 self.cancelled = true;
-                Acked::RefusedElsewhere(self.leg)
+                AckMatch::RefusedElsewhere(self.leg)
             }
-            State::Proceeding | State::Confirmed => Acked::Refusal,
+            State::Proceeding | State::Confirmed => AckMatch::Refusal,
         }
     }
 
     /// Handles a timer. True when the transaction is over.
-    pub(super) fn timer(
+    pub(super) fn on_timer(
         &mut self,
-        wire: &dyn Wire,
+        wire: &dyn TransactionIo,
         times: &Intervals,
-        key: &Key,
-        kind: Kind,
+        key: &TransactionKey,
+        kind: TransactionTimer,
     ) -> bool {
         match kind {
-            Kind::Retransmit => {
+            TransactionTimer::Retransmit => {
                 if self.state == State::Completed
                     && let Some(last) = &self.last
                 {
                     wire.send(&self.flow, last, self.class());
-                    self.interval = times.double(self.interval);
-                    wire.arm(self.interval, Due::Server(key.clone(), Kind::Retransmit));
+                    self.interval = times.backoff(self.interval);
+                    wire.arm(
+                        self.interval,
+                        TimerEvent::Server(key.clone(), TransactionTimer::Retransmit),
+                    );
                 }
                 false
             }
-            Kind::GiveUp => self.state == State::Completed,
-            Kind::Forget => true,
+            TransactionTimer::GiveUp => self.state == State::Completed,
+            TransactionTimer::Forget => true,
         }
     }
 
-    fn class(&self) -> Class {
+    fn class(&self) -> SendClass {
         if self.bye {
-            Class::ByeOk
+            SendClass::ByeOk
         } else if self.new && self.refused {
-            Class::Refusal
+            SendClass::Refusal
         } else {
-            Class::Ordinary
+            SendClass::Ordinary
         }
     }
 }

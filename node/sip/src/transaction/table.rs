@@ -4,13 +4,13 @@
 //! A shard's lock is never held while a leg or the handler is called.
 
 use super::client::{ClientOwner, ClientTx, Effect};
-use super::server::{Acked, Arrival, ServerTx};
-use super::{Key, Wire};
+use super::server::{AckMatch, Arrival, ServerTx};
+use super::{TransactionIo, TransactionKey};
 use crate::limits;
 use crate::message::{Request, Response};
-use crate::timer::{Intervals, Kind};
+use crate::timer::{Intervals, TransactionTimer};
 use crate::token::LegToken;
-use crate::transport::{Flow, source_of};
+use crate::transport::{Flow, source_key};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -49,16 +49,16 @@ fn shard_of(hash: u64) -> usize {
 #[derive(Default)]
 struct Shard {
     /// Boxed, since there are many, and a map that grows moves all of them.
-    servers: ByHash<Key, Box<ServerTx>>,
-    clients: ByHash<Key, ClientTx>,
+    servers: ByHash<TransactionKey, Box<ServerTx>>,
+    clients: ByHash<TransactionKey, ClientTx>,
 }
 
 /// The table has no room for another request.
 #[derive(Debug)]
-pub(crate) struct Unsent;
+pub(crate) struct TransactionTableFull;
 
 /// The effect of a CANCEL on its INVITE.
-pub(crate) enum Cancelled {
+pub(crate) enum CancelEffect {
     /// No such INVITE.
     Unknown,
     /// The INVITE has a final response already.
@@ -69,9 +69,9 @@ pub(crate) enum Cancelled {
     Pending(Arc<Request>),
 }
 
-pub(crate) struct Table {
+pub(crate) struct TransactionTable {
     shards: Vec<Mutex<Shard>>,
-    merged: Vec<Mutex<ByHash<u64, Key>>>,
+    merged: Vec<Mutex<ByHash<u64, TransactionKey>>>,
     hasher: RandomState,
     live: AtomicUsize,
     /// Live server transactions by the hash of their source.
@@ -79,7 +79,7 @@ pub(crate) struct Table {
     times: Intervals,
 }
 
-impl Table {
+impl TransactionTable {
     pub(crate) fn new(times: Intervals) -> Self {
         Self {
             shards: (0..limits::SHARDS).map(|_| Mutex::default()).collect(),
@@ -97,13 +97,13 @@ impl Table {
         self.live.load(Ordering::Relaxed)
     }
 
-    fn shard(&self, key: &Key) -> &Mutex<Shard> {
+    fn shard(&self, key: &TransactionKey) -> &Mutex<Shard> {
         self.shards
             .get(shard_of(key.hash))
             .unwrap_or_else(|| unreachable!("a remainder by SHARDS indexes SHARDS shards"))
     }
 
-    fn merged(&self, identity: u64) -> &Mutex<ByHash<u64, Key>> {
+    fn merged(&self, identity: u64) -> &Mutex<ByHash<u64, TransactionKey>> {
         self.merged
             .get(shard_of(identity))
             .unwrap_or_else(|| unreachable!("a remainder by SHARDS indexes SHARDS shards"))
@@ -111,7 +111,7 @@ impl Table {
 
     /// Counts the live server transactions of a source.
     fn count_of(&self, source: IpAddr) -> &AtomicUsize {
-        let hash = self.hasher.hash_one(source_of(source));
+        let hash = self.hasher.hash_one(source_key(source));
         let at = usize::try_from(hash % limits::SOURCE_COUNTERS as u64).unwrap_or(0);
         self.by_source
             .get(at)
@@ -127,7 +127,7 @@ impl Table {
         true
     }
 
-    fn remove_server(&self, shard: &mut Shard, key: &Key) {
+    fn remove_server(&self, shard: &mut Shard, key: &TransactionKey) {
         if let Some(gone) = shard.servers.remove(key) {
             self.live.fetch_sub(1, Ordering::Relaxed);
             let of_source = self.count_of(gone.source());
@@ -141,28 +141,28 @@ impl Table {
         }
     }
 
-    fn remove_client(&self, shard: &mut Shard, key: &Key) -> Option<ClientOwner> {
+    fn remove_client(&self, shard: &mut Shard, key: &TransactionKey) -> Option<ClientOwner> {
         let gone = shard.clients.remove(key)?;
         self.live.fetch_sub(1, Ordering::Relaxed);
         Some(gone.owner)
     }
 
     /// True if a request like this one came before.
-    pub(crate) fn is_known(&self, key: &Key) -> bool {
+    pub(crate) fn is_known(&self, key: &TransactionKey) -> bool {
         self.shard(key).lock().servers.contains_key(key)
     }
 
     /// Finds or makes the server transaction of a request.
-    pub(crate) fn arrive(
+    pub(crate) fn on_request(
         &self,
-        wire: &dyn Wire,
-        key: &Key,
+        wire: &dyn TransactionIo,
+        key: &TransactionKey,
         request: &Arc<Request>,
         flow: Flow,
     ) -> Arrival {
         let mut shard = self.shard(key).lock();
         if let Some(known) = shard.servers.get(key) {
-            known.again(wire);
+            known.on_retransmission(wire);
             return Arrival::Absorbed;
         }
         let source = flow.remote.ip();
@@ -182,7 +182,7 @@ impl Table {
 
     /// True when another live transaction carries the same out-of-dialog request: a proxy forked
     /// it and it came twice (RFC 3261 §8.2.2.2). The first one is remembered.
-    pub(crate) fn is_merged(&self, key: &Key, request: &Request) -> bool {
+    pub(crate) fn is_merged(&self, key: &TransactionKey, request: &Request) -> bool {
         let headers = &request.headers;
         let cseq = headers.cseq().map_or(0, |cseq| cseq.number);
         let method = request.method.as_str();
@@ -202,7 +202,13 @@ impl Table {
         false
     }
 
-    pub(crate) fn respond(&self, wire: &dyn Wire, key: &Key, status: u16, bytes: Bytes) -> bool {
+    pub(crate) fn respond(
+        &self,
+        wire: &dyn TransactionIo,
+        key: &TransactionKey,
+        status: u16,
+        bytes: Bytes,
+    ) -> bool {
         let mut shard = self.shard(key).lock();
         let Some(server) = shard.servers.get_mut(key) else {
             return false;
@@ -214,7 +220,12 @@ impl Table {
     }
 
     /// Sends a response, and forgets the request.
-    pub(crate) fn respond_once(&self, wire: &dyn Wire, key: &Key, bytes: &Bytes) {
+    pub(crate) fn respond_once(
+        &self,
+        wire: &dyn TransactionIo,
+        key: &TransactionKey,
+        bytes: &Bytes,
+    ) {
         let mut shard = self.shard(key).lock();
         if let Some(server) = shard.servers.get(key) {
             server.send_once(wire, bytes);
@@ -223,7 +234,7 @@ impl Table {
     }
 
     /// From now on, repeats a refusal of this INVITE only when the INVITE is repeated.
-    pub(crate) fn answer_once(&self, key: &Key) {
+    pub(crate) fn disable_retransmit(&self, key: &TransactionKey) {
         if let Some(server) = self.shard(key).lock().servers.get_mut(key) {
             server.answers_once = true;
         }
@@ -231,7 +242,7 @@ impl Table {
 
     /// Ties an INVITE to its leg. `None` when the INVITE is gone, otherwise whether it was
     /// cancelled already.
-    pub(crate) fn adopt(&self, key: &Key, leg: LegToken) -> Option<bool> {
+    pub(crate) fn attach_leg(&self, key: &TransactionKey, leg: LegToken) -> Option<bool> {
         let mut shard = self.shard(key).lock();
         let server = shard.servers.get_mut(key)?;
         server.leg = Some(leg);
@@ -239,37 +250,37 @@ impl Table {
     }
 
     /// True for an INVITE that was cancelled and has no final response yet.
-    pub(crate) fn is_cancelled(&self, key: &Key) -> bool {
+    pub(crate) fn is_cancelled(&self, key: &TransactionKey) -> bool {
         let shard = self.shard(key).lock();
         let server = shard.servers.get(key);
         server.is_some_and(|server| server.cancelled)
     }
 
-    pub(crate) fn cancel(&self, key: &Key) -> Cancelled {
+    pub(crate) fn cancel(&self, key: &TransactionKey) -> CancelEffect {
         let mut shard = self.shard(key).lock();
         let Some(server) = shard.servers.get_mut(key) else {
-            return Cancelled::Unknown;
+            return CancelEffect::Unknown;
         };
         match (&server.request, server.leg) {
-            _ if !server.is_open() => Cancelled::TooLate,
-            (_, Some(leg)) => Cancelled::Leg(leg),
+            _ if !server.is_open() => CancelEffect::TooLate,
+            (_, Some(leg)) => CancelEffect::Leg(leg),
             (Some(request), None) => {
                 server.cancelled = true;
-                Cancelled::Pending(Arc::clone(request))
+                CancelEffect::Pending(Arc::clone(request))
             }
-            (None, None) => Cancelled::TooLate,
+            (None, None) => CancelEffect::TooLate,
         }
     }
 
     /// A flag that becomes true when the refusal of this INVITE is acknowledged.
-    pub(crate) fn refusal_known(&self, key: &Key) -> Arc<AtomicBool> {
+    pub(crate) fn rejection_ack_flag(&self, key: &TransactionKey) -> Arc<AtomicBool> {
         let shard = self.shard(key).lock();
         let server = shard.servers.get(key);
         server.map_or_else(Arc::default, |server| Arc::clone(&server.refusal_known))
     }
 
     /// Drops a server transaction that will never be answered here.
-    pub(crate) fn abandon(&self, key: &Key) {
+    pub(crate) fn abandon(&self, key: &TransactionKey) {
         let mut shard = self.shard(key).lock();
         if shard
             .servers
@@ -282,7 +293,7 @@ impl Table {
 
     /// Forgets a request whose final response was given by a leg that has left this node since. The
     /// response may have been lost, and the leg comes back to give it again.
-    pub(crate) fn forget_answered(&self, key: &Key) {
+    pub(crate) fn forget_answered(&self, key: &TransactionKey) {
         let mut shard = self.shard(key).lock();
         if shard
             .servers
@@ -294,23 +305,33 @@ impl Table {
     }
 
     /// Handles an ACK that carries the tag of the leg `answered`.
-    pub(crate) fn ack(&self, wire: &dyn Wire, key: &Key, answered: Option<LegToken>) -> Acked {
+    pub(crate) fn on_ack(
+        &self,
+        wire: &dyn TransactionIo,
+        key: &TransactionKey,
+        answered: Option<LegToken>,
+    ) -> AckMatch {
         let mut shard = self.shard(key).lock();
         let Some(server) = shard.servers.get_mut(key) else {
-            return Acked::Success;
+            return AckMatch::Success;
         };
-        let acked = server.ack(wire, &self.times, key, answered);
-        if acked == Acked::Over {
+        let acked = server.on_ack(wire, &self.times, key, answered);
+        if acked == AckMatch::Over {
             self.remove_server(&mut shard, key);
         }
         acked
     }
 
     /// Handles a timer. Returns the source of an INVITE if nobody has acknowledged our refusal of it.
-    pub(crate) fn server_timer(&self, wire: &dyn Wire, key: &Key, kind: Kind) -> Option<IpAddr> {
+    pub(crate) fn on_server_timer(
+        &self,
+        wire: &dyn TransactionIo,
+        key: &TransactionKey,
+        kind: TransactionTimer,
+    ) -> Option<IpAddr> {
         let mut shard = self.shard(key).lock();
         let server = shard.servers.get_mut(key)?;
-        if !server.timer(wire, &self.times, key, kind) {
+        if !server.on_timer(wire, &self.times, key, kind) {
             return None;
         }
         let lost = server.lacks_ack().then(|| server.source());
@@ -321,14 +342,14 @@ impl Table {
     /// Sends a request as a new client transaction.
     pub(crate) fn send(
         &self,
-        wire: &dyn Wire,
-        key: &Key,
+        wire: &dyn TransactionIo,
+        key: &TransactionKey,
         request: Request,
         flow: Flow,
         owner: ClientOwner,
-    ) -> Result<(), Unsent> {
+    ) -> Result<(), TransactionTableFull> {
         if !self.take_place() {
-            return Err(Unsent);
+            return Err(TransactionTableFull);
         }
         let mut client = ClientTx::new(request, flow, owner);
         let mut shard = self.shard(key).lock();
@@ -340,20 +361,20 @@ impl Table {
     }
 
     /// Stops retransmitting a request. Its responses are still delivered.
-    pub(crate) fn stop_repeating(&self, key: &Key) {
+    pub(crate) fn stop_retransmitting(&self, key: &TransactionKey) {
         if let Some(client) = self.shard(key).lock().clients.get_mut(key) {
-            client.stop_repeating();
+            client.stop_retransmitting();
         }
     }
 
     /// True while a request of ours waits for its final response.
-    pub(crate) fn is_awaited(&self, key: &Key) -> bool {
+    pub(crate) fn is_pending(&self, key: &TransactionKey) -> bool {
         let shard = self.shard(key).lock();
-        shard.clients.get(key).is_some_and(ClientTx::is_awaited)
+        shard.clients.get(key).is_some_and(ClientTx::is_pending)
     }
 
     /// The request of a client transaction.
-    pub(crate) fn request(&self, key: &Key) -> Option<Request> {
+    pub(crate) fn request(&self, key: &TransactionKey) -> Option<Request> {
         let shard = self.shard(key).lock();
         shard
             .clients
@@ -363,26 +384,26 @@ impl Table {
 
     /// Handles a response. Returns the owner if there is something to deliver, or `None` when the
     /// transaction is not known here.
-    pub(crate) fn response(
+    pub(crate) fn on_response(
         &self,
-        wire: &dyn Wire,
-        key: &Key,
+        wire: &dyn TransactionIo,
+        key: &TransactionKey,
         response: &Response,
     ) -> Option<ClientOwner> {
         let mut shard = self.shard(key).lock();
         let client = shard.clients.get_mut(key)?;
-        match client.response(wire, &self.times, key, response) {
+        match client.on_response(wire, &self.times, key, response) {
             Effect::Deliver => Some(client.hand_over(response)),
             Effect::Nothing | Effect::Timeout | Effect::Over => Some(ClientOwner::Nobody),
         }
     }
 
     /// Handles a timer. Returns the owner if it must be told of a timeout.
-    pub(crate) fn client_timer(
+    pub(crate) fn on_client_timer(
         &self,
-        wire: &dyn Wire,
-        key: &Key,
-        kind: Kind,
+        wire: &dyn TransactionIo,
+        key: &TransactionKey,
+        kind: TransactionTimer,
         stands: impl Fn(LegToken) -> bool,
     ) -> Option<ClientOwner> {
         let mut shard = self.shard(key).lock();
@@ -395,7 +416,7 @@ impl Table {
             self.remove_client(&mut shard, key);
             return None;
         }
-        match client.timer(wire, &self.times, key, kind) {
+        match client.on_timer(wire, &self.times, key, kind) {
             Effect::Nothing | Effect::Deliver => None,
             Effect::Timeout => self.remove_client(&mut shard, key),
             Effect::Over => {
@@ -423,8 +444,8 @@ impl ClientTx {
 mod tests {
     use super::*;
     use crate::message::{Message, parse};
-    use crate::timer::Due;
-    use crate::transaction::Class;
+    use crate::timer::TimerEvent;
+    use crate::transaction::SendClass;
     use std::net::SocketAddr;
     use std::time::Duration;
 
@@ -433,8 +454,8 @@ mod tests {
 
     const TRUSTED: u8 = 200;
 
-    impl Wire for Void {
-        fn send(&self, _flow: &Flow, _bytes: &Bytes, _class: Class) {}
+    impl TransactionIo for Void {
+        fn send(&self, _flow: &Flow, _bytes: &Bytes, _class: SendClass) {}
 
         fn is_reliable(&self, _flow: &Flow) -> bool {
             false
@@ -444,7 +465,7 @@ mod tests {
             source == IpAddr::from([10, 0, 0, TRUSTED])
         }
 
-        fn arm(&self, _after: Duration, _due: Due) {}
+        fn arm(&self, _after: Duration, _due: TimerEvent) {}
     }
 
     #[test]
@@ -455,12 +476,15 @@ mod tests {
         let Ok(Message::Request(request)) = parse(text.as_bytes()) else {
             panic!("no request: {text}");
         };
-        let (table, request) = (Table::new(Intervals::default()), Arc::new(request));
+        let (table, request) = (
+            TransactionTable::new(Intervals::default()),
+            Arc::new(request),
+        );
         let is_taken = |last: u8, number: usize| {
             let at = |address: [u8; 4]| SocketAddr::from((address, 5_060));
             let flow = Flow::udp(at([192, 0, 2, 1]), at([10, 0, 0, last]));
-            let key = Key::new(&format!("{last}|{number}"));
-            matches!(table.arrive(&Void, &key, &request, flow), Arrival::New)
+            let key = TransactionKey::new(&format!("{last}|{number}"));
+            matches!(table.on_request(&Void, &key, &request, flow), Arrival::New)
         };
         let garbage = (0..limits::TRANSACTIONS_MAX).take_while(|number| is_taken(1, *number));
         assert_eq!(garbage.count(), limits::TRANSACTIONS_SHARED);

@@ -5,7 +5,7 @@
 //! then the source with the most unneeded connections loses its oldest. So a new phone can always
 //! connect, however many idle connections others hold.
 
-use super::guard::source_of;
+use super::guard::source_key;
 use crate::limits;
 use bytes::Bytes;
 use std::collections::{HashMap, HashSet};
@@ -23,14 +23,14 @@ pub(super) struct Connection {
     accepted: bool,
     /// When it was made, or until when it is needed.
     needed_at: Instant,
-    pub(super) proof: Proof,
+    pub(super) proof: PeerVerification,
     /// Dropped with the connection, which wakes those who watch it.
     pub(super) open: Option<watch::Sender<()>>,
 }
 
 /// How the peer of a connection has proved who it is.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Proof {
+pub(super) enum PeerVerification {
     /// TLS is not agreed on yet, or the connection has none.
     None,
     /// Nobody had to prove anything at the peer's address.
@@ -47,12 +47,12 @@ impl Connection {
 
 /// The side that made a connection.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum MadeBy {
+pub(super) enum ConnectionInitiator {
     Peer,
     Us,
 }
 
-pub(super) struct Table {
+pub(super) struct ConnectionTable {
     pub(super) locals: HashSet<SocketAddr>,
     pub(super) by_id: HashMap<u64, Connection>,
     pub(super) by_peer: HashMap<(SocketAddr, SocketAddr), u64>,
@@ -61,7 +61,7 @@ pub(super) struct Table {
     places: usize,
 }
 
-impl Table {
+impl ConnectionTable {
     pub(super) fn new(places: usize) -> Self {
         Self {
             locals: HashSet::new(),
@@ -83,7 +83,7 @@ impl Table {
         trusted: bool,
         now: Instant,
     ) -> Option<Vec<JoinHandle<()>>> {
-        let source = source_of(peer);
+        let source = source_key(peer);
         let held = self.per_source.get(&source).copied().unwrap_or(0);
         let share = limits::CONNECTIONS_PER_SOURCE_MAX.min(self.places.div_ceil(2));
         let mut gone = Vec::new();
@@ -112,7 +112,7 @@ impl Table {
     ) -> Vec<JoinHandle<()>> {
         let mut unneeded: HashMap<IpAddr, Vec<(Instant, u64)>> = HashMap::new();
         for (id, connection) in &self.by_id {
-            let from = source_of(connection.remote.ip());
+            let from = source_key(connection.remote.ip());
             if !connection.is_needed(now) && source.is_none_or(|source| source == from) {
                 let of_source = unneeded.entry(from).or_default();
                 of_source.push((connection.needed_at, *id));
@@ -154,16 +154,16 @@ impl Table {
     }
 
     /// The connections whose peers were never asked to prove who they are.
-    pub(super) fn unasked(&self) -> Vec<(u64, SocketAddr)> {
+    pub(super) fn without_cert_request(&self) -> Vec<(u64, SocketAddr)> {
         let all = self.by_id.iter();
-        let unasked = all.filter(|(_, connection)| connection.proof == Proof::Unasked);
+        let unasked = all.filter(|(_, connection)| connection.proof == PeerVerification::Unasked);
         unasked
             .map(|(id, connection)| (*id, connection.remote))
             .collect()
     }
 
     /// Marks a connection as needed for the time `lasts` from now.
-    pub(super) fn need(&mut self, id: u64, now: Instant, lasts: Duration) {
+    pub(super) fn keep_open(&mut self, id: u64, now: Instant, lasts: Duration) {
         if let Some(connection) = self.by_id.get_mut(&id) {
             connection.needed_at = connection.needed_at.max(now + lasts);
         }
@@ -174,20 +174,20 @@ impl Table {
         local: SocketAddr,
         remote: SocketAddr,
         writer: mpsc::Sender<Bytes>,
-        (made_by, now): (MadeBy, Instant),
+        (made_by, now): (ConnectionInitiator, Instant),
     ) -> u64 {
         self.next_id += 1;
         let id = self.next_id;
-        *self.per_source.entry(source_of(remote.ip())).or_default() += 1;
+        *self.per_source.entry(source_key(remote.ip())).or_default() += 1;
         self.by_peer.insert((local, remote), id);
         let connection = Connection {
             local,
             remote,
             writer,
             task: None,
-            accepted: made_by == MadeBy::Peer,
+            accepted: made_by == ConnectionInitiator::Peer,
             needed_at: now,
-            proof: Proof::None,
+            proof: PeerVerification::None,
             open: None,
         };
         self.by_id.insert(id, connection);
@@ -200,7 +200,7 @@ impl Table {
         if self.by_peer.get(&peer) == Some(&id) {
             self.by_peer.remove(&peer);
         }
-        let source = source_of(connection.remote.ip());
+        let source = source_key(connection.remote.ip());
         if let Some(count) = self.per_source.get_mut(&source) {
             *count = count.saturating_sub(1);
             if *count == 0 {
@@ -217,17 +217,22 @@ mod tests {
 
     const LOCAL: SocketAddr = SocketAddr::new(IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 5060);
 
-    fn connect(table: &mut Table, last: u8, port: u16, now: Instant) -> Option<u64> {
+    fn connect(table: &mut ConnectionTable, last: u8, port: u16, now: Instant) -> Option<u64> {
         let remote = SocketAddr::from(([10, 0, 0, last], port));
         table.make_room(remote.ip(), false, now)?;
-        let id = table.insert(LOCAL, remote, mpsc::channel(1).0, (MadeBy::Peer, now));
+        let id = table.insert(
+            LOCAL,
+            remote,
+            mpsc::channel(1).0,
+            (ConnectionInitiator::Peer, now),
+        );
         // Without a runtime there is no task to close.
         Some(id)
     }
 
     #[test]
     fn new_connection_replaces_one_of_the_largest_source() {
-        let (mut table, now) = (Table::new(100), Instant::now());
+        let (mut table, now) = (ConnectionTable::new(100), Instant::now());
         let phone = connect(&mut table, 1, 1, now).expect("room");
         for at in 0..1_000_u16 {
             let last = 2 + u8::try_from(at % 5).expect("small");
@@ -240,13 +245,13 @@ mod tests {
 
     #[test]
     fn needed_connections_stay_and_new_ones_are_refused() {
-        let (mut table, now) = (Table::new(40), Instant::now());
+        let (mut table, now) = (ConnectionTable::new(40), Instant::now());
         let hour = Duration::from_secs(3_600);
         let ids: Vec<u64> = (0..40)
             .filter_map(|port| connect(&mut table, 1 + port as u8 / 10, port, now))
             .collect();
         for id in &ids {
-            table.need(*id, now, hour);
+            table.keep_open(*id, now, hour);
         }
         assert_eq!(ids.len(), 40);
         assert!(connect(&mut table, 9, 1, now).is_none(), "all are needed");
@@ -255,8 +260,12 @@ mod tests {
 
     #[test]
     fn peers_that_were_never_asked_for_a_proof_are_found() {
-        let (mut table, now) = (Table::new(40), Instant::now());
-        let proofs = [Proof::None, Proof::Unasked, Proof::Asked(Vec::new())];
+        let (mut table, now) = (ConnectionTable::new(40), Instant::now());
+        let proofs = [
+            PeerVerification::None,
+            PeerVerification::Unasked,
+            PeerVerification::Asked(Vec::new()),
+        ];
         let mut ids = Vec::new();
         for (port, proof) in (1..).zip(proofs) {
             let id = connect(&mut table, 1, port, now).expect("room");
@@ -264,15 +273,15 @@ mod tests {
             ids.push(id);
         }
         let peer = SocketAddr::from(([10, 0, 0, 1], 2));
-        assert_eq!(table.unasked(), [(ids[1], peer)]);
+        assert_eq!(table.without_cert_request(), [(ids[1], peer)]);
     }
 
     #[test]
     fn an_idle_connection_is_closed_soon_and_a_trunk_s_is_not() {
-        let (mut table, now) = (Table::new(40), Instant::now());
+        let (mut table, now) = (ConnectionTable::new(40), Instant::now());
         let [idle, registered, trunk] =
             [1, 2, 3].map(|last| connect(&mut table, last, 1, now).expect("room"));
-        table.need(registered, now, Duration::from_secs(600));
+        table.keep_open(registered, now, Duration::from_secs(600));
         let is_trunk = |ip: IpAddr| ip.to_string() == "10.0.0.3";
         table.sweep(now + limits::CONNECTION_UNNEEDED_MAX / 2, is_trunk);
         assert_eq!(table.by_id.len(), 3);

@@ -106,7 +106,7 @@ impl Peers {
 
 /// How far senders at a source are held back that are neither known flows nor peers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Held {
+pub enum SourceRestriction {
     /// They share a small allowance, of which those have something that have sent little.
     Slowed,
     /// Nothing is taken from them.
@@ -115,7 +115,7 @@ pub enum Held {
 
 /// The host that a limit applies to: an IPv4 address, or the /64 network that an IPv6 host
 /// usually has for itself.
-pub(crate) fn source_of(ip: IpAddr) -> IpAddr {
+pub(crate) fn source_key(ip: IpAddr) -> IpAddr {
     match ip.to_canonical() {
         IpAddr::V6(v6) => IpAddr::V6(Ipv6Addr::from_bits(v6.to_bits() & !u128::from(u64::MAX))),
         v4 @ IpAddr::V4(_) => v4,
@@ -283,19 +283,19 @@ struct Known {
 #[derive(Default)]
 struct Tables {
     peers: Peers,
-    held: HashMap<IpAddr, Held>,
+    held: HashMap<IpAddr, SourceRestriction>,
     /// The same for networks with many sources. There are few.
-    held_networks: Vec<(Network, Held)>,
+    held_networks: Vec<(Network, SourceRestriction)>,
     sources: HashMap<IpAddr, Source>,
     flows: HashMap<SocketAddr, Known>,
 }
 
-pub(super) struct Guard {
+pub(super) struct FloodGuard {
     limits: RateLimits,
     tables: Mutex<Tables>,
 }
 
-impl Guard {
+impl FloodGuard {
     pub(super) fn new(limits: RateLimits) -> Self {
         Self {
             limits,
@@ -316,11 +316,11 @@ impl Guard {
     }
 
     /// Replaces the sources and networks that are held back.
-    pub(super) fn set_held(&self, held: impl IntoIterator<Item = (Network, Held)>) {
+    pub(super) fn set_bans(&self, held: impl IntoIterator<Item = (Network, SourceRestriction)>) {
         let all = held.into_iter();
         let (sources, networks): (Vec<_>, Vec<_>) = all.partition(|(own, _)| own.is_one_source());
         let sources = sources.into_iter();
-        let sources = sources.map(|(own, how)| (source_of(own.address), how));
+        let sources = sources.map(|(own, how)| (source_key(own.address), how));
         let mut tables = self.tables.lock();
         tables.held = sources.collect();
         tables.held_networks = networks;
@@ -332,7 +332,7 @@ impl Guard {
     }
 
     /// True for a trusted network, a trunk, a fixed device or a phone that has logged in.
-    pub(super) fn knows(&self, remote: SocketAddr, now: Instant) -> bool {
+    pub(super) fn is_known(&self, remote: SocketAddr, now: Instant) -> bool {
         self.trusts(remote.ip()) || {
             let tables = self.tables.lock();
             let flow = tables.flows.get(&remote);
@@ -341,7 +341,7 @@ impl Guard {
     }
 
     /// Remembers until `until` that a phone is known at this address and port.
-    pub(super) fn know(&self, remote: SocketAddr, now: Instant, until: Instant) {
+    pub(super) fn mark_known(&self, remote: SocketAddr, now: Instant, until: Instant) {
         let mut tables = self.tables.lock();
         let flows = &mut tables.flows;
         if let Some(known) = flows.get_mut(&remote) {
@@ -382,10 +382,10 @@ impl Guard {
                 && (tables.peers.contains(remote.ip())
                     || tables.has_known_room(remote, (kind, rate), now));
         }
-        let ip = source_of(remote.ip());
+        let ip = source_key(remote.ip());
         let is_peer = tables.peers.contains(remote.ip());
         let held = tables.held_at(ip).filter(|_| !is_peer);
-        if held == Some(Held::Banned) {
+        if held == Some(SourceRestriction::Banned) {
             return false;
         }
         if is_peer {
@@ -405,7 +405,7 @@ impl Guard {
 
 impl Tables {
     /// How far this source is held back.
-    fn held_at(&self, source: IpAddr) -> Option<Held> {
+    fn held_at(&self, source: IpAddr) -> Option<SourceRestriction> {
         let own = self.held.get(&source).copied();
         let around = self.held_networks.iter();
         let around = around.filter(|(network, _)| network.contains(source));
@@ -420,7 +420,7 @@ impl Tables {
         (kind, rate): (Kind, f64),
         now: Instant,
     ) -> bool {
-        let source = self.source(source_of(remote.ip()), now);
+        let source = self.source(source_key(remote.ip()), now);
         if source.known.take(kind, rate * KNOWN_FACTOR, now) {
             return true;
         }
@@ -467,20 +467,26 @@ mod tests {
         format!("{line}\r\n{headers}").into_bytes()
     }
 
-    fn guard(trusted: &[&str]) -> Guard {
+    fn guard(trusted: &[&str]) -> FloodGuard {
         guard_of(10, trusted)
     }
 
-    fn guard_of(per_source_rps: u32, trusted: &[&str]) -> Guard {
+    fn guard_of(per_source_rps: u32, trusted: &[&str]) -> FloodGuard {
         let trusted = trusted.iter().filter_map(|text| Network::parse(text));
-        Guard::new(RateLimits {
+        FloodGuard::new(RateLimits {
             per_source_rps,
             trusted: trusted.collect(),
         })
     }
 
     /// How many of `count` messages sent at once are accepted.
-    fn taken(guard: &Guard, from: SocketAddr, at: Instant, method: &str, count: usize) -> usize {
+    fn taken(
+        guard: &FloodGuard,
+        from: SocketAddr,
+        at: Instant,
+        method: &str,
+        count: usize,
+    ) -> usize {
         let message = message(method);
         (0..count)
             .filter(|_| guard.admit(from, at, &message))
@@ -526,7 +532,7 @@ mod tests {
     #[test]
     fn a_registered_phone_has_an_allowance_of_its_own() {
         let (guard, now) = (guard(&[]), Instant::now());
-        guard.know(from(1, 5000), now, now + Duration::from_secs(60));
+        guard.mark_known(from(1, 5000), now, now + Duration::from_secs(60));
         for port in 1_000..2_000 {
             taken(&guard, from(1, port), now, "INVITE", 16);
         }
@@ -542,17 +548,17 @@ mod tests {
     #[test]
     fn sources_held_back_keep_their_registered_phones() {
         let (guard, now) = (guard(&[]), Instant::now());
-        guard.know(from(1, 5000), now, now + Duration::from_secs(60));
+        guard.mark_known(from(1, 5000), now, now + Duration::from_secs(60));
         let here = from(1, 1).ip();
         let source = Network::new(here, 32);
-        guard.set_held([(source, Held::Slowed)]);
+        guard.set_bans([(source, SourceRestriction::Slowed)]);
         assert_eq!(taken(&guard, from(1, 4000), now, "REGISTER", 50), 16);
         // One of them may share its counter with the noisy one.
         let quiet =
             (5_001..5_005).filter(|port| taken(&guard, from(1, *port), now, "REGISTER", 1) == 1);
         assert!(quiet.count() >= 3);
         assert!((5_010..5_014).any(|port| guard.admit_handshake(from(1, port), now)));
-        guard.set_held([(source, Held::Banned)]);
+        guard.set_bans([(source, SourceRestriction::Banned)]);
         let connects = [5_000, 5_010].map(|port| guard.admit_handshake(from(1, port), now));
         assert_eq!(connects, [true, false], "over TLS");
         assert_eq!(taken(&guard, from(1, 5002), now, "REGISTER", 2), 0);
@@ -566,9 +572,9 @@ mod tests {
     fn nothing_is_taken_from_unknown_senders_of_a_banned_network() {
         let (guard, now) = (guard(&[]), Instant::now());
         let network = Network::parse("10.0.0.0/29").expect("valid");
-        let slowed = (Network::new(from(3, 1).ip(), 32), Held::Slowed);
-        guard.set_held([(network, Held::Banned), slowed]);
-        guard.know(from(2, 5000), now, now + Duration::from_secs(60));
+        let slowed = (Network::new(from(3, 1).ip(), 32), SourceRestriction::Slowed);
+        guard.set_bans([(network, SourceRestriction::Banned), slowed]);
+        guard.mark_known(from(2, 5000), now, now + Duration::from_secs(60));
         let asked = [(1, 5000), (2, 5000), (3, 5000), (8, 5000)];
         let taken = asked.map(|(last, port)| taken(&guard, from(last, port), now, "REGISTER", 1));
         assert_eq!(taken, [0, 1, 0, 1]);
@@ -578,13 +584,13 @@ mod tests {
     fn many_ports_of_one_phone_have_a_ceiling_together() {
         let (guard, now) = (guard(&[]), Instant::now());
         for port in 1_000..1_200 {
-            guard.know(from(1, port), now, now + Duration::from_secs(60));
+            guard.mark_known(from(1, port), now, now + Duration::from_secs(60));
         }
         let flood = (1_000..1_100).map(|port| taken(&guard, from(1, port), now, "REGISTER", 50));
         // Eight bursts of 20, and the reserve of 20.
         assert_eq!(flood.sum::<usize>(), 180);
         let elsewhere = from(2, 1_000);
-        guard.know(elsewhere, now, now + Duration::from_secs(60));
+        guard.mark_known(elsewhere, now, now + Duration::from_secs(60));
         assert_eq!(taken(&guard, elsewhere, now, "REGISTER", 50), 20);
         guard.set_peers(Peers::new([from(1, 1).ip()], []));
         assert_eq!(taken(&guard, from(1, 1_199), now, "REGISTER", 50), 20);
@@ -614,7 +620,7 @@ mod tests {
         });
         assert!(taken.count() < 40);
         let mapped: IpAddr = "::ffff:10.0.0.1".parse().expect("valid");
-        assert_eq!(source_of(mapped), from(1, 1).ip());
+        assert_eq!(source_key(mapped), from(1, 1).ip());
     }
 
     #[test]

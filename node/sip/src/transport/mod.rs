@@ -19,19 +19,19 @@ mod vacated;
 mod web;
 
 pub use framer::Framer;
-pub(crate) use guard::source_of;
-pub use guard::{Held, Network, Peers, RateLimits};
+pub(crate) use guard::source_key;
+pub use guard::{Network, Peers, RateLimits, SourceRestriction};
 pub use protocol::{Ports, Protocol};
 pub use public::PublicAddress;
-pub use secure::{OwnCertificate, Server, TlsClient};
-pub use udp::Room;
-pub use vacated::Vacated;
+pub use secure::{LocalCertResolver, TlsClient, TlsServer};
+pub use udp::FloodBudget;
+pub use vacated::VacatedListeners;
 
 use crate::limits;
 use crate::message::{HeaderName, Response};
-use crate::stats::{Drop, Stats};
+use crate::stats::{DropReason, Stats};
 use bytes::Bytes;
-use guard::Guard;
+use guard::FloodGuard;
 use parking_lot::{Mutex, RwLock};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashMap};
@@ -104,7 +104,7 @@ pub enum BindError {
 impl BindError {
     /// True when the machine does not have the address.
     #[must_use]
-    pub fn is_absent(&self) -> bool {
+    pub fn is_address_unavailable(&self) -> bool {
         let Self::System { source, .. } = self else {
             return false;
         };
@@ -123,7 +123,7 @@ impl BindError {
 
 /// The socket addresses that were bound. They differ from those asked for only when a port was 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Bound {
+pub struct BoundAddresses {
     /// UDP address.
     pub udp: SocketAddr,
     /// TCP address, when asked for.
@@ -138,7 +138,7 @@ pub struct Bound {
 
 /// Result of sending a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Sent {
+pub(crate) enum SendStatus {
     /// The message was sent or queued.
     Yes,
     /// The flow's local address is not bound here.
@@ -164,24 +164,24 @@ pub fn connection_error(response: &Response) -> Option<&str> {
 }
 
 /// Receives messages from the sockets. Must not block.
-pub(crate) trait Receiver: Send + Sync + 'static {
+pub(crate) trait TransportHandler: Send + Sync + 'static {
     /// One datagram, one stream frame or one WebSocket message.
-    fn received(&self, bytes: &[u8], flow: Flow);
+    fn on_message(&self, bytes: &[u8], flow: Flow);
 
     /// A datagram from a flooded socket. True if it is dealt with: it was of a new call that is refused.
-    fn shed(&self, bytes: &[u8], flow: Flow, room: Room) -> bool;
+    fn shed(&self, bytes: &[u8], flow: Flow, room: FloodBudget) -> bool;
 
     /// The server to which we may connect over TLS at this address.
-    fn server_at(&self, remote: SocketAddr) -> Option<Server>;
+    fn tls_server_at(&self, remote: SocketAddr) -> Option<TlsServer>;
 
     /// The far ends at this address that have to prove who they are when they connect to us over TLS.
-    fn clients_at(&self, remote: SocketAddr) -> Vec<TlsClient>;
+    fn tls_clients_at(&self, remote: SocketAddr) -> Vec<TlsClient>;
 
     /// The server at this address has proved who it is, or why not.
-    fn server_proved(&self, remote: SocketAddr, outcome: Result<(), String>);
+    fn on_tls_handshake(&self, remote: SocketAddr, outcome: Result<(), String>);
 
     /// True if browsers may connect from pages of this origin (RFC 6454).
-    fn admits_origin(&self, origin: &str) -> bool;
+    fn allows_origin(&self, origin: &str) -> bool;
 }
 
 struct Address {
@@ -200,7 +200,7 @@ pub(crate) struct Transport {
     acceptor: Option<TlsAcceptor>,
     /// Ports at bound addresses that another program has. They are tried again.
     taken: Mutex<BTreeSet<SocketAddr>>,
-    guard: Guard,
+    guard: FloodGuard,
     quiet: AtomicBool,
     stats: Arc<Stats>,
 }
@@ -211,7 +211,7 @@ impl Transport {
     pub(crate) fn new(
         limits: RateLimits,
         connections_max: usize,
-        certificate: Option<OwnCertificate>,
+        certificate: Option<LocalCertResolver>,
         stats: Arc<Stats>,
     ) -> Self {
         Self {
@@ -220,7 +220,7 @@ impl Transport {
             tcp: tcp::Connections::new(connections_max),
             acceptor: certificate.and_then(secure::acceptor),
             taken: Mutex::default(),
-            guard: Guard::new(limits),
+            guard: FloodGuard::new(limits),
             quiet: AtomicBool::new(false),
             stats,
         }
@@ -233,10 +233,10 @@ impl Transport {
 
     pub(crate) fn bind(
         self: &Arc<Self>,
-        receiver: &Arc<dyn Receiver>,
+        receiver: &Arc<dyn TransportHandler>,
         ip: IpAddr,
         ports: &Ports,
-    ) -> Result<Bound, BindError> {
+    ) -> Result<BoundAddresses, BindError> {
         let mut addresses = self.addresses.lock();
         if addresses.contains_key(&ip) {
             return Err(BindError::AlreadyBound(ip));
@@ -280,7 +280,7 @@ impl Transport {
         });
         addresses.insert(ip, served);
         let [tls, ws, wss] = others;
-        Ok(Bound {
+        Ok(BoundAddresses {
             udp: udp_address,
             tcp: tcp_address,
             tls,
@@ -293,7 +293,7 @@ impl Transport {
     /// without it, and it is tried again: phones over UDP must not suffer for it.
     fn serve_also(
         self: &Arc<Self>,
-        receiver: &Arc<dyn Receiver>,
+        receiver: &Arc<dyn TransportHandler>,
         (protocol, address): (Protocol, SocketAddr),
         served: &mut Address,
     ) -> Option<SocketAddr> {
@@ -310,7 +310,7 @@ impl Transport {
                 self.taken.lock().insert(address);
                 // We may connect from there, though nobody can connect to it.
                 self.tcp.add_local(address);
-                let waiting = tcp::accept_later(own, receiver, (protocol, address));
+                let waiting = tcp::accept_when_free(own, receiver, (protocol, address));
                 (None, tokio::spawn(waiting))
             }
         };
@@ -319,16 +319,16 @@ impl Transport {
     }
 
     /// Ports at bound addresses at which nobody can connect, because another program has them.
-    pub(crate) fn taken(&self) -> Vec<SocketAddr> {
+    pub(crate) fn conflicting_ports(&self) -> Vec<SocketAddr> {
         self.taken.lock().iter().copied().collect()
     }
 
     /// Closes the connections of an address and its socket for UDP; they are closed when this returns. The
     /// listeners stay open until the result is dropped, and answer nobody. `None` if the address was not bound.
-    pub(crate) async fn unbind(&self, ip: IpAddr) -> Option<Vacated> {
+    pub(crate) async fn unbind(&self, ip: IpAddr) -> Option<VacatedListeners> {
         let address = self.addresses.lock().remove(&ip)?;
         // Before any phone learns that its connection has ended.
-        let mut vacated = Vacated::silence(address.listeners);
+        let mut vacated = VacatedListeners::blackhole(address.listeners);
         self.sockets.write().remove(&address.udp);
         let connections = self.tcp.remove_local(ip);
         vacated.connections = connections.len();
@@ -345,7 +345,7 @@ impl Transport {
         Some(vacated)
     }
 
-    pub(crate) fn bound(&self) -> Vec<IpAddr> {
+    pub(crate) fn bound_addresses(&self) -> Vec<IpAddr> {
         self.addresses.lock().keys().copied().collect()
     }
 
@@ -356,18 +356,18 @@ impl Transport {
 
     /// Says that a phone has registered or has a call over this flow. For the time `lasts` it is
     /// not limited together with others behind its address, and its connection is kept.
-    pub(crate) fn keep(&self, flow: &Flow, lasts: Duration) {
+    pub(crate) fn retain_flow(&self, flow: &Flow, lasts: Duration) {
         let now = Instant::now();
-        self.guard.know(flow.remote, now, now + lasts);
+        self.guard.mark_known(flow.remote, now, now + lasts);
         if flow.protocol.is_reliable() {
-            self.tcp.need(flow, now, lasts);
+            self.tcp.keep_open(flow, now, lasts);
         }
     }
 
     /// True when the flow can be used. Except over UDP, that needs a connection to the peer, as far as
     /// this node knows.
-    pub(crate) fn stands(&self, flow: &Flow) -> bool {
-        flow.protocol == Protocol::Udp || self.tcp.stands(flow)
+    pub(crate) fn is_flow_alive(&self, flow: &Flow) -> bool {
+        flow.protocol == Protocol::Udp || self.tcp.is_flow_alive(flow)
     }
 
     /// A channel that closes with the connection of a flow.
@@ -376,15 +376,15 @@ impl Transport {
     }
 
     /// True if the peer of this connection has proved with a certificate that it is the far end with this name.
-    pub(crate) fn has_proved(&self, flow: &Flow, name: &str) -> bool {
-        self.tcp.has_proved(flow, name)
+    pub(crate) fn is_peer_verified(&self, flow: &Flow, name: &str) -> bool {
+        self.tcp.is_peer_verified(flow, name)
     }
 
     /// Closes the connections of peers that have to prove who they are and were never asked, for example because the
     /// site has changed since: they are asked when they connect again.
-    pub(crate) fn ask_anew(&self, has_to_prove: impl Fn(SocketAddr) -> bool) {
+    pub(crate) fn close_unverified(&self, has_to_prove: impl Fn(SocketAddr) -> bool) {
         let is_asked = |peer: SocketAddr| self.guard.is_peer(peer.ip()) && has_to_prove(peer);
-        let closed = self.tcp.ask_anew(is_asked);
+        let closed = self.tcp.close_unverified(is_asked);
         if closed > 0 {
             tracing::debug!(closed, "closed connections so that peers re-authenticate");
         }
@@ -393,12 +393,12 @@ impl Transport {
     /// Connects to a peer that may listen, over plain TCP. True if there is a connection then.
     pub(crate) async fn connect(
         self: &Arc<Self>,
-        receiver: &Arc<dyn Receiver>,
+        receiver: &Arc<dyn TransportHandler>,
         flow: &Flow,
     ) -> bool {
         // A quiet node sends nothing, since another one may have the address.
         let may_connect = flow.protocol == Protocol::Tcp && !self.is_quiet();
-        may_connect && tcp::reach(self, receiver, flow).await
+        may_connect && tcp::ensure_connected(self, receiver, flow).await
     }
 
     /// Replaces the trunks and fixed devices, which need no registration to be known.
@@ -407,8 +407,8 @@ impl Transport {
     }
 
     /// Replaces the sources that are held back.
-    pub(crate) fn set_held(&self, held: impl IntoIterator<Item = (Network, Held)>) {
-        self.guard.set_held(held);
+    pub(crate) fn set_bans(&self, held: impl IntoIterator<Item = (Network, SourceRestriction)>) {
+        self.guard.set_bans(held);
     }
 
     /// Closes connections that were not needed for a long time.
@@ -430,10 +430,10 @@ impl Transport {
     /// Sends bytes that may go out: the quiet rule, or another node, has checked them.
     pub(crate) fn send(
         self: &Arc<Self>,
-        receiver: &Arc<dyn Receiver>,
+        receiver: &Arc<dyn TransportHandler>,
         flow: &Flow,
         bytes: &Bytes,
-    ) -> Sent {
+    ) -> SendStatus {
         match flow.protocol {
             Protocol::Udp => self.send_udp(flow, bytes),
             Protocol::Tcp | Protocol::Tls | Protocol::Ws | Protocol::Wss => {
@@ -442,19 +442,19 @@ impl Transport {
         }
     }
 
-    fn send_udp(&self, flow: &Flow, bytes: &Bytes) -> Sent {
+    fn send_udp(&self, flow: &Flow, bytes: &Bytes) -> SendStatus {
         let sockets = self.sockets.read();
         let Some(socket) = sockets.get(&flow.local) else {
-            return Sent::Elsewhere;
+            return SendStatus::Elsewhere;
         };
         match socket.get_ref().send_to(bytes, flow.remote) {
             Ok(_) => {
-                self.stats.sent();
-                Sent::Yes
+                self.stats.count_sent();
+                SendStatus::Yes
             }
             Err(_) => {
-                self.stats.dropped(Drop::SendFailed);
-                Sent::Dropped
+                self.stats.count_dropped(DropReason::SendFailed);
+                SendStatus::Dropped
             }
         }
     }

@@ -46,7 +46,7 @@ impl Protocol {
     /// The protocol that a URI asks for; `None` if it leaves the choice to us. `sips` means TLS, whatever
     /// else the URI says (RFC 3261 §26.2.2).
     #[must_use]
-    pub fn of(uri: &Uri) -> Option<Self> {
+    pub fn from_uri(uri: &Uri) -> Option<Self> {
         let is_secure = uri.scheme == Scheme::Sips;
         let wanted = uri.transport();
         let is = |name: &str| wanted.is_some_and(|wanted| wanted.eq_ignore_ascii_case(name));
@@ -73,7 +73,7 @@ impl Protocol {
 
     /// True for a protocol of browsers, to which nobody can connect.
     #[must_use]
-    pub fn is_of_browsers(self) -> bool {
+    pub fn is_websocket(self) -> bool {
         matches!(self, Self::Ws | Self::Wss)
     }
 }
@@ -125,7 +125,7 @@ mod tests {
             ("sip:telco.example;transport=sctp", None),
         ] {
             let parsed = Uri::parse(uri).expect(uri);
-            assert_eq!(Protocol::of(&parsed), expected, "{uri}");
+            assert_eq!(Protocol::from_uri(&parsed), expected, "{uri}");
         }
     }
 }

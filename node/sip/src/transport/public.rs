@@ -21,7 +21,7 @@ pub struct PublicAddress {
 impl PublicAddress {
     /// An address of ours as the far end at `host` reaches it.
     #[must_use]
-    pub fn seen_from(&self, host: IpAddr, ours: SocketAddr) -> SocketAddr {
+    pub fn advertised_address(&self, host: IpAddr, ours: SocketAddr) -> SocketAddr {
         let host = host.to_canonical();
         let is_inside = self.inside.iter().any(|network| network.contains(host));
         let other = self.others.get(&ours);
@@ -49,7 +49,7 @@ mod tests {
             others: BTreeMap::from([(([192, 168, 1, 10], 5_061).into(), 5_160)]),
         };
         let over_tls = SocketAddr::from(([192, 168, 1, 10], 5_061));
-        let seen = public.seen_from(IpAddr::from([198, 51, 100, 7]), over_tls);
+        let seen = public.advertised_address(IpAddr::from([198, 51, 100, 7]), over_tls);
         assert_eq!(seen.port(), 5_160);
         for (host, ours, seen) in [
             ("198.51.100.7", 10, "203.0.113.5:5060"),
@@ -61,7 +61,7 @@ mod tests {
             ("198.51.100.7", 12, "192.168.1.12:5060"),
         ] {
             let ours = SocketAddr::from(([192, 168, 1, ours], 5_060));
-            let found = public.seen_from(host.parse().expect("an address"), ours);
+            let found = public.advertised_address(host.parse().expect("an address"), ours);
             assert_eq!(found.to_string(), seen, "{host} {ours}");
         }
     }

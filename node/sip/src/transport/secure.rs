@@ -4,7 +4,7 @@
 //! We connect to trunks and fixed devices only. A phone is reached over the connection that it has opened:
 //! hardly any phone has a certificate that proves where it is.
 
-use super::connections::Proof;
+use super::connections::PeerVerification;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, WebPkiServerVerifier};
 use rustls::crypto::CryptoProvider;
@@ -19,16 +19,16 @@ use tokio_rustls::client::TlsStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector, server};
 
 /// Names our certificate at each handshake, so that it can be renewed at any time.
-pub type OwnCertificate = Arc<dyn ResolvesServerCert>;
+pub type LocalCertResolver = Arc<dyn ResolvesServerCert>;
 
 /// Accepts TLS with this certificate. Peers are not asked for one: phones prove their password, and most trunks
 /// are known by their addresses or our registration.
-pub(super) fn acceptor(certificate: OwnCertificate) -> Option<TlsAcceptor> {
+pub(super) fn acceptor(certificate: LocalCertResolver) -> Option<TlsAcceptor> {
     acceptor_with(certificate, None)
 }
 
 fn acceptor_with(
-    certificate: OwnCertificate,
+    certificate: LocalCertResolver,
     asked: Option<Arc<dyn ClientCertVerifier>>,
 ) -> Option<TlsAcceptor> {
     let config =
@@ -56,7 +56,7 @@ pub(super) async fn accept(
 ) -> std::io::Result<server::TlsStream<TcpStream>> {
     let asking = expected.first().and_then(|_| {
         let certificate = Arc::clone(&usual.config().cert_resolver);
-        let asked = Asked {
+        let asked = OptionalClientCert {
             authorities: authorities_of(expected),
         };
         acceptor_with(certificate, Some(Arc::new(asked)))
@@ -75,23 +75,26 @@ fn authorities_of(expected: &[TlsClient]) -> Vec<DistinguishedName> {
 }
 
 /// Which of the far ends that are `expected` at its address a peer has proved to be.
-pub(super) fn proof(expected: &[TlsClient], shown: Option<&[CertificateDer<'_>]>) -> Proof {
+pub(super) fn verify_peer(
+    expected: &[TlsClient],
+    shown: Option<&[CertificateDer<'_>]>,
+) -> PeerVerification {
     if expected.is_empty() {
-        return Proof::Unasked;
+        return PeerVerification::Unasked;
     }
     let shown = shown.unwrap_or_default();
     let proved = expected.iter().filter(|one| one.is_proved_by(shown));
-    Proof::Asked(proved.map(|one| one.name.clone()).collect())
+    PeerVerification::Asked(proved.map(|one| one.name.clone()).collect())
 }
 
 /// A server to which we may connect over TLS, and how it proves who it is.
 #[derive(Debug, Clone)]
-pub struct Server {
+pub struct TlsServer {
     name: ServerName<'static>,
     config: Arc<ClientConfig>,
 }
 
-impl Server {
+impl TlsServer {
     /// The server for `host`, a name or address as a URI has it. Its certificate is for that host and comes
     /// from one of the `authorities`, or it is one of those in `known`. `ours` is shown to a server that
     /// asks for a certificate.
@@ -139,7 +142,7 @@ pub struct TlsClient {
 
 impl TlsClient {
     /// The far end that has these hosts, names or addresses as URIs have them. Its certificate is for one of them
-    /// and comes from one of the `authorities`, or it is one of those in `known`. `Endpoint::has_proved` knows it by
+    /// and comes from one of the `authorities`, or it is one of those in `known`. `Endpoint::is_peer_verified` knows it by
     /// `name`.
     ///
     /// # Errors
@@ -162,7 +165,7 @@ impl TlsClient {
     /// It is told that a certificate of these authorities is wanted: their names as certificates have them (DER).
     /// Programs whose authority hardly anybody knows show their certificate only then.
     #[must_use]
-    pub fn asked_for(mut self, authorities: Vec<Vec<u8>>) -> Self {
+    pub fn with_ca_hints(mut self, authorities: Vec<Vec<u8>>) -> Self {
         self.authorities = authorities;
         self
     }
@@ -181,11 +184,11 @@ impl TlsClient {
 /// Asks those who connect for a certificate. Any is taken, and what it proves is judged afterwards: phones behind
 /// the address of a far end may show those of their makers.
 #[derive(Debug)]
-struct Asked {
+struct OptionalClientCert {
     authorities: Vec<DistinguishedName>,
 }
 
-impl ClientCertVerifier for Asked {
+impl ClientCertVerifier for OptionalClientCert {
     fn client_auth_mandatory(&self) -> bool {
         false
     }
@@ -245,8 +248,8 @@ impl ServerCertVerifier for Known {
 }
 
 /// Connects over TLS, or says why the handshake failed.
-pub(super) async fn greet(
-    server: Server,
+pub(super) async fn connect_tls(
+    server: TlsServer,
     stream: TcpStream,
 ) -> Result<TlsStream<TcpStream>, String> {
     use rustls::AlertDescription::{HandshakeFailure, InsufficientSecurity, ProtocolVersion};

@@ -5,13 +5,15 @@
 //! grow. A connection takes its place before TLS or WebSocket is agreed on, and loses it if that takes
 //! too long.
 
-use super::connections::{MadeBy, Proof, Table};
+use super::connections::{ConnectionInitiator, ConnectionTable, PeerVerification};
 use super::framer::{Frame, Framer};
-use super::turns::Turns;
-use super::{BindError, Flow, Protocol, Receiver, Sent, Transport, UNDELIVERED, secure, web};
+use super::turns::HandshakeLimiter;
+use super::{
+    BindError, Flow, Protocol, SendStatus, Transport, TransportHandler, UNDELIVERED, secure, web,
+};
 use crate::limits;
 use crate::message::{self, HeaderName, Message, Method};
-use crate::stats::Drop;
+use crate::stats::DropReason;
 use crate::transaction::next_hop;
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -29,16 +31,16 @@ const LISTEN_AGAIN: Duration = Duration::from_millis(250);
 
 /// The connections of one endpoint.
 pub(super) struct Connections {
-    table: Mutex<Table>,
-    handshakes: Turns,
+    table: Mutex<ConnectionTable>,
+    handshakes: HandshakeLimiter,
 }
 
 impl Connections {
     /// A table with room for this many connections.
     pub(super) fn new(places: usize) -> Self {
         Self {
-            table: Mutex::new(Table::new(places)),
-            handshakes: Turns::new(limits::HANDSHAKES_AT_ONCE),
+            table: Mutex::new(ConnectionTable::new(places)),
+            handshakes: HandshakeLimiter::new(limits::HANDSHAKES_AT_ONCE),
         }
     }
 
@@ -63,15 +65,15 @@ impl Connections {
 
     /// Marks the connection of a flow as needed for the time `lasts`, because a phone has
     /// registered or has a call over it.
-    pub(super) fn need(&self, flow: &Flow, now: Instant, lasts: Duration) {
+    pub(super) fn keep_open(&self, flow: &Flow, now: Instant, lasts: Duration) {
         let mut table = self.table.lock();
         if let Some(id) = connection_of(&table, flow) {
-            table.need(id, now, lasts);
+            table.keep_open(id, now, lasts);
         }
     }
 
     /// True while there is a connection for this flow, or if another node holds its address.
-    pub(super) fn stands(&self, flow: &Flow) -> bool {
+    pub(super) fn is_flow_alive(&self, flow: &Flow) -> bool {
         let table = self.table.lock();
         !table.locals.contains(&flow.local) || connection_of(&table, flow).is_some()
     }
@@ -89,7 +91,7 @@ impl Connections {
         )
     }
 
-    fn note_proof(&self, flow: &Flow, proof: Proof) {
+    fn note_proof(&self, flow: &Flow, proof: PeerVerification) {
         let Some(id) = flow.connection else {
             return;
         };
@@ -99,19 +101,19 @@ impl Connections {
     }
 
     /// True if the peer of this very connection has proved that it is the far end with this name.
-    pub(super) fn has_proved(&self, flow: &Flow, name: &str) -> bool {
+    pub(super) fn is_peer_verified(&self, flow: &Flow, name: &str) -> bool {
         let table = self.table.lock();
         let connection = flow.connection.and_then(|id| table.by_id.get(&id));
         connection.is_some_and(|connection| match &connection.proof {
-            Proof::Asked(names) => names.iter().any(|one| one == name),
-            Proof::None | Proof::Unasked => false,
+            PeerVerification::Asked(names) => names.iter().any(|one| one == name),
+            PeerVerification::None | PeerVerification::Unasked => false,
         })
     }
 
     /// Closes the connections of peers that were never asked to prove who they are and have to do so now: they are
     /// asked when they connect again. What is queued still leaves. Returns how many were closed.
-    pub(super) fn ask_anew(&self, has_to_prove: impl Fn(SocketAddr) -> bool) -> usize {
-        let unasked = self.table.lock().unasked();
+    pub(super) fn close_unverified(&self, has_to_prove: impl Fn(SocketAddr) -> bool) -> usize {
+        let unasked = self.table.lock().without_cert_request();
         let asked = unasked.into_iter().filter(|(_, peer)| has_to_prove(*peer));
         let asked: Vec<u64> = asked.map(|(id, _)| id).collect();
         let mut table = self.table.lock();
@@ -147,9 +149,9 @@ pub(super) fn listen(
 }
 
 /// Accepts connections as soon as another program has left the port.
-pub(super) async fn accept_later(
+pub(super) async fn accept_when_free(
     transport: Arc<Transport>,
-    receiver: Arc<dyn Receiver>,
+    receiver: Arc<dyn TransportHandler>,
     (protocol, local): (Protocol, SocketAddr),
 ) {
     let listener = loop {
@@ -164,7 +166,7 @@ pub(super) async fn accept_later(
 
 pub(super) async fn accept(
     transport: Arc<Transport>,
-    receiver: Arc<dyn Receiver>,
+    receiver: Arc<dyn TransportHandler>,
     listener: Arc<TcpListener>,
     at: (Protocol, SocketAddr),
 ) {
@@ -174,7 +176,7 @@ pub(super) async fn accept(
 
 async fn accept_loop(
     transport: Arc<Transport>,
-    receiver: Arc<dyn Receiver>,
+    receiver: Arc<dyn TransportHandler>,
     listener: &TcpListener,
     (protocol, local): (Protocol, SocketAddr),
 ) {
@@ -187,7 +189,7 @@ async fn accept_loop(
         let now = Instant::now();
         // Agreeing on TLS costs us as much as many messages.
         if protocol.is_secure() && !transport.guard.admit_handshake(remote, now) {
-            transport.stats.dropped(Drop::RateLimited);
+            transport.stats.count_dropped(DropReason::RateLimited);
             continue;
         }
         let trusted = transport.guard.trusts(remote.ip());
@@ -197,11 +199,11 @@ async fn accept_loop(
             .lock()
             .make_room(remote.ip(), trusted, now);
         let Some(closed) = room else {
-            transport.stats.dropped(Drop::ConnectionLimit);
+            transport.stats.count_dropped(DropReason::ConnectionLimit);
             continue;
         };
         for task in closed {
-            transport.stats.dropped(Drop::ConnectionLimit);
+            transport.stats.count_dropped(DropReason::ConnectionLimit);
             // Its descriptor is free once the task has ended.
             let _ = task.await;
         }
@@ -210,7 +212,7 @@ async fn accept_loop(
             continue;
         }
         let (writer, queue) = mpsc::channel(limits::WRITE_QUEUE_MAX);
-        let id = table.insert(local, remote, writer, (MadeBy::Peer, now));
+        let id = table.insert(local, remote, writer, (ConnectionInitiator::Peer, now));
         let flow = Flow {
             connection: Some(id),
             ..Flow::new(protocol, local, remote)
@@ -232,7 +234,7 @@ async fn accept_loop(
 /// Serves a connection that a peer has made, once both have agreed on how they talk.
 async fn attend(
     transport: Arc<Transport>,
-    receiver: Arc<dyn Receiver>,
+    receiver: Arc<dyn TransportHandler>,
     flow: Flow,
     stream: TcpStream,
     queue: mpsc::Receiver<Bytes>,
@@ -245,7 +247,10 @@ async fn attend(
             serve(transport, receiver, flow, stream.into_split(), queue).await;
         }
         Protocol::Ws => {
-            Box::pin(web::attend(transport, receiver, flow, stream, queue)).await;
+            Box::pin(web::serve_websocket(
+                transport, receiver, flow, stream, queue,
+            ))
+            .await;
         }
         Protocol::Tls | Protocol::Wss => {
             Box::pin(attend_secure(transport, receiver, flow, stream, queue)).await;
@@ -256,37 +261,37 @@ async fn attend(
 /// The same for a connection that begins with TLS.
 async fn attend_secure(
     transport: Arc<Transport>,
-    receiver: Arc<dyn Receiver>,
+    receiver: Arc<dyn TransportHandler>,
     flow: Flow,
     stream: TcpStream,
     queue: mpsc::Receiver<Bytes>,
 ) {
     let Some(acceptor) = transport.acceptor.clone() else {
-        return forget(&transport, &flow);
+        return remove_connection(&transport, &flow);
     };
     // Browsers would ask their users for a certificate.
-    let expected = if flow.protocol.is_of_browsers() {
+    let expected = if flow.protocol.is_websocket() {
         Vec::new()
     } else {
-        receiver.clients_at(flow.remote)
+        receiver.tls_clients_at(flow.remote)
     };
     let accepting = secure::accept(&acceptor, &expected, stream);
     let accepting = transport.tcp.handshakes.run(accepting);
     let agreed = tokio::time::timeout(limits::HANDSHAKE_TIME_MAX, accepting).await;
     let Ok(Ok(stream)) = agreed else {
-        transport.stats.dropped(Drop::HandshakeFailed);
-        return forget(&transport, &flow);
+        transport.stats.count_dropped(DropReason::HandshakeFailed);
+        return remove_connection(&transport, &flow);
     };
-    if flow.protocol.is_of_browsers() {
-        return web::attend(transport, receiver, flow, stream, queue).await;
+    if flow.protocol.is_websocket() {
+        return web::serve_websocket(transport, receiver, flow, stream, queue).await;
     }
-    let proof = secure::proof(&expected, stream.get_ref().1.peer_certificates());
+    let proof = secure::verify_peer(&expected, stream.get_ref().1.peer_certificates());
     transport.tcp.note_proof(&flow, proof);
     serve(transport, receiver, flow, tokio::io::split(stream), queue).await;
 }
 
 /// The connection of a flow; if that is closed, another one to the same peer.
-fn connection_of(table: &Table, flow: &Flow) -> Option<u64> {
+fn connection_of(table: &ConnectionTable, flow: &Flow) -> Option<u64> {
     let own = flow.connection.filter(|id| table.by_id.contains_key(id));
     own.or_else(|| table.by_peer.get(&(flow.local, flow.remote)).copied())
 }
@@ -294,19 +299,19 @@ fn connection_of(table: &Table, flow: &Flow) -> Option<u64> {
 /// Queues bytes on the flow's connection, on another one to the same peer, or on a new one.
 pub(super) fn send(
     transport: &Arc<Transport>,
-    receiver: &Arc<dyn Receiver>,
+    receiver: &Arc<dyn TransportHandler>,
     flow: &Flow,
     bytes: &Bytes,
-) -> Sent {
+) -> SendStatus {
     let mut table = transport.tcp.table.lock();
     if !table.locals.contains(&flow.local) {
-        return Sent::Elsewhere;
+        return SendStatus::Elsewhere;
     }
     let id = match connection_of(&table, flow) {
         Some(id) => id,
         None => {
             let Some((id, flow, queue)) = enter(transport, &mut table, flow) else {
-                return Sent::Dropped;
+                return SendStatus::Dropped;
             };
             let task = connect(Arc::clone(transport), Arc::clone(receiver), flow, queue);
             let task = tokio::spawn(task);
@@ -317,31 +322,36 @@ pub(super) fn send(
         }
     };
     let Some(connection) = table.by_id.get(&id) else {
-        return Sent::Dropped;
+        return SendStatus::Dropped;
     };
     if connection.writer.try_send(bytes.clone()).is_err() {
-        transport.stats.dropped(Drop::WriteQueueFull);
-        return Sent::Dropped;
+        transport.stats.count_dropped(DropReason::WriteQueueFull);
+        return SendStatus::Dropped;
     }
-    transport.stats.sent();
-    Sent::Yes
+    transport.stats.count_sent();
+    SendStatus::Yes
 }
 
 /// Enters a connection of ours into the table: its number, its flow, and what is to be written to it.
 /// `None` when there is no room.
 fn enter(
     transport: &Transport,
-    table: &mut Table,
+    table: &mut ConnectionTable,
     flow: &Flow,
 ) -> Option<(u64, Flow, mpsc::Receiver<Bytes>)> {
     let trusted = transport.guard.trusts(flow.remote.ip());
     let now = Instant::now();
     if table.make_room(flow.remote.ip(), trusted, now).is_none() {
-        transport.stats.dropped(Drop::ConnectionLimit);
+        transport.stats.count_dropped(DropReason::ConnectionLimit);
         return None;
     }
     let (writer, queue) = mpsc::channel(limits::WRITE_QUEUE_MAX);
-    let id = table.insert(flow.local, flow.remote, writer, (MadeBy::Us, now));
+    let id = table.insert(
+        flow.local,
+        flow.remote,
+        writer,
+        (ConnectionInitiator::Us, now),
+    );
     let flow = Flow {
         connection: Some(id),
         ..*flow
@@ -351,13 +361,13 @@ fn enter(
 
 /// Connects over plain TCP to a peer that may listen, unless there is a connection to it. True if there is
 /// one then. A peer that does not listen takes no place in the table.
-pub(super) async fn reach(
+pub(super) async fn ensure_connected(
     transport: &Arc<Transport>,
-    receiver: &Arc<dyn Receiver>,
+    receiver: &Arc<dyn TransportHandler>,
     flow: &Flow,
 ) -> bool {
     // `None` when our address is not bound here.
-    let is_connected = |table: &Table| {
+    let is_connected = |table: &ConnectionTable| {
         let is_ours = table.locals.contains(&flow.local);
         is_ours.then(|| connection_of(table, flow).is_some())
     };
@@ -387,7 +397,7 @@ pub(super) async fn reach(
 
 async fn connect(
     transport: Arc<Transport>,
-    receiver: Arc<dyn Receiver>,
+    receiver: Arc<dyn TransportHandler>,
     flow: Flow,
     queue: mpsc::Receiver<Bytes>,
 ) {
@@ -402,8 +412,8 @@ async fn connect(
         },
         Protocol::Tls => match Box::pin(greet(&receiver, &flow, until)).await {
             Ok(stream) => {
-                let expected = receiver.clients_at(flow.remote);
-                let proof = secure::proof(&expected, stream.get_ref().1.peer_certificates());
+                let expected = receiver.tls_clients_at(flow.remote);
+                let proof = secure::verify_peer(&expected, stream.get_ref().1.peer_certificates());
                 transport.tcp.note_proof(&flow, proof);
                 let halves = tokio::io::split(stream);
                 return Box::pin(serve(transport, receiver, flow, halves, queue)).await;
@@ -412,9 +422,9 @@ async fn connect(
         },
         Protocol::Ws | Protocol::Wss => "a browser accepts no connections".to_owned(),
     };
-    transport.stats.dropped(Drop::ConnectionFailed);
+    transport.stats.count_dropped(DropReason::ConnectionFailed);
     // First forget the connection, so that nothing more is queued.
-    forget(&transport, &flow);
+    remove_connection(&transport, &flow);
     undelivered(&transport, &receiver, flow, queue, &why);
 }
 
@@ -440,20 +450,20 @@ async fn dial(flow: &Flow) -> std::io::Result<TcpStream> {
 
 /// Connects over TLS to a server that we know, or says why that failed.
 async fn greet(
-    receiver: &Arc<dyn Receiver>,
+    receiver: &Arc<dyn TransportHandler>,
     flow: &Flow,
     until: tokio::time::Instant,
 ) -> Result<tokio_rustls::client::TlsStream<TcpStream>, String> {
     let server = receiver
-        .server_at(flow.remote)
+        .tls_server_at(flow.remote)
         .ok_or("not a TLS server of any trunk")?;
     let stream = tokio::time::timeout_at(until, dial(flow))
         .await
         .map_err(|_| "connection timed out")?;
     let stream = stream.map_err(|error| error.kind().to_string())?;
-    let outcome = tokio::time::timeout_at(until, secure::greet(server, stream)).await;
+    let outcome = tokio::time::timeout_at(until, secure::connect_tls(server, stream)).await;
     let outcome = outcome.unwrap_or_else(|_| Err("no response from the server".to_owned()));
-    receiver.server_proved(
+    receiver.on_tls_handshake(
         flow.remote,
         outcome.as_ref().map(|_| ()).map_err(String::clone),
     );
@@ -467,7 +477,7 @@ async fn greet(
 /// answer reaches it in the same way as one from the peer.
 fn undelivered(
     transport: &Arc<Transport>,
-    receiver: &Arc<dyn Receiver>,
+    receiver: &Arc<dyn TransportHandler>,
     flow: Flow,
     mut queue: mpsc::Receiver<Bytes>,
     why: &str,
@@ -476,7 +486,7 @@ fn undelivered(
     while let Ok(bytes) = queue.try_recv() {
         if transport.is_quiet() {
             // A quiet node sends nothing: another node may own the call by now.
-            transport.stats.dropped(Drop::Quiet);
+            transport.stats.count_dropped(DropReason::Quiet);
             continue;
         }
         let Ok(Message::Request(request)) = message::parse(&bytes) else {
@@ -484,22 +494,22 @@ fn undelivered(
         };
         let listens = |hop: &SocketAddr| {
             let is_other = hop.ip() == flow.remote.ip() && *hop != flow.remote;
-            is_other && !flow.protocol.is_of_browsers()
+            is_other && !flow.protocol.is_websocket()
         };
         let said = next_hop(&request).filter(listens);
         let there = |hop| Flow::new(flow.protocol, flow.local, hop);
         let sent = said.map(|hop| send(transport, receiver, &there(hop), &bytes));
-        if sent != Some(Sent::Yes) && request.method != Method::Ack {
-            let response = message::response_to(&request, 503, UNDELIVERED, None).with(
+        if sent != Some(SendStatus::Yes) && request.method != Method::Ack {
+            let response = message::response_to(&request, 503, UNDELIVERED, None).with_header(
                 HeaderName::Warning,
                 format!("399 strowger \"{}\"", why.replace('"', "'")),
             );
-            receiver.received(&response.to_bytes(), flow);
+            receiver.on_message(&response.to_bytes(), flow);
         }
     }
 }
 
-pub(super) fn forget(transport: &Transport, flow: &Flow) {
+pub(super) fn remove_connection(transport: &Transport, flow: &Flow) {
     if let Some(id) = flow.connection {
         transport.tcp.table.lock().remove(id);
     }
@@ -507,7 +517,7 @@ pub(super) fn forget(transport: &Transport, flow: &Flow) {
 
 async fn serve<R, W>(
     transport: Arc<Transport>,
-    receiver: Arc<dyn Receiver>,
+    receiver: Arc<dyn TransportHandler>,
     flow: Flow,
     (reader, writer): (R, W),
     queue: mpsc::Receiver<Bytes>,
@@ -537,10 +547,10 @@ pub(super) async fn run(
         () = reading => {
             // Forget the connection, so that nothing more is queued; messages already queued
             // still leave.
-            forget(transport, flow);
+            remove_connection(transport, flow);
             let _ = tokio::time::timeout(limits::FLUSH_TIME_MAX, writing).await;
         }
-        () = &mut writing => forget(transport, flow),
+        () = &mut writing => remove_connection(transport, flow),
     }
 }
 
@@ -556,24 +566,24 @@ async fn write(mut writer: impl AsyncWrite + Unpin, mut queue: mpsc::Receiver<By
 }
 
 /// Takes in a message that the sender may still send.
-pub(super) fn take_in(
+pub(super) fn admit_message(
     transport: &Transport,
-    receiver: &Arc<dyn Receiver>,
+    receiver: &Arc<dyn TransportHandler>,
     flow: Flow,
     (bytes, now): (&[u8], Instant),
 ) {
     if transport.guard.admit(flow.remote, now, bytes) {
-        transport.stats.received();
-        receiver.received(bytes, flow);
+        transport.stats.count_received();
+        receiver.on_message(bytes, flow);
     } else {
-        transport.stats.dropped(Drop::RateLimited);
+        transport.stats.count_dropped(DropReason::RateLimited);
     }
 }
 
 /// Reads until the peer closes; true when the stream cannot be framed any more.
 async fn read(
     transport: &Arc<Transport>,
-    receiver: &Arc<dyn Receiver>,
+    receiver: &Arc<dyn TransportHandler>,
     flow: Flow,
     mut reader: impl AsyncRead + Unpin,
 ) -> bool {
@@ -600,7 +610,7 @@ async fn read(
                 Ok(Some(Frame::Message(bytes))) => {
                     first = false;
                     started = Instant::now();
-                    take_in(transport, receiver, flow, (&bytes, started));
+                    admit_message(transport, receiver, flow, (&bytes, started));
                 }
                 Ok(Some(Frame::Ping)) => {
                     first = false;
@@ -608,7 +618,7 @@ async fn read(
                 }
                 Ok(None) => break,
                 Err(_) => {
-                    transport.stats.dropped(Drop::BadFrame);
+                    transport.stats.count_dropped(DropReason::BadFrame);
                     return true;
                 }
             }

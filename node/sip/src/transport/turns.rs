@@ -11,9 +11,9 @@ use std::task::Poll;
 use tokio::sync::Semaphore;
 
 /// Turns for work that is costly and that strangers can cause.
-pub(super) struct Turns(Semaphore);
+pub(super) struct HandshakeLimiter(Semaphore);
 
-impl Turns {
+impl HandshakeLimiter {
     /// So many pieces of work get a step before all other tasks have had one.
     pub(super) fn new(at_once: usize) -> Self {
         Self(Semaphore::new(at_once))
@@ -46,7 +46,10 @@ mod tests {
 
     #[tokio::test]
     async fn other_tasks_do_not_wait_behind_all_handshakes() {
-        let (turns, done) = (Arc::new(Turns::new(4)), Arc::new(AtomicUsize::new(0)));
+        let (turns, done) = (
+            Arc::new(HandshakeLimiter::new(4)),
+            Arc::new(AtomicUsize::new(0)),
+        );
         let handshakes = (0..1_000).map(|_| {
             let (turns, done) = (Arc::clone(&turns), Arc::clone(&done));
             let work = async move { done.fetch_add(1, Ordering::Relaxed) };
@@ -63,7 +66,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_handshake_that_waits_for_its_peer_has_no_turn() {
-        let turns = Turns::new(1);
+        let turns = HandshakeLimiter::new(1);
         let (tell, told) = tokio::sync::oneshot::channel();
         let other = async {
             tokio::task::yield_now().await;

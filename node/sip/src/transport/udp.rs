@@ -6,9 +6,9 @@
 //! If more comes than these batches take, the system would drop datagrams blindly, also those of calls
 //! under way. So in such a flood each batch empties the socket, and only its first INVITEs may begin a call.
 
-use super::{BindError, Flow, Receiver, SOCKET_BUFFER_BYTES, Transport};
+use super::{BindError, Flow, SOCKET_BUFFER_BYTES, Transport, TransportHandler};
 use crate::limits;
-use crate::stats::Drop;
+use crate::stats::DropReason;
 use nix::sys::socket::setsockopt;
 use nix::sys::socket::sockopt::RcvBufForce;
 use socket2::{Domain, Socket, Type};
@@ -50,7 +50,7 @@ pub(super) fn open(address: SocketAddr) -> Result<(SocketAddr, Arc<Udp>), BindEr
 
 pub(super) async fn run(
     transport: Arc<Transport>,
-    receiver: Arc<dyn Receiver>,
+    receiver: Arc<dyn TransportHandler>,
     socket: Arc<Udp>,
     local: SocketAddr,
 ) {
@@ -84,24 +84,24 @@ pub(super) async fn run(
                 continue;
             }
             if !transport.guard.admit(remote, now, bytes) {
-                transport.stats.dropped(Drop::RateLimited);
+                transport.stats.count_dropped(DropReason::RateLimited);
                 continue;
             }
-            transport.stats.received();
+            transport.stats.count_received();
             let flow = Flow::udp(local, remote);
             if is_flooded {
                 // Strangers have places of their own, so that they take none from trunks and phones.
-                let invites = if transport.guard.knows(remote, now) {
+                let invites = if transport.guard.is_known(remote, now) {
                     &mut of_known
                 } else {
                     &mut of_strangers
                 };
-                if receiver.shed(bytes, flow, Room::after(*invites)) {
+                if receiver.shed(bytes, flow, FloodBudget::after(*invites)) {
                     continue;
                 }
                 *invites += usize::from(bytes.starts_with(b"INVITE "));
             }
-            receiver.received(bytes, flow);
+            receiver.on_message(bytes, flow);
         }
         backlog.note(read, most, now);
         if !is_empty {
@@ -112,14 +112,14 @@ pub(super) async fn run(
 
 /// Whether the present batch of a flooded socket may bring a further new call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Room {
+pub enum FloodBudget {
     /// It may.
     Left,
     /// It has brought enough.
     UsedUp,
 }
 
-impl Room {
+impl FloodBudget {
     fn after(invites: usize) -> Self {
         if invites < limits::FLOOD_INVITES_MAX {
             Self::Left

@@ -13,15 +13,15 @@ use tokio::net::TcpListener;
 /// A service address that is not served here any more. Until this value is dropped, attempts to connect there
 /// get no answer, and no other process of this machine can serve the address.
 #[derive(Debug)]
-pub struct Vacated {
+pub struct VacatedListeners {
     listeners: Vec<Arc<TcpListener>>,
     /// The connections that ended with it.
     pub(super) connections: usize,
 }
 
-impl Vacated {
+impl VacatedListeners {
     /// Lets the system drop everything that arrives at these listeners from now on.
-    pub(super) fn silence(mut listeners: Vec<Arc<TcpListener>>) -> Self {
+    pub(super) fn blackhole(mut listeners: Vec<Arc<TcpListener>>) -> Self {
         // They are closed from the first to the last. The next holder tries plain TCP first: when that port is
         // free, the others must be free too, or phones over TLS are refused there.
         listeners.reverse();

@@ -7,10 +7,10 @@
     reason = "the crate for WebSocket wants the whole answer of a refusal"
 )]
 
-use super::tcp::{forget, run, send, take_in};
-use super::{Flow, Receiver, Transport};
+use super::tcp::{admit_message, remove_connection, run, send};
+use super::{Flow, Transport, TransportHandler};
 use crate::limits;
-use crate::stats::Drop;
+use crate::stats::DropReason;
 use bytes::Bytes;
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt};
@@ -34,9 +34,9 @@ const PROTOCOLS: &str = "Sec-WebSocket-Protocol";
 const READ_BYTES: usize = 8_192;
 
 /// Serves a connection on which WebSocket is still to be agreed on.
-pub(super) async fn attend<S>(
+pub(super) async fn serve_websocket<S>(
     transport: Arc<Transport>,
-    receiver: Arc<dyn Receiver>,
+    receiver: Arc<dyn TransportHandler>,
     flow: Flow,
     stream: S,
     queue: mpsc::Receiver<Bytes>,
@@ -54,8 +54,8 @@ pub(super) async fn attend<S>(
     let greet = move |request: &Request, response: Response| admit(&*judge, request, response);
     let agreeing = accept_hdr_async_with_config(stream, greet, Some(config));
     let Ok(Ok(socket)) = timeout(limits::HANDSHAKE_TIME_MAX, agreeing).await else {
-        transport.stats.dropped(Drop::HandshakeFailed);
-        return forget(&transport, &flow);
+        transport.stats.count_dropped(DropReason::HandshakeFailed);
+        return remove_connection(&transport, &flow);
     };
     let (writer, reader) = socket.split();
     let reading = read(&transport, &receiver, flow, reader);
@@ -64,7 +64,7 @@ pub(super) async fn attend<S>(
 
 /// Admits a browser that wants to speak SIP and comes from a page that may have phones.
 fn admit(
-    receiver: &dyn Receiver,
+    receiver: &dyn TransportHandler,
     request: &Request,
     mut response: Response,
 ) -> Result<Response, ErrorResponse> {
@@ -79,7 +79,7 @@ fn admit(
     let origin = headers.get("Origin").map(|value| value.to_str());
     let is_admitted = match origin {
         None => true,
-        Some(Ok(origin)) => receiver.admits_origin(origin),
+        Some(Ok(origin)) => receiver.allows_origin(origin),
         Some(Err(_)) => false,
     };
     if !is_admitted {
@@ -128,7 +128,7 @@ fn message(bytes: Bytes) -> Message {
 /// Reads until the browser closes.
 async fn read<S>(
     transport: &Arc<Transport>,
-    receiver: &Arc<dyn Receiver>,
+    receiver: &Arc<dyn TransportHandler>,
     flow: Flow,
     mut reader: SplitStream<WebSocketStream<S>>,
 ) where
@@ -141,7 +141,7 @@ async fn read<S>(
             // The browser has left without a word.
             Ok(Some(Err(Error::Protocol(ProtocolError::ResetWithoutClosingHandshake)))) => return,
             Ok(Some(Err(Error::Capacity(_) | Error::Protocol(_) | Error::Utf8(_)))) => {
-                return transport.stats.dropped(Drop::BadFrame);
+                return transport.stats.count_dropped(DropReason::BadFrame);
             }
             Ok(Some(Err(_)) | None) | Err(_) => return,
         };
@@ -160,7 +160,7 @@ async fn read<S>(
             }
             continue;
         }
-        take_in(transport, receiver, flow, (bytes, Instant::now()));
+        admit_message(transport, receiver, flow, (bytes, Instant::now()));
         tokio::task::yield_now().await;
     }
 }

@@ -86,7 +86,7 @@ async fn refused_offer_is_made_again_in_each_of_its_other_forms() {
             };
             let contact = format!("<sip:one@{}>", script.address());
             let response = response_to(&request, status, "", Some("one"));
-            let response = response.with(HeaderName::Contact, contact);
+            let response = response.with_header(HeaderName::Contact, contact);
             script.send(response.to_bytes(), from).await;
         }
         let outcome = at_leg.next().await;
@@ -105,7 +105,7 @@ async fn hurried_answer_waits_for_its_ack_five_seconds_not_thirty_two() {
     let invite = script.with_sdp("INVITE", 1, "a", "");
     script.send(invite, us.address).await;
     let (leg, mut events) = us.incoming().await;
-    leg.hurry_ack();
+    leg.shorten_ack_timeout();
     let start = Instant::now();
     leg.answer(sdp(2)).unwrap();
     assert_eq!(events.next().await, LegEvent::AckTimeout);

@@ -3,11 +3,11 @@
 use crate::common::{
     Events, SDP, Seen, Side, events, heir, next_token, sdp, side, side_with, spec,
 };
-use strowger_sip::leg::{By, Leg, LegError, LegEvent};
+use strowger_sip::leg::{Leg, LegEndedBy, LegError, LegEvent};
 use strowger_sip::message::{HeaderName, Method, NameAddr, Uri, new_request};
 use strowger_sip::transport::Flow;
 
-fn ended(by: By, q850: Option<u16>) -> LegEvent {
+fn ended(by: LegEndedBy, q850: Option<u16>) -> LegEvent {
     LegEvent::Ended { by, q850 }
 }
 
@@ -61,8 +61,8 @@ async fn ring_answer_ack_and_bye_from_either_side() {
         } else {
             (&mut at_caller, &mut at_callee)
         };
-        assert_eq!(first.next().await, ended(By::Peer, Some(16)));
-        assert_eq!(second.next().await, ended(By::Us, Some(16)));
+        assert_eq!(first.next().await, ended(LegEndedBy::Peer, Some(16)));
+        assert_eq!(second.next().await, ended(LegEndedBy::Us, Some(16)));
     }
 }
 
@@ -77,7 +77,7 @@ async fn busy_unknown_and_other_refusals_reach_the_caller() {
             (HeaderName::Reason, "Q.850;cause=17".to_owned()),
         ];
         callee.reject(status, "Because", &headers).unwrap();
-        assert_eq!(at_callee.next().await, ended(By::Us, None));
+        assert_eq!(at_callee.next().await, ended(LegEndedBy::Us, None));
         let expected = LegEvent::Failed {
             status,
             reason: "Because".to_owned(),
@@ -139,7 +139,7 @@ async fn invite_that_another_node_received_says_so() {
     let invite = old.invite().await;
     assert!(!invite.is_injected());
     let (raw, flow) = (invite.raw(), invite.flow());
-    invite.pass_over();
+    invite.discard();
     new.endpoint.inject(&raw, flow);
     assert!(new.invite().await.is_injected());
 }
@@ -207,7 +207,7 @@ async fn reinvites_are_accepted_refused_and_refreshes_pass_unseen() {
     );
     assert_eq!(callee.dialog().unwrap().local_sdp, Some(sdp(4)));
     caller.bye(None).unwrap();
-    assert_eq!(at_callee.next().await, ended(By::Peer, None));
+    assert_eq!(at_callee.next().await, ended(LegEndedBy::Peer, None));
 }
 
 #[tokio::test]
@@ -251,7 +251,7 @@ async fn info_and_options_inside_the_dialog() {
     let (a, b) = (side(), side());
     let (caller, mut at_caller, _callee, mut at_callee) = up(&a, &b).await;
     caller
-        .info("application/dtmf-relay", "Signal=5\r\n")
+        .send_info("application/dtmf-relay", "Signal=5\r\n")
         .unwrap();
     let info = LegEvent::Info {
         content_type: "application/dtmf-relay".to_owned(),
@@ -259,7 +259,7 @@ async fn info_and_options_inside_the_dialog() {
     };
     assert_eq!(at_callee.next().await, info);
     assert_eq!(at_caller.next().await, LegEvent::Replied { status: 200 });
-    caller.options().unwrap();
+    caller.send_options().unwrap();
     assert_eq!(at_caller.next().await, LegEvent::Replied { status: 200 });
 }
 
@@ -280,8 +280,8 @@ async fn the_same_calls_work_over_tcp() {
     caller.ack(None).unwrap();
     assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
     callee.bye(Some(16)).unwrap();
-    assert_eq!(at_caller.next().await, ended(By::Peer, Some(16)));
-    assert_eq!(at_callee.next().await, ended(By::Us, Some(16)));
+    assert_eq!(at_caller.next().await, ended(LegEndedBy::Peer, Some(16)));
+    assert_eq!(at_callee.next().await, ended(LegEndedBy::Us, Some(16)));
 }
 
 #[tokio::test]
@@ -318,13 +318,13 @@ async fn a_leg_taken_over_by_another_endpoint_goes_on() {
     let (sink, mut at_new) = events();
     let before = dialog.local_cseq;
     let leg = new.endpoint.import(dialog, 2, sink).unwrap();
-    leg.info("text/plain", "hello").unwrap();
+    leg.send_info("text/plain", "hello").unwrap();
     assert!(matches!(at_callee.next().await, LegEvent::Info { .. }));
     assert_eq!(at_new.next().await, LegEvent::Replied { status: 200 });
     assert!(leg.dialog().unwrap().local_cseq > before + 100);
     leg.bye(None).unwrap();
-    assert_eq!(at_callee.next().await, ended(By::Peer, None));
-    assert_eq!(at_new.next().await, ended(By::Us, None));
+    assert_eq!(at_callee.next().await, ended(LegEndedBy::Peer, None));
+    assert_eq!(at_new.next().await, ended(LegEndedBy::Us, None));
 }
 
 #[tokio::test]
@@ -377,7 +377,7 @@ async fn callee_of_orphaned_dialog_gets_bye() {
         if !acked {
             assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
         }
-        assert_eq!(at_callee.next().await, ended(By::Peer, Some(41)));
+        assert_eq!(at_callee.next().await, ended(LegEndedBy::Peer, Some(41)));
         // The next owner of the address tells it again.
         assert!(new.endpoint.end_dialog(dialog, 2, 41, None).await.is_ok());
     }
@@ -390,7 +390,7 @@ async fn caller_of_orphaned_dialog_gets_bye() {
     let dialog = callee.dialog().unwrap();
     let new = heir(&b).await;
     assert_eq!(new.endpoint.end_dialog(dialog, 2, 41, None).await, Ok(200));
-    assert_eq!(at_caller.next().await, ended(By::Peer, Some(41)));
+    assert_eq!(at_caller.next().await, ended(LegEndedBy::Peer, Some(41)));
 }
 
 #[tokio::test]
@@ -430,7 +430,7 @@ async fn answer_to_orphaned_invite_is_ended() {
     let new = heir(&a).await;
     callee.answer(sdp(2)).unwrap();
     assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
-    assert_eq!(at_callee.next().await, ended(By::Peer, Some(41)));
+    assert_eq!(at_callee.next().await, ended(LegEndedBy::Peer, Some(41)));
     assert_eq!(over(&new).await, caller.token());
 }
 
@@ -466,8 +466,8 @@ async fn messages_for_another_nodes_leg_reach_it() {
         leg.ack(None).unwrap();
         assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
         callee.bye(None).unwrap();
-        assert_eq!(at_owner.next().await, ended(By::Peer, None));
-        assert_eq!(at_callee.next().await, ended(By::Us, None));
+        assert_eq!(at_owner.next().await, ended(LegEndedBy::Peer, None));
+        assert_eq!(at_callee.next().await, ended(LegEndedBy::Us, None));
     };
     tokio::select! {
         () = relay => {}
@@ -482,14 +482,14 @@ async fn messages_wait_for_the_lease_unless_calls_may_have_moved() {
     let sent = || a.endpoint.stats().sent_total();
     let (before, now) = (sent(), std::time::Instant::now());
     let later = now + std::time::Duration::from_secs(600);
-    a.endpoint.send_until(now, 1);
-    caller.info("text/plain", "held").unwrap();
+    a.endpoint.set_send_lease(now, 1);
+    caller.send_info("text/plain", "held").unwrap();
     assert_eq!(sent(), before);
-    a.endpoint.send_until(later, 1);
+    a.endpoint.set_send_lease(later, 1);
     assert_eq!(sent(), before + 1);
-    a.endpoint.send_until(now, 1);
+    a.endpoint.set_send_lease(now, 1);
     caller.bye(None).unwrap();
-    a.endpoint.send_until(later, 2);
+    a.endpoint.set_send_lease(later, 2);
     assert_eq!(sent(), before + 1);
 }
 
@@ -499,14 +499,16 @@ async fn a_quiet_node_sends_nothing_but_answers_bye() {
     let (caller, mut at_caller, callee, mut at_callee) = up(&a, &b).await;
     a.endpoint.set_quiet(true);
     let sent = a.endpoint.stats().sent_total();
-    caller.info("text/plain", "x").unwrap();
+    caller.send_info("text/plain", "x").unwrap();
     assert_eq!(a.endpoint.stats().sent_total(), sent);
     callee.bye(Some(16)).unwrap();
-    assert_eq!(at_caller.next().await, ended(By::Peer, Some(16)));
-    assert_eq!(at_callee.next().await, ended(By::Us, Some(16)));
+    assert_eq!(at_caller.next().await, ended(LegEndedBy::Peer, Some(16)));
+    assert_eq!(at_callee.next().await, ended(LegEndedBy::Us, Some(16)));
     let (_late, mut at_late) = b.call(a.address, Some(sdp(1)));
     let invite = a.invite().await;
-    let refusal = invite.response(503).with(HeaderName::RetryAfter, "1");
+    let refusal = invite
+        .response(503)
+        .with_header(HeaderName::RetryAfter, "1");
     invite.reject(&refusal);
     match at_late.next().await {
         LegEvent::Failed {
@@ -523,7 +525,7 @@ async fn requests_outside_dialogs_are_answered() {
     let (a, b) = (side(), side());
     let flow = Flow::udp(a.address, b.address);
     let request = |method: Method| {
-        let mut request = new_request(method, Uri::of_address(None, b.address));
+        let mut request = new_request(method, Uri::from_address(None, b.address));
         let me = NameAddr::new(Uri::sip(Some("1001"), "demo.invalid", None)).to_string();
         request.headers.push(HeaderName::From, me.clone());
         request.headers.push(HeaderName::To, me);

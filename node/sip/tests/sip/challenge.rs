@@ -2,7 +2,7 @@
 
 use crate::common::{Events, Script, Seen, account, events, sdp, side, spec};
 use std::net::SocketAddr;
-use strowger_sip::leg::{By, Leg, LegEvent};
+use strowger_sip::leg::{Leg, LegEndedBy, LegEvent};
 use strowger_sip::message::{HeaderName, Request, Response, response_to};
 use strowger_sip::transport::Flow;
 
@@ -19,7 +19,7 @@ async fn call(side: &crate::common::Side, carrier: &Script) -> (Leg, Events) {
 fn challenge(request: &Request, realm: &str) -> Response {
     let challenge = format!("Digest realm=\"{realm}\", nonce=\"1\", qop=\"auth\"");
     let response = response_to(request, 407, "", Some("carrier"));
-    response.with(HeaderName::ProxyAuthenticate, challenge)
+    response.with_header(HeaderName::ProxyAuthenticate, challenge)
 }
 
 /// The next request with this method that comes with an answer; others are challenged.
@@ -41,7 +41,7 @@ async fn accept(carrier: &Script, invite: &(Request, SocketAddr)) {
 async fn accept_as(carrier: &Script, (request, from): &(Request, SocketAddr), tag: &str) {
     let contact = format!("<sip:carrier@{}>", carrier.address());
     let response = response_to(request, 200, "", Some(tag));
-    let response = response.with(HeaderName::Contact, contact);
+    let response = response.with_header(HeaderName::Contact, contact);
     let response = response.with_body("application/sdp", sdp(2));
     carrier.send(response.to_bytes(), *from).await;
 }
@@ -74,7 +74,7 @@ async fn every_request_of_a_call_answers_its_challenge() {
     let bye = answered(&carrier, "BYE").await;
     let ok = response_to(&bye.0, 200, "", None);
     carrier.send(ok.to_bytes(), bye.1).await;
-    let by = By::Us;
+    let by = LegEndedBy::Us;
     assert_eq!(at_leg.next().await, LegEvent::Ended { by, q850: None });
 }
 
@@ -98,7 +98,7 @@ async fn bye_of_an_orphaned_leg_answers_its_challenge() {
     let (side, carrier) = (side(), Script::new().await);
     let (leg, _at_leg) = call(&side, &carrier).await;
     let invite = answered(&carrier, "INVITE").await;
-    leg.forget();
+    leg.detach();
     accept(&carrier, &invite).await;
     let (bye, from) = answered(&carrier, "BYE").await;
     let ok = response_to(&bye, 200, "", None);

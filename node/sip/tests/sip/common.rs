@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use strowger_sip::credentials::Credentials;
 use strowger_sip::endpoint::{
-    Endpoint, EndpointConfig, Handler, IncomingInvite, IncomingRequest, Ways,
+    Endpoint, EndpointConfig, FlowResolver, Handler, IncomingInvite, IncomingRequest,
 };
 use strowger_sip::leg::{Leg, LegEvent, LegSink, channel_sink};
 use strowger_sip::message::{Message, NameAddr, Request, Response, Uri, parse};
@@ -77,7 +77,7 @@ impl Handler for Queue {
         self.1
     }
 
-    fn is_awaited(&self, call_id: &str) -> bool {
+    fn is_failover_pending(&self, call_id: &str) -> bool {
         AWAITED.lock().unwrap().iter().any(|one| one == call_id)
     }
 
@@ -93,7 +93,7 @@ impl Handler for Queue {
         Some(account())
     }
 
-    fn ways_to(&self, token: LegToken) -> Option<Ways> {
+    fn flow_resolver(&self, token: LegToken) -> Option<FlowResolver> {
         let own = move || {
             let all = REGISTERED.lock().unwrap();
             let own = all.iter().rev().filter(|(leg, _)| *leg == token);
@@ -189,7 +189,7 @@ impl Side {
 pub fn spec(flow: Flow, sdp: Option<String>) -> strowger_sip::leg::InviteSpec {
     strowger_sip::leg::InviteSpec {
         token: next_token(),
-        target: Uri::of_address(Some("callee"), flow.remote),
+        target: Uri::from_address(Some("callee"), flow.remote),
         flow,
         route: Vec::new(),
         from: NameAddr::new(Uri::sip(Some("caller"), "demo.invalid", None)),

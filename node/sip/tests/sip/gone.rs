@@ -2,7 +2,7 @@
 
 use crate::common::{END, Script, Side, events, heir, sdp, side, side_with, spec};
 use std::time::{Duration, Instant};
-use strowger_sip::leg::{By, Leg, LegEvent};
+use strowger_sip::leg::{Leg, LegEndedBy, LegEvent};
 use strowger_sip::message::{HeaderName, Message, Request, parse, response_to};
 use strowger_sip::transport::{Flow, Protocol};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -36,7 +36,7 @@ async fn silent_phone_is_given_up_and_not_rung_later() {
             (180, "CANCEL")
         };
         let late = response_to(&invite, status, "", Some("late"));
-        let late = late.with(HeaderName::Contact, format!("<sip:{}>", script.address()));
+        let late = late.with_header(HeaderName::Contact, format!("<sip:{}>", script.address()));
         script.send(late.to_bytes(), us.address).await;
         script.request(told).await;
         assert_eq!(events.try_next(), None);
@@ -49,7 +49,7 @@ async fn a_phone_that_said_100_may_take_its_time() {
     let (leg, mut events, invite) = unheard(&us, &script).await;
     let trying = response_to(&invite, 100, "", None);
     script.send(trying.to_bytes(), us.address).await;
-    while !leg.is_heard() {
+    while !leg.has_response() {
         tokio::task::yield_now().await;
     }
     tokio::time::sleep(Duration::from_millis(200)).await;
@@ -139,7 +139,7 @@ async fn bye_reaches_a_phone_that_reconnected() {
         };
         let done = response_to(&bye, 200, "", None).to_bytes();
         anew.write_all(&done).await.unwrap();
-        let by = By::Us;
+        let by = LegEndedBy::Us;
         let q850 = Some(16);
         assert_eq!(events.next().await, LegEvent::Ended { by, q850 });
     }
@@ -152,7 +152,7 @@ async fn phone_without_connection_has_not_replied() {
     drop(stream);
     // By then its connection is known to be closed.
     tokio::time::sleep(Duration::from_millis(100)).await;
-    leg.options().unwrap();
+    leg.send_options().unwrap();
     assert_eq!(events.next().await, LegEvent::Replied { status: 408 });
     assert!(leg.dialog().is_some(), "it may connect anew");
 }
@@ -161,9 +161,9 @@ async fn phone_without_connection_has_not_replied() {
 async fn phone_that_listens_is_connected_to_before_its_call() {
     let (us, phone) = (side(), TcpListener::bind("127.0.0.1:0").await.unwrap());
     let flow = Flow::tcp(us.tcp, phone.local_addr().unwrap());
-    assert!(!us.endpoint.stands(&flow));
+    assert!(!us.endpoint.is_flow_alive(&flow));
     assert!(us.endpoint.connect(&flow).await);
-    assert!(us.endpoint.stands(&flow));
+    assert!(us.endpoint.is_flow_alive(&flow));
     let (mut stream, _) = phone.accept().await.unwrap();
     // From now on, only the connection leads there.
     drop(phone);
@@ -183,7 +183,7 @@ async fn phone_that_does_not_listen_gets_no_connection() {
     us.endpoint.set_quiet(false);
     drop(phone);
     assert!(!us.endpoint.connect(&flow).await);
-    assert!(!us.endpoint.stands(&flow));
+    assert!(!us.endpoint.is_flow_alive(&flow));
 }
 
 #[tokio::test]
@@ -213,12 +213,12 @@ async fn options_answered_by_481_does_not_end_the_call() {
     let (leg, mut events) = us.call(phone.address(), Some(sdp(1)));
     let (invite, _) = phone.request("INVITE").await;
     let answer = response_to(&invite, 200, "", Some("one"))
-        .with(HeaderName::Contact, format!("<sip:{}>", phone.address()))
+        .with_header(HeaderName::Contact, format!("<sip:{}>", phone.address()))
         .with_body("application/sdp", sdp(2));
     phone.send(answer.to_bytes(), us.address).await;
     assert!(matches!(events.next().await, LegEvent::Answered { .. }));
     leg.ack(None).unwrap();
-    leg.options().unwrap();
+    leg.send_options().unwrap();
     let (options, _) = phone.request("OPTIONS").await;
     let unknown = response_to(&options, 481, "", None);
     phone.send(unknown.to_bytes(), us.address).await;
@@ -234,7 +234,7 @@ async fn caller_that_is_there_acknowledges_the_answer_again() {
     let (leg, mut events) = us.incoming().await;
     leg.answer(sdp(2)).unwrap();
     let answer = phone.response("INVITE", 200).await;
-    assert!(leg.remind().is_err(), "it is being repeated already");
+    assert!(leg.probe_with_ok().is_err(), "it is being repeated already");
     let tag = answer.headers.to_tag().unwrap().to_owned();
     let ack = phone.text("ACK", 1, "b", &tag, END);
     phone.send(&ack, us.address).await;
@@ -243,13 +243,13 @@ async fn caller_that_is_there_acknowledges_the_answer_again() {
     let options = phone.text("OPTIONS", 2, "c", &tag, END);
     phone.send(options, us.address).await;
     phone.response("OPTIONS", 200).await;
-    leg.remind().unwrap();
+    leg.probe_with_ok().unwrap();
     let again = phone.response("INVITE", 200).await;
     assert_eq!(again.to_bytes(), answer.to_bytes());
     phone.send(&ack, us.address).await;
     assert_eq!(events.next().await, LegEvent::Reacknowledged);
     leg.reinvite(Some(sdp(3))).unwrap();
-    assert!(!leg.can_remind());
+    assert!(!leg.can_probe_with_ok());
 }
 
 #[tokio::test]
@@ -292,7 +292,7 @@ async fn every_request_to_a_phone_behind_a_proxy_names_the_path() {
     assert_eq!(routes(&invite), path);
     // The proxy writes no Record-Route, and the phone cannot be reached directly.
     let answer = response_to(&invite, 200, "", Some("one"))
-        .with(HeaderName::Contact, "<sip:phone@192.0.2.10:5060>")
+        .with_header(HeaderName::Contact, "<sip:phone@192.0.2.10:5060>")
         .with_body("application/sdp", sdp(2));
     proxy.send(answer.to_bytes(), us.address).await;
     assert!(matches!(events.next().await, LegEvent::Answered { .. }));
@@ -301,7 +301,7 @@ async fn every_request_to_a_phone_behind_a_proxy_names_the_path() {
     // The same must hold after another node has taken over the leg.
     let mut dialog = leg.dialog().unwrap();
     dialog.flow.local = heir.address;
-    leg.forget();
+    leg.detach();
     let (sink, _events) = crate::common::events();
     let taken = heir.endpoint.import(dialog, 2, sink).unwrap();
     taken.bye(None).unwrap();
@@ -318,7 +318,7 @@ async fn second_bye_after_takeover_is_a_repetition() {
     let leg = us.endpoint.invite(spec, sink).unwrap();
     let (invite, _) = phone.request("INVITE").await;
     let answer = response_to(&invite, 200, "", Some("one"))
-        .with(HeaderName::Contact, format!("<sip:{}>", phone.address()))
+        .with_header(HeaderName::Contact, format!("<sip:{}>", phone.address()))
         .with_body("application/sdp", sdp(2));
     phone.send(answer.to_bytes(), us.address).await;
     assert!(matches!(events.next().await, LegEvent::Answered { .. }));
@@ -328,7 +328,7 @@ async fn second_bye_after_takeover_is_a_repetition() {
     leg.bye(None).unwrap();
     let branch = |bye: &Request| bye.headers.via().unwrap().branch().map(str::to_owned);
     let first = branch(&phone.request("BYE").await.0);
-    leg.forget();
+    leg.detach();
     let (sink, _events) = crate::common::events();
     let taken = heir.endpoint.import(dialog, 2, sink).unwrap();
     taken.bye(None).unwrap();
@@ -347,7 +347,7 @@ async fn next_owner_repeats_ack_and_bye_of_the_dead_one() {
     let (leg, mut events) = us.call(phone.address(), Some(sdp(1)));
     let (invite, _) = phone.request("INVITE").await;
     let answer = response_to(&invite, 200, "", Some("one"))
-        .with(HeaderName::Contact, format!("<sip:{}>", phone.address()))
+        .with_header(HeaderName::Contact, format!("<sip:{}>", phone.address()))
         .with_body("application/sdp", sdp(2));
     phone.send(answer.to_bytes(), us.address).await;
     assert!(matches!(events.next().await, LegEvent::Answered { .. }));
@@ -382,7 +382,7 @@ async fn lost_call_is_ended_from_another_address_by_the_same_bye() {
     let (leg, mut events) = us.call(phone.address(), Some(sdp(1)));
     let (invite, _) = phone.request("INVITE").await;
     let answer = response_to(&invite, 200, "", Some("one"))
-        .with(HeaderName::Contact, format!("<sip:{}>", phone.address()))
+        .with_header(HeaderName::Contact, format!("<sip:{}>", phone.address()))
         .with_body("application/sdp", sdp(2));
     phone.send(answer.to_bytes(), us.address).await;
     assert!(matches!(events.next().await, LegEvent::Answered { .. }));
@@ -420,7 +420,7 @@ async fn tcp_phone_behind_proxy_is_reached_after_takeover() {
     let mut dialog = leg.dialog().unwrap();
     let route = format!("<sip:{};transport=tcp;lr>", proxy.local_addr().unwrap());
     dialog.route_set = vec![route.clone()];
-    let imported = dialog.imported(2);
+    let imported = dialog.into_resumed(2);
     assert_eq!(imported.flow.protocol, Protocol::Tcp);
     assert_eq!(imported.flow.remote, proxy.local_addr().unwrap());
 }

@@ -138,10 +138,10 @@ async fn each_arrives_once(count: usize) {
         assert_eq!(events.try_next(), None, "none counts twice");
         // Somebody presses them faster than they are answered.
         for key in &keys {
-            leg.info(KIND, key.clone()).unwrap();
+            leg.send_info(KIND, key.clone()).unwrap();
         }
         assert_eq!(take(&us, &phone, &mut loss).await, keys);
-        leg.forget();
+        leg.detach();
         phones.push(phone);
     }
 }

@@ -13,7 +13,7 @@ use strowger_sip::transport::{Flow, Network, PublicAddress};
 async fn via_and_contact_name_the_router_only_outside() {
     for (inside, is_outside) in [("10.0.0.0/8", true), ("127.0.0.0/8", false)] {
         let (us, script) = (side(), Script::new().await);
-        us.endpoint.set_public(Some(PublicAddress {
+        us.endpoint.set_public_address(Some(PublicAddress {
             address: IpAddr::from([203, 0, 113, 5]),
             inside: vec![Network::parse(inside).unwrap()],
             ports: BTreeMap::from([(LOOPBACK, 5_061)]),
@@ -56,7 +56,7 @@ async fn via_and_contact_name_the_router_only_outside() {
 async fn answers_are_ours_when_the_address_in_their_via_is_gone() {
     let (us, script) = (side(), Script::new().await);
     // The router leaves the site while a phone beyond it rings.
-    us.endpoint.set_public(Some(PublicAddress {
+    us.endpoint.set_public_address(Some(PublicAddress {
         address: IpAddr::from([203, 0, 113, 5]),
         inside: Vec::new(),
         ports: BTreeMap::from([(LOOPBACK, 5_060)]),
@@ -64,7 +64,7 @@ async fn answers_are_ours_when_the_address_in_their_via_is_gone() {
     }));
     let (_leg, mut events) = us.call(script.address(), Some(SDP.to_owned()));
     let (invite, _) = script.request("INVITE").await;
-    us.endpoint.set_public(None);
+    us.endpoint.set_public_address(None);
     let there = format!("<sip:{}>", script.address());
     let mut answer = response_to(&invite, 200, "", Some("x"));
     answer.headers.push(HeaderName::Contact, there);

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::common::{END, Script, events, next_token, sdp, side, side_with};
-use strowger_sip::endpoint::Revival;
-use strowger_sip::leg::{By, LegEvent};
+use strowger_sip::endpoint::RestoredInvite;
+use strowger_sip::leg::{LegEndedBy, LegEvent};
 use strowger_sip::message::{Message, Method};
 use strowger_sip::transport::Flow;
 
@@ -35,8 +35,8 @@ async fn requests_of_a_caller_in_takeover_are_ignored() {
     let token = next_token();
     let leg = us
         .endpoint
-        .revive(
-            Revival::read(invite.as_bytes(), flow).expect("an INVITE"),
+        .restore_invite(
+            RestoredInvite::parse(invite.as_bytes(), flow).expect("an INVITE"),
             (token, 2),
             sink,
         )
@@ -84,12 +84,12 @@ async fn ack_for_the_old_owners_answer_does_not_end_the_call() {
     let invite = script.with_sdp("INVITE", 1, "a", "");
     let flow = Flow::udp(us.address, script.address());
     let token = next_token();
-    let tag = us.endpoint.tokens().tag(token);
+    let tag = us.endpoint.token_key().tag(token);
     let (sink, mut events) = events();
     let leg = us
         .endpoint
-        .revive(
-            Revival::read(invite.as_bytes(), flow).expect("an INVITE"),
+        .restore_invite(
+            RestoredInvite::parse(invite.as_bytes(), flow).expect("an INVITE"),
             (token, 2),
             sink,
         )
@@ -130,7 +130,7 @@ async fn bye_is_answered_after_commit_or_a_long_wait() {
         us.endpoint.set_quiet(is_quiet);
         script.send(&bye, us.address).await;
         let ended = LegEvent::Ended {
-            by: By::Peer,
+            by: LegEndedBy::Peer,
             q850: None,
         };
         assert_eq!(events.next().await, ended);
@@ -144,7 +144,7 @@ async fn bye_is_answered_after_commit_or_a_long_wait() {
         };
         assert_eq!(first.headers.cseq().unwrap().method, Method::Options);
         if is_known {
-            leg.end_is_known();
+            leg.confirm_end();
         }
         script.response("BYE", 200).await;
         // A repeated BYE gets the same answer at once.

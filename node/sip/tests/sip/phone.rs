@@ -2,11 +2,11 @@
 
 use crate::common::{LOOPBACK, Seen, Side, events, next_token, sdp, side};
 use std::time::SystemTime;
-use strowger_sip::digest::{Algorithm, Answer, Challenge, Verdict, Verifier, ha1};
-use strowger_sip::leg::{By, LegEvent};
+use strowger_sip::digest::{Algorithm, Challenge, DigestResponse, DigestVerdict, Verifier, ha1};
+use strowger_sip::leg::{LegEndedBy, LegEvent};
 use strowger_sip::message::{HeaderName, Request, Response};
 use strowger_sip::phone::{Phone, PhoneConfig, PhoneError};
-use strowger_sip::registrar::{ExpiryBounds, Registration, parse_register, with_bindings};
+use strowger_sip::registrar::{ExpiryBounds, RegisterRequest, parse_register, with_bindings};
 use strowger_sip::transport::Protocol;
 
 struct Exchange {
@@ -28,7 +28,7 @@ impl Exchange {
     }
 
     fn admits(&self, request: &Request) -> bool {
-        let Some(answer) = Answer::of_request(request, "demo.invalid") else {
+        let Some(answer) = DigestResponse::from_request(request, "demo.invalid") else {
             return false;
         };
         let secret = ha1(answer.algorithm, "1001", "demo.invalid", "right");
@@ -36,12 +36,14 @@ impl Exchange {
         let verdict = self
             .verifier
             .verify(&answer, LOOPBACK, method, &secret, SystemTime::now());
-        verdict == Verdict::Good
+        verdict == DigestVerdict::Good
     }
 
     fn challenged(&self, mut response: Response) -> Response {
         let now = SystemTime::now();
-        let values = self.challenge.values(&self.verifier, LOOPBACK, now, false);
+        let values = self
+            .challenge
+            .header_values(&self.verifier, LOOPBACK, now, false);
         for value in values {
             response.headers.push(HeaderName::WwwAuthenticate, value);
         }
@@ -59,7 +61,7 @@ impl Exchange {
             match self.side.seen().await {
                 Seen::Request(incoming) => {
                     let response = if self.admits(incoming.request()) {
-                        let Ok(Registration::Update(list)) =
+                        let Ok(RegisterRequest::Update(list)) =
                             parse_register(incoming.request(), bounds)
                         else {
                             panic!("an update");
@@ -117,7 +119,7 @@ async fn phone_registers_and_calls_with_md5_and_sha256() {
                 assert!(matches!(at_phone.next().await, LegEvent::Answered { .. }));
                 leg.ack(None).unwrap();
                 leg.bye(None).unwrap();
-                let by = By::Us;
+                let by = LegEndedBy::Us;
                 assert_eq!(at_phone.next().await, LegEvent::Ended { by, q850: None });
             };
             tokio::select! {

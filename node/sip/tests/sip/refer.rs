@@ -48,14 +48,14 @@ async fn accepted_refer_is_reported_on_to_its_end() {
         } => assert_eq!(to.user.as_deref(), Some("1003")),
         other => panic!("{other:?}"),
     }
-    leg.report_refer(2, 100).unwrap();
+    leg.notify_refer(2, 100).unwrap();
     let accepted = phone.response("REFER", 202).await;
     assert!(accepted.headers.contact_uri().is_some());
     let (notify, body) = notified(&phone).await;
     let event = notify.headers.get(&HeaderName::Event);
     assert_eq!(event, Some("refer;id=2"));
     assert_eq!(body, "SIP/2.0 100 Trying\r\n");
-    leg.report_refer(2, 486).unwrap();
+    leg.notify_refer(2, 486).unwrap();
     let (notify, body) = notified(&phone).await;
     let state = notify.headers.get(&HeaderName::SubscriptionState).unwrap();
     assert!(state.starts_with("terminated"), "{state}");
@@ -76,7 +76,7 @@ async fn contact_names_the_conference_to_which_a_leg_leads() {
     let invite = phone.with_sdp("INVITE", 1, "i", "");
     phone.send(invite, exchange.address).await;
     let (leg, mut events) = exchange.incoming().await;
-    leg.leads_to_conference("7100");
+    leg.set_conference_focus("7100");
     leg.answer(crate::common::sdp(2)).unwrap();
     let ok = phone.response("INVITE", 200).await;
     let wanted = format!("<sip:7100@{}>;isfocus", exchange.address);
@@ -104,11 +104,11 @@ async fn phone_without_reports_learns_the_failure_from_the_answer() {
             matches!(referred, LegEvent::Referred { .. }),
             "{referred:?}"
         );
-        leg.report_refer(cseq, outcome).unwrap();
+        leg.notify_refer(cseq, outcome).unwrap();
         phone.response("REFER", answer).await;
     }
-    leg.report_refer(3, 200).unwrap();
-    leg.options().unwrap();
+    leg.notify_refer(3, 200).unwrap();
+    leg.send_options().unwrap();
     // The next request is the OPTIONS: no NOTIFY came before it.
     let (next, _) = phone.next().await;
     assert_eq!(next.headers().cseq().unwrap().method.as_str(), "OPTIONS");
@@ -181,11 +181,11 @@ async fn phone_that_knows_no_reports_keeps_its_call() {
     let refer = phone.text("REFER", 2, "r", &tag, &to("<sip:1003@demo.invalid>"));
     phone.send(&refer, exchange.address).await;
     events.next().await;
-    leg.report_refer(2, 100).unwrap();
+    leg.notify_refer(2, 100).unwrap();
     let (notify, from) = phone.request("NOTIFY").await;
     let unknown = response_to(&notify, 481, "", None);
     phone.send(unknown.to_bytes(), from).await;
-    leg.options().unwrap();
+    leg.send_options().unwrap();
     let (options, from) = phone.request("OPTIONS").await;
     phone
         .send(response_to(&options, 200, "", None).to_bytes(), from)
@@ -198,7 +198,7 @@ async fn new_owner_accepts_a_repeated_refer_without_a_second_transfer() {
     let (phone, exchange) = (Script::new().await, side());
     let (leg, mut events, tag) = talk(&phone, &exchange).await;
     // The old owner committed the request and died; the new one reports before it is repeated.
-    leg.report_refer(2, 100).unwrap();
+    leg.notify_refer(2, 100).unwrap();
     notified(&phone).await;
     let refer = phone.text("REFER", 2, "r", &tag, &to("<sip:1003@demo.invalid>"));
     phone.send(&refer, exchange.address).await;

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crate::common::{END, SDP, Script, Side, sdp, side, side_with};
-use strowger_sip::leg::{By, LegEvent};
+use strowger_sip::leg::{LegEndedBy, LegEvent};
 use strowger_sip::message::{HeaderName, Message, Request, Response, response_to};
 use strowger_sip::timer::Intervals;
 
@@ -99,7 +99,7 @@ async fn caller_that_sends_no_prack_is_gone() {
     script.send(invite(&script), us.address).await;
     let (leg, mut events) = us.incoming().await;
     leg.ring(180, None).unwrap();
-    let (by, q850) = (By::Lost, Some(102));
+    let (by, q850) = (LegEndedBy::Lost, Some(102));
     assert_eq!(events.next().await, LegEvent::Ended { by, q850 });
     script.response("INVITE", 504).await;
 }
@@ -110,10 +110,10 @@ async fn hurried_answer_waits_five_seconds_for_a_prack() {
     script.send(invite(&script), us.address).await;
     let (leg, mut events) = us.incoming().await;
     leg.ring(183, Some(sdp(2))).unwrap();
-    leg.hurry_ack();
+    leg.shorten_ack_timeout();
     let start = Instant::now();
     leg.answer(sdp(2)).unwrap();
-    let (by, q850) = (By::Lost, Some(102));
+    let (by, q850) = (LegEndedBy::Lost, Some(102));
     assert_eq!(events.next().await, LegEvent::Ended { by, q850 });
     // In this test all times are divided by 25.
     let waited = start.elapsed();
@@ -178,9 +178,9 @@ async fn offer_in_a_prack_is_answered_in_its_200() {
 fn early(invite: &Request, script: &Script, (status, tag): (u16, &str), rseq: u32) -> Response {
     let contact = format!("<sip:{tag}@{}>", script.address());
     response_to(invite, status, "", Some(tag))
-        .with(HeaderName::Contact, contact)
-        .with(HeaderName::Require, "100rel")
-        .with(HeaderName::RSeq, rseq.to_string())
+        .with_header(HeaderName::Contact, contact)
+        .with_header(HeaderName::Require, "100rel")
+        .with_header(HeaderName::RSeq, rseq.to_string())
 }
 
 /// The next PRACK as tag, RAck and sequence number. It is answered.
@@ -235,7 +235,7 @@ async fn each_fork_gets_its_pracks_in_order() {
     assert_eq!(events.next().await, LegEvent::Ringing);
     assert_eq!(prack(&script, &us).await, told("two", "1 1 INVITE", 2));
     let answer = response_to(&invite, 200, "", Some("one"))
-        .with(
+        .with_header(
             HeaderName::Contact,
             format!("<sip:one@{}>", script.address()),
         )
@@ -248,7 +248,7 @@ async fn each_fork_gets_its_pracks_in_order() {
     leg.ack(None).unwrap();
     let (ack, _) = script.request("ACK").await;
     assert_eq!(ack.headers.cseq().unwrap().number, 1);
-    leg.info("text/plain", "x").unwrap();
+    leg.send_info("text/plain", "x").unwrap();
     let (info, _) = script.request("INFO").await;
     assert_eq!(info.headers.cseq().unwrap().number, 4, "after the PRACKs");
 }

@@ -13,8 +13,8 @@ use std::time::Duration;
 use strowger_sip::endpoint::{Endpoint, EndpointConfig, Handler, IncomingInvite, IncomingRequest};
 use strowger_sip::leg::LegEvent;
 use strowger_sip::message::{HeaderName, Message, Request, Uri, parse};
-use strowger_sip::stats::Drop;
-use strowger_sip::transport::{Bound, Flow, Ports, Protocol, Server, TlsClient};
+use strowger_sip::stats::DropReason;
+use strowger_sip::transport::{BoundAddresses, Flow, Ports, Protocol, TlsClient, TlsServer};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -78,7 +78,7 @@ impl ResolvesClientCert for OwnKey {
 /// Queues what it receives, and knows one server, and far ends that have to prove themselves when they connect.
 struct Judge {
     queue: Queue,
-    server: Option<Server>,
+    server: Option<TlsServer>,
     clients: Mutex<Vec<TlsClient>>,
     proved: Mutex<Vec<bool>>,
 }
@@ -92,26 +92,26 @@ impl Handler for Judge {
         self.queue.on_invite(invite);
     }
 
-    fn server_at(&self, _remote: SocketAddr) -> Option<Server> {
+    fn tls_server_at(&self, _remote: SocketAddr) -> Option<TlsServer> {
         self.server.clone()
     }
 
-    fn clients_at(&self, _remote: SocketAddr) -> Vec<TlsClient> {
+    fn tls_clients_at(&self, _remote: SocketAddr) -> Vec<TlsClient> {
         self.clients.lock().unwrap().clone()
     }
 
-    fn server_proved(&self, _remote: SocketAddr, outcome: Result<(), String>) {
+    fn on_tls_handshake(&self, _remote: SocketAddr, outcome: Result<(), String>) {
         self.proved.lock().unwrap().push(outcome.is_ok());
     }
 
-    fn admits_origin(&self, origin: &str) -> bool {
+    fn allows_origin(&self, origin: &str) -> bool {
         origin == PAGE
     }
 }
 
 struct Exchange {
     endpoint: Endpoint,
-    bound: Bound,
+    bound: BoundAddresses,
     /// The certificate that it shows, and the same for clients that trust it.
     shown: Arc<Shown>,
     certificate: CertificateDer<'static>,
@@ -119,7 +119,7 @@ struct Exchange {
     judge: Arc<Judge>,
 }
 
-fn exchange(server: Option<Server>, adjust: impl FnOnce(&mut EndpointConfig)) -> Exchange {
+fn exchange(server: Option<TlsServer>, adjust: impl FnOnce(&mut EndpointConfig)) -> Exchange {
     let (sender, seen) = unbounded_channel();
     let (certificate, key) = certificate();
     let shown = Arc::new(Shown(Mutex::new(key)));
@@ -168,7 +168,7 @@ impl Exchange {
         flow
     }
 
-    fn dropped(&self, cause: Drop) -> u64 {
+    fn dropped(&self, cause: DropReason) -> u64 {
         self.endpoint.stats().dropped_total(cause)
     }
 }
@@ -272,7 +272,10 @@ async fn phone_is_called_over_the_tls_connection_it_opened() {
         assert_eq!(own, Some(contact.as_str()));
     }
     drop(phone);
-    until("the connection is gone", || !us.endpoint.stands(&flow)).await;
+    until("the connection is gone", || {
+        !us.endpoint.is_flow_alive(&flow)
+    })
+    .await;
     let (sink, mut at_caller) = events();
     let _leg = us.endpoint.invite(spec(flow, Some(sdp(1))), sink).unwrap();
     // Nobody connects to a phone, and the caller need not wait to learn that.
@@ -286,7 +289,7 @@ async fn calls_go_only_to_a_server_that_proves_its_name() {
     let (stranger, _) = certificate();
     let own = || far.certificate.clone();
     let known = |host: &str, authority: &CertificateDer<'static>, pinned: Vec<_>| {
-        Server::new(host, trusting(authority), pinned, None).unwrap()
+        TlsServer::new(host, trusting(authority), pinned, None).unwrap()
     };
     let servers = [
         (known(NAME, &own(), Vec::new()), true),
@@ -332,7 +335,7 @@ impl Exchange {
     /// Another exchange that shows this certificate calls us; returns it, and the way of its call.
     async fn called_by(&mut self, shown: Option<OwnKey>) -> (Self, Flow) {
         let shown = shown.map(|key| Arc::new(key) as Arc<dyn ResolvesClientCert>);
-        let server = Server::new(NAME, trusting(&self.certificate), Vec::new(), shown).unwrap();
+        let server = TlsServer::new(NAME, trusting(&self.certificate), Vec::new(), shown).unwrap();
         let far = exchange(Some(server), |_| {});
         let (from, to) = (far.bound.tls.unwrap(), self.bound.tls.unwrap());
         let (sink, _at_caller) = events();
@@ -368,8 +371,11 @@ async fn far_end_that_connects_is_known_by_its_certificate() {
         *us.judge.clients.lock().unwrap() = expected;
         let shown = shown.map(|key| OwnKey(Arc::clone(key), None));
         let (_far, flow) = us.called_by(shown).await;
-        assert_eq!(us.endpoint.has_proved(&flow, "branch"), has_proved);
-        assert!(!us.endpoint.has_proved(&flow, "town"), "another far end");
+        assert_eq!(us.endpoint.is_peer_verified(&flow, "branch"), has_proved);
+        assert!(
+            !us.endpoint.is_peer_verified(&flow, "town"),
+            "another far end"
+        );
     }
 }
 
@@ -380,12 +386,12 @@ async fn far_end_is_told_whose_certificate_is_wanted() {
     let subjects = trusting(&theirs).subjects();
     let authority: &[u8] = subjects[0].as_ref();
     let silent = branch(NAME, &theirs, Vec::new());
-    let telling = silent.clone().asked_for(vec![authority.to_vec()]);
+    let telling = silent.clone().with_ca_hints(vec![authority.to_vec()]);
     for (expected, has_proved) in [(silent, false), (telling, true)] {
         *us.judge.clients.lock().unwrap() = vec![expected];
         let shy = OwnKey(Arc::clone(&key), Some(authority.to_vec()));
         let (_far, flow) = us.called_by(Some(shy)).await;
-        assert_eq!(us.endpoint.has_proved(&flow, "branch"), has_proved);
+        assert_eq!(us.endpoint.is_peer_verified(&flow, "branch"), has_proved);
     }
 }
 
@@ -397,7 +403,7 @@ async fn unfinished_handshakes_keep_nobody_out() {
     junk.write_all(b"OPTIONS sip:x SIP/2.0\r\n\r\n")
         .await
         .unwrap();
-    let failed = || us.dropped(Drop::HandshakeFailed) == 1;
+    let failed = || us.dropped(DropReason::HandshakeFailed) == 1;
     until("it is counted", failed).await;
     let mut idle = Vec::new();
     for _ in 0..100 {
@@ -405,7 +411,7 @@ async fn unfinished_handshakes_keep_nobody_out() {
     }
     let mut phone = connect(tls, &us.certificate).await.unwrap();
     asks(&mut phone, 1).await;
-    assert!(us.dropped(Drop::ConnectionLimit) > 0);
+    assert!(us.dropped(DropReason::ConnectionLimit) > 0);
 }
 
 #[tokio::test]
@@ -417,13 +423,13 @@ async fn unfinished_handshakes_push_out_no_registered_phone() {
     phone.write_all(register.as_bytes()).await.unwrap();
     phone.flush().await.unwrap();
     let flow = us.registered().await;
-    us.endpoint.keep(&flow, PATIENCE * 10);
+    us.endpoint.retain_flow(&flow, PATIENCE * 10);
     assert!(matches!(next(&mut phone).await, Message::Response(_)));
     let mut idle = Vec::new();
     for port in [tls, ws, wss].into_iter().cycle().take(99) {
         idle.push(TcpStream::connect(port).await.unwrap());
     }
-    let are_closed = || us.dropped(Drop::ConnectionLimit) > 0;
+    let are_closed = || us.dropped(DropReason::ConnectionLimit) > 0;
     until("others make room", are_closed).await;
     asks(&mut phone, 2).await;
 }
@@ -441,7 +447,7 @@ async fn slow_reader_loses_messages_and_holds_up_nobody() {
     let full = || {
         let mut sent = (0..100).map(|_| us.endpoint.send_raw(&flow, &long));
         assert!(sent.all(|sent| sent));
-        us.dropped(Drop::WriteQueueFull) > 0
+        us.dropped(DropReason::WriteQueueFull) > 0
     };
     until("its queue is full", full).await;
     let mut other = connect(tls, &us.certificate).await.unwrap();
@@ -473,9 +479,12 @@ async fn address_is_served_while_another_program_has_its_tls_port() {
     };
     let bound = us.endpoint.bind_ports(LOOPBACK, &ports).unwrap();
     assert_eq!(bound.tls, None);
-    assert_eq!(us.endpoint.taken_ports(), [port]);
+    assert_eq!(us.endpoint.conflicting_ports(), [port]);
     drop(other);
-    until("the port is had", || us.endpoint.taken_ports().is_empty()).await;
+    until("the port is had", || {
+        us.endpoint.conflicting_ports().is_empty()
+    })
+    .await;
     let mut phone = connect(port, &us.certificate).await.unwrap();
     asks(&mut phone, 1).await;
 }
@@ -560,7 +569,10 @@ async fn pages_of_strangers_and_other_subprotocols_are_refused() {
         };
         assert_eq!(status, expected, "{from:?}");
     }
-    until("each is counted", || us.dropped(Drop::HandshakeFailed) == 3).await;
+    until("each is counted", || {
+        us.dropped(DropReason::HandshakeFailed) == 3
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -571,5 +583,5 @@ async fn browser_that_sends_too_much_at_once_is_cut_off() {
     let long = "x".repeat(strowger_sip::limits::MESSAGE_BYTES_MAX + 1);
     // The exchange may close before everything is sent.
     let _ = browser.send(Frame::text(long)).await;
-    until("it is counted", || us.dropped(Drop::BadFrame) == 1).await;
+    until("it is counted", || us.dropped(DropReason::BadFrame) == 1).await;
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use strowger_sip::endpoint::{Endpoint, EndpointConfig};
 use strowger_sip::message::{Message, parse};
-use strowger_sip::stats::Drop;
+use strowger_sip::stats::DropReason;
 use strowger_sip::transport::Flow;
 use tokio::sync::mpsc::unbounded_channel;
 
@@ -18,7 +18,7 @@ enum Fate {
     /// Answered by the endpoint.
     Status(u16),
     /// Dropped, and counted under this cause.
-    Dropped(Drop),
+    Dropped(DropReason),
 }
 
 use Fate::{Dropped, Handler, Status};
@@ -37,14 +37,14 @@ const TABLE: &[(&str, Fate)] = &[
     ("semiuri", Status(200)),
     ("transports", Status(200)),
     ("mpart01", Status(405)),
-    ("unreason", Dropped(Drop::MisroutedResponse)),
-    ("noreason", Dropped(Drop::MisroutedResponse)),
+    ("unreason", Dropped(DropReason::MisroutedResponse)),
+    ("noreason", Dropped(DropReason::MisroutedResponse)),
     // 3.1.2 Invalid messages.
     ("badinv01", Status(400)),
     ("clerr", Status(400)),
     ("ncl", Status(400)),
     ("scalar02", Status(400)),
-    ("scalarlg", Dropped(Drop::Malformed)),
+    ("scalarlg", Dropped(DropReason::Malformed)),
     ("quotbal", Status(400)),
     ("ltgtruri", Status(400)),
     ("lwsruri", Status(400)),
@@ -58,7 +58,7 @@ const TABLE: &[(&str, Fate)] = &[
     ("badvers", Status(505)),
     ("mismatch01", Status(400)),
     ("mismatch02", Status(400)),
-    ("bigcode", Dropped(Drop::Malformed)),
+    ("bigcode", Dropped(DropReason::Malformed)),
     // 3.2 Transaction layer.
     ("badbranch", Status(200)),
     // 3.3 Application layer.
@@ -71,7 +71,7 @@ const TABLE: &[(&str, Fate)] = &[
     ("regaut01", Handler),
     ("multi01", Status(400)),
     ("mcl01", Status(400)),
-    ("bcast", Dropped(Drop::MisroutedResponse)),
+    ("bcast", Dropped(DropReason::MisroutedResponse)),
     ("zeromf", Status(200)),
     ("cparam01", Handler),
     ("cparam02", Handler),
@@ -148,7 +148,7 @@ async fn meet(folder: &str, table: &[(&str, Fate)]) {
             },
             Ok(Seen::Unrouted(..) | Seen::Over(_)) => panic!("{name}: unrouted"),
             Err(_) => {
-                let cause = Drop::ALL
+                let cause = DropReason::ALL
                     .iter()
                     .find(|c| endpoint.stats().dropped_total(**c) > 0);
                 Dropped(*cause.unwrap_or_else(|| panic!("{name}: dropped without a cause")))

@@ -72,12 +72,12 @@ async fn callee_changes_the_session_once_we_have_its_answer() {
     };
     let early = |rseq: &str| {
         response_to(&invite, 183, "", Some("one"))
-            .with(
+            .with_header(
                 HeaderName::Contact,
                 format!("<sip:one@{}>", script.address()),
             )
-            .with(HeaderName::Require, "100rel")
-            .with(HeaderName::RSeq, rseq)
+            .with_header(HeaderName::Require, "100rel")
+            .with_header(HeaderName::RSeq, rseq)
     };
     script.send(early("1").to_bytes(), us.address).await;
     events.next().await;
@@ -153,7 +153,7 @@ async fn telling_a_name_makes_no_phone_owe_a_refresh() {
             "Supported: timer\r\nAllow: UPDATE\r\nSession-Expires: 90;refresher={refresher}\r\n"
         );
         let (leg, _events, _) = up(&us, &script, &timer).await;
-        leg.identify(vec![(
+        leg.set_connected_identity(vec![(
             HeaderName::PAssertedIdentity,
             "<sip:1@h>".to_owned(),
         )]);
@@ -177,7 +177,7 @@ async fn name_is_told_after_the_answer_to_an_offer() {
     script.send(offer, us.address).await;
     let offer = Some(sdp(3));
     assert_eq!(events.next().await, LegEvent::Reinvited { sdp: offer });
-    leg.identify(vec![(
+    leg.set_connected_identity(vec![(
         HeaderName::PAssertedIdentity,
         "<sip:1@h>".to_owned(),
     )]);
@@ -208,7 +208,7 @@ async fn peer_is_told_with_whom_it_is_connected() {
         let invite = script.text("INVITE", 1, "a", "", &described(lines, 1));
         script.send(invite, us.address).await;
         let (leg, mut events) = us.incoming().await;
-        leg.identify(identity("\"陈\" <sip:1002@h>"));
+        leg.set_connected_identity(identity("\"陈\" <sip:1002@h>"));
         leg.ring(180, None).unwrap();
         leg.answer(sdp(2)).unwrap();
         for status in [180, 200] {
@@ -216,7 +216,7 @@ async fn peer_is_told_with_whom_it_is_connected() {
             assert_eq!(response.headers.get(&name), Some("\"陈\" <sip:1002@h>"));
             if status == 200 {
                 // It is not told again before its ACK, as another exchange is open until then.
-                leg.identify(identity("<sip:1003@h>"));
+                leg.set_connected_identity(identity("<sip:1003@h>"));
                 let tag = response.headers.to_tag().unwrap();
                 script
                     .send(script.text("ACK", 1, "b", tag, END), us.address)
@@ -231,7 +231,7 @@ async fn peer_is_told_with_whom_it_is_connected() {
             // The call goes on even if the phone does not know what to do with that.
             answer(&us, &script, &update, 481).await;
         }
-        leg.info("text/plain", "x").unwrap();
+        leg.send_info("text/plain", "x").unwrap();
         script.request("INFO").await;
     }
 }

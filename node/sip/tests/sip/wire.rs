@@ -3,9 +3,9 @@
 use crate::common::{
     END, Events, SDP, Script, Seen, Side, events, next_token, sdp, side, side_with, spec,
 };
-use strowger_sip::leg::{By, Leg, LegEvent};
+use strowger_sip::leg::{Leg, LegEndedBy, LegEvent};
 use strowger_sip::message::{HeaderName, Message, Request, Response, parse, response_to};
-use strowger_sip::stats::Drop;
+use strowger_sip::stats::DropReason;
 use strowger_sip::timer::Intervals;
 use strowger_sip::transport::{Flow, RateLimits};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 /// The script's 200 to an INVITE.
 fn ok(invite: &Request, script: &Script, tag: &str) -> Response {
     response_to(invite, 200, "", Some(tag))
-        .with(
+        .with_header(
             HeaderName::Contact,
             format!("<sip:{tag}@{}>", script.address()),
         )
@@ -126,7 +126,7 @@ async fn owner_ends_a_200_that_crossed_the_cancel() {
         assert_eq!(bye.headers.get(&HeaderName::Reason), elsewhere);
         let done = response_to(&bye, 200, "", None);
         script.send(done.to_bytes(), us.address).await;
-        let by = By::Us;
+        let by = LegEndedBy::Us;
         let q850 = Some(26);
         assert_eq!(events.next().await, LegEvent::Ended { by, q850 });
         assert_eq!(events.try_next(), None);
@@ -149,7 +149,7 @@ async fn our_200_is_repeated_and_without_ack_the_leg_ends() {
     script
         .send(response_to(&bye, 200, "", None).to_bytes(), us.address)
         .await;
-    let by = By::Lost;
+    let by = LegEndedBy::Lost;
     assert_eq!(
         events.next().await,
         LegEvent::Ended {
@@ -255,7 +255,7 @@ async fn retransmitted_requests_are_absorbed_and_old_ones_refused() {
     script.send(&bye, us.address).await;
     script.response("BYE", 200).await;
     let ended = LegEvent::Ended {
-        by: By::Peer,
+        by: LegEndedBy::Peer,
         q850: Some(16),
     };
     assert_eq!(events.next().await, ended);
@@ -271,7 +271,7 @@ async fn unknown_dialogs_and_merged_requests_are_refused() {
         .send(script.text("BYE", 1, "a", "nobody", END), us.address)
         .await;
     script.response("BYE", 481).await;
-    let old = us.endpoint.tokens().tag(next_token());
+    let old = us.endpoint.token_key().tag(next_token());
     script
         .send(script.text("BYE", 1, "b", &old, END), us.address)
         .await;
@@ -377,7 +377,7 @@ async fn a_peer_that_is_gone_ends_the_leg_on_481() {
         LegEvent::ReinviteFailed { status: 481 }
     );
     let ended = LegEvent::Ended {
-        by: By::Peer,
+        by: LegEndedBy::Peer,
         q850: None,
     };
     assert_eq!(events.next().await, ended);
@@ -394,7 +394,7 @@ async fn a_peer_that_never_answers_a_reinvite_has_left() {
         LegEvent::ReinviteFailed { status: 408 }
     );
     let ended = LegEvent::Ended {
-        by: By::Lost,
+        by: LegEndedBy::Lost,
         q850: None,
     };
     assert_eq!(events.next().await, ended);
@@ -423,7 +423,7 @@ async fn a_bye_waits_for_the_answer_to_a_reinvite() {
                 .await;
         }
         let ended = LegEvent::Ended {
-            by: By::Us,
+            by: LegEndedBy::Us,
             q850: Some(16),
         };
         assert_eq!(events.next().await, ended, "after {status}");
@@ -441,7 +441,10 @@ async fn a_bye_does_not_wait_for_a_peer_that_is_silent() {
         .await;
     assert!(matches!(
         events.next().await,
-        LegEvent::Ended { by: By::Us, .. }
+        LegEvent::Ended {
+            by: LegEndedBy::Us,
+            ..
+        }
     ));
 }
 
@@ -462,7 +465,7 @@ async fn dropped_leg_stops_retransmitting() {
         call_ids.push(invite.headers.call_id().to_owned());
         legs.push((leg, events));
     }
-    legs[0].0.forget();
+    legs[0].0.detach();
     // Some BYEs of the first leg may have been under way.
     let (mut last_of_first, mut second) = (0, 0);
     while second < 8 {
@@ -533,12 +536,12 @@ async fn a_source_beyond_its_rate_is_dropped_and_counted() {
             .await;
     }
     while us.endpoint.stats().received_total()
-        + us.endpoint.stats().dropped_total(Drop::RateLimited)
+        + us.endpoint.stats().dropped_total(DropReason::RateLimited)
         < 80
     {
         tokio::task::yield_now().await;
     }
-    assert!(us.endpoint.stats().dropped_total(Drop::RateLimited) >= 40);
+    assert!(us.endpoint.stats().dropped_total(DropReason::RateLimited) >= 40);
 }
 
 #[tokio::test]
@@ -566,7 +569,7 @@ async fn a_tcp_stream_is_framed_pinged_and_closed_when_broken() {
         .await
         .unwrap();
     while stream.read(&mut chunk).await.unwrap() > 0 {}
-    assert_eq!(us.endpoint.stats().dropped_total(Drop::BadFrame), 1);
+    assert_eq!(us.endpoint.stats().dropped_total(DropReason::BadFrame), 1);
 }
 
 #[tokio::test]
@@ -609,7 +612,10 @@ async fn another_fork_cannot_end_the_leg() {
     script.response("BYE", 200).await;
     assert!(matches!(
         events.next().await,
-        LegEvent::Ended { by: By::Peer, .. }
+        LegEvent::Ended {
+            by: LegEndedBy::Peer,
+            ..
+        }
     ));
 }
 
@@ -673,7 +679,7 @@ async fn a_422_of_the_peer_is_answered_with_the_interval_it_wants() {
     let (leg, mut events) = us.call(script.address(), Some(SDP.to_owned()));
     let too_small = |request: &Request, least: &str| {
         response_to(request, 422, "", Some("one"))
-            .with(HeaderName::MinSe, least)
+            .with_header(HeaderName::MinSe, least)
             .to_bytes()
     };
     let asked = |request: &Request| {
@@ -686,8 +692,8 @@ async fn a_422_of_the_peer_is_answered_with_the_interval_it_wants() {
     assert_eq!(asked(&again), (Some(600), Some(600)));
     assert_eq!(again.headers.cseq().unwrap().number, 2);
     let answer = ok(&again, &script, "one")
-        .with(HeaderName::Require, "timer")
-        .with(HeaderName::SessionExpires, "600;refresher=uac");
+        .with_header(HeaderName::Require, "timer")
+        .with_header(HeaderName::SessionExpires, "600;refresher=uac");
     script.send(answer.to_bytes(), us.address).await;
     assert!(matches!(events.next().await, LegEvent::Answered { .. }));
     leg.ack(None).unwrap();
@@ -727,7 +733,7 @@ async fn messages_before_a_broken_frame_are_answered() {
     stream.read_to_end(&mut read).await.unwrap();
     let answers = read.windows(11).filter(|w| *w == b"SIP/2.0 200").count();
     assert_eq!(answers, 2, "{}", String::from_utf8_lossy(&read));
-    assert_eq!(us.endpoint.stats().dropped_total(Drop::BadFrame), 1);
+    assert_eq!(us.endpoint.stats().dropped_total(DropReason::BadFrame), 1);
 }
 
 #[tokio::test]
@@ -769,7 +775,7 @@ async fn a_dialog_flooded_with_requests_gets_503_and_others_go_on() {
         }
     }
     assert!(refused > FLOOD / 2, "{refused} refused");
-    let counted = us.endpoint.stats().dropped_total(Drop::LegFlooded);
+    let counted = us.endpoint.stats().dropped_total(DropReason::LegFlooded);
     assert_eq!(counted, u64::from(refused));
     let reports = std::iter::from_fn(|| legs[0].1.try_next()).count();
     assert!(reports <= usize::try_from(FLOOD - refused).unwrap());

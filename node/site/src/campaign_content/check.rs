@@ -1,21 +1,21 @@
 //! Rejects campaign keys that contradict each other or would have no effect.
 
 use strowger_core::conversation::Medium;
-use strowger_core::ivr::flow::lookup::names_in;
+use strowger_core::ivr::flow::lookup::placeholders;
 use strowger_core::site::{CampaignSpec, DiallingMode, Site};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
-use crate::read::{Part, Reading, referred, wrong};
-use crate::script::values::{steps, values_set};
+use crate::read::{Part, SiteReader, check_reference, invalid_value};
+use crate::script::values::{steps, variables_set};
 
-impl Reading<'_> {
+impl SiteReader<'_> {
     /// Checks a campaign's content keys, and sets the pace of an agentless one.
     pub(crate) fn check_campaign_content(
         &self,
         spec: &mut CampaignSpec,
         part: &Part<'_, '_>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         if spec.content.is_agentless() {
             spec.pace = DiallingMode::Agentless;
         }
@@ -25,40 +25,40 @@ impl Reading<'_> {
         templates(spec, part)?;
         client(site, spec, part)?;
         let set: Vec<&str> = steps(site)
-            .flat_map(|(_, step)| values_set(site, step))
+            .flat_map(|(_, step)| variables_set(site, step))
             .collect();
-        let place = part.written("questions").unwrap_or_default();
-        spec.content
-            .questions
-            .iter()
-            .try_for_each(|name| referred("flow variable", name, &place, set.iter().copied()))
+        let place = part.key_location("questions").unwrap_or_default();
+        spec.content.questions.iter().try_for_each(|name| {
+            check_reference("flow variable", name, &place, set.iter().copied())
+        })
     }
 }
 
 /// Checks `variable=value`.
-pub(super) fn cell<'n>(
-    text: &At<String>,
+pub(super) fn check_variable_value<'n>(
+    text: &Located<String>,
     known: impl Iterator<Item = &'n String> + Clone,
-) -> Result<(), Fault> {
+) -> Result<(), OperatorError> {
     let parts = text
         .value
         .split_once('=')
         .filter(|(_, value)| !value.is_empty() && value.trim() == *value);
     let (name, _) = parts.ok_or_else(|| {
-        wrong(
+        invalid_value(
             text,
             "a question with an answer",
             "write it as \"score=5\", without spaces",
         )
     })?;
-    referred("question", name, &text.place, known.map(String::as_str))
+    check_reference("question", name, &text.place, known.map(String::as_str))
 }
 
-fn invalid(part: &Part<'_, '_>, key: &str, what: String, next: &str) -> Fault {
-    Fault::new(code::SITE_VALUE, what, next).at(part.written(key).unwrap_or_else(|| part.place()))
+fn invalid(part: &Part<'_, '_>, key: &str, what: String, next: &str) -> OperatorError {
+    OperatorError::new(code::SITE_VALUE, what, next)
+        .at(part.key_location(key).unwrap_or_else(|| part.location()))
 }
 
-fn applicable(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), Fault> {
+fn applicable(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let content = &spec.content;
     let (is_text, is_email) = (
         content.account.is_some(),
@@ -102,7 +102,7 @@ fn applicable(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), Fault> {
     for (holds, keys, why) in rules {
         if let Some(key) = keys
             .split(' ')
-            .find(|key| holds && part.written(key).is_some())
+            .find(|key| holds && part.key_location(key).is_some())
         {
             return Err(invalid(
                 part,
@@ -115,7 +115,7 @@ fn applicable(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), Fault> {
     Ok(())
 }
 
-fn variants(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), Fault> {
+fn variants(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let (content, base) = (&spec.content, &spec.content.creative);
     if let count @ (1 | 5..) = content.variants.len() {
         return Err(invalid(
@@ -152,11 +152,11 @@ fn variants(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), Fault> {
     Ok(())
 }
 
-fn templates(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), Fault> {
+fn templates(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let known = spec.content.variable_names();
     for (place, creative) in spec.content.creatives().enumerate() {
         for (key, template) in [("text", &creative.text), ("subject", &creative.subject)] {
-            let what = match names_in(template.as_deref().unwrap_or_default())
+            let what = match placeholders(template.as_deref().unwrap_or_default())
                 .find(|name| !name.is_some_and(|name| known.contains(&name)))
             {
                 None => continue,
@@ -176,7 +176,7 @@ fn templates(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), Fault> {
 }
 
 /// Replies and opt-outs belong to the account's client, so a text campaign must have the same one.
-fn client(site: &Site, spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), Fault> {
+fn client(site: &Site, spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let Some((id, account)) = spec
         .content
         .account
@@ -199,7 +199,7 @@ fn client(site: &Site, spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), F
     }
     let has_budget = client
         .and_then(|name| site.clients.get(name))
-        .is_some_and(|client| client.limits.has_costs());
+        .is_some_and(|client| client.limits.limits_cost());
     match (has_budget, spec.content.message_cost) {
         (true, None) => Err(invalid(
             part,

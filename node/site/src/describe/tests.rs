@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::super::{read, read_all};
+use super::super::{read, read_collecting_errors};
 use super::*;
 
 /// The site that `strowger site new` writes, see its tests.
@@ -206,8 +206,8 @@ mon = "9-17"
 [[hours]]
 name = "night"
 "#;
-    let read = read_all("site.toml", text, &BTreeMap::new(), &BTreeMap::new());
-    let mistakes = read.expect_err("mistakes").by_line();
+    let read = read_collecting_errors("site.toml", text, &BTreeMap::new(), &BTreeMap::new());
+    let mistakes = read.expect_err("mistakes").into_sorted();
     let told: Vec<String> = mistakes.iter().map(ToString::to_string).collect();
     let told = told.join("\n");
     let lines = mistakes.iter().filter_map(|fault| {

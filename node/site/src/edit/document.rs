@@ -1,12 +1,12 @@
 //! Comment-preserving operations on a TOML document, with JSON as the value type.
 
 use serde_json::Value as Json;
-use strowger_platform::fault::Fault;
+use strowger_platform::fault::OperatorError;
 use toml_edit::{ArrayOfTables, DocumentMut, Item, RawString, Table, TableLike, Value};
 
 use super::{Values, invalid};
 
-pub(super) fn json(item: &Item) -> Json {
+pub(super) fn to_json(item: &Item) -> Json {
     let object = |table: &dyn TableLike| Json::Object(values(table).into_iter().collect());
     match item {
         Item::None => Json::Null,
@@ -15,7 +15,7 @@ pub(super) fn json(item: &Item) -> Json {
         Item::Value(Value::InlineTable(table)) => object(table),
         Item::Value(Value::Array(items)) => items
             .iter()
-            .map(|item| json(&Item::Value(item.clone())))
+            .map(|item| to_json(&Item::Value(item.clone())))
             .collect(),
         Item::Value(Value::String(text)) => text.value().as_str().into(),
         Item::Value(Value::Integer(number)) => (*number.value()).into(),
@@ -44,13 +44,13 @@ fn toml(value: &Json) -> Value {
 pub(super) fn values(table: &dyn TableLike) -> Values {
     table
         .iter()
-        .map(|(key, item)| (key.to_owned(), json(item)))
+        .map(|(key, item)| (key.to_owned(), to_json(item)))
         .collect()
 }
 
 /// The tables of a section, as written.
 pub(super) fn entries(document: &DocumentMut, section: &str) -> Vec<Values> {
-    let tables = match document.get(section).map(json) {
+    let tables = match document.get(section).map(to_json) {
         Some(Json::Array(tables)) => tables,
         other => other.into_iter().collect(),
     };
@@ -64,7 +64,7 @@ pub(super) fn entries(document: &DocumentMut, section: &str) -> Vec<Values> {
 pub(super) fn tables<'d>(
     document: &'d mut DocumentMut,
     section: &str,
-) -> Result<&'d mut ArrayOfTables, Fault> {
+) -> Result<&'d mut ArrayOfTables, OperatorError> {
     if !document.contains_array_of_tables(section) {
         let comments = comments_of(document, section);
         let inline = document.remove(section).unwrap_or_default();
@@ -95,7 +95,7 @@ pub(super) fn singleton<'d>(document: &'d mut DocumentMut, section: &str) -> Opt
     document.get_mut(section)?.as_table_mut()
 }
 
-pub(super) fn malformed(section: &str) -> Fault {
+pub(super) fn malformed(section: &str) -> OperatorError {
     invalid(
         format!("section `{section}` cannot be edited by name"),
         "edit the site file and use `strowger site apply`",
@@ -107,7 +107,7 @@ pub(super) fn append(
     document: &mut DocumentMut,
     section: &str,
     mut table: Table,
-) -> Result<usize, Fault> {
+) -> Result<usize, OperatorError> {
     let tables = tables(document, section)?;
     if tables.is_empty() {
         table.set_position(Some(isize::MAX));
@@ -117,7 +117,11 @@ pub(super) fn append(
 }
 
 /// Removes a table. The comments above it stay, since they may introduce a whole group.
-pub(super) fn remove(document: &mut DocumentMut, section: &str, index: usize) -> Result<(), Fault> {
+pub(super) fn remove(
+    document: &mut DocumentMut,
+    section: &str,
+    index: usize,
+) -> Result<(), OperatorError> {
     let removed = tables(document, section)?.remove(index);
     let comments = raw(removed.decor().prefix());
     if !comments.contains('#') {
@@ -142,10 +146,10 @@ pub(super) fn remove(document: &mut DocumentMut, section: &str, index: usize) ->
 }
 
 /// A table with the same keys in the same order, without comments or a position.
-pub(super) fn copy(table: &Table) -> Table {
+pub(super) fn clone_bare(table: &Table) -> Table {
     table
         .iter()
-        .map(|(key, item)| (key, toml(&json(item))))
+        .map(|(key, item)| (key, toml(&to_json(item))))
         .collect()
 }
 
@@ -167,7 +171,7 @@ fn update(table: &mut dyn TableLike, key: &str, value: &Json) {
         table.insert(key, Item::Value(toml(value)));
         return;
     };
-    if json(item) == *value {
+    if to_json(item) == *value {
         return;
     }
     if let (Some(old), Json::Object(new)) = (item.as_table_like_mut(), value) {

@@ -5,7 +5,7 @@ use serde_json::Value;
 use strowger_core::ids::{ClientName, QueueName};
 use strowger_core::site::Site;
 use strowger_dialplan::numbering;
-use strowger_platform::fault::Fault;
+use strowger_platform::fault::OperatorError;
 use toml_edit::{ArrayOfTables, Table};
 
 use super::schema::Section;
@@ -13,7 +13,7 @@ use super::{Values, document, invalid, string, strings};
 use crate::range;
 
 /// Checks the form of a requested name, and strips the punctuation from a phone number.
-pub(super) fn normalise(section: &Section, name: &str) -> Result<String, Fault> {
+pub(super) fn normalise(section: &Section, name: &str) -> Result<String, OperatorError> {
     let kind = section.name;
     if !section.is_list && !name.is_empty() {
         return Err(invalid(
@@ -21,7 +21,7 @@ pub(super) fn normalise(section: &Section, name: &str) -> Result<String, Fault> 
             &format!("use {kind}.KEY"),
         ));
     }
-    if section.is_list && section.identity().is_empty() {
+    if section.is_list && section.identity_keys().is_empty() {
         return Err(document::malformed(kind));
     }
     if section.is_list && name.is_empty() {
@@ -40,8 +40,8 @@ pub(super) fn normalise(section: &Section, name: &str) -> Result<String, Fault> 
 }
 
 fn canonical(section: &Section, name: &str) -> String {
-    let digits =
-        numbering::plain(name).filter(|digits| section.name == "number" && !digits.is_empty());
+    let digits = numbering::strip_separators(name)
+        .filter(|digits| section.name == "number" && !digits.is_empty());
     digits.unwrap_or_else(|| name.to_owned())
 }
 
@@ -61,12 +61,12 @@ pub(super) fn names(section: &Section, values: &Values) -> Vec<String> {
         return vec![format!("{client}:{name}")];
     }
     match section
-        .identity()
+        .identity_keys()
         .iter()
         .find_map(|key| Some((*key, string(values, key)?)))
     {
         None | Some(("file", _)) => Vec::new(),
-        Some(("range" | "extension", text)) => range::names(text).unwrap_or_default(),
+        Some(("range" | "extension", text)) => range::expand(text).unwrap_or_default(),
         Some((_, name)) => vec![canonical(section, name)],
     }
 }
@@ -86,7 +86,7 @@ pub(super) fn assign(section: &Section, table: &mut Table, name: &str, site: &Si
             set("client", client);
         }
         ("mailbox", _) if site.queues.contains_key(&QueueName::from(name)) => set("queue", name),
-        _ => set(section.identity().first().unwrap_or(&"name"), name),
+        _ => set(section.identity_keys().first().unwrap_or(&"name"), name),
     }
 }
 
@@ -100,7 +100,7 @@ pub(super) fn split(
     member: usize,
 ) -> usize {
     let original = tables.remove(index);
-    let copy = document::copy(&original);
+    let copy = document::clone_bare(&original);
     let parts = [
         &names[..member],
         &names[member..=member],
@@ -109,8 +109,8 @@ pub(super) fn split(
     let parts = parts.into_iter().filter(|part| !part.is_empty());
     let own = index + usize::from(member > 0);
     for ((part, mut table), at) in parts.zip([original, copy.clone(), copy]).zip(index..) {
-        let range = Value::from(range::folded(part.iter().map(String::as_str)).concat());
-        match (section.name, section.identity()) {
+        let range = Value::from(range::collapse(part.iter().map(String::as_str)).concat());
+        match (section.name, section.identity_keys()) {
             ("holiday", _) => {
                 let dates = part.iter().filter_map(|name| Some(name.split_once(':')?.1));
                 document::set(&mut table, "date", &dates.collect());

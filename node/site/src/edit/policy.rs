@@ -12,7 +12,7 @@ use strowger_api::{EditOp, SITE_SPOKEN, SiteEdit};
 use strowger_core::ids::{AgentId, ClientName, Extension, QueueName};
 use strowger_core::security::tenure::NameKind;
 use strowger_core::state::State;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 use self::scope::Scope;
 use super::{Draft, Files, Objects, Values, document, identity, schema, strings};
@@ -83,7 +83,7 @@ pub struct Editor {
 
 impl Editor {
     /// An unscoped supervisor, with what the state knows about the use of extensions and agents.
-    pub fn in_state(state: &State) -> Self {
+    pub fn from_state(state: &State) -> Self {
         let mut editor = Self::default();
         let Some(active) = state.sites.values().next() else {
             return editor;
@@ -133,13 +133,13 @@ impl Editor {
         draft: &mut Draft,
         edits: &[SiteEdit],
         uploads: &Files,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         if self.is_admin {
             return edits.iter().try_for_each(|edit| draft.apply(edit, uploads));
         }
         let scope = Scope::new(self, draft)?;
         for edit in edits {
-            if let Some(client) = self.administered(&edit.section) {
+            if let Some(client) = self.administered_client(&edit.section) {
                 self.edit_owned(client, draft, edit, uploads)?;
                 continue;
             }
@@ -169,7 +169,7 @@ impl Editor {
     ///
     /// # Errors
     /// As [`Editor::edit`].
-    pub fn check_rollback(&self, active: &Draft, mut earlier: Draft) -> Result<(), Fault> {
+    pub fn check_rollback(&self, active: &Draft, mut earlier: Draft) -> Result<(), OperatorError> {
         let tables = active.table_paths();
         let mut files = earlier
             .site
@@ -192,20 +192,20 @@ impl Editor {
         }
         let lists = |keys: &str| keys.split_whitespace().any(|one| one == key);
         self.is_admin
-            || self.is_client_admin && client_admin::may_set(section, key)
+            || self.is_client_admin && client_admin::can_set(section, key)
             || DELEGATED.iter().any(|(name, scoped, unscoped)| {
                 *name == section && (lists(scoped) || self.queues.is_none() && lists(unscoped))
             })
     }
 
     /// An edit without effect has no diff, so its success would confirm a guess at a hidden value.
-    fn check_request(&self, scope: &Scope<'_>, edit: &SiteEdit) -> Result<(), Fault> {
+    fn check_request(&self, scope: &Scope<'_>, edit: &SiteEdit) -> Result<(), OperatorError> {
         let section = schema::section(&edit.section)?;
         if !is_delegated(section.name) {
             return Err(forbidden(&format!("change {} settings", section.name)));
         }
         let name = identity::normalise(section, &edit.name)?;
-        if edit.op != EditOp::Create && !scope.sees(section.name, &name) {
+        if edit.op != EditOp::Create && !scope.is_visible(section.name, &name) {
             return Err(forbidden(&format!("change {} {name}", section.name)));
         }
         for path in edit.values.keys() {
@@ -220,10 +220,10 @@ impl Editor {
         Ok(())
     }
 
-    fn check_diff(&self, scope: &Scope<'_>, draft: &Draft) -> Result<(), Fault> {
+    fn check_diff(&self, scope: &Scope<'_>, draft: &Draft) -> Result<(), OperatorError> {
         let after = snapshot(draft)?;
         for (section, old, new) in differences(&scope.objects, &after) {
-            if let Some(client) = self.administered(section) {
+            if let Some(client) = self.administered_client(section) {
                 client_admin::check_section(&scope.site, client, section, (old, new))?;
                 continue;
             }
@@ -233,9 +233,9 @@ impl Editor {
             let none = Objects::new();
             for (name, old, new) in differences(old.unwrap_or(&none), new.unwrap_or(&none)) {
                 let is_permitted = match (old, new) {
-                    (None, Some(new)) => scope.may_create(section, name, new, &after),
-                    (_, None) => scope.may_delete(section, name),
-                    (Some(_), Some(_)) => scope.sees(section, name),
+                    (None, Some(new)) => scope.can_create(section, name, new, &after),
+                    (_, None) => scope.can_delete(section, name),
+                    (Some(_), Some(_)) => scope.is_visible(section, name),
                 };
                 if !is_permitted {
                     // The object may be another client's, so it is not named.
@@ -254,7 +254,7 @@ impl Editor {
         draft: &Draft,
         (section, name): (&str, &str),
         (old, new): (Option<&Values>, Option<&Values>),
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         let is_shared = old.is_some() && !scope.owns(section, name);
         if is_shared && section == "agent" && scope.is_protected(name) {
             return Err(forbidden(&format!(
@@ -287,8 +287,8 @@ impl Editor {
                         "refer to file {value:?}: upload audio, or enter text for TTS"
                     )));
                 }
-                if !scope.may_refer(key, value) {
-                    let reason = scope.reason_against(key, value);
+                if !scope.can_refer(key, value) {
+                    let reason = scope.rejection_reason(key, value);
                     return Err(forbidden(&format!(
                         "use {value:?} in `{key}` of {section} {name}{reason}"
                     )));
@@ -303,7 +303,7 @@ fn is_delegated(section: &str) -> bool {
     DELEGATED.iter().any(|(name, ..)| *name == section)
 }
 
-fn snapshot(draft: &Draft) -> Result<Snapshot, Fault> {
+fn snapshot(draft: &Draft) -> Result<Snapshot, OperatorError> {
     let mut snapshot = Snapshot::new();
     for (section, _) in draft
         .document
@@ -341,8 +341,8 @@ fn differences<'m, V: PartialEq>(
     entries.filter(|(_, old, new)| old != new)
 }
 
-fn forbidden(action: &str) -> Fault {
-    Fault::new(
+fn forbidden(action: &str) -> OperatorError {
+    OperatorError::new(
         code::FORBIDDEN,
         format!("may not {action}"),
         "ask an administrator",

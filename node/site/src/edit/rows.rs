@@ -1,7 +1,7 @@
 //! Extensions and voicemail boxes defined outside the text: in a table that it references, or by an import.
 
 use strowger_core::ids::Extension;
-use strowger_platform::fault::Fault;
+use strowger_platform::fault::OperatorError;
 use strowger_table::pbx::User;
 use toml_edit::Table;
 
@@ -33,7 +33,7 @@ impl Draft {
             .collect()
     }
 
-    pub(super) fn row_objects(&self, section: &str) -> Result<Objects, Fault> {
+    pub(super) fn row_objects(&self, section: &str) -> Result<Objects, OperatorError> {
         Ok(match section {
             "extension" => self
                 .rows()?
@@ -50,7 +50,7 @@ impl Draft {
     }
 
     /// Moves a row, if there is one, into the text. The password is stored separately and stays valid.
-    pub(super) fn detach_row(&mut self, number: &str) -> Result<(), Fault> {
+    pub(super) fn detach_row(&mut self, number: &str) -> Result<(), OperatorError> {
         let Some(row) = self.rows()?.into_iter().find(|row| row.number == number) else {
             return Ok(());
         };
@@ -80,7 +80,7 @@ impl Draft {
         Ok(())
     }
 
-    fn rows(&self) -> Result<Vec<Row>, Fault> {
+    fn rows(&self) -> Result<Vec<Row>, OperatorError> {
         let imported = self.imported.iter().map(|(number, (spec, mailbox))| Row {
             number: number.to_string(),
             extension: present([
@@ -121,11 +121,11 @@ impl Draft {
         Ok(rows)
     }
 
-    fn users(&self, path: &str) -> Result<Vec<User>, Fault> {
+    fn users(&self, path: &str) -> Result<Vec<User>, OperatorError> {
         let bytes = self
             .files
             .get(path)
             .ok_or_else(|| document::malformed("extension"))?;
-        Ok(users::table(&self.site, path, bytes)?.0)
+        Ok(users::read_table(&self.site, path, bytes)?.0)
     }
 }

@@ -3,11 +3,11 @@
 use std::sync::LazyLock;
 
 use serde_json::Value;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::nearest;
 
 use super::{document, invalid};
-use crate::keys::{SiteKey, others};
+use crate::keys::{SiteKey, alternatives};
 use crate::reference;
 
 static SECTIONS: LazyLock<Vec<Section>> = LazyLock::new(reference::sections);
@@ -32,7 +32,7 @@ pub(super) struct Key {
     example: &'static str,
 }
 
-pub(super) fn section(name: &str) -> Result<&'static Section, Fault> {
+pub(super) fn section(name: &str) -> Result<&'static Section, OperatorError> {
     SECTIONS
         .iter()
         .find(|section| section.name == name)
@@ -44,7 +44,7 @@ pub(super) fn section(name: &str) -> Result<&'static Section, Fault> {
                         .to_owned()
                 }
             };
-            Fault::new(
+            OperatorError::new(
                 code::SITE_UNKNOWN_KEY,
                 format!("unknown section `{name}`"),
                 next,
@@ -60,11 +60,11 @@ impl Section {
     ) -> Self {
         let keys = tables.iter().copied().flatten().map(|key| Key {
             name: key.name,
-            kind: key.form(defaults),
+            kind: key.describe_type(defaults),
             default: key
-                .show(defaults)
+                .format_value(defaults)
                 .filter(|shown| !key.needed && !matches!(shown.as_str(), "" | "none")),
-            excludes: others(tables, key.name),
+            excludes: alternatives(tables, key.name),
             example: key.example,
         });
         Self {
@@ -75,7 +75,7 @@ impl Section {
     }
 
     /// The keys that name an object; a new object gets the first.
-    pub(super) fn identity(&self) -> &'static [&'static str] {
+    pub(super) fn identity_keys(&self) -> &'static [&'static str] {
         match self.name {
             _ if !self.is_list => &[],
             "agent" => &["id", "range"],
@@ -94,11 +94,11 @@ impl Section {
     }
 
     /// Resolves `KEY`, or `KEY.ENTRY` of a table.
-    pub(super) fn key<'p>(&self, path: &'p str) -> Result<(&Key, Option<&'p str>), Fault> {
+    pub(super) fn key<'p>(&self, path: &'p str) -> Result<(&Key, Option<&'p str>), OperatorError> {
         let (name, entry) = path
             .split_once('.')
             .map_or((path, None), |(name, entry)| (name, Some(entry)));
-        if self.identity().contains(&name) {
+        if self.identity_keys().contains(&name) {
             let what = format!("`{name}` identifies the {} and cannot be set", self.name);
             return Err(invalid(what, "add a new one, and remove the old one"));
         }
@@ -110,7 +110,7 @@ impl Section {
                     Some(near) => format!("did you mean `{near}`?"),
                     None => format!("see `strowger site explain {}`", self.name),
                 };
-                Fault::new(
+                OperatorError::new(
                     code::SITE_UNKNOWN_KEY,
                     format!("unknown {} key `{path}`", self.name),
                     next,
@@ -135,7 +135,11 @@ impl Key {
     }
 
     /// Converts text from a command line or form to the type of this key, or of its `entry`.
-    pub(super) fn coerce(&self, entry: Option<&str>, value: &Value) -> Result<Value, Fault> {
+    pub(super) fn coerce(
+        &self,
+        entry: Option<&str>,
+        value: &Value,
+    ) -> Result<Value, OperatorError> {
         let Some(text) = value.as_str().map(str::trim) else {
             return Ok(value.clone());
         };
@@ -147,7 +151,7 @@ impl Key {
         let literal = || {
             text.parse::<toml_edit::Value>()
                 .ok()
-                .map(|value| document::json(&value.into()))
+                .map(|value| document::to_json(&value.into()))
         };
         let coerced = match self.example.chars().next() {
             _ if text.is_empty() => Some(Value::Null),

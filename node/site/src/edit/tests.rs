@@ -5,7 +5,7 @@ use strowger_core::site::ExtensionSpec;
 
 use super::policy::Editor;
 use super::*;
-use crate::SiteRead;
+use crate::ParsedSite;
 use crate::diff::difference;
 
 const SITE: &str = r#"# Head office.
@@ -70,7 +70,7 @@ id = "both"
 queues = ["main", "sales"]
 "#;
 
-fn open(read: &SiteRead) -> Draft {
+fn open(read: &ParsedSite) -> Draft {
     let mut draft = Draft::new(Arc::new(read.site.clone()), &read.text).expect("TOML");
     draft.files = read
         .site
@@ -81,19 +81,19 @@ fn open(read: &SiteRead) -> Draft {
     draft
 }
 
-fn original() -> SiteRead {
+fn original() -> ParsedSite {
     let people = "extension,password,name,voicemail,voicemail_pin\n2001,precious1,Ann,yes,4711\n2002,precious2,Bob,,\n";
     let files = Files::from([("people.csv".to_owned(), people.into())]);
     let spec = ExtensionSpec {
         name: Some("Cy".to_owned()),
         ..ExtensionSpec::default()
     };
-    let imported = Imported::from([("3001".into(), (spec, None))]);
-    crate::read_with("site.toml", SITE, &files, &imported).expect("valid")
+    let imported = ImportedExtensions::from([("3001".into(), (spec, None))]);
+    crate::read_with_imports("site.toml", SITE, &files, &imported).expect("valid")
 }
 
 /// Applies `OP SECTION NAME KEY=VALUE…`.
-fn run(editor: &Editor, line: &str) -> Result<SiteRead, Fault> {
+fn run(editor: &Editor, line: &str) -> Result<ParsedSite, OperatorError> {
     let words: Vec<&str> = line.split(' ').collect();
     let values: BTreeMap<_, _> = words
         .iter()
@@ -107,7 +107,7 @@ fn run(editor: &Editor, line: &str) -> Result<SiteRead, Fault> {
         &[serde_json::from_value(edit).expect("an edit")],
         &uploads,
     )?;
-    crate::read_with("site.toml", &draft.text(), &draft.files, &draft.imported)
+    crate::read_with_imports("site.toml", &draft.text(), &draft.files, &draft.imported)
 }
 
 fn admin() -> Editor {

@@ -218,7 +218,7 @@ impl Event {
                 Rule::parse(&property.value, start).map_err(|error| error.at(property.line))?;
             // An occurrence may extend over the turn of the year.
             starts.extend(
-                rule.repeats(horizon)
+                rule.occurrences(horizon)
                     .filter(|date| date.year() >= since - 1),
             );
         }

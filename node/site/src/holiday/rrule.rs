@@ -77,7 +77,7 @@ impl Rule {
     }
 
     /// The occurrences after the start, which counts as the first, through the year `horizon`.
-    pub(super) fn repeats(&self, horizon: i16) -> impl Iterator<Item = Date> {
+    pub(super) fn occurrences(&self, horizon: i16) -> impl Iterator<Item = Date> {
         let years = (self.start.year()..=horizon).step_by(self.interval);
         let dates = years
             .flat_map(move |year| self.in_year(year))

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::hours::holidays_words;
+use crate::hours::format_holidays;
 
 /// A calendar whose event starts with these space-separated properties on line 3. `~` is a fold.
 fn calendar(event: &str) -> Vec<u8> {
@@ -11,7 +11,7 @@ fn calendar(event: &str) -> Vec<u8> {
     text.replace(' ', "\r\n").replace('~', "\r\n ").into_bytes()
 }
 
-fn holidays(keys: &str) -> Result<String, Fault> {
+fn holidays(keys: &str) -> Result<String, OperatorError> {
     let text = format!(
         "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\ndomain = \"t.example\"\n\
          [[hours]]\nname = \"h\"\nmon = \"09:00-17:00\"\n[[holiday]]\nhours = \"h\"\n{keys}\n"
@@ -21,7 +21,7 @@ fn holidays(keys: &str) -> Result<String, Fault> {
         calendar("DTSTART:20991224 DURATION:P2D"),
     )]);
     let site = crate::read("site.toml", &text, &files)?.site;
-    Ok(site.hours.values().map(holidays_words).collect())
+    Ok(site.hours.values().map(format_holidays).collect())
 }
 
 #[test]

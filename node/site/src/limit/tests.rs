@@ -9,7 +9,7 @@ use super::super::read;
 use super::*;
 
 /// A site with these keys of the tenant, of an extension, and further sections.
-fn site(tenant: &str, extension: &str, more: &str) -> Result<Site, Fault> {
+fn site(tenant: &str, extension: &str, more: &str) -> Result<Site, OperatorError> {
     let text = format!(
         r#"[cluster]
 service_addresses = ["192.0.2.1"]
@@ -32,21 +32,21 @@ contact = "sip:door@192.0.2.60"
 fn opened_countries_are_told_as_they_are() {
     let germany = "country = \"DE\"";
     let of_all = format!("{germany}\ncountries = [\"AT\"]\nnumbers_open = [\"0900 1\"]");
-    let of_all = described(&site(&of_all, "", "").expect("valid"));
+    let of_all = describe_allowed(&site(&of_all, "", "").expect("valid"));
     assert!(
         of_all.contains("domestic numbers and AT, +499001;"),
         "{of_all}"
     );
     let own = site(germany, "countries = [\"AT\", \"CH\"]", "").expect("valid");
-    assert_eq!(described_of_some(&own), ["1001 may also call AT, CH"]);
+    assert_eq!(describe_exceptions(&own), ["1001 may also call AT, CH"]);
     let everywhere = site(germany, "countries = [\"all\"]", "").expect("valid");
-    assert_eq!(described_of_some(&everywhere), ["1001 may also call all"]);
+    assert_eq!(describe_exceptions(&everywhere), ["1001 may also call all"]);
 }
 
 /// True if the extension may call this number outside.
 fn may(site: &Site, extension: &str, number: &str) -> bool {
     let limits = &site.extensions[&Extension::from(extension)].limits;
-    limits.may_reach(&site.tariff.numbers, &site.whole_number(number), true)
+    limits.allows_number(&site.tariff.numbers, &site.normalize_number(number), true)
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn closed_short_numbers_stay_closed_however_they_are_written() {
         ];
         for number in ways.iter().chain(&whole) {
             assert!(!may(&own, "1001", number), "{number} in {country}");
-            assert_eq!(closed_because(&own, number), "it is a premium-rate number");
+            assert_eq!(barring_reason(&own, number), "it is a premium-rate number");
         }
     }
 }
@@ -144,7 +144,7 @@ fn whole_numbers_that_begin_like_services_are_open() {
 #[test]
 fn site_without_country_closes_all_country_codes() {
     let plain = site("", "", "").expect("valid");
-    let told = described(&plain);
+    let told = describe_allowed(&plain);
     assert!(
         told.contains("with +, 00 or 011 are barred") && told.contains("country"),
         "{told}"
@@ -152,9 +152,9 @@ fn site_without_country_closes_all_country_codes() {
     let listed = "countries = [\"AT\"]\nnumbers_open = [\"0113\"]\nnumbers_closed = [\"0900\"]";
     let of_all = site(listed, "", "").expect("valid");
     assert!(
-        described(&of_all).contains("barred for extensions, except AT, 0113"),
+        describe_allowed(&of_all).contains("barred for extensions, except AT, 0113"),
         "{}",
-        described(&of_all)
+        describe_allowed(&of_all)
     );
     let own = site("", listed, "").expect("valid");
     for (number, is_usual, is_listed) in [
@@ -176,7 +176,7 @@ fn site_without_country_closes_all_country_codes() {
         assert!(may(&plain, "1002", number), "a fixed device: {number}");
     }
     assert_eq!(
-        closed_because(&plain, "0044207"),
+        barring_reason(&plain, "0044207"),
         "it may be international, since [tenant] has no country"
     );
 }
@@ -219,7 +219,7 @@ target = "outside:90043123456"
         assert_eq!(may(&site, "1001", number), is_open, "{number}");
     }
     assert_eq!(
-        described(&site),
+        describe_allowed(&site),
         "international and premium-rate numbers are barred for extensions"
     );
 }
@@ -240,7 +240,7 @@ fn premium_ranges_are_stored_for_reachable_countries() {
         assert!(!may(&worldwide, "1001", premium), "{premium}");
         assert!(may(&worldwide, "1001", ordinary), "{ordinary}");
     }
-    assert!(own_rules(&worldwide).is_empty());
+    assert!(custom_rules(&worldwide).is_empty());
     assert!(domestic.tariff.numbers.len() < 300);
     assert!(worldwide.tariff.numbers.len() < 1_000);
 }
@@ -364,7 +364,7 @@ fn amounts_are_shown_as_people_write_them() {
         (35_000, "0.035"),
         (1_234_567_890, "1234.56789"),
     ] {
-        assert_eq!(amount(millionths), text);
+        assert_eq!(format_amount(millionths), text);
     }
 }
 

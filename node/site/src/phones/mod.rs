@@ -19,8 +19,8 @@ use std::net::SocketAddr;
 use strowger_core::ids::Mac;
 use strowger_core::site::Site;
 
-use self::models::Known;
-pub use self::settings::{Settings, lamp, servers};
+use self::models::ResolvedModel;
+pub use self::settings::{Settings, blf_target, servers};
 
 /// The file with the certificate of the cluster's authority, which phones need for TLS.
 pub const AUTHORITY: &str = "ca.crt";
@@ -49,12 +49,12 @@ impl Default for Ports {
 /// The address to enter at a phone, or to put into DHCP option 66. It is that of the service address
 /// that the phone uses first, which another node takes over when its holder dies. `None` while the
 /// site names no networks of phones, since nobody gets a file then.
-pub fn url(site: &Site, phone: Mac, model: Option<&Known>, ports: Ports) -> Option<String> {
+pub fn url(site: &Site, phone: Mac, model: Option<&ResolvedModel>, ports: Ports) -> Option<String> {
     if site.provisioning.networks.is_empty() {
         return None;
     }
     let address = settings::servers(site, phone).next()?;
-    let file = model.map_or("", |known| known.model.maker.file_to_enter());
+    let file = model.map_or("", |known| known.model.maker.url_file_name());
     Some(format!(
         "http://{}/{file}",
         SocketAddr::new(address, ports.files)

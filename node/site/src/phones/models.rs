@@ -10,7 +10,7 @@ const MAC_LETTERS: usize = 12;
 
 /// A maker of phones. Each has its own names of files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Maker {
+pub enum PhoneVendor {
     /// Asks for `<mac>.cfg`, and before for a file of its model.
     Yealink,
     /// Asks for `<mac>.cfg` if it was told so.
@@ -25,16 +25,16 @@ pub enum Maker {
 
 /// How the values in a template are made harmless.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
+pub enum TemplateEscaping {
     /// A line for each setting.
     Lines,
     /// XML.
     Xml,
 }
 
-impl Maker {
+impl PhoneVendor {
     /// Whether one of its phones asks for its own settings by this name.
-    fn takes(self, asked: &Asked) -> bool {
+    fn takes(self, asked: &RequestedFile) -> bool {
         let (before, ending) = (asked.before.as_str(), asked.ending.as_str());
         match self {
             Self::Yealink | Self::Fanvil => before.is_empty() && ending == "cfg",
@@ -48,16 +48,16 @@ impl Maker {
     }
 
     /// The form of its files.
-    pub fn form(self) -> Form {
+    pub fn escaping(self) -> TemplateEscaping {
         match self {
-            Self::Yealink => Form::Lines,
-            Self::Fanvil | Self::Grandstream | Self::Snom | Self::Poly => Form::Xml,
+            Self::Yealink => TemplateEscaping::Lines,
+            Self::Fanvil | Self::Grandstream | Self::Snom | Self::Poly => TemplateEscaping::Xml,
         }
     }
 
     /// The name of a file to be entered at a phone after the address of the exchange. Most add it
     /// themselves.
-    pub fn file_to_enter(self) -> &'static str {
+    pub fn url_file_name(self) -> &'static str {
         match self {
             Self::Fanvil => "$mac.cfg",
             Self::Yealink | Self::Grandstream | Self::Snom | Self::Poly => "",
@@ -73,7 +73,7 @@ pub struct Model {
     /// The phones it stands for.
     pub phones: &'static str,
     /// Their maker.
-    pub maker: Maker,
+    pub maker: PhoneVendor,
     /// Extensions one of them can have.
     pub lines: usize,
     /// Keys beside the display that can be lamps, those of the lines included.
@@ -91,7 +91,7 @@ const SNOM: &str = include_str!("templates/snom.xml");
 const fn model(
     name: &'static str,
     phones: &'static str,
-    maker: Maker,
+    maker: PhoneVendor,
     (lines, keys): (usize, usize),
     template: &'static str,
 ) -> Model {
@@ -105,7 +105,7 @@ const fn model(
     }
 }
 
-use Maker::{Fanvil, Grandstream, Poly, Snom, Yealink};
+use PhoneVendor::{Fanvil, Grandstream, Poly, Snom, Yealink};
 
 /// All models. Where several have different numbers of keys, the largest counts: a phone passes
 /// over keys that it does not have.
@@ -132,14 +132,14 @@ pub fn built_in(name: &str) -> Option<&'static Model> {
 }
 
 /// A model as a site has it.
-pub struct Known {
+pub struct ResolvedModel {
     /// The built-in model, or the one it is like.
     pub model: &'static Model,
     /// The template of the site's own.
     pub own: Option<BlobId>,
 }
 
-impl Known {
+impl ResolvedModel {
     /// The template, if it is a built-in one.
     pub fn template(&self) -> Option<&'static str> {
         self.own.is_none().then_some(self.model.template)
@@ -147,10 +147,10 @@ impl Known {
 }
 
 /// The model with this name in a site. One of its own may have the name of a built-in one.
-pub fn known(site: &Site, name: &str) -> Option<Known> {
+pub fn find_model(site: &Site, name: &str) -> Option<ResolvedModel> {
     let own = site.provisioning.models.get(name);
     let model = built_in(own.map_or(name, |own| &own.like))?;
-    Some(Known {
+    Some(ResolvedModel {
         model,
         own: own.map(|own| own.template),
     })
@@ -168,7 +168,7 @@ pub fn names(site: &Site) -> Vec<Cow<'_, str>> {
 
 /// The name of a file that a phone asks for, if it has a hardware address.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Asked {
+pub struct RequestedFile {
     /// The hardware address.
     pub mac: Mac,
     /// The letters before it, in small ones.
@@ -177,9 +177,9 @@ pub struct Asked {
     ending: String,
 }
 
-impl Asked {
+impl RequestedFile {
     /// Reads the path of a request. Folders do not matter.
-    pub fn of(path: &str) -> Option<Self> {
+    pub fn from_path(path: &str) -> Option<Self> {
         let name = path.rsplit('/').next()?;
         let (stem, ending) = name.rsplit_once('.')?;
         let (before, mac) = stem.split_at_checked(stem.len().checked_sub(MAC_LETTERS)?)?;
@@ -192,12 +192,12 @@ impl Asked {
     }
 
     /// Whether a phone of this maker gets its own settings by this name.
-    pub fn is_own_of(&self, maker: Maker) -> bool {
+    pub fn is_device_config(&self, maker: PhoneVendor) -> bool {
         maker.takes(self)
     }
 
     /// The master file that points a Poly phone to its settings, if that is what it asks for.
-    pub fn master_file(&self, maker: Maker) -> Option<String> {
+    pub fn master_file(&self, maker: PhoneVendor) -> Option<String> {
         (maker == Poly && self.before.is_empty()).then(|| {
             format!(
                 "<?xml version=\"1.0\"?>\n<APPLICATION CONFIG_FILES=\"poly{}.cfg\"/>\n",
@@ -228,17 +228,17 @@ mod tests {
             ("/snom725-001565ABCDEF.xml", Snom),
             ("/001565ABCDEF.htm", Snom),
         ] {
-            let asked = Asked::of(path).expect(path);
+            let asked = RequestedFile::from_path(path).expect(path);
             assert_eq!(asked.mac.to_string(), "001565abcdef", "{path}");
-            assert!(asked.is_own_of(maker), "{path}");
+            assert!(asked.is_device_config(maker), "{path}");
         }
     }
 
     #[test]
     fn poly_master_file_names_the_settings() {
-        let [master, settings] =
-            ["/0004f2abcdef.cfg", "/poly0004f2abcdef.cfg"].map(|path| Asked::of(path).expect(path));
-        assert!(master.is_own_of(Poly) && settings.is_own_of(Poly));
+        let [master, settings] = ["/0004f2abcdef.cfg", "/poly0004f2abcdef.cfg"]
+            .map(|path| RequestedFile::from_path(path).expect(path));
+        assert!(master.is_device_config(Poly) && settings.is_device_config(Poly));
         assert!(
             master
                 .master_file(Poly)
@@ -263,7 +263,7 @@ mod tests {
             "/ü1565abcdef.cfg",
             "/../../etc/passwd",
         ] {
-            assert_eq!(Asked::of(path), None, "{path}");
+            assert_eq!(RequestedFile::from_path(path), None, "{path}");
         }
         for path in [
             "/001565abcdef.boot",
@@ -271,9 +271,11 @@ mod tests {
             "/y000000000044.cfg",
             "/firmware001565abcdef.rom",
         ] {
-            let asked = Asked::of(path).expect(path);
+            let asked = RequestedFile::from_path(path).expect(path);
             let makers = [Yealink, Fanvil, Grandstream, Snom];
-            let own = makers.into_iter().find(|maker| asked.is_own_of(*maker));
+            let own = makers
+                .into_iter()
+                .find(|maker| asked.is_device_config(*maker));
             assert_eq!(own, None, "{path}");
             assert_eq!(asked.is_shared(), path.starts_with("/y"), "{path}");
         }
@@ -289,12 +291,12 @@ mod tests {
                 template,
             };
             site.provisioning.models.insert(name.to_owned(), own);
-            let known = known(&site, name).expect(name);
+            let known = find_model(&site, name).expect(name);
             assert_eq!((known.model.maker, known.own), (Yealink, Some(template)));
             assert_eq!(known.template(), None);
         }
-        assert!(known(&site, "yealink-t4x").is_some_and(|known| known.template().is_some()));
-        assert!(known(&site, "yealink").is_none());
+        assert!(find_model(&site, "yealink-t4x").is_some_and(|known| known.template().is_some()));
+        assert!(find_model(&site, "yealink").is_none());
         let names = names(&site);
         assert_eq!(names.len(), MODELS.len() + 1);
         assert_eq!(names.last().map(AsRef::as_ref), Some("reception"));

@@ -5,12 +5,12 @@ use std::net::{IpAddr, SocketAddr};
 use serde::Serialize;
 use strowger_core::ids::{Extension, Mac};
 use strowger_core::pbx::provisioning::PhoneSpec;
-use strowger_core::site::{MailboxOwner, Secure, Site, Target};
-use strowger_platform::phone_login::login;
-use strowger_sip::message::host_of;
+use strowger_core::site::{EncryptionPolicy, MailboxOwner, Site, Target};
+use strowger_platform::phone_login::login_name;
+use strowger_sip::message::format_host;
 
 use super::models::Model;
-use super::zone::{Change, Summer, Zone};
+use super::zone::{DstRule, DstTransition, Zone};
 use super::{AUTHORITY, Ports};
 use crate::limits;
 
@@ -44,7 +44,7 @@ pub struct Settings {
     /// Whether calls are answered without a hand.
     pub auto_answer: bool,
     /// The lamps, as many as the model has keys for.
-    pub lamps: Vec<Lamp>,
+    pub lamps: Vec<BlfKey>,
     /// The code that picks up a call of a colleague, with the extension behind it.
     pub pickup: String,
     /// The code that plays the messages of the extension.
@@ -77,7 +77,7 @@ pub struct Server {
 
 /// A key with a lamp.
 #[derive(Clone, Debug, Serialize)]
-pub struct Lamp {
+pub struct BlfKey {
     /// The key, from 1. The first keys are those of the lines.
     pub key: usize,
     /// The number whose state it shows, and that it dials.
@@ -88,7 +88,7 @@ pub struct Lamp {
 
 impl Settings {
     /// The settings of a phone; `None` if none of its extensions is in the site.
-    pub fn of(
+    pub fn for_phone(
         site: &Site,
         phone: &PhoneSpec,
         model: &Model,
@@ -122,7 +122,7 @@ impl Settings {
             Target::Queue(_) | Target::Group(_) | Target::Outside(_) | Target::Script(_) => true,
         };
         let lamps = wanted.iter().filter(is_other);
-        let lamps = lamps.filter_map(|target| lamp(site, target));
+        let lamps = lamps.filter_map(|target| blf_target(site, target));
         let lamps = (lines.len() + 1..=model.keys).zip(lamps);
         let secure = phone.extensions.iter();
         let secure = secure.filter_map(|one| Some(site.extensions.get(one)?.secure));
@@ -134,25 +134,25 @@ impl Settings {
         Some(Self {
             mac: phone.mac.to_string(),
             model: phone.model.clone(),
-            login: login(phone.mac),
+            login: login_name(phone.mac),
             password,
             servers: servers(site, phone.mac)
                 .map(|address| Server {
-                    address: host_of(address),
+                    address: format_host(address),
                     port: ports.sip,
                     tls_port: ports.tls,
                 })
                 .collect(),
-            secure: secure.max().unwrap_or(Secure::Off).as_str(),
+            secure: secure.max().unwrap_or(EncryptionPolicy::Off).as_str(),
             authority: authority.unwrap_or_default(),
             expires_s: limits::PHONE_EXPIRES_S,
             auto_answer: phone.auto_answer,
             lamps: lamps
-                .map(|(key, (number, label))| Lamp { key, number, label })
+                .map(|(key, (number, label))| BlfKey { key, number, label })
                 .collect(),
             pickup: site.codes.pickup.clone(),
             messages: site.codes.messages.clone(),
-            zone: Zone::named(&site.timezone),
+            zone: Zone::from_name(&site.timezone),
             lines,
             spare,
         })
@@ -171,12 +171,12 @@ impl Settings {
             port: 5060,
             tls_port: 5061,
         };
-        let lamp = |key, number: &str| Lamp {
+        let lamp = |key, number: &str| BlfKey {
             key,
             number: text(number),
             label: text("Workshop"),
         };
-        let change = |month, hour| Change {
+        let change = |month, hour| DstTransition {
             month,
             week: 5,
             weekday: 0,
@@ -190,7 +190,7 @@ impl Settings {
             login: text("phone-001565abcdef"),
             password: Some(text("secret")),
             servers: vec![server("192.0.2.10"), server("192.0.2.20")],
-            secure: Secure::Off.as_str(),
+            secure: EncryptionPolicy::Off.as_str(),
             authority: text("http://192.0.2.10:8088/ca.crt"),
             expires_s: limits::PHONE_EXPIRES_S,
             auto_answer: true,
@@ -202,7 +202,7 @@ impl Settings {
                 rule: text("CET-1CEST,M3.5.0,M10.5.0/3"),
                 offset_s: 3_600,
                 offset: text("+1"),
-                summer: Some(Summer {
+                summer: Some(DstRule {
                     extra_s: 3_600,
                     begins: change(3, 2),
                     ends: change(10, 3),
@@ -227,7 +227,7 @@ pub fn servers(site: &Site, phone: Mac) -> impl Iterator<Item = IpAddr> {
 
 /// The number and name of a lamp's target. A queue, ring group, menu, flow or mailbox has the first number
 /// that leads to it. The mailbox of an extension needs none: its key plays the messages.
-pub fn lamp(site: &Site, target: &Target) -> Option<(String, String)> {
+pub fn blf_target(site: &Site, target: &Target) -> Option<(String, String)> {
     match target {
         Target::Extension(extension) => {
             let number = extension.to_string();
@@ -290,7 +290,7 @@ mod tests {
             MailboxOwner::Extension("1002".into()),
             MailboxOwner::Queue("main".into()),
         ];
-        let boxes = owners.map(|owner| (owner.mailbox(), MailboxSpec::of(owner)));
+        let boxes = owners.map(|owner| (owner.mailbox(), MailboxSpec::for_owner(owner)));
         site.mailboxes.all = boxes.into();
         site.provisioning.lamps = vec![
             Target::Extension("1001".into()),
@@ -316,8 +316,8 @@ mod tests {
 
     fn lamps(phone: &PhoneSpec, model: &str) -> Vec<(usize, String)> {
         let model = built_in(model).expect(model);
-        let settings =
-            Settings::of(&site(), phone, model, Ports::default(), None).expect("it has a line");
+        let settings = Settings::for_phone(&site(), phone, model, Ports::default(), None)
+            .expect("it has a line");
         let lamps = settings.lamps.into_iter();
         lamps.map(|lamp| (lamp.key, lamp.number)).collect()
     }
@@ -339,8 +339,9 @@ mod tests {
     #[test]
     fn lines_are_the_extensions_that_are_there() {
         let model = built_in("yealink-t4x").expect("built in");
-        let of =
-            |extensions| Settings::of(&site(), &phone(extensions), model, Ports::default(), None);
+        let of = |extensions| {
+            Settings::for_phone(&site(), &phone(extensions), model, Ports::default(), None)
+        };
         let settings = of(&["gone", "1002", "1001"]).expect("it has lines");
         let lines = settings.lines.iter();
         let lines: Vec<_> = lines.map(|line| (line.number, &*line.extension)).collect();
@@ -357,11 +358,11 @@ mod tests {
             .extensions
             .get_mut(&Extension::from("1002"))
             .expect("there");
-        secured.secure = Secure::Wanted;
+        secured.secure = EncryptionPolicy::Wanted;
         let model = built_in("yealink-t4x").expect("built in");
         let of = |extensions| {
             let phone = phone(extensions);
-            Settings::of(&site, &phone, model, Ports::default(), None).expect("it has lines")
+            Settings::for_phone(&site, &phone, model, Ports::default(), None).expect("it has lines")
         };
         assert_eq!(of(&["1001"]).secure, "off");
         let both = of(&["1001", "1002"]);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strowger_api::PhoneWish;
+use strowger_api::PhoneRequest;
 use strowger_core::ids::{Extension, FlowName, GroupName, Mac, MailboxName, MenuName, QueueName};
 use strowger_core::limits::{PHONE_LINES, PHONES_PER_COMMAND};
 use strowger_core::pbx::provisioning::PhoneSpec;
@@ -10,22 +10,22 @@ use strowger_core::site::{Script, Site, Target};
 use strowger_platform::toml_reader::nearest;
 use strowger_table::{Error, Row, Table, cell, pbx};
 
-use super::{feature_keys, lamp, models};
-use crate::sheet::{Invalid, Sheet};
+use super::{blf_target, feature_keys, models};
+use crate::sheet::{InvalidSheet, Sheet};
 
 /// A mistake in the wish for a phone: what is wrong, and what to do.
-pub type Mistake = (String, String);
+pub type PhoneValidationError = (String, String);
 
 /// Reads a wish for a phone. Whatever it names has to be in the site.
 ///
 /// # Errors
 /// The mistake.
-pub fn read_wish(site: &Site, wish: PhoneWish) -> Result<PhoneSpec, Mistake> {
+pub fn parse_request(site: &Site, wish: PhoneRequest) -> Result<PhoneSpec, PhoneValidationError> {
     let mac = wish.mac.parse::<Mac>().map_err(|error| {
         let next = "use the 12 hex digits from the label on the back of the phone";
         (error.to_string(), next.to_owned())
     })?;
-    let model = models::known(site, &wish.model).ok_or_else(|| {
+    let model = models::find_model(site, &wish.model).ok_or_else(|| {
         let names = models::names(site);
         let near = nearest(&wish.model, names.iter().map(AsRef::as_ref));
         let names = names.join(", ");
@@ -50,13 +50,17 @@ pub fn read_wish(site: &Site, wish: PhoneWish) -> Result<PhoneSpec, Mistake> {
         lamps: lamps.collect::<Result<_, _>>()?,
         auto_answer: wish.auto_answer,
     };
-    spec.check()
+    spec.validate()
         .map_err(|what| (what, "correct the value".to_owned()))?;
-    if let Some(what) = spec.unknown(site) {
+    if let Some(what) = spec.unknown_reference(site) {
         let next = "see `strowger extension list`, or add it to the site file first";
         return Err((format!("{what} does not exist"), next.to_owned()));
     }
-    if let Some(silent) = spec.lamps.iter().find(|one| lamp(site, one).is_none()) {
+    if let Some(silent) = spec
+        .lamps
+        .iter()
+        .find(|one| blf_target(site, one).is_none())
+    {
         let next = format!("add a [[number]] with target = \"{silent}\" to the site file first");
         return Err((format!("no number routes to {silent}"), next));
     }
@@ -73,7 +77,7 @@ pub fn read_wish(site: &Site, wish: PhoneWish) -> Result<PhoneSpec, Mistake> {
     Ok(spec)
 }
 
-fn target(site: &Site, text: &str) -> Result<Target, Mistake> {
+fn target(site: &Site, text: &str) -> Result<Target, PhoneValidationError> {
     if let Some(key) = feature_keys::parse(site, text) {
         return key.map_err(|what| (what, feature_keys::REMEDY.to_owned()));
     }
@@ -97,7 +101,10 @@ fn target(site: &Site, text: &str) -> Result<Target, Mistake> {
 ///
 /// # Errors
 /// The invalid rows.
-pub fn read_table(site: &Site, sheet: Sheet<'_>) -> Result<(Vec<PhoneSpec>, Vec<String>), Invalid> {
+pub fn read_table(
+    site: &Site,
+    sheet: Sheet<'_>,
+) -> Result<(Vec<PhoneSpec>, Vec<String>), InvalidSheet> {
     let mut lines = BTreeMap::new();
     sheet.read(
         site,
@@ -105,7 +112,7 @@ pub fn read_table(site: &Site, sheet: Sheet<'_>) -> Result<(Vec<PhoneSpec>, Vec<
         pbx::require_phones,
         PHONES_PER_COMMAND,
         |table, row| {
-            let phone = read_wish(site, wish_of(table, row)?)
+            let phone = parse_request(site, wish_of(table, row)?)
                 .map_err(|(what, next)| Error::new(what, next))?;
             if let Some(before) = lines.insert(phone.mac, row.line) {
                 return Err(Error::new(
@@ -118,7 +125,7 @@ pub fn read_table(site: &Site, sheet: Sheet<'_>) -> Result<(Vec<PhoneSpec>, Vec<
     )
 }
 
-fn wish_of(table: &Table, row: &Row) -> Result<PhoneWish, Error> {
+fn wish_of(table: &Table, row: &Row) -> Result<PhoneRequest, Error> {
     let text = |field: &str| table.value(row, field).unwrap_or_default();
     let words = |field: &str| {
         text(field)
@@ -128,13 +135,13 @@ fn wish_of(table: &Table, row: &Row) -> Result<PhoneWish, Error> {
             .collect()
     };
     let flag = table.value(row, "auto_answer").unwrap_or("no");
-    let auto_answer = cell::boolean(flag).ok_or_else(|| {
+    let auto_answer = cell::parse_bool(flag).ok_or_else(|| {
         Error::new(
             format!("invalid auto_answer value \"{flag}\""),
             "use yes or no",
         )
     })?;
-    Ok(PhoneWish {
+    Ok(PhoneRequest {
         mac: text("mac").to_owned(),
         extensions: words("extension"),
         model: text("model").to_owned(),
@@ -147,11 +154,11 @@ fn wish_of(table: &Table, row: &Row) -> Result<PhoneWish, Error> {
 #[cfg(test)]
 mod tests {
     use strowger_core::site::{ExtensionSpec, MailboxOwner, MailboxSpec, QueueSpec};
-    use strowger_platform::fault::Fault;
+    use strowger_platform::fault::OperatorError;
 
     use super::*;
 
-    fn read_table(site: &Site, file: &str, text: &str) -> Result<Vec<PhoneSpec>, Fault> {
+    fn read_table(site: &Site, file: &str, text: &str) -> Result<Vec<PhoneSpec>, OperatorError> {
         Ok(super::read_table(site, Sheet::new(file, text.as_bytes()))?.0)
     }
 
@@ -195,10 +202,10 @@ mod tests {
     fn key_for_a_mailbox_is_taken_as_in_the_site() {
         let mut site = site();
         let owner = MailboxOwner::Extension("1001".into());
-        let own = MailboxSpec::of(owner.clone());
+        let own = MailboxSpec::for_owner(owner.clone());
         site.mailboxes.all.insert(owner.mailbox(), own);
         site.queues.insert("lost".into(), QueueSpec::default());
-        let wish = |lamp: &str| PhoneWish {
+        let wish = |lamp: &str| PhoneRequest {
             mac: "001565abcdef".to_owned(),
             extensions: vec!["1002".to_owned()],
             model: "yealink-t4x".to_owned(),
@@ -206,13 +213,13 @@ mod tests {
             lamps: vec![lamp.to_owned()],
             auto_answer: false,
         };
-        let phone = read_wish(&site, wish("mailbox:1001")).expect("valid");
+        let phone = parse_request(&site, wish("mailbox:1001")).expect("valid");
         assert_eq!(phone.lamps[0].to_string(), "mailbox:1001");
         for (lamp, why) in [
             ("mailbox:1002", "mailbox:1002 does not exist"),
             ("queue:lost", "no number routes to queue:lost"),
         ] {
-            let (what, _) = read_wish(&site, wish(lamp)).expect_err(lamp);
+            let (what, _) = parse_request(&site, wish(lamp)).expect_err(lamp);
             assert_eq!(what, why);
         }
     }

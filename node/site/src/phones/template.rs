@@ -10,7 +10,7 @@ use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{Serde, Value};
 use minijinja::{Environment, Error, ErrorKind, UndefinedBehavior};
 
-use super::models::Form;
+use super::models::TemplateEscaping;
 use super::settings::Settings;
 use crate::limits;
 
@@ -18,7 +18,11 @@ use crate::limits;
 ///
 /// # Errors
 /// The line of the template, and why it cannot be used.
-pub fn render(template: &str, form: Form, settings: &Settings) -> Result<String, (usize, String)> {
+pub fn render(
+    template: &str,
+    form: TemplateEscaping,
+    settings: &Settings,
+) -> Result<String, (usize, String)> {
     let place = |error: &Error| (error.line().unwrap_or(1), words(error));
     let mut engine = Environment::new();
     engine.set_undefined_behavior(UndefinedBehavior::SemiStrict);
@@ -55,11 +59,11 @@ fn words(error: &Error) -> String {
 }
 
 /// A value as it may stand in a file of this form.
-fn escaped(value: &str, form: Form) -> String {
+fn escaped(value: &str, form: TemplateEscaping) -> String {
     let mut text = String::with_capacity(value.len());
     for letter in value.chars().filter(|letter| !letter.is_control()) {
         let name = match letter {
-            _ if form == Form::Lines => None,
+            _ if form == TemplateEscaping::Lines => None,
             '&' => Some("amp"),
             '<' => Some("lt"),
             '>' => Some("gt"),
@@ -98,9 +102,9 @@ mod tests {
     fn each_model_has_the_file_that_its_phones_want() {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/phones/golden");
         for model in MODELS {
-            let known = super::super::models::known(&Default::default(), model.name);
+            let known = super::super::models::find_model(&Default::default(), model.name);
             let template = known.and_then(|known| known.template()).expect("built in");
-            let text = render(template, model.maker.form(), &Settings::sample());
+            let text = render(template, model.maker.escaping(), &Settings::sample());
             let text = text.unwrap_or_else(|why| panic!("{}: {why:?}", model.name));
             let path = format!("{folder}/{}.txt", model.name);
             if std::env::var_os("STROWGER_RECORD").is_some() {
@@ -117,19 +121,19 @@ mod tests {
     #[test]
     fn a_password_with_odd_signs_arrives_unharmed() {
         for model in MODELS {
-            let known = super::super::models::known(&Default::default(), model.name);
+            let known = super::super::models::find_model(&Default::default(), model.name);
             let template = known.and_then(|known| known.template()).expect("built in");
-            let form = model.maker.form();
+            let form = model.maker.escaping();
             let text = render(template, form, &with_password(Some(ODD))).expect("valid");
             let found = match form {
-                Form::Lines => text.contains(&format!(".password = {ODD}\n")),
-                Form::Xml => text
+                TemplateEscaping::Lines => text.contains(&format!(".password = {ODD}\n")),
+                TemplateEscaping::Xml => text
                     .split(['<', '>', '"'])
                     .any(|value| value == escaped(ODD, form)),
             };
             assert!(found, "{}: {text}", model.name);
         }
-        let xml = escaped(ODD, Form::Xml);
+        let xml = escaped(ODD, TemplateEscaping::Xml);
         let read = [
             ("&lt;", "<"),
             ("&gt;", ">"),
@@ -146,11 +150,11 @@ mod tests {
     #[test]
     fn a_file_without_password_does_not_name_it() {
         for model in MODELS {
-            let known = super::super::models::known(&Default::default(), model.name);
+            let known = super::super::models::find_model(&Default::default(), model.name);
             let template = known.and_then(|known| known.template()).expect("built in");
             let file = |password| {
                 let settings = with_password(password);
-                render(template, model.maker.form(), &settings).expect("valid")
+                render(template, model.maker.escaping(), &settings).expect("valid")
             };
             let (with, without) = (file(Some("geheim")), file(None));
             let lines = with.lines().filter(|line| !line.contains("geheim"));
@@ -158,7 +162,11 @@ mod tests {
             assert_eq!(rest, without.lines().collect::<Vec<_>>(), "{}", model.name);
             assert!(with.lines().count() > rest.len(), "{}", model.name);
         }
-        let bare = render("{{ password }}", Form::Lines, &with_password(None));
+        let bare = render(
+            "{{ password }}",
+            TemplateEscaping::Lines,
+            &with_password(None),
+        );
         assert!(bare.is_err(), "a phone would lose its password: {bare:?}");
     }
 
@@ -185,13 +193,13 @@ mod tests {
                 "<certificate url=\"http://192.0.2.10:8088/ca.crt\"/>",
             ),
         ] {
-            let known = super::super::models::known(&Default::default(), name).expect(name);
+            let known = super::super::models::find_model(&Default::default(), name).expect(name);
             let settings = Settings {
                 secure: "wanted",
                 ..Settings::sample()
             };
             let template = known.template().expect("built in");
-            let text = render(template, known.model.maker.form(), &settings).expect("valid");
+            let text = render(template, known.model.maker.escaping(), &settings).expect("valid");
             assert!(text.contains(expected), "{name} lacks {expected}: {text}");
             assert!(!text.contains("5060"), "{name}: {text}");
         }
@@ -201,7 +209,11 @@ mod tests {
     fn a_value_stays_on_its_line() {
         let mut settings = Settings::sample();
         settings.password = Some("a\r\naccount.1.enable = 0".to_owned());
-        let text = render("password = {{ password }}\n", Form::Lines, &settings);
+        let text = render(
+            "password = {{ password }}\n",
+            TemplateEscaping::Lines,
+            &settings,
+        );
         assert_eq!(text.as_deref(), Ok("password = aaccount.1.enable = 0\n"));
     }
 
@@ -216,7 +228,7 @@ mod tests {
             (endless, 1, "execution limit"),
             (large, 1, "bytes"),
         ] {
-            let found = render(template, Form::Xml, &Settings::sample());
+            let found = render(template, TemplateEscaping::Xml, &Settings::sample());
             let (place, what) = found.expect_err(template);
             assert!(
                 place == line && what.contains(why),

@@ -2,12 +2,12 @@
 
 use strowger_api::SITE_SPOKEN;
 use strowger_core::site::{FlowStep, RecordStep, RecordingOwner, Script, Site, Target};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::toml_reader::At;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
 
-use super::super::read::{Part, checked, wrong};
+use super::super::read::{Part, invalid_value, validate_name};
 use super::super::say;
-use super::{Draft, DraftKey, Kind, heard_words, kind};
+use super::{DraftKey, FlowStepDraft, Kind, heard_words, kind};
 
 /// How long callers may speak unless the site says otherwise, ms.
 pub(super) const SPEAK_MS: u64 = 60_000;
@@ -28,7 +28,7 @@ pub(crate) const KEYS: &[DraftKey] = &[
         "records the caller after `ask` and a beep, until `#` or `wait_s` of silence, and stores \
          the recording ID in this variable",
         |_, step, text| {
-            checked(&text)?;
+            validate_name(&text)?;
             step.record = Some(text.value);
             Ok(())
         },
@@ -45,7 +45,7 @@ pub(crate) const KEYS: &[DraftKey] = &[
                 Target::Script(Script::Mailbox(mailbox)) => RecordingOwner::Mailbox(mailbox),
                 _ => {
                     let next = "use a value such as \"mailbox:main\" or \"queue:main\"";
-                    return Err(wrong(&text, "a voicemail box or queue", next));
+                    return Err(invalid_value(&text, "a voicemail box or queue", next));
                 }
             });
             Ok(())
@@ -59,7 +59,7 @@ pub(crate) const KEYS: &[DraftKey] = &[
          No review by default",
         |reading, step, text| {
             step.again = Some(match text.value.strip_prefix(SITE_SPOKEN) {
-                Some(words) => reading.spoken_prompt(&At {
+                Some(words) => reading.tts_prompt(&Located {
                     value: words.trim().to_owned(),
                     place: text.place.clone(),
                 })?,
@@ -80,13 +80,16 @@ pub(crate) const KEYS: &[DraftKey] = &[
 ];
 
 /// The step that a draft describes, once its keys were checked.
-pub(super) fn step_of(draft: Draft, part: &Part<'_, '_>) -> Result<FlowStep, Fault> {
+pub(super) fn build_step(
+    draft: FlowStepDraft,
+    part: &Part<'_, '_>,
+) -> Result<FlowStep, OperatorError> {
     let questions = ["ask", "say", "play"].into_iter();
-    let questions = questions.filter(|key| part.written(key).is_some());
+    let questions = questions.filter(|key| part.key_location(key).is_some());
     let (1, Some(prompt), Some(into)) = (questions.count(), draft.prompt, draft.record) else {
         let what = "a step with `record` requires exactly one prompt";
         let next = "add ask = \"Please say your name after the tone.\"";
-        return Err(Fault::new(code::SITE_VALUE, what, next).at(part.place()));
+        return Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()));
     };
     Ok(FlowStep::Record(RecordStep {
         prompt,
@@ -101,7 +104,7 @@ pub(super) fn step_of(draft: Draft, part: &Part<'_, '_>) -> Result<FlowStep, Fau
 }
 
 /// The step as the list of changes shows it.
-pub(super) fn step_words(step: &RecordStep) -> String {
+pub(super) fn format_step(step: &RecordStep) -> String {
     let (heard, into) = (heard_words(&step.prompt), &step.into);
     let owner = step.owner.as_ref().map(|owner| format!(" for {owner}"));
     let again = step.again.as_ref();
@@ -116,11 +119,11 @@ pub(super) fn step_words(step: &RecordStep) -> String {
 }
 
 /// A menu or flow with a text that would say the id of a recording, and the name of that value.
-pub(super) fn said_aloud(site: &Site) -> Option<(Script, String)> {
+pub(super) fn find_spoken_recording_id(site: &Site) -> Option<(Script, String)> {
     let steps = || site.flows.values().flat_map(|flow| &flow.steps);
     let is_recorded = |name: &str| {
         steps().any(|step| matches!(step, FlowStep::Record(record) if record.into == name))
     };
-    let mut said = say::values(site).filter(|(_, name)| is_recorded(name));
+    let mut said = say::spoken_variables(site).filter(|(_, name)| is_recorded(name));
     said.next().map(|(script, name)| (script, name.to_owned()))
 }

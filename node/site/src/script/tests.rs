@@ -7,7 +7,7 @@ use strowger_core::ivr::speech::Language;
 use strowger_core::ivr::text::TextPart;
 
 use super::super::diff::difference;
-use super::super::{SiteRead, read};
+use super::super::{ParsedSite, read};
 use super::*;
 
 const REST: &str = r#"
@@ -52,13 +52,13 @@ steps = [
 ]
 "#;
 
-fn site(scripts: &str) -> Result<SiteRead, Fault> {
+fn site(scripts: &str) -> Result<ParsedSite, OperatorError> {
     let sounds = BTreeMap::from([("hello.wav".to_owned(), super::super::tests::wav())]);
     read("site.toml", &format!("{scripts}{REST}"), &sounds)
 }
 
-fn to_extension(number: &str) -> Onward {
-    Onward::To(Target::Extension(Extension::from(number)))
+fn to_extension(number: &str) -> IvrTarget {
+    IvrTarget::To(Target::Extension(Extension::from(number)))
 }
 
 #[test]
@@ -67,12 +67,12 @@ fn menus_and_flows_are_read_as_they_are_written() {
         .expect("valid")
         .site;
     let menu = &site.menus[&MenuName::from("main")];
-    let key = |key| Key::parse(key).and_then(|key| menu.keys.get(&key));
+    let key = |key| DtmfDigit::parse(key).and_then(|key| menu.keys.get(&key));
     assert_eq!(key('2'), Some(&to_extension("1001")));
-    assert_eq!(key('9'), Some(&Onward::Repeat));
-    assert_eq!(key('*'), Some(&Onward::Back));
+    assert_eq!(key('9'), Some(&IvrTarget::Repeat));
+    assert_eq!(key('*'), Some(&IvrTarget::Back));
     assert_eq!((menu.wait_ms, menu.tries), (7_000, 2));
-    assert_eq!(menu.otherwise, Onward::HangUp);
+    assert_eq!(menu.otherwise, IvrTarget::HangUp);
     let flow = &site.flows[&FlowName::from("order")];
     let [play, order, when, code, set, hours, go] = &flow.steps[..] else {
         panic!("{flow:?}");
@@ -82,13 +82,13 @@ fn menus_and_flows_are_read_as_they_are_written() {
         FlowStep::Ask(ask) => (ask.digits.clone(), ask.tries),
         _ => panic!("{step:?}"),
     };
-    let any = AskedDigits::Any {
+    let any = DigitRule::Any {
         least: 6,
         most: 10,
         into: "order".to_owned(),
     };
     assert_eq!(asked(order), (any, ANSWER_TRIES));
-    assert_eq!(asked(code), (AskedDigits::Code("4711".to_owned()), 1));
+    assert_eq!(asked(code), (DigitRule::Code("4711".to_owned()), 1));
     let is_order = |step: &FlowStep| {
         matches!(step, FlowStep::When { name, is, go }
             if name == "order" && is == "123456" && *go == to_extension("1002"))
@@ -97,7 +97,7 @@ fn menus_and_flows_are_read_as_they_are_written() {
     assert!(matches!(set, FlowStep::Set { name, to } if name == "language" && to == "en"));
     assert!(matches!(hours, FlowStep::During { hours, .. } if hours.as_str() == "office"));
     let main = Target::Script(Script::Menu(MenuName::from("main")));
-    assert_eq!(*go, FlowStep::Go(Onward::To(main)));
+    assert_eq!(*go, FlowStep::Go(IvrTarget::To(main)));
 }
 
 #[test]
@@ -255,7 +255,7 @@ fn a_step_that_records_names_the_value_and_for_whom() {
 }
 
 /// The flow above, which says this text instead of its first sound.
-fn saying(text: &str, voice: &str) -> Result<SiteRead, Fault> {
+fn saying(text: &str, voice: &str) -> Result<ParsedSite, OperatorError> {
     let step = format!("{{say = \"{text}\"}}");
     let flow = FLOW_ORDER.replacen("{play = \"hello.wav\"}", &step, 1);
     let rest = REST.replace("[tenant]", &format!("[tenant]\n{voice}"));

@@ -1,9 +1,9 @@
 //! The values of flows: which steps set them, and which use them.
 
 use strowger_core::ids::{FlowName, LookUpName};
-use strowger_core::ivr::flow::lookup::names_in;
+use strowger_core::ivr::flow::lookup::placeholders;
 use strowger_core::ivr::flow::secure_dtmf::DIGITS;
-use strowger_core::site::{AskedDigits, Attribute, FlowStep, Site};
+use strowger_core::site::{Attribute, DigitRule, FlowStep, Site};
 
 /// All steps of the flows of a site, each with its flow.
 pub(crate) fn steps(site: &Site) -> impl Iterator<Item = (&FlowName, &FlowStep)> {
@@ -19,13 +19,13 @@ fn fields<'s>(site: &'s Site, place: &LookUpName) -> Vec<&'s str> {
 }
 
 /// The names of the values that a step sets.
-pub(crate) fn values_set<'s>(site: &'s Site, step: &'s FlowStep) -> Vec<&'s str> {
+pub(crate) fn variables_set<'s>(site: &'s Site, step: &'s FlowStep) -> Vec<&'s str> {
     match step {
         FlowStep::Set { name, .. } => vec![name.as_str()],
         FlowStep::Ask(ask) => match &ask.digits {
-            AskedDigits::Any { into, .. } => vec![into.as_str()],
-            AskedDigits::Code(_) => Vec::new(),
-            AskedDigits::Checked(check) => {
+            DigitRule::Any { into, .. } => vec![into.as_str()],
+            DigitRule::Code(_) => Vec::new(),
+            DigitRule::Checked(check) => {
                 let place = check.look_up.as_ref();
                 place.map_or_else(Vec::new, |place| fields(site, &place.look_up))
             }
@@ -47,20 +47,20 @@ pub(crate) fn values_set<'s>(site: &'s Site, step: &'s FlowStep) -> Vec<&'s str>
 }
 
 /// The names of the values that a step uses.
-pub(super) fn values_used(step: &FlowStep) -> Vec<&str> {
+pub(super) fn variables_used(step: &FlowStep) -> Vec<&str> {
     match step {
         FlowStep::When { name, .. } => vec![name.as_str()],
         FlowStep::Assign(Attribute::Customer(text) | Attribute::Sms(_, text)) => {
-            names_in(text).flatten().collect()
+            placeholders(text).flatten().collect()
         }
-        FlowStep::LookUp(step) => names_in(&step.key).flatten().collect(),
+        FlowStep::LookUp(step) => placeholders(&step.key).flatten().collect(),
         FlowStep::Ask(ask) => match &ask.digits {
-            AskedDigits::Checked(check) => {
+            DigitRule::Checked(check) => {
                 let keys = check.look_up.iter().map(|place| &place.key);
-                let names = keys.flat_map(|key| names_in(key)).flatten();
+                let names = keys.flat_map(|key| placeholders(key)).flatten();
                 names.filter(|name| *name != DIGITS).collect()
             }
-            AskedDigits::Any { .. } | AskedDigits::Code(_) => Vec::new(),
+            DigitRule::Any { .. } | DigitRule::Code(_) => Vec::new(),
         },
         FlowStep::Play(_)
         | FlowStep::Record(_)

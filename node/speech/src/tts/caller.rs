@@ -8,32 +8,32 @@ use std::sync::Arc;
 
 use strowger_core::ids::BlobId;
 use strowger_core::ivr::text::{SpokenPart, SpokenText};
-use strowger_core::ivr::value::{ValueKind, in_figures};
+use strowger_core::ivr::value::{ValueKind, format_for_tts};
 use strowger_core::site::Site;
 use strowger_media::Clip;
 use strowger_platform::fault::code;
 use tracing::warn;
 
-use super::{Utterance, Voices};
+use super::{TtsEngine, Utterance};
 use crate::limits;
-use crate::sounds::Sounds;
-use crate::system_prompts::{NOT_SPOKEN, Speech, own_sounds, value_words};
+use crate::sounds::AudioCache;
+use crate::system_prompts::{NOT_SPOKEN, SystemPrompts, custom_value_prompts, value_prompts};
 
 /// Puts texts together for the callers of a site.
-pub struct CallerVoice<'s> {
+pub struct TtsRenderer<'s> {
     /// The words that are part of the program.
-    pub speech: &'s Speech,
+    pub speech: &'s SystemPrompts,
     /// The sounds of the site.
-    pub sounds: &'s Sounds,
+    pub sounds: &'s AudioCache,
     /// Speaks what is in neither.
-    pub voices: &'s Arc<Voices>,
+    pub voices: &'s Arc<TtsEngine>,
     /// The site.
     pub site: Arc<Site>,
 }
 
-impl CallerVoice<'_> {
+impl TtsRenderer<'_> {
     /// A whole text as one sound.
-    pub async fn put_together(&self, text: &SpokenText) -> Clip {
+    pub async fn render(&self, text: &SpokenText) -> Clip {
         let mut samples: Vec<i16> = Vec::new();
         for part in &text.parts {
             if samples.len() >= limits::TEXT_SAMPLES_MAX {
@@ -59,23 +59,25 @@ impl CallerVoice<'_> {
         let short: String = value.chars().take(limits::TEXT_LETTERS_MAX).collect();
         let own = text.own_words.as_ref();
         let own = own.and_then(|language| self.site.own_words.get(language));
-        let said = own.and_then(|own| own_sounds(own, (kind, &short), timezone));
+        let said = own.and_then(|own| custom_value_prompts(own, (kind, &short), timezone));
         if let Some(samples) = said.and_then(|sounds| self.samples(&sounds)) {
             return samples;
         }
         let language = text.language.unwrap_or_default();
-        if let Some(words) = value_words(text.language, (kind, &short), timezone) {
-            return self.speech.sound(language, &words);
+        if let Some(words) = value_prompts(text.language, (kind, &short), timezone) {
+            return self.speech.render_words(language, &words);
         }
         if !short.contains(char::is_alphanumeric) {
             return Vec::new();
         }
         let read = match (text.language, &text.own_words) {
-            (None, Some(_)) => in_figures(kind, &short),
+            (None, Some(_)) => format_for_tts(kind, &short),
             _ => short,
         };
         let utterance = Utterance::new(text.voice.as_deref(), &read);
-        let spoken = self.voices.speak_for_all(&utterance, limits::VALUE_SPOKEN);
+        let spoken = self
+            .voices
+            .synthesize_and_share(&utterance, limits::VALUE_SPOKEN);
         match spoken.await {
             Ok(clip) => clip.pcm().to_vec(),
             // The value itself may be about a person, and stays out of the log.
@@ -83,7 +85,7 @@ impl CallerVoice<'_> {
                 warn!(code = code::SPEECH, %why, "TTS failed for a prompt variable");
                 let own = own.and_then(|own| own.words.get(NOT_SPOKEN));
                 let own = own.and_then(|word| self.samples(&[word.sound]));
-                own.unwrap_or_else(|| self.speech.sound(language, &[NOT_SPOKEN]))
+                own.unwrap_or_else(|| self.speech.render_words(language, &[NOT_SPOKEN]))
             }
         }
     }

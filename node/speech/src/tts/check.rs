@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use strowger_core::site::Prompt;
 use strowger_core::state::{SharedState, State};
-use strowger_platform::alarms::{Conditions, Severity};
+use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::fault::code;
 
-use super::{Utterance, VoiceError, Voices};
+use super::{TtsEngine, TtsError, Utterance};
 use crate::limits;
 
 /// How often it is looked whether the sites need other voices.
@@ -25,7 +25,7 @@ const TEXT: &str = "1";
 const KEY: &str = "voice";
 
 /// Tries the voices that the sites need during calls, and raises or ends the alarm, for ever.
-pub async fn run(voices: Arc<Voices>, state: SharedState, conditions: Conditions) {
+pub async fn run(voices: Arc<TtsEngine>, state: SharedState, conditions: NodeAlarms) {
     let (mut tried, mut due) = (BTreeSet::new(), Instant::now());
     loop {
         tokio::time::sleep(LOOK).await;
@@ -49,14 +49,14 @@ pub async fn run(voices: Arc<Voices>, state: SharedState, conditions: Conditions
 fn needed(state: &State) -> BTreeSet<String> {
     let voice_of = |prompt: &Prompt| {
         let text = prompt.text.as_ref()?;
-        text.values().next()?;
+        text.variable_names().next()?;
         Some(Utterance::new(text.voice.as_deref(), &prompt.file).voice)
     };
     let prompts = state.sites.values().flat_map(|row| row.site.prompts());
     prompts.filter_map(|(_, prompt)| voice_of(prompt)).collect()
 }
 
-async fn try_all(voices: &Voices, names: &BTreeSet<String>) -> Result<(), VoiceError> {
+async fn try_all(voices: &TtsEngine, names: &BTreeSet<String>) -> Result<(), TtsError> {
     for name in names {
         let utterance = Utterance {
             voice: name.clone(),

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Instant;
 
-use strowger_core::ivr::prompt_set::{OwnWord, OwnWords};
+use strowger_core::ivr::prompt_set::{CustomPrompt, CustomPromptSet};
 use strowger_core::ivr::text::{SpokenPart, SpokenText};
 use strowger_core::ivr::value::ValueKind;
 use strowger_core::site::Site;
@@ -14,10 +14,10 @@ use tempfile::TempDir;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
-use super::caller::CallerVoice;
-use super::of_site::{SiteVoice, Speaks};
+use super::caller::TtsRenderer;
+use super::of_site::{SiteSynthesizer, Synthesizer};
 use super::*;
-use crate::system_prompts::{NOT_SPOKEN, Speech};
+use crate::system_prompts::{NOT_SPOKEN, SystemPrompts};
 
 /// After this time things have happened, even on a busy machine.
 const SOON: Duration = Duration::from_secs(30);
@@ -30,7 +30,7 @@ impl BlobSource for OneFile {
         (id == self.0).then(|| self.1.clone())
     }
 
-    fn came(&self) -> Arc<Notify> {
+    fn arrivals(&self) -> Arc<Notify> {
         Arc::default()
     }
 }
@@ -41,8 +41,8 @@ const FILE: BlobId = BlobId([7; 32]);
 /// The program of a test, which runs in a folder of its own.
 struct Bench {
     folder: TempDir,
-    sounds: Arc<Sounds>,
-    voices: Arc<Voices>,
+    sounds: Arc<AudioCache>,
+    voices: Arc<TtsEngine>,
 }
 
 /// Half a second of a tone, as a WAV file.
@@ -58,10 +58,10 @@ fn bench(commands: &str, room: usize) -> Bench {
     fs::write(place.join("tone.wav"), tone()).expect("written");
     let commands = format!("cd {}\n{commands}", place.display());
     fs::write(&script, commands).expect("written");
-    let sounds = Sounds::with_room(Arc::new(OneFile(FILE, tone())), room);
+    let sounds = AudioCache::with_capacity(Arc::new(OneFile(FILE, tone())), room);
     let sounds = Arc::new(sounds);
     let program = format!("sh {}", script.display());
-    let voices = Voices::alone(&program, Arc::clone(&sounds));
+    let voices = TtsEngine::standalone(&program, Arc::clone(&sounds));
     Bench {
         folder,
         sounds,
@@ -89,14 +89,14 @@ impl Bench {
     }
 
     /// A text as a caller of this site hears it, in samples.
-    async fn hears(&self, speech: &Speech, site: Site, text: &SpokenText) -> Vec<i16> {
-        let voice = CallerVoice {
+    async fn hears(&self, speech: &SystemPrompts, site: Site, text: &SpokenText) -> Vec<i16> {
+        let voice = TtsRenderer {
             speech,
             sounds: &self.sounds,
             voices: &self.voices,
             site: Arc::new(site),
         };
-        voice.put_together(text).await.pcm().to_vec()
+        voice.render(text).await.pcm().to_vec()
     }
 }
 
@@ -121,25 +121,25 @@ async fn recorded_sentence_is_heard_if_a_voice_takes_too_long() {
     let places = u32::try_from(limits::SPEAKING_AT_ONCE).expect("few");
     let taken = bench.voices.places.acquire_many(places).await;
     let _taken = taken.expect("they stay open");
-    let (speech, begun) = (Speech::load(), tokio::time::Instant::now());
+    let (speech, begun) = (SystemPrompts::load(), tokio::time::Instant::now());
     for language in Language::ALL {
         let text = name("Anna Meyer", Some(language), None);
         let heard = bench.hears(&speech, Site::default(), &text).await;
         assert!(!heard.is_empty());
-        assert_eq!(heard, speech.sound(language, &[NOT_SPOKEN]));
+        assert_eq!(heard, speech.render_words(language, &[NOT_SPOKEN]));
     }
     assert_eq!(
         begun.elapsed().as_secs(),
         2 * limits::VALUE_SPOKEN.as_secs()
     );
 
-    let word = OwnWord {
+    let word = CustomPrompt {
         text: "ein Text, der gerade nicht vorgelesen werden kann".to_owned(),
         sound: FILE,
     };
-    let own = OwnWords {
+    let own = CustomPromptSet {
         words: [(NOT_SPOKEN.to_owned(), word)].into(),
-        ..OwnWords::default()
+        ..CustomPromptSet::default()
     };
     let site = Site {
         own_words: [("de".to_owned(), own)].into(),
@@ -154,12 +154,12 @@ async fn recorded_sentence_is_heard_if_a_voice_takes_too_long() {
 async fn voice_reads_a_value_whose_words_last_too_long() {
     let bench = bench("exit 1", usize::MAX);
     let read = bench.knows("0");
-    let word = OwnWord {
+    let word = CustomPrompt {
         text: "x".to_owned(),
         sound: FILE,
     };
     // Each word lasts half a second.
-    let own = OwnWords {
+    let own = CustomPromptSet {
         rules: format!("%number: 0: {};", "x ".repeat(4_000)),
         words: [("x".to_owned(), word)].into(),
     };
@@ -168,17 +168,17 @@ async fn voice_reads_a_value_whose_words_last_too_long() {
         ..Site::default()
     };
     let text = name("0", None, Some("de"));
-    let heard = bench.hears(&Speech::load(), site, &text).await;
+    let heard = bench.hears(&SystemPrompts::load(), site, &text).await;
     assert_eq!(heard, read);
 }
 
 #[tokio::test]
 async fn recorded_sentence_is_heard_if_there_is_no_voice() {
     let bench = bench("seq 2000 >&2; echo no such voice >&2; exit 1", usize::MAX);
-    let speech = Speech::load();
+    let speech = SystemPrompts::load();
     let text = name("Anna", Some(Language::En), None);
     let heard = bench.hears(&speech, Site::default(), &text).await;
-    assert_eq!(heard, speech.sound(Language::En, &[NOT_SPOKEN]));
+    assert_eq!(heard, speech.render_words(Language::En, &[NOT_SPOKEN]));
 }
 
 #[tokio::test]
@@ -186,7 +186,9 @@ async fn the_end_of_a_long_value_is_left_out() {
     let bench = bench("exit 1", usize::MAX);
     let read = bench.knows(&"a".repeat(limits::TEXT_LETTERS_MAX));
     let text = name(&"a".repeat(9_000), Some(Language::En), None);
-    let heard = bench.hears(&Speech::load(), Site::default(), &text).await;
+    let heard = bench
+        .hears(&SystemPrompts::load(), Site::default(), &text)
+        .await;
     assert_eq!(heard, read);
 }
 
@@ -207,7 +209,7 @@ async fn only_so_many_programs_speak_at_once() {
         let voices = Arc::clone(&bench.voices);
         speaking.spawn(async move {
             voices
-                .speak(&english(&format!("Text {number}")), SOON)
+                .synthesize(&english(&format!("Text {number}")), SOON)
                 .await
         });
     }
@@ -218,8 +220,8 @@ async fn only_so_many_programs_speak_at_once() {
     }
     // All places are taken, so a caller who cannot wait hears the recorded sentence.
     let short = Duration::from_millis(50);
-    let late = bench.voices.speak(&english("Late"), short).await;
-    assert_eq!(late.err(), Some(VoiceError::Late(short)));
+    let late = bench.voices.synthesize(&english("Late"), short).await;
+    assert_eq!(late.err(), Some(TtsError::Late(short)));
     fs::write(bench.folder.path().join("go"), "").expect("written");
     while let Some(spoken) = speaking.join_next().await {
         assert!(spoken.expect("no panic").is_ok());
@@ -239,13 +241,15 @@ async fn texts_without_time_are_left_for_the_next_request() {
     let bench = bench("exit 1", usize::MAX);
     bench.knows("One");
     let store = BlobStore::new(bench.folder.path().join("blobs"));
-    let mut voice = SiteVoice::new(Arc::clone(&bench.voices), &State::default(), &store);
+    let mut voice = SiteSynthesizer::new(Arc::clone(&bench.voices), &State::default(), &store);
     voice.until = Instant::now();
     let speaking = tokio::task::spawn_blocking(move || {
         for text in ["One", "Two", "Three"] {
-            voice.speak(&english(text)).expect("the site is read on");
+            voice
+                .synthesize(&english(text))
+                .expect("the site is read on");
         }
-        voice.unfinished()
+        voice.incomplete_error()
     });
     let left = speaking.await.expect("no panic").expect("two are left");
     let told = "2 of 3 TTS prompts are not synthesised yet";
@@ -257,7 +261,7 @@ async fn sounds_beyond_the_memory_are_spoken_anew() {
     // Half a second of sound has 4,480 samples, each of four bytes with its forms for telephones.
     let bench = bench("cat >> said; echo >> said\ncat tone.wav", 2 * 4 * 4_500);
     for text in ["One", "Two", "One", "Three", "One", "Two"] {
-        let spoken = bench.voices.speak(&english(text), SOON).await;
+        let spoken = bench.voices.synthesize(&english(text), SOON).await;
         spoken.expect("a sound");
     }
     assert_eq!(bench.lines("said"), ["One", "Two", "Three", "Two"]);

@@ -3,7 +3,7 @@
 //! Texts in sound. A program of this machine speaks them: espeak-ng, unless the node file names another.
 //!
 //! Texts of a site are spoken when it is applied ([`of_site`]). A value that is known only during a call is
-//! spoken then ([`Voices`]), and put between the others ([`caller`]).
+//! spoken then ([`TtsEngine`]), and put between the others ([`caller`]).
 //!
 //! Invariants: a text comes to the program on its standard input, and into its command line only if the node file asks
 //! for that; the time of each text, its sound, and the programs that run at once are bounded.
@@ -22,13 +22,13 @@ use strowger_core::ids::{BlobId, SpeechId};
 use strowger_core::ivr::speech::Language;
 use strowger_media::{Clip, ClipError};
 use strowger_platform::config::USUAL_PROGRAM;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::peer::{Held, PeerRequest, Spoken, ask};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::peer::{BlobsPresent, PeerRequest, TtsCacheEntry, send_request};
 use tokio::sync::Semaphore;
 
-use self::program::Program;
+use self::program::TtsCommand;
 use crate::limits;
-use crate::sounds::Sounds;
+use crate::sounds::AudioCache;
 
 /// The voice for Chinese. The other ones of espeak-ng, `cmn` and `zh`, read most characters as English
 /// names of letters.
@@ -49,7 +49,7 @@ pub struct Utterance {
 }
 
 /// True for a name of a voice that can stand in a command line.
-pub fn is_voice(name: &str) -> bool {
+pub fn is_valid_voice_name(name: &str) -> bool {
     let is_plain = |one: char| one.is_ascii_alphanumeric() || "-_+.".contains(one);
     let begins = name.starts_with(|one: char| one.is_ascii_alphanumeric());
     begins && name.len() <= limits::NAME_LETTERS_MAX && name.chars().all(is_plain)
@@ -113,7 +113,7 @@ impl Utterance {
     }
 
     /// The code of its language, such as `de`, by which folders of words are found.
-    pub fn code(&self) -> &str {
+    pub fn language_code(&self) -> &str {
         match self.language() {
             Some(language) => language.as_str(),
             None => language_of(&self.voice).unwrap_or_default(),
@@ -133,7 +133,7 @@ impl Utterance {
 /// Why a text could not be spoken.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
-pub enum VoiceError {
+pub enum TtsError {
     /// There is no such program on this machine.
     #[error("{0} is not installed on this node")]
     Missing(String),
@@ -159,7 +159,7 @@ pub enum VoiceError {
     Silence,
 }
 
-impl VoiceError {
+impl TtsError {
     /// The next step for an operator.
     fn remedy(&self) -> &'static str {
         match self {
@@ -176,38 +176,38 @@ impl VoiceError {
     }
 
     /// The same for an operator.
-    pub fn fault(&self, text: &str) -> Fault {
+    pub fn to_diagnostic(&self, text: &str) -> OperatorError {
         let beginning: String = text.chars().take(40).collect();
         let what = format!("TTS failed for \"{beginning}\": {self}");
-        Fault::new(code::SPEECH, what, self.remedy())
+        OperatorError::new(code::SPEECH, what, self.remedy())
     }
 }
 
 /// Speaks texts with the program of this node. What was spoken stays in memory, beside the other sounds.
-pub struct Voices {
-    program: Program,
-    sounds: Arc<Sounds>,
+pub struct TtsEngine {
+    program: TtsCommand,
+    sounds: Arc<AudioCache>,
     /// The other nodes, which get what callers hear.
     cluster: Option<Cluster>,
     /// Programs that may still be started.
     places: Semaphore,
 }
 
-impl Voices {
+impl TtsEngine {
     /// Voices of this program: a command line with `{voice}` for the name of the voice and, if the program does not read
     /// the text from its standard input, `{text}`.
-    pub fn new(program: &str, sounds: Arc<Sounds>, cluster: Cluster) -> Arc<Self> {
+    pub fn new(program: &str, sounds: Arc<AudioCache>, cluster: Cluster) -> Arc<Self> {
         Self::among(program, sounds, Some(cluster))
     }
 
     /// The same for a node that knows no others.
-    pub fn alone(program: &str, sounds: Arc<Sounds>) -> Arc<Self> {
+    pub fn standalone(program: &str, sounds: Arc<AudioCache>) -> Arc<Self> {
         Self::among(program, sounds, None)
     }
 
-    fn among(program: &str, sounds: Arc<Sounds>, cluster: Option<Cluster>) -> Arc<Self> {
+    fn among(program: &str, sounds: Arc<AudioCache>, cluster: Option<Cluster>) -> Arc<Self> {
         Arc::new(Self {
-            program: Program::new(program),
+            program: TtsCommand::new(program),
             sounds,
             cluster,
             places: Semaphore::new(limits::SPEAKING_AT_ONCE),
@@ -223,18 +223,18 @@ impl Voices {
     }
 
     fn keep(&self, speech: SpeechId, clip: Arc<Clip>) {
-        self.sounds.keep(BlobId(speech.0), clip);
+        self.sounds.insert(BlobId(speech.0), clip);
     }
 
     /// The sound of a text, which is spoken within `limit` unless it is known.
     ///
     /// # Errors
-    /// [`VoiceError`].
-    pub async fn speak(
+    /// [`TtsError`].
+    pub async fn synthesize(
         &self,
         utterance: &Utterance,
         limit: Duration,
-    ) -> Result<Arc<Clip>, VoiceError> {
+    ) -> Result<Arc<Clip>, TtsError> {
         let speech = self.id(utterance);
         if let Some(known) = self.known(speech) {
             return Ok(known);
@@ -245,37 +245,37 @@ impl Voices {
     }
 
     /// The sound that the program makes of a text within `limit`.
-    async fn speak_anew(&self, utterance: &Utterance, limit: Duration) -> Result<Clip, VoiceError> {
+    async fn speak_anew(&self, utterance: &Utterance, limit: Duration) -> Result<Clip, TtsError> {
         // A site may have thousands of texts behind the one at which its time was over.
         if limit.is_zero() {
-            return Err(VoiceError::Late(limit));
+            return Err(TtsError::Late(limit));
         }
         let speaking = async {
             let _place = self.places.acquire().await;
             let wav = self.program.run(utterance).await?;
             let text = utterance.text.clone();
-            let made = tokio::task::spawn_blocking(move || sound::of(wav, &text));
-            made.await.unwrap_or(Err(VoiceError::Silence))
+            let made = tokio::task::spawn_blocking(move || sound::decode_clip(wav, &text));
+            made.await.unwrap_or(Err(TtsError::Silence))
         };
         let made = tokio::time::timeout(limit, speaking).await;
-        made.map_err(|_| VoiceError::Late(limit))?
+        made.map_err(|_| TtsError::Late(limit))?
     }
 
     /// The same for a text that is spoken to somebody now. The other nodes get the sound too: one of them may
     /// have the call, or get it after the death of this one.
     ///
     /// # Errors
-    /// [`VoiceError`].
-    pub async fn speak_for_all(
+    /// [`TtsError`].
+    pub async fn synthesize_and_share(
         self: &Arc<Self>,
         utterance: &Utterance,
         limit: Duration,
-    ) -> Result<Arc<Clip>, VoiceError> {
+    ) -> Result<Arc<Clip>, TtsError> {
         let speech = self.id(utterance);
         if let Some(known) = self.known(speech) {
             return Ok(known);
         }
-        let clip = self.speak(utterance, limit).await?;
+        let clip = self.synthesize(utterance, limit).await?;
         let (own, sound) = (Arc::clone(self), Arc::clone(&clip));
         tokio::spawn(async move { own.spread(speech, &sound).await });
         Ok(clip)
@@ -284,18 +284,19 @@ impl Voices {
     async fn spread(&self, speech: SpeechId, clip: &Clip) {
         let Some(cluster) = &self.cluster else { return };
         let sound = clip.to_wav();
-        let request = PeerRequest::Spoken(Spoken { speech, sound });
+        let request = PeerRequest::Spoken(TtsCacheEntry { speech, sound });
         for member in cluster.members() {
             let is_alive = matches!(member.liveness, Liveness::Alive { .. });
             if is_alive && member.node != cluster.node() {
                 let deadline = limits::BLOB_PIECE_DEADLINE;
-                let _ = ask::<Held>(cluster, member.node, &request, deadline).await;
+                let _ =
+                    send_request::<BlobsPresent>(cluster, member.node, &request, deadline).await;
             }
         }
     }
 
     /// Keeps what another node has spoken. False if that is no sound.
-    pub async fn take_in(&self, spoken: Spoken) -> bool {
+    pub async fn cache_from_peer(&self, spoken: TtsCacheEntry) -> bool {
         let read = tokio::task::spawn_blocking(move || Clip::from_wav(&spoken.sound));
         let Ok(Ok(clip)) = read.await else {
             return false;

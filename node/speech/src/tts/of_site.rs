@@ -12,15 +12,15 @@ use strowger_core::ids::{BlobId, SpeechId};
 use strowger_core::state::State;
 use strowger_media::Clip;
 use strowger_platform::blobs::BlobStore;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use tokio::runtime::Handle;
 
-use super::{Utterance, VoiceError, Voices};
+use super::{TtsEngine, TtsError, Utterance};
 use crate::limits;
 
 /// A text of a site that was spoken.
 #[derive(Clone, Debug)]
-pub struct Said {
+pub struct SynthesizedPrompt {
     /// The text.
     pub speech: SpeechId,
     /// Its sound, as a WAV file.
@@ -28,31 +28,31 @@ pub struct Said {
 }
 
 /// Speaks the texts of a site.
-pub trait Speaks {
+pub trait Synthesizer {
     /// Speaks a text. Blocks until that is done.
     ///
     /// # Errors
-    /// [`VoiceError`].
-    fn speak(&self, utterance: &Utterance) -> Result<Said, VoiceError>;
+    /// [`TtsError`].
+    fn synthesize(&self, utterance: &Utterance) -> Result<SynthesizedPrompt, TtsError>;
 }
 
 /// Gives each text a sound that nobody hears, for sites that are only looked at.
 #[derive(Clone, Copy, Debug)]
-pub struct Unheard;
+pub struct StubSynthesizer;
 
-impl Speaks for Unheard {
-    fn speak(&self, utterance: &Utterance) -> Result<Said, VoiceError> {
+impl Synthesizer for StubSynthesizer {
+    fn synthesize(&self, utterance: &Utterance) -> Result<SynthesizedPrompt, TtsError> {
         let speech = utterance.id("");
         // Each text has another one, as it would have if it were spoken.
         let samples = speech.0.iter().map(|byte| i16::from(*byte));
         let wav = Clip::from_pcm(samples.collect()).to_wav();
-        Ok(Said { speech, wav })
+        Ok(SynthesizedPrompt { speech, wav })
     }
 }
 
 /// Speaks the texts of a site that is to be applied. Call it from a thread that may block, of a runtime.
-pub struct SiteVoice {
-    voices: Arc<Voices>,
+pub struct SiteSynthesizer {
+    voices: Arc<TtsEngine>,
     /// The sounds of texts in force.
     known: BTreeMap<SpeechId, BlobId>,
     store: BlobStore,
@@ -65,9 +65,9 @@ pub struct SiteVoice {
     left: Cell<usize>,
 }
 
-impl SiteVoice {
+impl SiteSynthesizer {
     /// A voice for a site that comes in the place of those in force.
-    pub fn new(voices: Arc<Voices>, state: &State, store: &BlobStore) -> Self {
+    pub fn new(voices: Arc<TtsEngine>, state: &State, store: &BlobStore) -> Self {
         let sites = state.sites.values();
         let known = sites.flat_map(|row| row.site.spoken.iter());
         Self {
@@ -82,30 +82,32 @@ impl SiteVoice {
     }
 
     /// Says how many texts are left. Such a site must not be applied. `None` once all are spoken.
-    pub fn unfinished(&self) -> Option<Fault> {
+    pub fn incomplete_error(&self) -> Option<OperatorError> {
         let (left, texts) = (self.left.get(), self.texts.get());
         let what = format!("{left} of {texts} TTS prompts are not synthesised yet");
         let next = "reapply the site file: finished prompts are cached";
-        (left > 0).then(|| Fault::new(code::TEXTS_LEFT, what, next))
+        (left > 0).then(|| OperatorError::new(code::TEXTS_LEFT, what, next))
     }
 }
 
-impl Speaks for SiteVoice {
-    fn speak(&self, utterance: &Utterance) -> Result<Said, VoiceError> {
+impl Synthesizer for SiteSynthesizer {
+    fn synthesize(&self, utterance: &Utterance) -> Result<SynthesizedPrompt, TtsError> {
         self.texts.set(self.texts.get() + 1);
         let speech = self.voices.id(utterance);
         let known = self.known.get(&speech);
         if let Some(wav) = known.and_then(|sound| self.store.read(*sound)) {
-            return Ok(Said { speech, wav });
+            return Ok(SynthesizedPrompt { speech, wav });
         }
         let left = self.until.saturating_duration_since(Instant::now());
         let limit = left.min(limits::TEXT_SPOKEN);
-        let spoken = self.runtime.block_on(self.voices.speak(utterance, limit));
-        if left <= limits::TEXT_SPOKEN && matches!(spoken, Err(VoiceError::Late(_))) {
+        let spoken = self
+            .runtime
+            .block_on(self.voices.synthesize(utterance, limit));
+        if left <= limits::TEXT_SPOKEN && matches!(spoken, Err(TtsError::Late(_))) {
             self.left.set(self.left.get() + 1);
-            return Unheard.speak(utterance);
+            return StubSynthesizer.synthesize(utterance);
         }
         let wav = spoken?.to_wav();
-        Ok(Said { speech, wav })
+        Ok(SynthesizedPrompt { speech, wav })
     }
 }

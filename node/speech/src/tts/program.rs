@@ -17,7 +17,7 @@ use tempfile::TempDir;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
 
-use super::{Utterance, VoiceError};
+use super::{TtsError, Utterance};
 use crate::limits;
 
 /// Stands for the name of the voice in the command line.
@@ -45,7 +45,7 @@ const BOUNDS: [(Resource, u64); 6] = [
 ];
 
 /// The command line of the program.
-pub(super) struct Program(String);
+pub(super) struct TtsCommand(String);
 
 /// A program that runs. It ends with this value, and so does everything that it has started.
 struct Running(Child);
@@ -86,7 +86,7 @@ fn folder() -> Option<TempDir> {
     made.ok()
 }
 
-impl Program {
+impl TtsCommand {
     pub(super) fn new(command: &str) -> Self {
         Self(command.to_owned())
     }
@@ -96,14 +96,14 @@ impl Program {
     }
 
     /// The sound file that the program makes of a text. The caller bounds the time.
-    pub(super) async fn run(&self, utterance: &Utterance) -> Result<Vec<u8>, VoiceError> {
+    pub(super) async fn run(&self, utterance: &Utterance) -> Result<Vec<u8>, TtsError> {
         let text = utterance.text.trim_start_matches(is_sign);
         let words = self.0.split_whitespace();
         let mut words = words.map(|word| word.replace(VOICE, &utterance.voice));
         let program = words.next().unwrap_or_default();
         // Nothing in the text is a placeholder, and no text names a program.
         let words = words.map(|word| word.replace(TEXT, &argument(text)));
-        let failed = |why: String| VoiceError::Failed {
+        let failed = |why: String| TtsError::Failed {
             program: program.clone(),
             why,
         };
@@ -129,7 +129,7 @@ impl Program {
         // is to be done.
         let _ = rustix::thread::clear_ambient_capability_set();
         let started = command.spawn().map_err(|error| match error.kind() {
-            ErrorKind::NotFound => VoiceError::Missing(program.clone()),
+            ErrorKind::NotFound => TtsError::Missing(program.clone()),
             _ => failed(error.to_string()),
         });
         let mut running = Running(started?);
@@ -148,7 +148,7 @@ impl Program {
         let ((), sound, complaint) =
             tokio::join!(writing, beginning(output, most + 1), tail(complaints),);
         if sound.len() > limits::SPEECH_BYTES_MAX {
-            return Err(VoiceError::TooLong);
+            return Err(TtsError::TooLong);
         }
         let ended = child
             .wait()
@@ -208,12 +208,12 @@ mod tests {
 
     use super::*;
 
-    async fn run(command: &str) -> Result<String, VoiceError> {
+    async fn run(command: &str) -> Result<String, TtsError> {
         let utterance = Utterance {
             voice: "anna".to_owned(),
             text: ". Hello; $(id)".to_owned(),
         };
-        let spoken = Program::new(command).run(&utterance).await;
+        let spoken = TtsCommand::new(command).run(&utterance).await;
         spoken.map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
     }
 
@@ -273,9 +273,9 @@ echo
 
     #[tokio::test]
     async fn programs_that_fail_are_told_apart() {
-        let missing = VoiceError::Missing("no-such-program".to_owned());
+        let missing = TtsError::Missing("no-such-program".to_owned());
         assert_eq!(run("no-such-program -v").await, Err(missing));
-        assert_eq!(run("cat /dev/zero").await, Err(VoiceError::TooLong));
+        assert_eq!(run("cat /dev/zero").await, Err(TtsError::TooLong));
         let failed = run("ls /no/such/folder").await.expect_err("it fails");
         assert!(failed.to_string().contains("/no/such/folder"), "{failed}");
         let silent = run("false").await.expect_err("it fails");

@@ -3,7 +3,7 @@
 
 use strowger_media::Clip;
 
-use super::VoiceError;
+use super::TtsError;
 
 /// The loudest sample: 6 dB below the loudest possible one.
 const PEAK: i32 = 16_422;
@@ -17,15 +17,15 @@ const SENTENCE: usize = 2_400;
 const CLAUSE: usize = 1_200;
 
 /// The clip for a file that a program has written for this text.
-pub(super) fn of(mut file: Vec<u8>, text: &str) -> Result<Clip, VoiceError> {
+pub(super) fn decode_clip(mut file: Vec<u8>, text: &str) -> Result<Clip, TtsError> {
     if file.is_empty() {
-        return Err(VoiceError::Silence);
+        return Err(TtsError::Silence);
     }
     give_length(&mut file);
     let clip = Clip::from_file(&file)?;
     let sound = levelled(clip.pcm());
     if sound.is_empty() {
-        return Err(VoiceError::Silence);
+        return Err(TtsError::Silence);
     }
     // Where a value stands before this text, a sentence may end between them.
     let before = match text.chars().next() {
@@ -95,18 +95,18 @@ mod tests {
 
     #[test]
     fn a_spoken_text_is_cut_and_as_loud_as_the_words() {
-        let clip = of(file(), "Hello").expect("a sound");
+        let clip = decode_clip(file(), "Hello").expect("a sound");
         assert_eq!(clip.duration_ms(), 1_060);
         let peak = clip.pcm().iter().map(|one| one.unsigned_abs()).max();
         assert_eq!(peak, Some(16_422));
-        let next = of(file(), ". It costs").expect("a sound");
+        let next = decode_clip(file(), ". It costs").expect("a sound");
         assert_eq!(next.duration_ms(), 1_360, "after the end of a sentence");
-        assert_eq!(of(Vec::new(), "").err(), Some(VoiceError::Silence));
+        assert_eq!(decode_clip(Vec::new(), "").err(), Some(TtsError::Silence));
         let silence = Clip::from_pcm(vec![0; 100]).to_wav();
-        assert_eq!(of(silence, "").err(), Some(VoiceError::Silence));
+        assert_eq!(decode_clip(silence, "").err(), Some(TtsError::Silence));
         assert!(matches!(
-            of(b"Hello".to_vec(), ""),
-            Err(VoiceError::Sound(_))
+            decode_clip(b"Hello".to_vec(), ""),
+            Err(TtsError::Sound(_))
         ));
     }
 
@@ -115,7 +115,7 @@ mod tests {
         for length in [0_u32, 0x7fff_f000, u32::MAX] {
             let mut file = file();
             file[40..44].copy_from_slice(&length.to_le_bytes());
-            let clip = of(file, "Hello").expect("a sound");
+            let clip = decode_clip(file, "Hello").expect("a sound");
             assert_eq!(clip.duration_ms(), 1_060, "{length}");
         }
     }

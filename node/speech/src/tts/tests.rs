@@ -40,10 +40,10 @@ fn a_text_gets_a_voice_that_can_read_it() {
 #[test]
 fn names_of_voices_can_stand_in_a_command_line() {
     for name in ["en-us", "cmn-latn-pinyin", "en+f3", "zh_CN-huayan-medium"] {
-        assert!(is_voice(name), "{name}");
+        assert!(is_valid_voice_name(name), "{name}");
     }
     for name in ["", "-x", "a b", "../a", "a;b", "a/b", "$(id)"] {
-        assert!(!is_voice(name), "{name}");
+        assert!(!is_valid_voice_name(name), "{name}");
     }
 }
 
@@ -96,9 +96,9 @@ fn chinese_sentences_are_read_as_their_pinyin() {
 async fn the_usual_program_speaks_both_languages() {
     for text in ["Welcome to our house.", "欢迎致电。"] {
         let utterance = Utterance::new(None, text);
-        let spoken = Program::new(USUAL_PROGRAM).run(&utterance).await;
+        let spoken = TtsCommand::new(USUAL_PROGRAM).run(&utterance).await;
         let file = spoken.expect("`packaging/setup.sh test` installs espeak-ng");
-        let clip = sound::of(file, text).expect("a sound");
+        let clip = sound::decode_clip(file, text).expect("a sound");
         let ms = clip.duration_ms();
         assert!((500..5_000).contains(&ms), "{text}: {ms} ms");
     }

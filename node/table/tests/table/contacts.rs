@@ -22,7 +22,7 @@ fn customer(text: &str, declared: &[(&str, &str)]) -> CustomerLine {
     );
     let table = Table::open(&text.as_bytes().into(), &schema, &options).expect(text);
     let row = table.rows().flatten().next().expect(text);
-    CustomerColumns::of_table(&table, &options.locale)
+    CustomerColumns::from_table(&table, &options.locale)
         .line(&row)
         .expect(text)
 }

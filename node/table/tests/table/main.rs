@@ -5,15 +5,15 @@ mod dialects;
 mod values;
 mod workbooks;
 
-use strowger_table::{Error, Field, Form, Locale, Options, Schema, Table};
+use strowger_table::{CellFormat, Error, Field, Locale, Options, Schema, Table};
 
 fn schema() -> Schema {
     Schema::new([
         Field::new("id", "customerno"),
         Field::new("name", "姓名"),
-        Field::new("date", "datum").of_form(Form::Date),
-        Field::new("due", "").of_form(Form::Date),
-        Field::new("price", "preis").of_form(Form::Money),
+        Field::new("date", "datum").with_format(CellFormat::Date),
+        Field::new("due", "").with_format(CellFormat::Date),
+        Field::new("price", "preis").with_format(CellFormat::Money),
     ])
 }
 

@@ -1,7 +1,7 @@
 //! Dates, amounts, phone lists and formulas.
 
 use strowger_table::date::DateOrder;
-use strowger_table::{Form, Options, cell};
+use strowger_table::{CellFormat, Options, cell};
 
 use super::{open, options, read, rows};
 
@@ -115,20 +115,20 @@ fn an_option_or_unambiguous_date_overrides_the_country() {
 fn values_are_normalised_or_refused() {
     let locale = options("49").locale;
     for (form, text, expected) in [
-        (Form::Money, "–49,90", "-49.90"),
-        (Form::Money, "₹1,00,000.50", "100000.50"),
-        (Form::Money, "1.29990E+03", "1299.90"),
-        (Form::Money, "１２．５０元", "12.50"),
-        (Form::Money, "R$ 1.299", "1299"),
-        (Form::Money, "($12.50)", "-12.50"),
-        (Form::Date, "22.11.25", "2025-11-22"),
+        (CellFormat::Money, "–49,90", "-49.90"),
+        (CellFormat::Money, "₹1,00,000.50", "100000.50"),
+        (CellFormat::Money, "1.29990E+03", "1299.90"),
+        (CellFormat::Money, "１２．５０元", "12.50"),
+        (CellFormat::Money, "R$ 1.299", "1299"),
+        (CellFormat::Money, "($12.50)", "-12.50"),
+        (CellFormat::Date, "22.11.25", "2025-11-22"),
         (
-            Form::Date,
+            CellFormat::Date,
             "Tuesday, March 4th, 2025 1:05 PM",
             "2025-03-04 13:05:00",
         ),
         (
-            Form::Date,
+            CellFormat::Date,
             "2025-03-04T10:00:00+02:00",
             "2025-03-04 10:00:00+02:00",
         ),
@@ -142,10 +142,10 @@ fn values_are_normalised_or_refused() {
     for text in [
         "#DIV/0!", "1.2万", "5k", "$5M", "2 Mio", "12 ct", "10%", "<5", "10-20", "1 2", "1E+05",
     ] {
-        assert_eq!(locale.normalize(Form::Money, text), None, "{text}");
+        assert_eq!(locale.normalize(CellFormat::Money, text), None, "{text}");
     }
     for text in ["Mar-25", "45000", "2025-13-01", "before 4.3.2025"] {
-        assert_eq!(locale.normalize(Form::Date, text), None, "{text}");
+        assert_eq!(locale.normalize(CellFormat::Date, text), None, "{text}");
     }
 }
 
@@ -153,15 +153,15 @@ fn values_are_normalised_or_refused() {
 fn cells_are_split_between_numbers_only() {
     for separator in ["; ", ", ", " / ", "\n", "、", " ::: ", " "] {
         assert_eq!(
-            cell::phones(&format!("030 / 5550101{separator}+49 40 5550102")),
+            cell::split_phones(&format!("030 / 5550101{separator}+49 40 5550102")),
             ["030 / 5550101", "+49 40 5550102"]
         );
     }
     assert_eq!(
-        cell::phones("030 5550101, ext. 12"),
+        cell::split_phones("030 5550101, ext. 12"),
         ["030 5550101, ext. 12"]
     );
-    assert!(cell::phones("n/a").is_empty());
+    assert!(cell::split_phones("n/a").is_empty());
 }
 
 #[test]

@@ -11,11 +11,11 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use strowger_core::call::{Caller, LegRole, LegTarget};
 use strowger_core::site::Site;
-use strowger_media::Reach;
+use strowger_media::AllowedHosts;
 
 /// How the far end of a leg is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Proof {
+pub enum FarEndTrust {
     /// By a digest answer, to this request or to its registration.
     Digest,
     /// By the source address of a trunk.
@@ -28,7 +28,7 @@ pub enum Proof {
 
 /// Whether the far end has shown that it receives what we send to its address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Contact {
+pub enum ReturnRoutability {
     /// A caller whom we have not answered yet, or a trunk that has not answered us.
     Early,
     /// A caller whom we have answered, before the ACK.
@@ -43,9 +43,9 @@ pub struct FarEnd {
     /// The host that signals the leg.
     pub host: IpAddr,
     /// How it is known.
-    pub proof: Proof,
+    pub proof: FarEndTrust,
     /// Whether it has shown that it receives our messages.
-    pub contact: Contact,
+    pub contact: ReturnRoutability,
     /// It had answered, or was answered, before this node took the leg over.
     pub goes_on: bool,
 }
@@ -54,24 +54,24 @@ impl FarEnd {
     /// The far end is not known yet: no audio is exchanged.
     pub const UNKNOWN: Self = Self {
         host: IpAddr::V4(Ipv4Addr::UNSPECIFIED),
-        proof: Proof::Nothing,
-        contact: Contact::Early,
+        proof: FarEndTrust::Nothing,
+        contact: ReturnRoutability::Early,
         goes_on: false,
     };
 
     /// A caller who signals from `host`.
-    pub fn caller(site: &Site, from: &Caller, host: IpAddr) -> Self {
+    pub fn for_caller(site: &Site, from: &Caller, host: IpAddr) -> Self {
         let fixed = |extension| {
             let spec = site.extensions.get(extension);
             spec.is_some_and(|spec| spec.contact.is_some())
         };
         let proof = match (&from.trunk, &from.extension) {
-            (Some(_), _) => Proof::Trunk,
-            (None, Some(extension)) if fixed(extension) => Proof::Device,
-            (None, Some(_)) => Proof::Digest,
-            (None, None) => Proof::Nothing,
+            (Some(_), _) => FarEndTrust::Trunk,
+            (None, Some(extension)) if fixed(extension) => FarEndTrust::Device,
+            (None, Some(_)) => FarEndTrust::Digest,
+            (None, None) => FarEndTrust::Nothing,
         };
-        let contact = Contact::Early;
+        let contact = ReturnRoutability::Early;
         Self {
             host,
             proof,
@@ -81,20 +81,22 @@ impl FarEnd {
     }
 
     /// A far end that we call at `host`. Only registered phones have a flow in their target.
-    pub fn called(role: &LegRole, target: &LegTarget, host: IpAddr) -> Self {
+    pub fn for_callee(role: &LegRole, target: &LegTarget, host: IpAddr) -> Self {
         let proof = match role {
-            LegRole::Trunk(..) | LegRole::Caller => Proof::Trunk,
+            LegRole::Trunk(..) | LegRole::Caller => FarEndTrust::Trunk,
             LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => {
                 if target.flow.is_some() {
-                    Proof::Digest
+                    FarEndTrust::Digest
                 } else {
-                    Proof::Device
+                    FarEndTrust::Device
                 }
             }
         };
         let contact = match proof {
-            Proof::Trunk => Contact::Early,
-            Proof::Digest | Proof::Device | Proof::Nothing => Contact::Confirmed,
+            FarEndTrust::Trunk => ReturnRoutability::Early,
+            FarEndTrust::Digest | FarEndTrust::Device | FarEndTrust::Nothing => {
+                ReturnRoutability::Confirmed
+            }
         };
         Self {
             host,
@@ -105,30 +107,36 @@ impl FarEnd {
     }
 
     /// The hosts to exchange audio with, if the SDP names `remote`.
-    pub fn reach(&self, remote: Option<SocketAddr>) -> Reach {
+    pub fn allowed_hosts(&self, remote: Option<SocketAddr>) -> AllowedHosts {
         let elsewhere = remote.is_some_and(|remote| remote.ip() != self.host);
         match (self.proof, self.contact) {
             // The INVITE may be forged, and name a victim or an eavesdropper.
-            (Proof::Trunk, Contact::Answered) if elsewhere => Reach::Unconfirmed,
+            (FarEndTrust::Trunk, ReturnRoutability::Answered) if elsewhere => {
+                AllowedHosts::Unconfirmed
+            }
             // Many trunks send nothing before the answer, and hear it ring for as long as that takes.
-            (Proof::Trunk, Contact::Early) => Reach::Described,
-            (Proof::Digest | Proof::Trunk, _) if elsewhere => Reach::Claimed,
-            (Proof::Digest | Proof::Trunk, _) => Reach::Described,
-            (Proof::Device, _) | (Proof::Nothing, Contact::Confirmed) => Reach::Signalling,
-            (Proof::Nothing, Contact::Early | Contact::Answered) => Reach::Unconfirmed,
+            (FarEndTrust::Trunk, ReturnRoutability::Early) => AllowedHosts::Described,
+            (FarEndTrust::Digest | FarEndTrust::Trunk, _) if elsewhere => AllowedHosts::Claimed,
+            (FarEndTrust::Digest | FarEndTrust::Trunk, _) => AllowedHosts::Described,
+            (FarEndTrust::Device, _) | (FarEndTrust::Nothing, ReturnRoutability::Confirmed) => {
+                AllowedHosts::Signalling
+            }
+            (FarEndTrust::Nothing, ReturnRoutability::Early | ReturnRoutability::Answered) => {
+                AllowedHosts::Unconfirmed
+            }
         }
     }
 
     /// True for a caller whose ACK must come soon: no ACK ever follows an INVITE with a forged
     /// source.
-    pub fn is_doubted(&self) -> bool {
-        self.proof != Proof::Digest
+    pub fn may_be_spoofed(&self) -> bool {
+        self.proof != FarEndTrust::Digest
     }
 
     /// True when early media may be offered. A caller who is sent none generates the ringing tone
     /// locally.
-    pub fn hears_early(&self) -> bool {
-        self.reach(None) != Reach::Unconfirmed
+    pub fn allows_early_media(&self) -> bool {
+        self.allowed_hosts(None) != AllowedHosts::Unconfirmed
     }
 }
 
@@ -138,20 +146,24 @@ mod tests {
 
     #[test]
     fn reach_follows_proof_and_acknowledgement() {
-        use Contact::{Answered, Confirmed, Early};
-        use Reach::{Claimed, Described, Signalling, Unconfirmed};
+        use AllowedHosts::{Claimed, Described, Signalling, Unconfirmed};
+        use ReturnRoutability::{Answered, Confirmed, Early};
         let host = IpAddr::from([127, 0, 0, 1]);
         let (own, other) = ([127, 0, 0, 1], [127, 0, 0, 9]);
         for (proof, remote, expected) in [
-            (Proof::Digest, own, [Described; 3]),
-            (Proof::Digest, other, [Claimed; 3]),
-            (Proof::Trunk, own, [Described; 3]),
-            (Proof::Trunk, other, [Described, Unconfirmed, Claimed]),
-            (Proof::Device, own, [Signalling; 3]),
-            (Proof::Device, other, [Signalling; 3]),
-            (Proof::Nothing, own, [Unconfirmed, Unconfirmed, Signalling]),
+            (FarEndTrust::Digest, own, [Described; 3]),
+            (FarEndTrust::Digest, other, [Claimed; 3]),
+            (FarEndTrust::Trunk, own, [Described; 3]),
+            (FarEndTrust::Trunk, other, [Described, Unconfirmed, Claimed]),
+            (FarEndTrust::Device, own, [Signalling; 3]),
+            (FarEndTrust::Device, other, [Signalling; 3]),
             (
-                Proof::Nothing,
+                FarEndTrust::Nothing,
+                own,
+                [Unconfirmed, Unconfirmed, Signalling],
+            ),
+            (
+                FarEndTrust::Nothing,
                 other,
                 [Unconfirmed, Unconfirmed, Signalling],
             ),
@@ -163,7 +175,7 @@ mod tests {
                     contact,
                     goes_on: false,
                 };
-                far.reach(Some(SocketAddr::from((remote, 4_000))))
+                far.allowed_hosts(Some(SocketAddr::from((remote, 4_000))))
             });
             assert_eq!(reach, expected, "{proof:?} {remote:?}");
         }

@@ -6,17 +6,17 @@ use std::net::IpAddr;
 
 use strowger_core::call::{Caller, Codec};
 use strowger_core::ids::{CallId, LegId, TrunkName};
-use strowger_core::site::{KeysAs, Secure, Site};
-use strowger_core::state::Of;
+use strowger_core::site::{EncryptionPolicy, Site, TrunkDtmfMode};
+use strowger_core::state::TenantKey;
 use strowger_media::NewLeg;
 
-use super::playback::key_of;
+use super::playback::leg_key;
 use super::session::Offer;
 use crate::Shared;
 
 /// The terms of a session.
 #[derive(Clone, Debug)]
-pub struct Terms {
+pub struct MediaPolicy {
     /// The call of the leg.
     pub call: CallId,
     /// The service address whose ports it has.
@@ -28,18 +28,18 @@ pub struct Terms {
     /// All that may be agreed without such a wish.
     pub usual: &'static [Codec],
     /// How keys travel.
-    pub keys: KeysAs,
+    pub keys: TrunkDtmfMode,
     /// How much the sound has to be encrypted.
-    pub secure: Secure,
+    pub secure: EncryptionPolicy,
 }
 
-impl Terms {
+impl MediaPolicy {
     /// The terms for a far end at `host`, which is reached over this trunk or is a phone.
     pub fn new(
         shared: &Shared,
         call: CallId,
         (address, host): (IpAddr, IpAddr),
-        trunk: Option<&Of<TrunkName>>,
+        trunk: Option<&TenantKey<TrunkName>>,
     ) -> Self {
         let (codecs, keys) = {
             let state = shared.state.read();
@@ -48,35 +48,35 @@ impl Terms {
         };
         Self {
             call,
-            address: shared.face(address, host).unwrap_or(address),
-            seen_as: shared.seen_from(host, address),
+            address: shared.local_address_for(address, host).unwrap_or(address),
+            seen_as: shared.advertised_address(host, address),
             codecs,
             usual: usual(trunk.is_some()),
             keys,
-            secure: Secure::Off,
+            secure: EncryptionPolicy::Off,
         }
     }
 
     /// A leg with these terms, as the RTP engine opens it.
-    pub fn leg(&self, leg: LegId) -> NewLeg {
-        let (key, call) = (key_of(leg), Some(self.call.0));
+    pub fn new_leg(&self, leg: LegId) -> NewLeg {
+        let (key, call) = (leg_key(leg), Some(self.call.0));
         NewLeg { key, call }
     }
 
     /// The same terms with this wish of the site for encryption.
     #[must_use]
-    pub fn secured(self, secure: Secure) -> Self {
+    pub fn with_srtp(self, secure: EncryptionPolicy) -> Self {
         Self { secure, ..self }
     }
 
     /// The codecs to offer, if the other party of the call has `liked`. G.722 and Opus are among them
     /// only if that party has them too, or the trunk has nothing else.
-    pub fn codecs(&self, mut liked: Vec<Codec>) -> Vec<Codec> {
+    pub fn offer_codecs(&self, mut liked: Vec<Codec>) -> Vec<Codec> {
         if self.codecs.is_empty() {
             liked.retain(|codec| self.usual.contains(codec));
-            return and(liked, &Codec::G711);
+            return merge_codecs(liked, &Codec::G711);
         }
-        let fits = |codec: &Codec| !codec.is_wide() || liked.contains(codec);
+        let fits = |codec: &Codec| !codec.is_wideband() || liked.contains(codec);
         let fitting: Vec<Codec> = self.codecs.iter().copied().filter(fits).collect();
         if fitting.is_empty() {
             self.codecs.clone()
@@ -87,16 +87,16 @@ impl Terms {
 
     /// The same for a session that goes on: those agreed `before` stay, even if the site has
     /// changed.
-    pub fn codecs_after(&self, before: Vec<Codec>) -> Vec<Codec> {
+    pub fn reoffer_codecs(&self, before: Vec<Codec>) -> Vec<Codec> {
         if self.codecs.is_empty() {
-            and(before, &Codec::G711)
+            merge_codecs(before, &Codec::G711)
         } else {
-            and(before, &self.codecs)
+            merge_codecs(before, &self.codecs)
         }
     }
 
     /// The codecs that the far end may offer.
-    pub fn accepted(&self) -> &[Codec] {
+    pub fn accepted_codecs(&self) -> &[Codec] {
         if self.codecs.is_empty() {
             self.usual
         } else {
@@ -116,7 +116,7 @@ fn usual(is_trunk: bool) -> &'static [Codec] {
 }
 
 /// These codecs first, then the others of `more`.
-pub fn and(mut codecs: Vec<Codec>, more: &[Codec]) -> Vec<Codec> {
+pub fn merge_codecs(mut codecs: Vec<Codec>, more: &[Codec]) -> Vec<Codec> {
     for codec in more {
         if !codecs.contains(codec) {
             codecs.push(*codec);
@@ -126,7 +126,7 @@ pub fn and(mut codecs: Vec<Codec>, more: &[Codec]) -> Vec<Codec> {
 }
 
 /// True if the offer of a caller has a codec that the caller's trunk may have.
-pub fn is_offered(site: &Site, from: &Caller, offer: &Offer) -> bool {
+pub fn has_allowed_codec(site: &Site, from: &Caller, offer: &Offer) -> bool {
     let trunk = from.trunk.as_ref().and_then(|name| site.trunks.get(name));
     let wanted = match trunk {
         Some(trunk) if !trunk.codecs.is_empty() => &*trunk.codecs,
@@ -165,17 +165,21 @@ mod tests {
             (&[O, A], &[O, U], &[O, A], &[O, U, A]),
             (&[O, A], &[W, U], &[A], &[W, U, O, A]),
         ] {
-            let terms = Terms {
+            let terms = MediaPolicy {
                 call: CallId(1),
                 address: Ipv4Addr::LOCALHOST.into(),
                 seen_as: Ipv4Addr::LOCALHOST.into(),
                 codecs: own.to_vec(),
                 usual: usual(true),
-                keys: KeysAs::Events,
-                secure: Secure::Off,
+                keys: TrunkDtmfMode::Events,
+                secure: EncryptionPolicy::Off,
             };
-            assert_eq!(terms.codecs(liked.to_vec()), offered, "{own:?} {liked:?}");
-            assert_eq!(terms.codecs_after(liked.to_vec()), resumed, "{own:?}");
+            assert_eq!(
+                terms.offer_codecs(liked.to_vec()),
+                offered,
+                "{own:?} {liked:?}"
+            );
+            assert_eq!(terms.reoffer_codecs(liked.to_vec()), resumed, "{own:?}");
         }
     }
 
@@ -189,19 +193,27 @@ mod tests {
         site.trunks.insert("telco".into(), spec);
         let from = |trunk: Option<&str>| Caller {
             trunk: trunk.map(TrunkName::from),
-            ..Caller::at_extension("1001".into())
+            ..Caller::from_extension("1001".into())
         };
         let offer = |codecs: &[Codec]| Offer {
             sdp: None,
             codecs: codecs.to_vec(),
         };
         let over = from(Some("telco"));
-        assert!(is_offered(&site, &over, &offer(&[U, A])));
-        assert!(!is_offered(&site, &over, &offer(&[U])));
-        assert!(is_offered(&site, &from(None), &offer(&[U])));
-        assert!(is_offered(&site, &from(None), &offer(&[O])));
+        assert!(has_allowed_codec(&site, &over, &offer(&[U, A])));
+        assert!(!has_allowed_codec(&site, &over, &offer(&[U])));
+        assert!(has_allowed_codec(&site, &from(None), &offer(&[U])));
+        assert!(has_allowed_codec(&site, &from(None), &offer(&[O])));
         site.trunks.insert("other".into(), TrunkSpec::default());
-        assert!(is_offered(&site, &from(Some("other")), &offer(&[O, W])));
-        assert!(!is_offered(&site, &from(Some("other")), &offer(&[O])));
+        assert!(has_allowed_codec(
+            &site,
+            &from(Some("other")),
+            &offer(&[O, W])
+        ));
+        assert!(!has_allowed_codec(
+            &site,
+            &from(Some("other")),
+            &offer(&[O])
+        ));
     }
 }

@@ -18,7 +18,7 @@ use strowger_core::call::{CallRow, LegRole, LegRow};
 use strowger_core::ids::{CallId, LegId, NodeId, TrunkName};
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
-use strowger_platform::alarms::{Conditions, Severity};
+use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::fault::code;
 use strowger_sip::message::Uri;
 
@@ -83,7 +83,7 @@ impl Carriers {
         }
     }
 
-    fn tell(&self, conditions: &Conditions, ports: &str, leads: bool) {
+    fn tell(&self, conditions: &NodeAlarms, ports: &str, leads: bool) {
         for (name, talks) in &self.0 {
             if !leads || talks.len() < TALKS_MIN {
                 conditions.clear(code::NO_SOUND, name.as_str());
@@ -133,7 +133,7 @@ impl Soundless {
         }
     }
 
-    fn tell(&self, conditions: &Conditions, ports: &str, leads: bool) {
+    fn tell(&self, conditions: &NodeAlarms, ports: &str, leads: bool) {
         if !leads || !self.stands() {
             return conditions.clear(code::NO_SOUND, KEY);
         }
@@ -225,15 +225,15 @@ pub async fn run(shared: Arc<Shared>) {
     let (mut soundless, mut carriers) = (Soundless::default(), Carriers::default());
     loop {
         tokio::time::sleep(LOOK).await;
-        let sounds = quality::sounds(&shared);
+        let sounds = quality::live_qualities(&shared);
         let (seen, now) = {
             let state = shared.state.read();
             (look(&state, &sounds), state.meta.now)
         };
         carriers.note(&seen.over, now);
         soundless.note(seen, now);
-        let ports = named(shared.engine.ports_of(0, 1));
-        let leads = shared.cluster.leads_up_to_date();
+        let ports = named(shared.engine.port_partition(0, 1));
+        let leads = shared.cluster.is_caught_up_leader();
         soundless.tell(&shared.conditions, &ports, leads);
         carriers.tell(&shared.conditions, &ports, leads);
     }
@@ -266,7 +266,7 @@ mod tests {
     }
 
     fn told(soundless: &Soundless) -> Vec<String> {
-        let conditions = Conditions::default();
+        let conditions = NodeAlarms::default();
         soundless.tell(&conditions, &named(Some(20_000..=29_999)), true);
         let list = conditions.list().into_iter();
         list.map(|one| format!("{} {}; {}", one.code, one.what, one.next))
@@ -296,7 +296,7 @@ mod tests {
     #[test]
     fn silent_carrier_is_told_until_it_is_heard() {
         let mut carriers = Carriers::default();
-        let conditions = Conditions::default();
+        let conditions = NodeAlarms::default();
         let mut told = |call: u64, is_heard: bool| {
             let over = [(TrunkName::from("telco"), CallId(call), is_heard)];
             carriers.note(&over, TimeMs(call * 60 * SECOND));

@@ -5,49 +5,53 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::call::{Caller, Cause, Codec, Observed};
+use strowger_core::call::{Caller, Cause, Codec, ObservedLegState};
 use strowger_core::operations::condition::MEDIA_CPU_KEY;
 use strowger_core::site::Site;
-use strowger_media::{OpenError, Work};
+use strowger_media::{MediaWorkload, OpenError};
 use strowger_platform::alarms::{Severity, wall};
 use strowger_platform::fault::code;
 
-use super::media_policy::Terms;
+use super::media_policy::MediaPolicy;
 use crate::Shared;
-use crate::security::guests::Refused;
+use crate::security::guests::GuestRejection;
 
 const ALARM_INTERVAL: Duration = Duration::from_secs(1);
 /// The alarm eases this many percentage points below a limit, because admission keeps the load hovering around it.
 const HYSTERESIS: u32 = 10;
 
 /// True if a new call that is not an emergency call must be refused.
-pub(crate) fn refuses_call(shared: &Shared, site: &Site, line: (&Caller, &str)) -> bool {
-    !shared.engine.admit(Work::Relay)
+pub(crate) fn should_reject_call(shared: &Shared, site: &Site, line: (&Caller, &str)) -> bool {
+    !shared.engine.admit(MediaWorkload::Relay)
         && shared
             .state
             .read()
-            .emergency_callback(site, line, wall())
+            .emergency_callback_target(site, line, wall())
             .is_none()
 }
 
 /// Without CPU for transcoding, restricts an outgoing leg to codecs that can be relayed to the caller's.
-pub(crate) fn restrict(
+pub(crate) fn restrict_codecs(
     shared: &Shared,
-    mut terms: Terms,
+    mut terms: MediaPolicy,
     callers: &[Codec],
-) -> Result<Terms, Cause> {
+) -> Result<MediaPolicy, Cause> {
     if callers.is_empty()
-        || shared.engine.has_capacity(Work::Transcoding)
+        || shared.engine.has_capacity(MediaWorkload::Transcoding)
         || is_exempt(shared, &terms)
     {
         return Ok(terms);
     }
-    terms.codecs = terms.codecs(callers.to_vec());
-    terms
-        .codecs
-        .retain(|codec| callers.iter().any(|other| codec.suits(*other)));
+    terms.codecs = terms.offer_codecs(callers.to_vec());
+    terms.codecs.retain(|codec| {
+        callers
+            .iter()
+            .any(|other| codec.is_relay_compatible(*other))
+    });
     if terms.codecs.is_empty() {
-        shared.strangers.refuse(Refused::Transcoding);
+        shared
+            .strangers
+            .count_rejection(GuestRejection::Transcoding);
         return Err(Cause::CONGESTION);
     }
     Ok(terms)
@@ -56,31 +60,34 @@ pub(crate) fn restrict(
 /// Admits a caller who has offered these codecs, and is to hear a party with codec `other`, or else prompts.
 pub(crate) fn admit_answer(
     shared: &Shared,
-    terms: &Terms,
+    terms: &MediaPolicy,
     offered: &[Codec],
     other: Option<Codec>,
 ) -> Result<(), OpenError> {
     let is_relayed = |codec: &Codec| {
-        terms.accepted().contains(codec) && codec.suits(other.unwrap_or(Codec::Pcmu))
+        terms.accepted_codecs().contains(codec)
+            && codec.is_relay_compatible(other.unwrap_or(Codec::Pcmu))
     };
     if offered.iter().any(is_relayed)
-        || shared.engine.admit(Work::Transcoding)
+        || shared.engine.admit(MediaWorkload::Transcoding)
         || is_exempt(shared, terms)
     {
         return Ok(());
     }
-    shared.strangers.refuse(Refused::Transcoding);
+    shared
+        .strangers
+        .count_rejection(GuestRejection::Transcoding);
     Err(OpenError::CpuLimit)
 }
 
-fn is_exempt(shared: &Shared, terms: &Terms) -> bool {
+fn is_exempt(shared: &Shared, terms: &MediaPolicy) -> bool {
     let state = shared.state.read();
     state.calls.get(&terms.call).is_none_or(|call| {
         let is_answered = call
             .caller()
-            .is_some_and(|leg| leg.seen == Observed::Answered);
+            .is_some_and(|leg| leg.seen == ObservedLegState::Answered);
         let may_be_callback =
-            call.from.trunk.is_some() && state.awaiting_callback(wall()).next().is_some();
+            call.from.trunk.is_some() && state.recent_emergency_callers(wall()).next().is_some();
         is_answered || call.emergency.is_some() || may_be_callback
     })
 }
@@ -91,7 +98,7 @@ pub async fn run(shared: Arc<Shared>) {
     loop {
         if refused.is_none() {
             shared.conditions.clear(code::MEDIA_CPU, MEDIA_CPU_KEY);
-            shared.legs.until_any().await;
+            shared.legs.wait_non_empty().await;
         }
         tokio::time::sleep(ALARM_INTERVAL).await;
         let before = refused;
@@ -100,8 +107,8 @@ pub async fn run(shared: Arc<Shared>) {
             continue;
         };
         let (severity, calls) = match work {
-            Work::Transcoding => (Severity::Warning, "calls that need transcoding"),
-            Work::Relay => (Severity::Critical, "calls, except emergency calls,"),
+            MediaWorkload::Transcoding => (Severity::Warning, "calls that need transcoding"),
+            MediaWorkload::Relay => (Severity::Critical, "calls, except emergency calls,"),
         };
         let what = format!(
             "media CPU load reached {}%: new {calls} are refused",
@@ -120,11 +127,13 @@ pub async fn run(shared: Arc<Shared>) {
 }
 
 /// The cheapest work that the alarm reports as refused.
-fn refused_at(load: u32, before: Option<Work>) -> Option<Work> {
-    [Work::Relay, Work::Transcoding].into_iter().find(|work| {
-        let margin = if before == Some(*work) { HYSTERESIS } else { 0 };
-        load + margin >= work.limit()
-    })
+fn refused_at(load: u32, before: Option<MediaWorkload>) -> Option<MediaWorkload> {
+    [MediaWorkload::Relay, MediaWorkload::Transcoding]
+        .into_iter()
+        .find(|work| {
+            let margin = if before == Some(*work) { HYSTERESIS } else { 0 };
+            load + margin >= work.limit()
+        })
 }
 
 #[cfg(test)]
@@ -133,7 +142,7 @@ mod tests {
 
     #[test]
     fn alarm_escalates_and_does_not_flap() {
-        let (warning, critical) = (Some(Work::Transcoding), Some(Work::Relay));
+        let (warning, critical) = (Some(MediaWorkload::Transcoding), Some(MediaWorkload::Relay));
         let mut refused = None;
         for (load, expected) in [
             (59, None),

@@ -7,29 +7,29 @@ use std::time::{Duration, Instant};
 use strowger_actors::ports::LegEvent;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{BlobId, LegId};
-use strowger_core::ivr::speech::{Announcement, Key, Language};
+use strowger_core::ivr::speech::{Announcement, DtmfDigit, Language};
 use strowger_media::{Clip, Event, EventReceiver, LegKey, PlayToken, Repeat};
 use strowger_speech::prompt_pack::Phrase;
 use tracing::{debug, warn};
 
 use super::{quality, rtp_timeout};
 use crate::Shared;
-use crate::legs::dtmf::{self, Press};
-use crate::legs::{Entry, comes_from, srtp};
+use crate::legs::dtmf::{self, DtmfPress};
+use crate::legs::{LegEntry, on_media_received, srtp};
 use crate::signalling::late_notice;
 
 /// How often missing music is looked for.
 const MISSING_LOOK: Duration = Duration::from_secs(1);
 
 /// The key of a leg in the RTP engine.
-pub fn key_of(leg: LegId) -> LegKey {
+pub fn leg_key(leg: LegId) -> LegKey {
     LegKey(u128::from(leg.0))
 }
 
 /// A phrase as audio. English stands in for a prompt pack that was removed or has not reached this node yet.
 pub fn system_prompt(shared: &Shared, language: Language, phrase: Phrase<'_>) -> Arc<Clip> {
     let samples = match language {
-        Language::En | Language::Zh => shared.speech.say(language, phrase),
+        Language::En | Language::Zh => shared.speech.render_phrase(language, phrase),
         Language::Pack(_) => {
             let code = language.code();
             let sites: Vec<_> = shared
@@ -43,7 +43,7 @@ pub fn system_prompt(shared: &Shared, language: Language, phrase: Phrase<'_>) ->
             pack.and_then(|pack| phrase.render(pack, &shared.sounds))
                 .unwrap_or_else(|| {
                     warn!(language = %code, "prompt unavailable; playing it in English");
-                    shared.speech.say(Language::En, phrase)
+                    shared.speech.render_phrase(Language::En, phrase)
                 })
         }
     };
@@ -53,13 +53,13 @@ pub fn system_prompt(shared: &Shared, language: Language, phrase: Phrase<'_>) ->
 /// Starts music that could not be played before, because its file had not arrived at this node
 /// or the engine refused it.
 pub async fn run(shared: Arc<Shared>) {
-    let came = shared.sounds.came();
+    let came = shared.sounds.blob_arrived();
     loop {
-        shared.legs.until_any().await;
+        shared.legs.wait_non_empty().await;
         // Notified or not, check now.
         let _ = tokio::time::timeout(MISSING_LOOK, came.notified()).await;
         // Read the files before the table of legs is locked, on a thread that may block.
-        let missing = shared.legs.missing();
+        let missing = shared.legs.missing_music();
         if missing.is_empty() {
             continue;
         }
@@ -69,22 +69,22 @@ pub async fn run(shared: Arc<Shared>) {
             clips.collect::<HashMap<BlobId, Option<Arc<Clip>>>>()
         });
         let Ok(clips) = read.await else { continue };
-        shared.legs.play_missing(|leg, id, token| {
+        shared.legs.play_missing_music(|leg, id, token| {
             let clip = clips.get(&id).cloned().flatten();
             let engine = &shared.engine;
-            clip.is_some_and(|clip| engine.play(key_of(leg), clip, Repeat::Loop, token).is_ok())
+            clip.is_some_and(|clip| engine.play(leg_key(leg), clip, Repeat::Loop, token).is_ok())
         });
     }
 }
 
 /// Passes the events of the RTP engine to the calls they concern, on a thread of its own.
-pub fn pump(shared: Arc<Shared>, events: EventReceiver) {
+pub fn forward_media_events(shared: Arc<Shared>, events: EventReceiver) {
     let runtime = tokio::runtime::Handle::current();
     let run = move || {
         // A key that goes on by signalling may need a new connection.
         let _signalling = runtime.enter();
         while let Some(event) = events.recv() {
-            let carrier = leg_of(event.leg()).map_or(&shared, |leg| shared.carrier_of(leg));
+            let carrier = leg_of(event.leg()).map_or(&shared, |leg| shared.instance_for(leg));
             take(carrier, &event);
         }
     };
@@ -100,7 +100,7 @@ fn take(shared: &Shared, event: &Event) {
         } => play_ended(shared, *leg, *token),
         Event::FirstPacket { leg, .. } => {
             if let Some(id) = leg_of(*leg) {
-                comes_from(shared, id);
+                on_media_received(shared, id);
             }
         }
         Event::NoAudio {
@@ -110,7 +110,7 @@ fn take(shared: &Shared, event: &Event) {
         } => {
             debug!(%leg, for_ms, "no RTP from the remote party");
             if let Some(id) = leg_of(*leg) {
-                rtp_timeout::begins(shared, id, *packets_received);
+                rtp_timeout::on_rtp_stopped(shared, id, *packets_received);
             }
         }
         Event::AudioMissing {
@@ -120,34 +120,34 @@ fn take(shared: &Shared, event: &Event) {
         } => {
             let Some(id) = leg_of(*leg) else { return };
             let (quiet, before) = (Duration::from_millis(*for_ms), *packets_received);
-            shared.legs.with(id, |entry| {
-                entry.sound.falls_silent(quiet, before, Instant::now());
+            shared.legs.with_entry(id, |entry| {
+                entry.sound.on_rtp_stopped(quiet, before, Instant::now());
             });
         }
         Event::AudioBack { leg } => {
             let Some(id) = leg_of(*leg) else { return };
-            let speaks = |entry: &mut Entry| entry.sound.speaks(Instant::now());
-            shared.legs.with(id, speaks);
+            let speaks = |entry: &mut LegEntry| entry.sound.on_rtp_resumed(Instant::now());
+            shared.legs.with_entry(id, speaks);
         }
         Event::Measured { leg, stats } => {
             if let Some(id) = leg_of(*leg) {
                 if stats.packets_received > 0 || stats.remote_reports > 0 {
-                    comes_from(shared, id);
+                    on_media_received(shared, id);
                 }
-                quality::measured(shared, id, stats);
-                srtp::measured(shared, id, stats);
+                quality::on_leg_stats(shared, id, stats);
+                srtp::on_leg_stats(shared, id, stats);
             }
         }
         Event::Amd { leg, result } => amd_ended(shared, *leg, *result),
         Event::RolledOver { leg, rollover } => {
             if let Some(id) = leg_of(*leg) {
-                srtp::rolled_over(shared, id, *rollover);
+                srtp::on_rollover(shared, id, *rollover);
             }
         }
         Event::Secured { leg, keys } => {
             if let Some(id) = leg_of(*leg) {
-                comes_from(shared, id);
-                srtp::agreed(shared, id, *keys);
+                on_media_received(shared, id);
+                srtp::on_dtls_keys(shared, id, *keys);
             }
         }
         Event::Digit {
@@ -163,7 +163,7 @@ fn take(shared: &Shared, event: &Event) {
             let Some(id) = leg_of(*leg) else { return };
             let (digit, ms) = (*digit, *duration_ms);
             let is_held = matches!(event, Event::HeldDigit { .. });
-            dtmf::received(shared, id, Press { digit, ms }, is_held);
+            dtmf::on_rtp_dtmf(shared, id, DtmfPress { digit, ms }, is_held);
         }
         _ => {}
     }
@@ -173,32 +173,34 @@ fn amd_ended(shared: &Shared, leg: LegKey, result: strowger_media::amd::AmdResul
     if let Some(leg) = leg_of(leg)
         && let Some((call, call_registry)) = shared.legs.call_of(leg).zip(shared.call_registry())
     {
-        call_registry.leg(call, leg, LegEvent::Amd(result));
+        call_registry.send_leg_event(call, leg, LegEvent::Amd(result));
     }
 }
 
 /// Something that a leg hears has been played to its end.
 fn play_ended(shared: &Shared, leg: LegKey, token: PlayToken) {
     let Some(id) = leg_of(leg) else { return };
-    match shared.legs.played(id, token) {
-        Some((_, Audio::Say(_, Announcement::CallerLeft))) => late_notice::said(shared, id),
-        Some((call, audio)) => tell(shared, call, id, audio),
+    match shared.legs.finish_play(id, token) {
+        Some((_, Audio::Say(_, Announcement::CallerLeft))) => late_notice::on_played(shared, id),
+        Some((call, audio)) => report_played(shared, call, id, audio),
         None => {}
     }
 }
 
 /// Tells a call that a key was pressed at a leg. False if the call has no actor. Key presses are not
 /// written to the daemon's log: they may be secrets.
-pub fn key_pressed(shared: &Shared, leg: LegId, key: Key) -> bool {
+pub fn report_dtmf(shared: &Shared, leg: LegId, key: DtmfDigit) -> bool {
     crate::streams::bot::send_dtmf(shared, leg, key);
     let place = shared.legs.call_of(leg).zip(shared.call_registry());
-    place.is_some_and(|(call, call_registry)| call_registry.leg(call, leg, LegEvent::Key(key)))
+    place.is_some_and(|(call, call_registry)| {
+        call_registry.send_leg_event(call, leg, LegEvent::Key(key))
+    })
 }
 
 /// Tells a call that something was played to its end.
-pub fn tell(shared: &Shared, call: strowger_core::ids::CallId, leg: LegId, audio: Audio) {
+pub fn report_played(shared: &Shared, call: strowger_core::ids::CallId, leg: LegId, audio: Audio) {
     if let Some(call_registry) = shared.call_registry() {
-        call_registry.leg(call, leg, LegEvent::Played(audio));
+        call_registry.send_leg_event(call, leg, LegEvent::Played(audio));
     }
 }
 

@@ -18,19 +18,21 @@ use strowger_actors::placement::ActorId;
 use strowger_actors::trunk::health::QualitySample;
 use strowger_cluster::beat;
 use strowger_core::call::LegRole;
-use strowger_core::call::quality::{LegQuality, LiveQuality, Spread, Stretch, Stretches};
+use strowger_core::call::quality::{
+    LegQuality, LiveQuality, MeanAndWorst, QualityAccumulator, QualityInterval,
+};
 use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{CallId, LegId, NodeId, TrunkName};
-use strowger_core::state::{Of, State};
+use strowger_core::state::{State, TenantKey};
 use strowger_dialplan::party::party;
 use strowger_media::LegStats;
-use strowger_platform::alarms::{Conditions, Severity};
+use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::fault::{code, printable};
-use strowger_statistics::mos::ScoreCounts;
+use strowger_statistics::mos::MosHistogram;
 
 use crate::Shared;
-use crate::failover::peer_relay::{self, Forward};
-use crate::legs::Entry;
+use crate::failover::peer_relay::{self, PeerRelayMessage};
+use crate::legs::LegEntry;
 
 /// How often quiet legs are looked at, and new figures told to the other nodes.
 const LOOK: Duration = Duration::from_millis(200);
@@ -62,9 +64,9 @@ const KINDS: [&str; 2] = ["extension", "trunk"];
 
 /// The sound of one leg of this node.
 #[derive(Debug, Default)]
-pub struct LegSound {
-    from: Stretches,
-    to: Stretches,
+pub struct LegAudioMonitor {
+    from: QualityAccumulator,
+    to: QualityAccumulator,
     /// Of the last five seconds; 0 if not known.
     score: u16,
     /// The counts five seconds ago, and those at the last report of the far end.
@@ -86,7 +88,7 @@ pub struct LegSound {
     is_new: bool,
 }
 
-impl LegSound {
+impl LegAudioMonitor {
     /// The sound of a leg that another node had before.
     pub fn resumed() -> Self {
         Self {
@@ -96,7 +98,7 @@ impl LegSound {
     }
 
     /// From now on the far end hears this.
-    pub fn hears(&mut self, audio: &Audio, now: Instant) {
+    pub fn set_audio(&mut self, audio: &Audio, now: Instant) {
         let other = match audio {
             Audio::Bridge(other) => Some(*other),
             Audio::Mix(others) if others.len() == 1 => others.first().copied(),
@@ -132,7 +134,7 @@ impl LegSound {
     }
 
     /// Takes in the counts of the engine. Returns what has come since the last ones.
-    fn measure(&mut self, stats: &LegStats) -> Option<Stretch> {
+    fn measure(&mut self, stats: &LegStats) -> Option<QualityInterval> {
         let from = received(&self.counted, stats);
         self.counted = *stats;
         let mut to = None;
@@ -147,7 +149,7 @@ impl LegSound {
         if let Some(stretch) = &to {
             self.to.add(stretch);
         }
-        let scores = [from, to].map(|one| one.map(|one| one.score()));
+        let scores = [from, to].map(|one| one.map(|one| one.mos()));
         self.score = scores.into_iter().flatten().min().unwrap_or_default();
         self.is_new = true;
         from
@@ -160,13 +162,13 @@ impl LegSound {
     }
 
     /// Nothing has come from the far end for a while.
-    pub fn falls_silent(&mut self, quiet: Duration, packets_before: u64, now: Instant) {
+    pub fn on_rtp_stopped(&mut self, quiet: Duration, packets_before: u64, now: Instant) {
         self.quiet_since = Some(now.checked_sub(quiet).unwrap_or(now));
         self.has_spoken |= packets_before > 0;
     }
 
     /// Something comes from it again.
-    pub fn speaks(&mut self, now: Instant) {
+    pub fn on_rtp_resumed(&mut self, now: Instant) {
         self.makes_pauses |= self.missed_since.is_some();
         self.is_missed_no_more(now);
         self.quiet_since = None;
@@ -174,7 +176,7 @@ impl LegSound {
     }
 
     /// True if it has to be judged from time to time.
-    pub fn is_doubtful(&self) -> bool {
+    pub fn needs_check(&self) -> bool {
         self.is_quiet() || self.missed_since.is_some() || self.hears_nothing
     }
 
@@ -184,18 +186,18 @@ impl LegSound {
     }
 
     /// True while the far end reports that nothing arrives there.
-    pub fn hears_nothing(&self) -> bool {
+    pub fn reports_no_audio(&self) -> bool {
         self.hears_nothing
     }
 
     /// True if the far end has been missed for so long that this is no mere coincidence.
-    pub fn is_surely_missed(&self, now: Instant) -> bool {
+    pub fn is_no_audio_confirmed(&self, now: Instant) -> bool {
         let missed = self.missed_since;
         missed.is_some_and(|since| now.saturating_duration_since(since) >= ONE_WAY_AFTER)
     }
 
     /// Notes whether the partner misses the far end. `talk` says whether the two talk with each other.
-    pub fn judge(&mut self, talk: bool, now: Instant) {
+    pub fn check_no_audio(&mut self, talk: bool, now: Instant) {
         if !talk {
             self.is_missed_no_more(now);
             // It may be silent until the talk begins.
@@ -230,8 +232,10 @@ impl LegSound {
         let missed = self.missed_since;
         let missed = missed.map_or(Duration::ZERO, |since| now.saturating_duration_since(since));
         let missed = self.missed + missed;
-        let trips = [&self.from, &self.to].map(Stretches::round_trip_ms);
-        let mut trips = trips.into_iter().filter(|trip| *trip != Spread::default());
+        let trips = [&self.from, &self.to].map(QualityAccumulator::round_trip_ms);
+        let mut trips = trips
+            .into_iter()
+            .filter(|trip| *trip != MeanAndWorst::default());
         let quality = LegQuality {
             from: self.from.quality(),
             to: self.to.quality(),
@@ -243,7 +247,7 @@ impl LegSound {
     }
 
     /// The leg as it sounds now; `None` if nothing is known.
-    pub fn live(&self, now: Instant) -> Option<LiveQuality> {
+    pub fn live_quality(&self, now: Instant) -> Option<LiveQuality> {
         let so_far = self.quality(now)?;
         Some(LiveQuality {
             so_far,
@@ -254,9 +258,9 @@ impl LegSound {
     }
 
     /// The same, once for each change.
-    pub fn news(&mut self, now: Instant) -> Option<LiveQuality> {
+    pub fn take_update(&mut self, now: Instant) -> Option<LiveQuality> {
         let is_new = std::mem::take(&mut self.is_new);
-        is_new.then(|| self.live(now)).flatten()
+        is_new.then(|| self.live_quality(now)).flatten()
     }
 }
 
@@ -265,10 +269,10 @@ fn narrow(count: u64) -> u32 {
 }
 
 /// The sound that has come from a far end between two counts; `None` if none has.
-fn received(before: &LegStats, now: &LegStats) -> Option<Stretch> {
+fn received(before: &LegStats, now: &LegStats) -> Option<QualityInterval> {
     let arrived = now.packets_received.saturating_sub(before.packets_received);
     let lost = now.packets_lost.saturating_sub(before.packets_lost);
-    (arrived > 0).then(|| Stretch {
+    (arrived > 0).then(|| QualityInterval {
         packets: narrow(arrived + lost),
         lost: narrow(lost),
         jitter_us: now.jitter_us,
@@ -277,7 +281,7 @@ fn received(before: &LegStats, now: &LegStats) -> Option<Stretch> {
 }
 
 /// The sound that has arrived at a far end between two of its reports; `None` before the second one.
-fn delivered(before: &LegStats, now: &LegStats) -> Option<Stretch> {
+fn delivered(before: &LegStats, now: &LegStats) -> Option<QualityInterval> {
     let passed = i64::from(now.remote_highest) - i64::from(before.remote_highest);
     let sent = narrow(
         now.sent_when_reported
@@ -291,7 +295,7 @@ fn delivered(before: &LegStats, now: &LegStats) -> Option<Stretch> {
         // Nothing was sent, or the far end counts anew.
         Ok(_) | Err(_) => return None,
     };
-    Some(Stretch {
+    Some(QualityInterval {
         packets,
         lost,
         jitter_us: now.remote_jitter_us,
@@ -301,7 +305,8 @@ fn delivered(before: &LegStats, now: &LegStats) -> Option<Stretch> {
 
 /// The sound of a leg, as its node tells it to the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ToldSound {
+#[serde(rename = "ToldSound")]
+pub struct PeerQualityReport {
     /// The leg.
     pub leg: LegId,
     /// How it sounds.
@@ -310,7 +315,7 @@ pub struct ToldSound {
 
 /// A talk with sound in one direction only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OneWay {
+pub struct OneWayAudio {
     /// The call.
     pub call: CallId,
     /// The leg from which nothing comes; `None` if the sound is lost on its way to the other one.
@@ -321,7 +326,7 @@ pub struct OneWay {
 
 /// The sound of calls, beside that of single legs of this node: sums, and the legs of other nodes.
 #[derive(Default)]
-pub struct Quality {
+pub struct AudioQualityTracker {
     counts: Mutex<Counts>,
     elsewhere: Mutex<HashMap<LegId, (Instant, LiveQuality)>>,
 }
@@ -329,17 +334,17 @@ pub struct Quality {
 #[derive(Default)]
 struct Counts {
     /// Since the start, by kind of far end.
-    scores: [ScoreCounts; KINDS.len()],
+    scores: [MosHistogram; KINDS.len()],
     one_way: usize,
     /// The current minute of each trunk, and under `None` of all phones, with its legs.
-    minute: BTreeMap<Option<Of<TrunkName>>, (BTreeSet<LegId>, QualitySample)>,
+    minute: BTreeMap<Option<TenantKey<TrunkName>>, (BTreeSet<LegId>, QualitySample)>,
     has_phone_alarm: bool,
 }
 
-impl Quality {
+impl AudioQualityTracker {
     /// Counts five seconds of audio from a trunk, or else from a phone.
-    fn count(&self, trunk: Option<Of<TrunkName>>, leg: LegId, stretch: &Stretch) {
-        let score = stretch.score();
+    fn count(&self, trunk: Option<TenantKey<TrunkName>>, leg: LegId, stretch: &QualityInterval) {
+        let score = stretch.mos();
         let mut counts = self.counts.lock();
         let kind = usize::from(trunk.is_some());
         if let Some(own) = counts.scores.get_mut(kind) {
@@ -352,7 +357,7 @@ impl Quality {
     }
 
     /// Scores since the start, by kind of far end.
-    pub fn scores(&self) -> [(&'static str, ScoreCounts); KINDS.len()] {
+    pub fn scores(&self) -> [(&'static str, MosHistogram); KINDS.len()] {
         let scores = self.counts.lock().scores;
         std::array::from_fn(|kind| (KINDS[kind], scores[kind]))
     }
@@ -363,7 +368,7 @@ impl Quality {
     }
 
     /// Ends a minute: judges the phones of this node, and returns the samples for the trunk actors.
-    fn judge(&self, conditions: &Conditions) -> Vec<(Of<TrunkName>, QualitySample)> {
+    fn judge(&self, conditions: &NodeAlarms) -> Vec<(TenantKey<TrunkName>, QualitySample)> {
         let mut counts = self.counts.lock();
         let minute = std::mem::take(&mut counts.minute);
         let poor = minute
@@ -389,7 +394,7 @@ impl Quality {
     }
 
     /// Takes in what another node tells of its legs.
-    pub fn take_in(&self, legs: Vec<ToldSound>, now: Instant) {
+    pub fn merge_peer_reports(&self, legs: Vec<PeerQualityReport>, now: Instant) {
         let mut known = self.elsewhere.lock();
         for one in legs {
             if known.len() < ELSEWHERE_MAX || known.contains_key(&one.leg) {
@@ -405,7 +410,7 @@ impl Quality {
 }
 
 /// How all legs sound now of which this node knows that.
-pub fn sounds(shared: &Shared) -> HashMap<LegId, LiveQuality> {
+pub fn live_qualities(shared: &Shared) -> HashMap<LegId, LiveQuality> {
     let now = Instant::now();
     shared.quality.forget_old(now);
     let elsewhere = shared.quality.elsewhere.lock();
@@ -414,20 +419,20 @@ pub fn sounds(shared: &Shared) -> HashMap<LegId, LiveQuality> {
         .map(|(leg, (_, quality))| (*leg, *quality))
         .collect();
     drop(elsewhere);
-    all.extend(shared.legs.sounds(now));
+    all.extend(shared.legs.live_qualities(now));
     all
 }
 
 /// The engine tells the counts of a leg.
-pub fn measured(shared: &Shared, leg: LegId, stats: &LegStats) {
-    let measure = |entry: &mut Entry| {
+pub fn on_leg_stats(shared: &Shared, leg: LegId, stats: &LegStats) {
+    let measure = |entry: &mut LegEntry| {
         if entry.has_fax() == Some(true) {
             entry.sound.pass_over(stats);
             return None;
         }
         entry.sound.measure(stats)
     };
-    let stretch = shared.legs.with(leg, measure).flatten();
+    let stretch = shared.legs.with_entry(leg, measure).flatten();
     let Some((stretch, call)) = stretch.zip(shared.legs.call_of(leg)) else {
         return;
     };
@@ -443,23 +448,23 @@ pub fn measured(shared: &Shared, leg: LegId, stats: &LegStats) {
 
 /// Finds parties who are not heard, and tells operators and the other nodes, for ever.
 pub async fn run(shared: Arc<Shared>) {
-    let mut every = beat::every(LOOK);
+    let mut every = beat::aligned_interval(LOOK);
     let mut told = BTreeSet::new();
     let mut judged = Instant::now();
     loop {
         if shared.quality.is_idle() {
-            shared.legs.until_any().await;
+            shared.legs.wait_non_empty().await;
         }
         every.tick().await;
         let now = Instant::now();
-        let one_way = shared.legs.judge_sound(now);
+        let one_way = shared.legs.detect_one_way_audio(now);
         shared.quality.counts.lock().one_way = one_way.len();
         alarm(&shared, &one_way, &mut told);
-        tell(&shared, &shared.legs.new_sounds(now));
+        tell(&shared, &shared.legs.take_quality_updates(now));
         if now.saturating_duration_since(judged) >= JUDGE_EVERY {
             judged = now;
             for (trunk, sample) in shared.quality.judge(&shared.conditions) {
-                shared.hint(ActorId::Trunk(trunk), Hint::Quality(shared.node, sample));
+                shared.send_hint(ActorId::Trunk(trunk), Hint::Quality(shared.node, sample));
             }
             shared.quality.forget_old(now);
         }
@@ -467,7 +472,7 @@ pub async fn run(shared: Arc<Shared>) {
 }
 
 /// Raises an alarm for each talk with sound in one direction only, and ends those that are over.
-fn alarm(shared: &Shared, one_way: &[OneWay], told: &mut BTreeSet<CallId>) {
+fn alarm(shared: &Shared, one_way: &[OneWayAudio], told: &mut BTreeSet<CallId>) {
     let conditions = &shared.conditions;
     told.retain(|call| {
         let stands = one_way.iter().any(|one| one.call == *call);
@@ -493,14 +498,14 @@ fn alarm(shared: &Shared, one_way: &[OneWay], told: &mut BTreeSet<CallId>) {
     }
 }
 
-fn in_words(state: &State, one: &OneWay) -> Option<String> {
+fn in_words(state: &State, one: &OneWayAudio) -> Option<String> {
     let call = state.calls.get(&one.call)?;
     let name = |leg: LegId| {
         let leg = call.leg(leg)?;
         let mut party = party(&call.from.number, &leg.role);
         // People know an agent by name and extension, and not by id.
         if matches!(leg.role, LegRole::Agent(_)) {
-            let end = state.end_at(call, leg);
+            let end = state.endpoint_at(call, leg);
             match (end.name.as_str(), end.number.as_str()) {
                 (_, "") => {}
                 ("", number) => number.clone_into(&mut party),
@@ -517,7 +522,7 @@ fn in_words(state: &State, one: &OneWay) -> Option<String> {
 }
 
 /// Tells the other nodes how legs sound.
-fn tell(shared: &Shared, legs: &[ToldSound]) {
+fn tell(shared: &Shared, legs: &[PeerQualityReport]) {
     if legs.is_empty() {
         return;
     }
@@ -528,7 +533,7 @@ fn tell(shared: &Shared, legs: &[ToldSound]) {
         others.map(|node| node.id).collect()
     };
     for part in legs.chunks(LEGS_TOLD) {
-        let message = Forward::Sound {
+        let message = PeerRelayMessage::Sound {
             legs: part.to_vec(),
         };
         for node in &others {

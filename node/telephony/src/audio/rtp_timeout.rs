@@ -38,7 +38,7 @@ use strowger_sip::endpoint::Endpoint;
 use strowger_sip::leg::Leg;
 use tracing::info;
 
-use super::playback::key_of;
+use super::playback::leg_key;
 use crate::registrar::bindings;
 use crate::{Shared, legs};
 
@@ -70,7 +70,7 @@ const AFTER_OUTAGE: Duration = Duration::from_secs(20);
 
 /// Legs that were expected to send audio and did not, or that need not send any.
 #[derive(Default)]
-pub struct Silent {
+pub struct RtpTimeouts {
     legs: Mutex<HashMap<LegId, Since>>,
     majority: Mutex<Majority>,
 }
@@ -204,11 +204,11 @@ impl Since {
 impl Manner {
     /// The manner of a far end that has sent so many packets.
     fn of(shared: &Shared, leg: LegId, packets: u64) -> Self {
-        let sip = shared.legs.sip(leg);
+        let sip = shared.legs.sip_leg(leg);
         let is = |what: fn(&Leg) -> bool| sip.as_ref().is_some_and(what);
-        if packets > 0 || is(Leg::takes_options) {
+        if packets > 0 || is(Leg::supports_options) {
             Self::Phone
-        } else if is(Leg::can_remind) {
+        } else if is(Leg::can_probe_with_ok) {
             Self::Caller
         } else {
             Self::Unknown
@@ -216,9 +216,9 @@ impl Manner {
     }
 }
 
-impl Silent {
+impl RtpTimeouts {
     /// Notes whether this node can take part in decisions now.
-    pub fn majority_is(&self, there: bool, now: Instant) {
+    pub fn set_quorum(&self, there: bool, now: Instant) {
         self.majority.lock().note(there, now);
     }
 
@@ -244,7 +244,7 @@ impl Silent {
 
     /// A leg was taken up, and no audio comes from its far end: it is asked at once. Unless it need not
     /// send any, it is then asked whether it knows the call.
-    pub fn taken_up(&self, leg: LegId, may_be_silent: bool, now: Instant) {
+    pub fn on_resumed(&self, leg: LegId, may_be_silent: bool, now: Instant) {
         let offer_at = if may_be_silent {
             now + OFFER_EVERY
         } else {
@@ -255,7 +255,7 @@ impl Silent {
     }
 
     /// The same for a far end that may not expect a question.
-    pub fn taken_up_unasked(&self, leg: LegId, now: Instant) {
+    pub fn on_resumed_without_probe(&self, leg: LegId, now: Instant) {
         let ask_at = now + NEVER_HEARD_MAX;
         let since = Since::new(0, ask_at, ask_at);
         self.legs.lock().insert(leg, since);
@@ -271,7 +271,7 @@ impl Silent {
     }
 
     /// A far end has answered our question whether it is there.
-    pub fn answered(&self, leg: LegId, now: Instant) {
+    pub fn on_probe_answered(&self, leg: LegId, now: Instant) {
         if let Some(since) = self.legs.lock().get_mut(&leg)
             && since.asked_at.take().is_some()
         {
@@ -282,7 +282,7 @@ impl Silent {
     }
 
     /// A far end has acknowledged our answer once more: it is there, and need not be asked.
-    pub fn acknowledged(&self, leg: LegId, now: Instant) {
+    pub fn on_repeated_ack(&self, leg: LegId, now: Instant) {
         if let Some(since) = self.legs.lock().get_mut(&leg) {
             (since.asked_at, since.reminded_at) = (None, None);
             since.ask_at = now + ASK_EVERY;
@@ -291,15 +291,15 @@ impl Silent {
 
     /// A far end has answered our question, but as if it did not know the call. Some phones do that with
     /// every OPTIONS, so it is asked by a re-INVITE at once.
-    pub fn denied(&self, leg: LegId, now: Instant) {
-        self.answered(leg, now);
+    pub fn on_probe_rejected(&self, leg: LegId, now: Instant) {
+        self.on_probe_answered(leg, now);
         if let Some(since) = self.legs.lock().get_mut(&leg) {
             since.offer_at = now;
         }
     }
 
     /// Our question did not reach the far end, which `may_return`: then it has all the time for that.
-    pub fn unreached(&self, leg: LegId, may_return: bool, now: Instant) {
+    pub fn on_probe_failed(&self, leg: LegId, may_return: bool, now: Instant) {
         if let Some(since) = self.legs.lock().get_mut(&leg)
             && since.asked_at.is_some()
         {
@@ -382,11 +382,14 @@ impl Silent {
 }
 
 /// Notes that no audio arrives from a leg any more.
-pub fn begins(shared: &Shared, leg: LegId, packets: u64) {
+pub fn on_rtp_stopped(shared: &Shared, leg: LegId, packets: u64) {
     let now = Instant::now();
     let heard = (packets, Manner::of(shared, leg, packets));
-    let has_fax = shared.legs.with(leg, |entry| entry.has_fax()).flatten();
-    if has_fax == Some(true) || shared.legs.may_be_silent().contains(&leg) {
+    let has_fax = shared
+        .legs
+        .with_entry(leg, |entry| entry.has_fax())
+        .flatten();
+    if has_fax == Some(true) || shared.legs.rtp_exempt_legs().contains(&leg) {
         shared.silent.holds(leg, heard, now);
     } else {
         shared.silent.begins(leg, heard, now);
@@ -396,9 +399,9 @@ pub fn begins(shared: &Shared, leg: LegId, packets: u64) {
 /// Asks the far ends of silent legs, for ever. A far end that does not know the call, or does
 /// not answer at all, has left it (RFC 3261 §12.2.1.2).
 pub async fn run(shared: Arc<Shared>) {
-    let mut every = beat::every(LOOK);
+    let mut every = beat::aligned_interval(LOOK);
     loop {
-        shared.legs.until_any().await;
+        shared.legs.wait_non_empty().await;
         every.tick().await;
         if shared.endpoint().is_none_or(Endpoint::is_quiet) {
             shared.silent.wait_for_lease(Instant::now());
@@ -410,16 +413,16 @@ pub async fn run(shared: Arc<Shared>) {
             continue;
         };
         for (leg, due) in due {
-            let Some(sip) = shared.legs.sip(leg) else {
+            let Some(sip) = shared.legs.sip_leg(leg) else {
                 continue;
             };
             match due {
-                Due::Remind => legs::log_refusal(leg, sip.remind()),
-                Due::Ask => legs::log_refusal(leg, sip.options()),
-                Due::Offer => legs::ask_for_call(&shared, leg),
+                Due::Remind => legs::log_leg_error(leg, sip.probe_with_ok()),
+                Due::Ask => legs::log_leg_error(leg, sip.send_options()),
+                Due::Offer => legs::probe_dialog(&shared, leg),
                 Due::GiveUp => {
                     info!(%leg, "RTP timeout and no SIP response; ending the leg");
-                    legs::log_refusal(leg, sip.give_up());
+                    legs::log_leg_error(leg, sip.end_as_lost());
                 }
             }
         }
@@ -433,7 +436,7 @@ fn look(shared: &Shared) -> Vec<(LegId, Due)> {
         if is_busy.get() {
             return Heard::Unknown;
         }
-        match shared.engine.stats(key_of(leg)) {
+        match shared.engine.stats(leg_key(leg)) {
             Ok(stats) => Heard::Packets(stats.packets_received),
             Err(MediaError::Overloaded) => {
                 is_busy.set(true);
@@ -442,7 +445,7 @@ fn look(shared: &Shared) -> Vec<(LegId, Due)> {
             Err(_) => Heard::Over,
         }
     };
-    for leg in shared.legs.may_be_silent() {
+    for leg in shared.legs.rtp_exempt_legs() {
         // Such a far end may send nothing, and the engine does not always report that as silence.
         let is_noted = shared.silent.legs.lock().contains_key(&leg);
         if !is_noted && let Heard::Packets(packets) = heard(leg) {
@@ -476,7 +479,7 @@ mod tests {
 
     #[test]
     fn only_legs_that_stay_silent_are_asked_again() {
-        let silent = Silent::default();
+        let silent = RtpTimeouts::default();
         let began = Instant::now();
         let [speaks, stays, leaves] = [1, 2, 3].map(LegId);
         for leg in [speaks, stays, leaves] {
@@ -489,7 +492,7 @@ mod tests {
         };
         assert_eq!(silent.due(began, heard), [(stays, Due::Ask)]);
         assert_eq!(silent.legs.lock().len(), 1, "nothing is kept of the others");
-        silent.answered(stays, began);
+        silent.on_probe_answered(stays, began);
         assert_eq!(silent.due(began, heard), [(stays, Due::Offer)]);
         assert_eq!(silent.due(began + ASK_EVERY / 2, heard), []);
         assert_eq!(silent.due(began + ASK_EVERY, heard), [(stays, Due::Ask)]);
@@ -497,7 +500,7 @@ mod tests {
 
     #[test]
     fn phone_that_knows_the_call_is_left_alone_for_minutes() {
-        let silent = Silent::default();
+        let silent = RtpTimeouts::default();
         let (muted, began) = (LegId(1), Instant::now());
         silent.begins(muted, TALKED, began);
         let mut offers = Vec::new();
@@ -505,7 +508,7 @@ mod tests {
             let now = began + LOOK * second;
             for (leg, due) in silent.due(now, |_| Heard::Packets(100)) {
                 match due {
-                    Due::Ask => silent.answered(leg, now),
+                    Due::Ask => silent.on_probe_answered(leg, now),
                     Due::Offer => offers.push(second),
                     Due::Remind | Due::GiveUp => panic!("it answers questions"),
                 }
@@ -517,14 +520,14 @@ mod tests {
 
     #[test]
     fn holding_phone_is_asked_for_its_call_when_it_restarts() {
-        let silent = Silent::default();
+        let silent = RtpTimeouts::default();
         let (holds, began) = (LegId(1), Instant::now());
         silent.holds(holds, TALKED, began);
         let at = |second: u32| began + LOOK * second;
         let look = |second: u32, call_ids: &[&str]| {
             silent.note_call_ids(holds, call_ids, at(second));
             let due = silent.due(at(second), |_| Heard::Packets(100));
-            silent.answered(holds, at(second));
+            silent.on_probe_answered(holds, at(second));
             due.into_iter().map(|(_, due)| due).collect::<Vec<_>>()
         };
         assert_eq!(look(0, &["one", "other"]), [Due::Ask]);
@@ -538,7 +541,7 @@ mod tests {
     fn far_end_without_answer_is_given_up_within_half_a_minute() {
         // Over TCP it is asked again and again; over UDP, SIP repeats the question.
         for has_connection in [true, false] {
-            let silent = Silent::default();
+            let silent = RtpTimeouts::default();
             let (gone, began) = (LegId(1), Instant::now());
             silent.begins(gone, TALKED, began);
             let mut asked = 0;
@@ -547,7 +550,7 @@ mod tests {
                 if due == [(gone, Due::Ask)] {
                     asked += 1;
                     if !has_connection {
-                        silent.unreached(gone, false, began + *after);
+                        silent.on_probe_failed(gone, false, began + *after);
                     }
                 }
                 due == [(gone, Due::GiveUp)]
@@ -562,7 +565,7 @@ mod tests {
 
     #[test]
     fn phone_that_died_before_its_first_packet_is_given_up_too() {
-        let silent = Silent::default();
+        let silent = RtpTimeouts::default();
         let (gone, began) = (LegId(1), Instant::now());
         silent.begins(gone, (0, Manner::Phone), began);
         let heard = |_| Heard::Packets(0);
@@ -573,7 +576,7 @@ mod tests {
 
     #[test]
     fn caller_without_sound_is_asked_once_it_acknowledges_no_more() {
-        let silent = Silent::default();
+        let silent = RtpTimeouts::default();
         let (caller, began) = (LegId(1), Instant::now());
         silent.begins(caller, (0, Manner::Caller), began);
         let mut last = began;
@@ -583,7 +586,7 @@ mod tests {
             // It dies in the second minute.
             if due == [(caller, Due::Remind)] && *after < Duration::from_secs(60) {
                 last = began + *after;
-                silent.acknowledged(caller, last);
+                silent.on_repeated_ack(caller, last);
                 assert!(steps.is_empty(), "nothing else was sent: {steps:?}");
             } else {
                 steps.extend(due.into_iter().map(|(_, due)| due));
@@ -597,18 +600,18 @@ mod tests {
 
     #[test]
     fn phone_that_denies_its_call_is_asked_for_it_at_once() {
-        let silent = Silent::default();
+        let silent = RtpTimeouts::default();
         let (holds, began) = (LegId(1), Instant::now());
         silent.holds(holds, TALKED, began);
         let heard = |_| Heard::Packets(100);
         assert_eq!(silent.due(began, heard), [(holds, Due::Ask)]);
-        silent.denied(holds, began);
+        silent.on_probe_rejected(holds, began);
         assert_eq!(silent.due(began, heard), [(holds, Due::Offer)]);
     }
 
     #[test]
     fn silent_far_end_is_not_forgotten_while_the_engine_is_busy() {
-        let silent = Silent::default();
+        let silent = RtpTimeouts::default();
         let (gone, began) = (LegId(1), Instant::now());
         silent.begins(gone, TALKED, began);
         let busy = |_| Heard::Unknown;
@@ -621,7 +624,7 @@ mod tests {
 
     #[test]
     fn no_answer_is_missing_while_this_node_may_not_ask() {
-        let silent = Silent::default();
+        let silent = RtpTimeouts::default();
         let (alive, began) = (LegId(1), Instant::now());
         silent.begins(alive, TALKED, began);
         let sent = |_| Heard::Packets(100);
@@ -633,14 +636,14 @@ mod tests {
 
     #[test]
     fn after_an_outage_who_is_not_heard_is_asked_at_once() {
-        let silent = Silent::default();
+        let silent = RtpTimeouts::default();
         let started = Instant::now();
         let at = |seconds| started + Duration::from_secs(seconds);
-        silent.majority_is(false, started);
+        silent.set_quorum(false, started);
         assert!(!silent.is_after_outage(at(1)), "it goes on");
-        silent.majority_is(true, at(2));
+        silent.set_quorum(true, at(2));
         assert!(silent.is_after_outage(at(3)));
-        silent.taken_up(LegId(1), false, at(6));
+        silent.on_resumed(LegId(1), false, at(6));
         assert_eq!(
             silent.due(at(6), |_| Heard::Packets(0)),
             [(LegId(1), Due::Ask)]
@@ -652,15 +655,15 @@ mod tests {
         assert!(!silent.is_after_outage(at(30)));
         // Another leader is no outage; ten seconds without any are one.
         for (lost, back, felt) in [(40, 41, false), (50, 60, true)] {
-            silent.majority_is(false, at(lost));
-            silent.majority_is(true, at(back));
+            silent.set_quorum(false, at(lost));
+            silent.set_quorum(true, at(back));
             assert_eq!(silent.is_after_outage(at(back)), felt);
         }
     }
 
     #[test]
     fn leg_never_heard_is_asked_late_and_heard_again_is_kept() {
-        let silent = Silent::default();
+        let silent = RtpTimeouts::default();
         let [mute, back] = [1, 2].map(LegId);
         let began = Instant::now();
         silent.begins(mute, (0, Manner::Unknown), began);

@@ -13,15 +13,15 @@ mod webrtc;
 
 use strowger_core::call::Codec;
 use strowger_core::ids::LegId;
-use strowger_core::site::{KeysAs, Secure};
+use strowger_core::site::{EncryptionPolicy, TrunkDtmfMode};
 use strowger_core::srtp::SrtpKeys;
-use strowger_media::{Engine, Keys, LegMedia, Need, OpenError, Reach};
+use strowger_media::{AllowedHosts, DtmfTransport, Engine, LegMedia, OpenError, PortPriority};
 use strowger_sip::dialog::Role;
-use strowger_sip::sdp::{self, Answered, Direction, Fax, LocalMedia, NegotiateError};
+use strowger_sip::sdp::{self, Direction, LocalMedia, NegotiateError, NegotiatedMedia, T38Params};
 
 use super::allowed_hosts::FarEnd;
-use super::media_policy::{self, Terms};
-use super::playback::key_of;
+use super::media_policy::{self, MediaPolicy};
+use super::playback::leg_key;
 use super::srtp_policy;
 
 /// A caller's SDP offer.
@@ -39,7 +39,7 @@ impl Offer {
     ///
     /// # Errors
     /// [`NegotiateError`] if it is malformed, or has neither T.38 nor a codec that we support.
-    pub fn read(text: Option<&str>) -> Result<Self, NegotiateError> {
+    pub fn parse(text: Option<&str>) -> Result<Self, NegotiateError> {
         let Some(text) = text else {
             return Ok(Self {
                 sdp: None,
@@ -57,10 +57,10 @@ impl Offer {
                 codecs: Codec::G711.to_vec(),
             });
         }
-        let audio = parsed.audio().ok_or(sdp::Refused::NoAudio)?;
+        let audio = parsed.audio().ok_or(sdp::OfferRejection::NoAudio)?;
         let codecs = shared_codecs(audio);
         if codecs.is_empty() {
-            return Err(sdp::Refused::NoCommonCodec.into());
+            return Err(sdp::OfferRejection::NoCommonCodec.into());
         }
         Ok(Self {
             sdp: Some(text.to_owned()),
@@ -73,11 +73,11 @@ impl Offer {
 fn shared_codecs(audio: &sdp::Media) -> Vec<Codec> {
     let codecs: Vec<Codec> = audio.payloads.iter().filter_map(sdp::codec_of).collect();
     // Phones may name Opus several times, with other parameters each time.
-    media_policy::and(Vec::new(), &codecs)
+    media_policy::merge_codecs(Vec::new(), &codecs)
 }
 
 /// True if audio or fax goes on in the same way.
-fn is_same(agreed: &Answered, answered: &Answered) -> bool {
+fn is_same(agreed: &NegotiatedMedia, answered: &NegotiatedMedia) -> bool {
     agreed.codec == answered.codec
         && agreed.fax.is_some() == answered.fax.is_some()
         && agreed.remote == answered.remote
@@ -86,24 +86,24 @@ fn is_same(agreed: &Answered, answered: &Answered) -> bool {
         && agreed.telephone_event == answered.telephone_event
         && agreed.srtp == answered.srtp
         && match (&agreed.web, &answered.web) {
-            (Some(before), Some(now)) => before.is_same(now),
+            (Some(before), Some(now)) => before.has_same_transport(now),
             (before, now) => before.is_none() && now.is_none(),
         }
 }
 
 /// Our side of a leg's audio, or of the fax in its place.
 #[derive(Debug)]
-pub struct Session {
+pub struct MediaSession {
     leg: LegId,
     far: FarEnd,
-    keys: KeysAs,
+    keys: TrunkDtmfMode,
     local: LocalMedia,
     /// All codecs that the far end may offer. We offer only those of `local`.
     accepted: Vec<Codec>,
     /// The agreed session that is in force.
-    pub agreed: Option<Answered>,
+    pub agreed: Option<NegotiatedMedia>,
     /// The session that will be in force once the change is committed.
-    pending: Option<Answered>,
+    pending: Option<NegotiatedMedia>,
     /// Our side of a session that we have proposed, until the far end answers.
     proposed: Option<LocalMedia>,
     /// The far end's last SDP.
@@ -116,7 +116,7 @@ pub struct Session {
 }
 
 /// The last SDP of both sides of a session that is to be resumed.
-pub struct Heard<'a> {
+pub struct StoredSdp<'a> {
     /// Our last SDP.
     pub ours: &'a str,
     /// The far end's last SDP; `None` while it is awaited.
@@ -137,26 +137,26 @@ pub enum SessionError {
     Negotiate(#[from] NegotiateError),
 }
 
-impl Session {
+impl MediaSession {
     /// Opens ports for a leg whose other party has `codecs`.
     pub fn open(
         engine: &Engine,
         leg: LegId,
-        (terms, need): (&Terms, Need),
+        (terms, need): (&MediaPolicy, PortPriority),
         far: FarEnd,
         codecs: Vec<Codec>,
     ) -> Result<Self, SessionError> {
-        let open = engine.open_for(terms.leg(leg), terms.address, need)?;
+        let open = engine.open_with_priority(terms.new_leg(leg), terms.address, need)?;
         let local = LocalMedia {
             ip: terms.seen_as,
             port: open.rtp_port,
-            codecs: terms.codecs(codecs),
-            events: terms.keys == KeysAs::Events,
+            codecs: terms.offer_codecs(codecs),
+            events: terms.keys == TrunkDtmfMode::Events,
             direction: Direction::SendRecv,
             session: leg.0,
             previous: None,
             fax: None,
-            protection: srtp_policy::protection(terms.secure),
+            protection: srtp_policy::for_new_leg(terms.secure),
             web: None,
         };
         Ok(Self {
@@ -164,7 +164,7 @@ impl Session {
             far,
             keys: terms.keys,
             local,
-            accepted: terms.accepted().to_vec(),
+            accepted: terms.accepted_codecs().to_vec(),
             agreed: None,
             pending: None,
             proposed: None,
@@ -180,27 +180,29 @@ impl Session {
     pub fn resume(
         engine: &Engine,
         leg: LegId,
-        terms: &Terms,
+        terms: &MediaPolicy,
         far: FarEnd,
-        heard: &Heard<'_>,
+        heard: &StoredSdp<'_>,
         patient: bool,
     ) -> Result<Self, SessionError> {
         let ours = sdp::parse(heard.ours).map_err(NegotiateError::from)?;
         let stream = ours.stream();
-        let stream = stream.ok_or(NegotiateError::from(sdp::Refused::NoAudio))?;
+        let stream = stream.ok_or(NegotiateError::from(sdp::OfferRejection::NoAudio))?;
         let address = terms.address;
         // Behind a public address, only ports of this service address lead here.
         let leads_here = terms.seen_as == address || engine.has_port(address, stream.port);
         let stays = leads_here && stream.address.is_none_or(|old| old == terms.seen_as);
-        let open = match stays.then(|| engine.open_at(terms.leg(leg), address, stream.port)) {
+        let open = match stays.then(|| engine.open_at(terms.new_leg(leg), address, stream.port)) {
             Some(Ok(open)) => open,
             Some(Err(why)) if patient => return Err(why.into()),
-            Some(Err(_)) | None => engine.open_for(terms.leg(leg), address, Need::Urgent)?,
+            Some(Err(_)) | None => {
+                engine.open_with_priority(terms.new_leg(leg), address, PortPriority::Urgent)?
+            }
         };
         // Keys go on travelling as agreed, even if the site has changed.
         let mut payloads = stream.payloads.iter();
         let keys = if payloads.any(sdp::is_telephone_event) {
-            KeysAs::Events
+            TrunkDtmfMode::Events
         } else {
             terms.keys
         };
@@ -212,16 +214,16 @@ impl Session {
             local: LocalMedia {
                 ip: terms.seen_as,
                 port: open.rtp_port,
-                codecs: terms.codecs_after(before.clone()),
-                events: keys == KeysAs::Events,
+                codecs: terms.reoffer_codecs(before.clone()),
+                events: keys == TrunkDtmfMode::Events,
                 direction: Direction::SendRecv,
                 session: leg.0,
                 previous: Some(heard.ours.to_owned()),
                 fax: stream.fax.clone(),
-                protection: srtp_policy::protection_again(terms.secure, stream),
+                protection: srtp_policy::for_resumed_leg(terms.secure, stream),
                 web: stream.web.clone(),
             },
-            accepted: terms.accepted().to_vec(),
+            accepted: terms.accepted_codecs().to_vec(),
             agreed: None,
             pending: None,
             proposed: None,
@@ -248,14 +250,14 @@ impl Session {
         });
         match agreed {
             Some(Ok(answered)) => {
-                if answered.srtp.is_some() && terms.secure == Secure::Required {
-                    session.local.protection.insist();
+                if answered.srtp.is_some() && terms.secure == EncryptionPolicy::Required {
+                    session.local.protection.require();
                 }
                 session.put_in_force(engine, answered);
             }
             Some(Err(why)) => {
                 // The engine is stopping and has closed the leg already.
-                let _ = engine.close(key_of(leg));
+                let _ = engine.close(leg_key(leg));
                 return Err(why.into());
             }
             // The far end's answer comes with the ACK.
@@ -265,17 +267,19 @@ impl Session {
     }
 
     /// True if audio for the far end is really sent to it.
-    pub fn is_heard(&self) -> bool {
+    pub fn is_sending(&self) -> bool {
         let agreed = self.agreed.as_ref();
-        agreed.is_some_and(|agreed| self.far.reach(agreed.remote) != Reach::Unconfirmed)
+        agreed.is_some_and(|agreed| {
+            self.far.allowed_hosts(agreed.remote) != AllowedHosts::Unconfirmed
+        })
     }
 
     /// The far end has proved more, or signals from another host: the hosts for audio change
     /// accordingly.
-    pub fn far_end_is(&mut self, engine: &Engine, far: FarEnd) {
+    pub fn set_far_end(&mut self, engine: &Engine, far: FarEnd) {
         let before = std::mem::replace(&mut self.far, far);
-        let changes = |agreed: &mut Answered| {
-            let hosts = |far: &FarEnd| (far.host, far.reach(agreed.remote));
+        let changes = |agreed: &mut NegotiatedMedia| {
+            let hosts = |far: &FarEnd| (far.host, far.allowed_hosts(agreed.remote));
             hosts(&before) != hosts(&far)
         };
         if let Some(agreed) = self.agreed.take_if(changes) {
@@ -289,13 +293,13 @@ impl Session {
         let Some(Ok(known)) = known else { return false };
         known.stream().is_some_and(|stream| {
             let elsewhere = stream.address.is_some_and(|old| old != self.local.ip);
-            elsewhere || stream.port != self.local.port || self.has_other_way(stream)
+            elsewhere || stream.port != self.local.port || self.needs_ice_restart(stream)
         })
     }
 
     /// Our answer to the first offer again, with the present address and ports. If there was no
     /// offer, our offer.
-    pub fn answer_again(&mut self) -> String {
+    pub fn rebuild_answer(&mut self) -> String {
         let answer = self.agreed.as_ref().map(|agreed| agreed.sdp.clone());
         let Some(answer) = answer.filter(|text| !text.is_empty()) else {
             return self.offer();
@@ -306,7 +310,7 @@ impl Session {
 
     /// Our new offer for a session that has moved. A far end that has put us on hold stays on hold:
     /// the offer asks for no more than the present direction (RFC 6337 §5.3).
-    pub fn offer_moved(&mut self) -> String {
+    pub fn offer_after_move(&mut self) -> String {
         let flows = self.agreed.as_ref().map(|agreed| agreed.direction);
         self.local.direction = flows.unwrap_or(Direction::SendRecv);
         let text = self.offer();
@@ -315,7 +319,7 @@ impl Session {
     }
 
     /// Our last SDP, to offer the session as it is. `None` before the far end has agreed.
-    pub fn in_force(&self) -> Option<String> {
+    pub fn current_sdp(&self) -> Option<String> {
         self.agreed.as_ref()?;
         self.local.previous.clone()
     }
@@ -338,13 +342,13 @@ impl Session {
 
     /// Our last offer with all codecs that the far end may have, if it lacks any. A phone that has only
     /// G.722 or Opus refuses the first one, and takes this; the sound is transcoded then.
-    pub fn fuller_offer(&self) -> Option<String> {
+    pub fn fallback_offer(&self) -> Option<String> {
         let all = self.answering();
         (all.codecs != self.local.codecs).then(|| sdp::offer(&all))
     }
 
     /// The far end has taken our offer in this form.
-    pub fn has_offered(&mut self, text: String) {
+    pub fn set_sent_offer(&mut self, text: String) {
         if self.local.previous.as_ref() == Some(&text) {
             return;
         }
@@ -356,7 +360,7 @@ impl Session {
 
     /// Our answer to the first offer. Audio may flow from now on.
     pub fn answer(&mut self, engine: &Engine, offer: &str) -> Result<String, SessionError> {
-        let answered = sdp::answer(offer, &self.facing(offer, self.answering()))?;
+        let answered = sdp::answer(offer, &self.local_media_for(offer, self.answering()))?;
         self.theirs = Some(offer.to_owned());
         self.local.previous = Some(answered.sdp.clone());
         let text = answered.sdp.clone();
@@ -365,7 +369,7 @@ impl Session {
     }
 
     /// Takes the far end's answer to our offer.
-    pub fn accept(&mut self, engine: &Engine, answer: &str) -> Result<(), SessionError> {
+    pub fn accept_answer(&mut self, engine: &Engine, answer: &str) -> Result<(), SessionError> {
         let answered = sdp::accept_answer(answer, &self.local)?;
         self.theirs = Some(answer.to_owned());
         self.put_in_force(engine, answered);
@@ -374,7 +378,11 @@ impl Session {
 
     /// Takes the far end's answer to an offer of the session as it is. True if that changes the
     /// session.
-    pub fn confirm(&mut self, engine: &Engine, answer: &str) -> Result<bool, SessionError> {
+    pub fn accept_refresh_answer(
+        &mut self,
+        engine: &Engine,
+        answer: &str,
+    ) -> Result<bool, SessionError> {
         // An answer without a direction does not end a hold.
         let mut offered = self.local.clone();
         if let Some(agreed) = &self.agreed {
@@ -391,7 +399,7 @@ impl Session {
     }
 
     /// Reads a new offer without putting it in force. True if it changes nothing.
-    pub fn consider(&mut self, offer: &str) -> Result<bool, SessionError> {
+    pub fn stage_offer(&mut self, offer: &str) -> Result<bool, SessionError> {
         // It may have crossed a proposal of ours.
         self.count_proposal();
         let ours = self.answering();
@@ -399,7 +407,7 @@ impl Session {
     }
 
     /// The same for an offer of fax, to which the other party of the call has agreed on these terms.
-    pub fn consider_fax(&mut self, offer: &str, fax: Fax) -> Result<bool, SessionError> {
+    pub fn stage_fax_offer(&mut self, offer: &str, fax: T38Params) -> Result<bool, SessionError> {
         let ours = LocalMedia {
             fax: Some(fax),
             ..self.answering()
@@ -408,7 +416,7 @@ impl Session {
     }
 
     fn weigh(&mut self, offer: &str, ours: &LocalMedia) -> Result<bool, SessionError> {
-        let answered = sdp::answer(offer, &self.facing(offer, ours.clone()))?;
+        let answered = sdp::answer(offer, &self.local_media_for(offer, ours.clone()))?;
         let agreed = self.agreed.as_ref();
         let same = agreed.is_some_and(|agreed| is_same(agreed, &answered));
         if self.pending.replace(answered).is_none() {
@@ -433,7 +441,7 @@ impl Session {
     }
 
     /// Puts the offer under consideration in force. Returns our answer to it.
-    pub fn agree(&mut self, engine: &Engine) -> Option<String> {
+    pub fn commit_offer(&mut self, engine: &Engine) -> Option<String> {
         let answered = self.pending.take()?;
         let text = answered.sdp.clone();
         self.local.previous = Some(text.clone());
@@ -442,7 +450,7 @@ impl Session {
     }
 
     /// Drops the offer under consideration: the session agreed before stays in force.
-    pub fn refuse(&mut self) {
+    pub fn discard_offer(&mut self) {
         if self.pending.take().is_some() {
             self.theirs = self.theirs_before.take();
         }
@@ -455,7 +463,7 @@ impl Session {
     }
 
     /// Our offer of fax in the place of sound. The session in force stays until the far end agrees.
-    pub fn propose_fax(&mut self, fax: Fax) -> String {
+    pub fn propose_fax(&mut self, fax: T38Params) -> String {
         self.propose(LocalMedia {
             fax: Some(fax),
             ..self.local.clone()
@@ -463,7 +471,7 @@ impl Session {
     }
 
     /// The same for sound in one of these codecs; without any, in those of this leg.
-    pub fn propose_sound(&mut self, mut codecs: Vec<Codec>) -> String {
+    pub fn propose_audio(&mut self, mut codecs: Vec<Codec>) -> String {
         if codecs.is_empty() {
             codecs.clone_from(&self.local.codecs);
         }
@@ -482,7 +490,11 @@ impl Session {
     }
 
     /// Takes the far end's answer to what we have proposed.
-    pub fn take_up(&mut self, engine: &Engine, answer: &str) -> Result<(), SessionError> {
+    pub fn accept_proposal_answer(
+        &mut self,
+        engine: &Engine,
+        answer: &str,
+    ) -> Result<(), SessionError> {
         let ours = self.proposed.take();
         let ours = ours.unwrap_or_else(|| self.local.clone());
         // Even if the answer is of no use, our next SDP follows on this one.
@@ -495,7 +507,7 @@ impl Session {
     }
 
     /// The far end has refused what we have proposed, or was not asked: the session goes on.
-    pub fn withdraw(&mut self) {
+    pub fn withdraw_proposal(&mut self) {
         self.count_proposal();
         self.proposed = None;
     }
@@ -505,32 +517,32 @@ impl Session {
         let proposed = self.proposed.as_ref();
         let proposed = proposed.and_then(|ours| ours.previous.as_deref());
         if let Some((ours, proposed)) = self.local.previous.as_mut().zip(proposed) {
-            *ours = sdp::after_refusal(ours, proposed);
+            *ours = sdp::rollback_sdp(ours, proposed);
         }
     }
 
     /// The terms of the fax in the place of sound, as agreed or about to be.
-    pub fn fax(&self) -> Option<&Fax> {
+    pub fn fax(&self) -> Option<&T38Params> {
         let latest = self.pending.as_ref().or(self.agreed.as_ref());
         latest?.fax.as_ref()
     }
 
     /// How keys travel.
-    pub fn keys(&self) -> KeysAs {
+    pub fn dtmf_mode(&self) -> TrunkDtmfMode {
         let agreed = self.agreed.as_ref();
         agreed.map_or(self.keys, |agreed| self.keys_with(agreed))
     }
 
     /// True if keys would travel as events, and the far end does not know these.
-    pub fn lacks_events(&self) -> bool {
-        self.keys == KeysAs::Events && self.keys() != KeysAs::Events
+    pub fn lacks_telephone_event(&self) -> bool {
+        self.keys == TrunkDtmfMode::Events && self.dtmf_mode() != TrunkDtmfMode::Events
     }
 
     /// How keys travel in such a session. A far end without telephone events sends them as tones, and
     /// hears nothing else.
-    fn keys_with(&self, agreed: &Answered) -> KeysAs {
+    fn keys_with(&self, agreed: &NegotiatedMedia) -> TrunkDtmfMode {
         match self.keys {
-            KeysAs::Events if agreed.telephone_event.is_none() => KeysAs::Sound,
+            TrunkDtmfMode::Events if agreed.telephone_event.is_none() => TrunkDtmfMode::Sound,
             keys => keys,
         }
     }
@@ -549,7 +561,7 @@ impl Session {
     }
 
     /// Those of these codecs that the far end may have.
-    pub fn fitting(&self, codecs: &[Codec]) -> Vec<Codec> {
+    pub fn filter_allowed_codecs(&self, codecs: &[Codec]) -> Vec<Codec> {
         let fits = |codec: &Codec| self.accepted.contains(codec);
         codecs.iter().copied().filter(fits).collect()
     }
@@ -557,23 +569,23 @@ impl Session {
     /// Prefers codecs that need no transcoding to the one that the other party of the call has
     /// agreed on. While that party is not known, or has one that this far end lacks, these are the two
     /// of G.711.
-    pub fn suit(&mut self, other: Option<Codec>) {
-        let suits = |codec: &Codec| other.is_some_and(|other| codec.suits(other));
+    pub fn prefer_codec(&mut self, other: Option<Codec>) {
+        let suits = |codec: &Codec| other.is_some_and(|other| codec.is_relay_compatible(other));
         let codecs = &mut self.local.codecs;
-        codecs.sort_by_key(|codec| (!suits(codec), codec.is_wide()));
+        codecs.sort_by_key(|codec| (!suits(codec), codec.is_wideband()));
     }
 
     /// Our side for an answer: the codecs that we offer come first, and others are taken as well.
     fn answering(&self) -> LocalMedia {
-        let codecs = media_policy::and(self.local.codecs.clone(), &self.accepted);
+        let codecs = media_policy::merge_codecs(self.local.codecs.clone(), &self.accepted);
         LocalMedia {
             codecs,
             ..self.local.clone()
         }
     }
 
-    fn put_in_force(&mut self, engine: &Engine, answered: Answered) {
-        self.connect_browser(engine, &answered);
+    fn put_in_force(&mut self, engine: &Engine, answered: NegotiatedMedia) {
+        self.apply_webrtc(engine, &answered);
         if let Some(terms) = &answered.fax {
             // If we have offered terms, these stay: the far end's own are for the other party.
             self.local.fax.get_or_insert_with(|| terms.clone());
@@ -581,13 +593,13 @@ impl Session {
             self.local.fax = None;
             // Our later offers begin with the codec agreed, and name G.722 or Opus only if it is that.
             let codecs = &mut self.local.codecs;
-            codecs.retain(|codec| *codec != answered.codec && !codec.is_wide());
+            codecs.retain(|codec| *codec != answered.codec && !codec.is_wideband());
             codecs.insert(0, answered.codec);
         }
         let media = LegMedia {
             remote: answered.remote,
             signalling: Some(self.far.host),
-            reach: self.far.reach(answered.remote),
+            reach: self.far.allowed_hosts(answered.remote),
             send: answered.direction.sends(),
             receive: answered.direction.receives(),
             codec: answered.codec,
@@ -597,9 +609,9 @@ impl Session {
             dtmf_own_type: answered.own_telephone_event,
             dtmf_clock_rate: answered.event_rate,
             keys: match self.keys_with(&answered) {
-                KeysAs::Events => Keys::Events,
-                KeysAs::Info => Keys::Signalled,
-                KeysAs::Sound => Keys::Tones,
+                TrunkDtmfMode::Events => DtmfTransport::Events,
+                TrunkDtmfMode::Info => DtmfTransport::Signalled,
+                TrunkDtmfMode::Sound => DtmfTransport::Tones,
             },
             ptime_ms: answered
                 .ptime_ms
@@ -610,7 +622,7 @@ impl Session {
         };
         // The leg stays open as long as this value lives. Only an engine that is stopping refuses
         // this, and then the call is ending too.
-        let _ = engine.configure_with(key_of(self.leg), media, answered.srtp);
+        let _ = engine.configure_with_srtp(leg_key(self.leg), media, answered.srtp);
         self.agreed = Some(answered);
         self.update_modem();
     }

@@ -4,50 +4,54 @@
 use strowger_core::call::{Caller, Cause};
 use strowger_core::pbx::dial_plan::emergency_service;
 use strowger_core::security::rules::encryption::media_security;
-use strowger_core::site::{Secure, Site};
-use strowger_sip::sdp::{self, Media, NegotiateError, OwnKeys, Protection, Refused};
+use strowger_core::site::{EncryptionPolicy, Site};
+use strowger_sip::sdp::{self, LocalSrtpKeys, Media, NegotiateError, OfferRejection, SrtpPolicy};
 use strowger_sip::transport::Flow;
 
 use super::session::{Offer, SessionError};
 use crate::security::auth::NOT_SECURE;
 
 /// True if nobody on the way can read messages on this path, and so neither the keys in them.
-pub fn is_private(flow: &Flow) -> bool {
+pub fn is_secure_flow(flow: &Flow) -> bool {
     flow.protocol.is_secure()
 }
 
 /// Our side of a new leg, with new keys.
-pub fn protection(secure: Secure) -> Protection {
+pub fn for_new_leg(secure: EncryptionPolicy) -> SrtpPolicy {
     match secure {
-        Secure::Off => Protection::Off,
-        Secure::Wanted => Protection::Wanted(OwnKeys::draw()),
-        Secure::Required => Protection::Required(OwnKeys::draw()),
+        EncryptionPolicy::Off => SrtpPolicy::Off,
+        EncryptionPolicy::Wanted => SrtpPolicy::Wanted(LocalSrtpKeys::draw()),
+        EncryptionPolicy::Required => SrtpPolicy::Required(LocalSrtpKeys::draw()),
     }
 }
 
 /// Our side of a leg that goes on with what this description of ours says, even if the site has changed.
-pub fn protection_again(secure: Secure, ours: &Media) -> Protection {
+pub fn for_resumed_leg(secure: EncryptionPolicy, ours: &Media) -> SrtpPolicy {
     if ours.fax.is_some() {
         // Sound comes again behind it, on new terms.
         return match secure {
-            Secure::Off => Protection::Off,
-            Secure::Wanted | Secure::Required => protection(Secure::Wanted),
+            EncryptionPolicy::Off => SrtpPolicy::Off,
+            EncryptionPolicy::Wanted | EncryptionPolicy::Required => {
+                for_new_leg(EncryptionPolicy::Wanted)
+            }
         };
     }
     if ours.crypto.is_empty() {
-        return Protection::Off;
+        return SrtpPolicy::Off;
     }
     match secure {
-        Secure::Required if ours.is_secured() => protection(Secure::Required),
-        Secure::Off | Secure::Wanted | Secure::Required => protection(Secure::Wanted),
+        EncryptionPolicy::Required if ours.is_secured() => for_new_leg(EncryptionPolicy::Required),
+        EncryptionPolicy::Off | EncryptionPolicy::Wanted | EncryptionPolicy::Required => {
+            for_new_leg(EncryptionPolicy::Wanted)
+        }
     }
 }
 
 /// True if a caller offers encrypted sound alone, with keys in the description.
 pub fn is_encrypted_only(offer: &Offer) -> bool {
     let is_refused = |sdp: &str| {
-        let refused = sdp::check_protection(sdp, &Protection::Off);
-        refused == Err(Refused::Encrypted.into())
+        let refused = sdp::check_srtp_policy(sdp, &SrtpPolicy::Off);
+        refused == Err(OfferRejection::Encrypted.into())
     };
     let sdp = offer.sdp.as_deref();
     sdp.is_some_and(|sdp| sdp.contains("RTP/SAVP") && is_refused(sdp))
@@ -55,16 +59,20 @@ pub fn is_encrypted_only(offer: &Offer) -> bool {
 
 /// The wish of the site for the sound of a caller, who `insists` on encryption or not. Help is called from whatever
 /// phone there is: one that insists is answered with keys, even if the line has none and others can read them.
-pub fn suited(secure: Secure, is_emergency: bool, insists: bool) -> Secure {
+pub fn effective_mode(
+    secure: EncryptionPolicy,
+    is_emergency: bool,
+    insists: bool,
+) -> EncryptionPolicy {
     match secure {
-        Secure::Off if is_emergency && insists => Secure::Wanted,
-        Secure::Off | Secure::Wanted | Secure::Required => secure,
+        EncryptionPolicy::Off if is_emergency && insists => EncryptionPolicy::Wanted,
+        EncryptionPolicy::Off | EncryptionPolicy::Wanted | EncryptionPolicy::Required => secure,
     }
 }
 
 /// Why the signalling or the sound of a caller cannot travel as the caller's line needs it: the cause, and the
 /// reason in words. `None` if they can. Help is called from whatever phone there is.
-pub fn refusal(
+pub fn rejection_reason(
     site: &Site,
     (from, to): (&Caller, &str),
     offer: &Offer,
@@ -72,21 +80,21 @@ pub fn refusal(
 ) -> Option<(Cause, String)> {
     let sdp = offer.sdp.as_deref();
     let is_usual = sdp.is_none_or(|sdp| !sdp.contains("RTP/SAVP"));
-    if is_usual && media_security(site, from, false) != Secure::Required {
+    if is_usual && media_security(site, from, false) != EncryptionPolicy::Required {
         return None;
     }
     let is_emergency = emergency_service(site, to).is_some();
     let secure = media_security(site, from, is_emergency);
-    let terms = match suited(secure, is_emergency, is_encrypted_only(offer)) {
-        Secure::Required if !is_private(flow) => {
+    let terms = match effective_mode(secure, is_emergency, is_encrypted_only(offer)) {
+        EncryptionPolicy::Required if !is_secure_flow(flow) => {
             return Some((Cause::NOT_SECURE, NOT_SECURE.to_owned()));
         }
-        Secure::Required => Protection::Required(OwnKeys::default()),
-        Secure::Wanted => Protection::Wanted(OwnKeys::default()),
-        Secure::Off => Protection::Off,
+        EncryptionPolicy::Required => SrtpPolicy::Required(LocalSrtpKeys::default()),
+        EncryptionPolicy::Wanted => SrtpPolicy::Wanted(LocalSrtpKeys::default()),
+        EncryptionPolicy::Off => SrtpPolicy::Off,
     };
     // Without an offer of the caller, ours says how.
-    let why = SessionError::from(sdp::check_protection(sdp?, &terms).err()?);
+    let why = SessionError::from(sdp::check_srtp_policy(sdp?, &terms).err()?);
     Some((cause_of(&why), why.to_string()))
 }
 
@@ -95,7 +103,7 @@ pub fn cause_of(why: &SessionError) -> Cause {
     match why {
         SessionError::Open(_) => Cause::CONGESTION,
         SessionError::Negotiate(NegotiateError::Refused(
-            Refused::InTheClear | Refused::NoCommonSuite,
+            OfferRejection::InTheClear | OfferRejection::NoCommonSuite,
         )) => Cause::UNENCRYPTED,
         SessionError::Negotiate(_) => Cause::NO_CODEC,
     }
@@ -107,16 +115,16 @@ mod tests {
 
     use strowger_core::call::Codec;
     use strowger_core::ids::LegId;
-    use strowger_core::site::{ExtensionSpec, KeysAs};
-    use strowger_media::{Engine, EngineConfig, Need};
+    use strowger_core::site::{ExtensionSpec, TrunkDtmfMode};
+    use strowger_media::{Engine, EngineConfig, PortPriority};
     use strowger_sip::dialog::Role;
     use strowger_sip::transport::Protocol;
 
-    use super::super::session::{Heard, Session};
+    use super::super::session::{MediaSession, StoredSdp};
     use super::*;
     use crate::audio::allowed_hosts::FarEnd;
-    use crate::audio::media_policy::Terms;
-    use crate::audio::playback::key_of;
+    use crate::audio::media_policy::MediaPolicy;
+    use crate::audio::playback::leg_key;
 
     /// A phone with optional encryption, whose key is made of this letter.
     fn phone(transport: &str, letter: &str) -> String {
@@ -139,9 +147,9 @@ mod tests {
         let mut site = Site::default();
         site.emergency.insert("112".to_owned());
         for (name, secure) in [
-            ("1000", Secure::Off),
-            ("1001", Secure::Wanted),
-            ("1002", Secure::Required),
+            ("1000", EncryptionPolicy::Off),
+            ("1001", EncryptionPolicy::Wanted),
+            ("1002", EncryptionPolicy::Required),
         ] {
             let spec = ExtensionSpec {
                 secure,
@@ -190,9 +198,9 @@ mod tests {
             ("1001", "112", udp, &only, None),
             ("1002", "112", udp, &only, None),
         ] {
-            let from = Caller::at_extension(extension.into());
-            let offer = Offer::read(Some(sdp)).expect("a codec of ours");
-            let found = refusal(&site, (&from, to), &offer, &over(protocol));
+            let from = Caller::from_extension(extension.into());
+            let offer = Offer::parse(Some(sdp)).expect("a codec of ours");
+            let found = rejection_reason(&site, (&from, to), &offer, &over(protocol));
             let fits = match (&found, refused) {
                 (Some((own, why)), Some((cause, part))) => *own == cause && why.contains(part),
                 (found, refused) => found.is_none() && refused.is_none(),
@@ -206,14 +214,25 @@ mod tests {
 
     #[test]
     fn only_help_is_called_with_encryption_where_the_line_has_none() {
-        let offer = |transport| Offer::read(Some(&phone(transport, "A"))).expect("a codec of ours");
+        let offer =
+            |transport| Offer::parse(Some(&phone(transport, "A"))).expect("a codec of ours");
         for (transport, insists) in [("RTP/AVP", false), ("RTP/SAVP", true)] {
             assert_eq!(is_encrypted_only(&offer(transport)), insists, "{transport}");
-            assert_eq!(suited(Secure::Off, false, insists), Secure::Off);
+            assert_eq!(
+                effective_mode(EncryptionPolicy::Off, false, insists),
+                EncryptionPolicy::Off
+            );
         }
-        assert_eq!(suited(Secure::Off, true, true), Secure::Wanted);
-        let usual = suited(Secure::Off, true, false);
-        assert_eq!(usual, Secure::Off, "as in any other call of that phone");
+        assert_eq!(
+            effective_mode(EncryptionPolicy::Off, true, true),
+            EncryptionPolicy::Wanted
+        );
+        let usual = effective_mode(EncryptionPolicy::Off, true, false);
+        assert_eq!(
+            usual,
+            EncryptionPolicy::Off,
+            "as in any other call of that phone"
+        );
     }
 
     #[test]
@@ -223,51 +242,53 @@ mod tests {
             ..EngineConfig::default()
         };
         let engine = Engine::start(config).expect("starts").0;
-        for secure in Secure::ALL {
-            let encrypts = secure != Secure::Off;
-            let terms = |secure| Terms {
+        for secure in EncryptionPolicy::ALL {
+            let encrypts = secure != EncryptionPolicy::Off;
+            let terms = |secure| MediaPolicy {
                 call: strowger_core::ids::CallId(1),
                 address: Ipv4Addr::LOCALHOST.into(),
                 seen_as: Ipv4Addr::LOCALHOST.into(),
                 codecs: Vec::new(),
                 usual: &Codec::ALL,
-                keys: KeysAs::Events,
+                keys: TrunkDtmfMode::Events,
                 secure,
             };
             let (own, far) = (terms(secure), FarEnd::UNKNOWN);
-            let (place, codecs) = ((&own, Need::Ordinary), vec![Codec::Pcma]);
-            let mut before = Session::open(&engine, LegId(1), place, far, codecs).expect("opens");
+            let (place, codecs) = ((&own, PortPriority::Ordinary), vec![Codec::Pcma]);
+            let mut before =
+                MediaSession::open(&engine, LegId(1), place, far, codecs).expect("opens");
             let transport = match secure {
-                Secure::Required => "RTP/SAVP",
-                Secure::Off | Secure::Wanted => "RTP/AVP",
+                EncryptionPolicy::Required => "RTP/SAVP",
+                EncryptionPolicy::Off | EncryptionPolicy::Wanted => "RTP/AVP",
             };
             assert!(before.offer().contains(transport));
             let answer = phone(transport, "A");
-            before.accept(&engine, &answer).expect("fits");
+            before.accept_answer(&engine, &answer).expect("fits");
             assert_eq!(before.is_encrypted(), Some(encrypts));
             let (ours, theirs) = before.descriptions();
-            let heard = Heard {
+            let heard = StoredSdp {
                 ours: ours.as_deref().expect("offered"),
                 theirs: theirs.as_deref(),
                 role: Role::Uac,
             };
             // The site has changed meanwhile: the leg goes on as it was.
-            for changed in Secure::ALL {
+            for changed in EncryptionPolicy::ALL {
                 let terms = terms(changed);
-                let after = Session::resume(&engine, LegId(2), &terms, far, &heard, false);
+                let after = MediaSession::resume(&engine, LegId(2), &terms, far, &heard, false);
                 let after = after.expect("resumes");
-                let keys = |session: &Session| session.agreed.as_ref().and_then(|one| one.srtp);
+                let keys =
+                    |session: &MediaSession| session.agreed.as_ref().and_then(|one| one.srtp);
                 assert_eq!(keys(&after), keys(&before), "{secure:?} {changed:?}");
-                let insists = encrypts && changed == Secure::Required;
+                let insists = encrypts && changed == EncryptionPolicy::Required;
                 assert_eq!(after.must_be_encrypted(), insists, "{secure:?} {changed:?}");
-                engine.close(key_of(LegId(2))).expect("open");
+                engine.close(leg_key(LegId(2))).expect("open");
             }
             if encrypts {
-                let same = before.consider(&answer).expect("fits");
-                let other = before.consider(&phone(transport, "B")).expect("fits");
+                let same = before.stage_offer(&answer).expect("fits");
+                let other = before.stage_offer(&phone(transport, "B")).expect("fits");
                 assert_eq!((same, other), (true, false), "a new key is a change");
             }
-            engine.close(key_of(LegId(1))).expect("open");
+            engine.close(leg_key(LegId(1))).expect("open");
         }
     }
 }

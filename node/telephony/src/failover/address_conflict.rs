@@ -18,7 +18,7 @@ const QUIET: Duration = Duration::from_secs(35);
 
 /// The other machines heard lately, by address.
 #[derive(Default)]
-pub(crate) struct Rivals(Mutex<BTreeMap<IpAddr, Rival>>);
+pub(crate) struct AddressConflicts(Mutex<BTreeMap<IpAddr, Rival>>);
 
 struct Rival {
     mac: Mac,
@@ -26,9 +26,9 @@ struct Rival {
     last: Instant,
 }
 
-impl Rivals {
+impl AddressConflicts {
     /// Another machine says that it has this address of ours.
-    pub fn heard(&self, address: IpAddr, mac: Mac, now: Instant) {
+    pub fn record_claim(&self, address: IpAddr, mac: Mac, now: Instant) {
         let mut known = self.0.lock();
         let rival = known.entry(address).or_insert(Rival {
             mac,
@@ -47,7 +47,7 @@ impl Rivals {
     }
 
     /// The machines that go on using an address of ours.
-    pub fn lasting(&self, now: Instant) -> BTreeMap<IpAddr, Mac> {
+    pub fn persistent(&self, now: Instant) -> BTreeMap<IpAddr, Mac> {
         let mut known = self.0.lock();
         known.retain(|_, rival| now.duration_since(rival.last) < QUIET);
         let stay = known.iter();
@@ -62,25 +62,25 @@ mod tests {
 
     #[test]
     fn machine_with_our_address_is_told_until_it_leaves() {
-        let (rivals, began) = (Rivals::default(), Instant::now());
+        let (rivals, began) = (AddressConflicts::default(), Instant::now());
         let at = |seconds| began + Duration::from_secs(seconds);
         let (ours, other) = (IpAddr::from([192, 0, 2, 10]), [2, 0, 0, 0, 0, 7]);
         for second in [0, 1, 5] {
-            rivals.heard(ours, other, at(second));
+            rivals.record_claim(ours, other, at(second));
         }
         assert!(
-            rivals.lasting(at(6)).is_empty(),
+            rivals.persistent(at(6)).is_empty(),
             "the last holder's machine"
         );
-        rivals.heard(ours, other, at(10));
-        assert_eq!(rivals.lasting(at(11)), BTreeMap::from([(ours, other)]));
-        assert!(rivals.lasting(at(50)).is_empty(), "it has left");
-        rivals.heard(ours, other, at(60));
-        assert!(rivals.lasting(at(61)).is_empty(), "it counts anew");
+        rivals.record_claim(ours, other, at(10));
+        assert_eq!(rivals.persistent(at(11)), BTreeMap::from([(ours, other)]));
+        assert!(rivals.persistent(at(50)).is_empty(), "it has left");
+        rivals.record_claim(ours, other, at(60));
+        assert!(rivals.persistent(at(61)).is_empty(), "it counts anew");
         rivals.forget(ours);
-        rivals.heard(ours, other, at(69));
+        rivals.record_claim(ours, other, at(69));
         assert!(
-            rivals.lasting(at(70)).is_empty(),
+            rivals.persistent(at(70)).is_empty(),
             "the address came back here"
         );
     }

@@ -13,11 +13,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use strowger_cluster::beat;
 use strowger_core::ids::NodeId;
-use strowger_core::site::TakeoverMode;
+use strowger_core::site::FailoverMode;
 use strowger_core::state::State;
 use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
-use strowger_sip::message::host_of;
+use strowger_sip::message::format_host;
 use tokio::net::UdpSocket;
 
 use crate::Shared;
@@ -70,7 +70,7 @@ pub async fn run(shared: Arc<Shared>) {
     let (mut silences, mut raised) = (Silences::default(), Vec::new());
     let port = shared.ports.udp;
     loop {
-        tokio::time::sleep_until(beat::within(EVERY)).await;
+        tokio::time::sleep_until(beat::aligned_deadline(EVERY)).await;
         let asked = held_elsewhere(&shared.state.read(), shared.node);
         let round = asked.into_iter().map(|held| async move {
             let answer = tokio::time::timeout(PATIENCE, ask((held.address, port).into())).await;
@@ -104,7 +104,7 @@ pub async fn run(shared: Arc<Shared>) {
 /// The service addresses that other nodes serve.
 fn held_elsewhere(state: &State, own: NodeId) -> Vec<Held> {
     let mut sites = state.sites.values();
-    if sites.any(|row| row.site.takeover == TakeoverMode::Reinvite) {
+    if sites.any(|row| row.site.takeover == FailoverMode::Reinvite) {
         return Vec::new();
     }
     let rows = state.addresses.values();
@@ -137,7 +137,7 @@ async fn ask(to: SocketAddr) -> io::Result<()> {
         // No firewall stands between the nodes of one machine.
         return Ok(());
     }
-    let host = host_of(own.ip());
+    let host = format_host(own.ip());
     let request = format!(
         "OPTIONS sip:{to} SIP/2.0\r\nVia: SIP/2.0/UDP {own};branch=z9hG4bK{unique:x};rport\r\n\
          Max-Forwards: 70\r\nFrom: <sip:{host}>;tag={unique:x}\r\nTo: <sip:{to}>\r\n\

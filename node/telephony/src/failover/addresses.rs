@@ -16,21 +16,21 @@ use std::time::{Duration, Instant};
 
 use socket2::{Domain, Protocol, Socket, Type};
 use strowger_actors::wake::WakeHub;
-use strowger_cluster::FencedOff;
+use strowger_cluster::FenceReason;
 use strowger_core::cluster::address::AddressRow;
-use strowger_core::cluster::host::Bar;
+use strowger_core::cluster::host::AddressBarReason;
 use strowger_core::ids::{LegId, NodeId};
 use strowger_core::state::command::Command;
 use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
-use strowger_platform::systemd::{self, Duty};
+use strowger_platform::systemd::{self, WatchdogCheck};
 use strowger_sip::endpoint::Endpoint;
 use strowger_sip::sdp;
-use strowger_sip::transport::{BindError, Vacated};
+use strowger_sip::transport::{BindError, VacatedListeners};
 use tracing::{debug, info, warn};
 
 use super::checkpoint::Checkpoint;
-use super::interface::{self, LiftError, RENEWAL};
+use super::interface::{self, AddAddressError, RENEWAL};
 use super::stale_connections;
 use crate::network::nat;
 use crate::{Shared, SipPorts, legs};
@@ -53,8 +53,11 @@ const SETTLED: Duration = Duration::from_secs(10);
 const CONNECT_AGAIN: Duration = Duration::from_millis(200);
 
 /// Watches for other machines that claim a service address.
-pub(crate) async fn judge(shared: Arc<Shared>) {
-    shared.interfaces.judge(|| shared.cluster.may_act()).await;
+pub(crate) async fn watch_conflicts(shared: Arc<Shared>) {
+    shared
+        .interfaces
+        .watch_conflicts(|| shared.cluster.can_act())
+        .await;
 }
 
 /// Keeps the bound addresses equal to those this node holds, for ever.
@@ -66,21 +69,21 @@ pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     loop {
         let guard = shared.cluster.read_guard();
         let is_watched = !guard.is_cancelled();
-        nat::settle(&shared);
+        nat::apply_config(&shared);
         let done = settle(&shared, &mut notes).await;
         if renewed.elapsed() >= RENEWAL {
             renewed = Instant::now();
-            interfaces.renew(shared.cluster.may_act()).await;
+            interfaces.renew(shared.cluster.can_act()).await;
             leave_unreachable(&shared, &mut notes).await;
             leave_vanished(&shared).await;
             tell_taken(&shared, &mut notes.taken);
             tell_rivals(&shared, &mut notes.rivals);
         }
-        if asked.elapsed() >= interface::QUESTIONS && shared.cluster.may_act() {
+        if asked.elapsed() >= interface::QUESTIONS && shared.cluster.can_act() {
             asked = Instant::now();
-            interfaces.question_all();
+            interfaces.probe_all();
         }
-        systemd::turned(Duty::Addresses);
+        systemd::report_alive(WatchdogCheck::Addresses);
         let pause = if done { LOOK } else { RETRY };
         tokio::select! {
             // A fenced node applies no entry that would wake it.
@@ -116,13 +119,13 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
         return true;
     }
     // The process is about to end. Until then the audio of its calls needs the addresses.
-    if matches!(shared.cluster.fenced_off(), Some(FencedOff::Disk(_))) {
+    if matches!(shared.cluster.fence_reason(), Some(FenceReason::Disk(_))) {
         return true;
     }
     let (rows, all): (BTreeMap<IpAddr, AddressRow>, BTreeSet<IpAddr>) = {
         let state = shared.state.read();
         // A fenced-off node does not learn any more that others have its addresses.
-        let up = shared.cluster.fenced_off().is_none()
+        let up = shared.cluster.fence_reason().is_none()
             && state
                 .nodes
                 .get(&shared.node)
@@ -137,27 +140,27 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
     let held: BTreeSet<IpAddr> = rows.keys().copied().collect();
     if !notes.swept && !all.is_empty() {
         notes.swept = true;
-        shared.interfaces.sweep(&all, &held).await;
+        shared.interfaces.remove_stale(&all, &held).await;
     }
-    let bound: BTreeSet<IpAddr> = endpoint.bound().into_iter().collect();
+    let bound: BTreeSet<IpAddr> = endpoint.bound_addresses().into_iter().collect();
     for address in bound.difference(&held) {
         release(shared, endpoint, *address).await;
     }
-    for address in shared.interfaces.lifted() {
+    for address in shared.interfaces.added_addresses() {
         // The address was put on an interface and could not be bound since.
         if !held.contains(&address) {
-            shared.interfaces.lower(address).await;
+            shared.interfaces.remove_address(address).await;
         }
     }
     notes.kept.retain(|address| held.contains(address));
     notes.trouble.retain(|address, _| held.contains(address));
     let mut done = true;
-    for address in shared.interfaces.yielded() {
+    for address in shared.interfaces.yielded_addresses() {
         // The address was given up while this node was cut off, and this node still holds it after
         // all.
-        if shared.cluster.may_act()
+        if shared.cluster.can_act()
             && held.contains(&address)
-            && let Err(why) = shared.interfaces.lift(address).await
+            && let Err(why) = shared.interfaces.add_address(address).await
         {
             done = false;
             trouble(shared, notes, address, Trouble::of_lift(&why)).await;
@@ -177,8 +180,8 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
                 let (shared, address, epoch) = (Arc::clone(shared), *address, row.epoch);
                 tokio::spawn(async move {
                     // Before the address is announced, phones would connect to its last machine, and be refused.
-                    legs::talks_connected(Arc::clone(&shared), address, epoch).await;
-                    stale_connections::tell(shared, address).await;
+                    legs::wait_resumed(Arc::clone(&shared), address, epoch).await;
+                    stale_connections::reset_connections(shared, address).await;
                 });
             }
             Err(why) => {
@@ -195,8 +198,8 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
 /// their addresses, so there the next holder can serve it a moment later.
 async fn release(shared: &Shared, endpoint: &Endpoint, address: IpAddr) {
     let vacated = endpoint.unbind(address).await;
-    shared.interfaces.lower(address).await;
-    if let Some(vacated) = vacated.filter(Vacated::had_connections) {
+    shared.interfaces.remove_address(address).await;
+    if let Some(vacated) = vacated.filter(VacatedListeners::had_connections) {
         tokio::spawn(async move {
             tokio::time::sleep(CONNECT_AGAIN).await;
             drop(vacated);
@@ -207,7 +210,7 @@ async fn release(shared: &Shared, endpoint: &Endpoint, address: IpAddr) {
 
 /// Why an address could not be taken.
 struct Trouble {
-    bar: Bar,
+    bar: AddressBarReason,
     /// The system's own error text.
     why: String,
     /// The trouble may pass by itself.
@@ -215,10 +218,13 @@ struct Trouble {
 }
 
 impl Trouble {
-    fn of_lift(why: &LiftError) -> Self {
-        let bar = why.bar();
+    fn of_lift(why: &AddAddressError) -> Self {
+        let bar = why.to_bar();
         Self {
-            may_pass: !matches!(bar, Bar::NoRights | Bar::Answers(_)),
+            may_pass: !matches!(
+                bar,
+                AddressBarReason::NoRights | AddressBarReason::Answers(_)
+            ),
             why: why.to_string(),
             bar,
         }
@@ -227,9 +233,9 @@ impl Trouble {
     fn of_bind(why: &BindError) -> Self {
         Self {
             bar: if why.is_in_use() {
-                Bar::PortTaken
+                AddressBarReason::PortTaken
             } else {
-                Bar::Refused
+                AddressBarReason::Refused
             },
             why: why.to_string(),
             may_pass: true,
@@ -245,7 +251,7 @@ async fn take(shared: &Arc<Shared>, row: &AddressRow) -> Result<(), Trouble> {
         return Ok(());
     };
     let moves = !shared.state.read().may_be_barred(address);
-    let bind = || endpoint.bind_ports(address, &shared.ports.at(address));
+    let bind = || endpoint.bind_ports(address, &shared.ports.for_address(address));
     match bind() {
         Ok(_) if moves => {
             let interfaces = Arc::clone(&shared.interfaces);
@@ -253,24 +259,27 @@ async fn take(shared: &Arc<Shared>, row: &AddressRow) -> Result<(), Trouble> {
             Ok(())
         }
         Ok(_) => Ok(()),
-        Err(why) if why.is_absent() && moves => {
+        Err(why) if why.is_address_unavailable() && moves => {
             // No node has had this address so far: a foreign machine may have it.
             let first = usize::try_from(row.epoch).unwrap_or(usize::MAX) <= 1 + row.barred.len();
             let answered = row
                 .barred
                 .values()
-                .any(|why| matches!(why, Bar::Answers(_)));
+                .any(|why| matches!(why, AddressBarReason::Answers(_)));
             if first || answered {
                 let asked = shared.interfaces.probe(address).await;
                 asked.map_err(|why| Trouble::of_lift(&why))?;
             }
-            let connected = legs::talks_connected(Arc::clone(shared), address, row.epoch);
-            let lifted = shared.interfaces.lift_quietly(address, connected).await;
+            let connected = legs::wait_resumed(Arc::clone(shared), address, row.epoch);
+            let lifted = shared
+                .interfaces
+                .add_address_deferred(address, connected)
+                .await;
             lifted.map_err(|why| Trouble::of_lift(&why))?;
             bind().map(drop).map_err(|why| Trouble::of_bind(&why))
         }
-        Err(why) if why.is_absent() => Err(Trouble {
-            bar: Bar::NotHere,
+        Err(why) if why.is_address_unavailable() => Err(Trouble {
+            bar: AddressBarReason::NotHere,
             why: why.to_string(),
             may_pass: false,
         }),
@@ -287,26 +296,26 @@ async fn trouble(shared: &Shared, notes: &mut Notes, address: IpAddr, trouble: T
         return;
     }
     notes.trouble.insert(address, now);
-    if bar != Bar::NotHere {
-        let next = bar.next();
+    if bar != AddressBarReason::NotHere {
+        let next = bar.remedy();
         warn!(code = code::BIND, %address, why, next, "cannot acquire service address");
     }
     // The nodes of a demonstration share all of 127.0.0.0/8. If the port is taken there, another
     // of these nodes has it and is about to end.
     let is_on_wire = || {
         !matches!(
-            interface::unreachable(address),
-            Some(LiftError::NoNetwork(_))
+            interface::reachability_error(address),
+            Some(AddAddressError::NoNetwork(_))
         )
     };
     let is_shared = address.is_loopback() && !is_on_wire();
-    if !(is_shared && bar == Bar::PortTaken) {
+    if !(is_shared && bar == AddressBarReason::PortTaken) {
         give_up(shared, address, bar).await;
     }
 }
 
 /// Tells the other nodes that this node cannot have an address.
-async fn give_up(shared: &Shared, address: IpAddr, why: Bar) {
+async fn give_up(shared: &Shared, address: IpAddr, why: AddressBarReason) {
     let command = Command::AddressBarred {
         node: shared.node,
         incarnation: shared.cluster.incarnation(),
@@ -322,8 +331,8 @@ async fn give_up(shared: &Shared, address: IpAddr, why: Bar) {
 /// Gives up addresses whose interface has been down for a while, so that a node with a working
 /// interface gets them. Without a lease this node does nothing: the others act for it anyway.
 async fn leave_unreachable(shared: &Shared, notes: &mut Notes) {
-    for address in shared.interfaces.lifted() {
-        let Some(why) = interface::unreachable(address) else {
+    for address in shared.interfaces.added_addresses() {
+        let Some(why) = interface::reachability_error(address) else {
             notes.trouble.remove(&address);
             let kept = {
                 let state = shared.state.read();
@@ -345,9 +354,9 @@ async fn leave_unreachable(shared: &Shared, notes: &mut Notes) {
                     && others.all(|node| !node.up || row.barred.contains_key(&node.id))
             })
         };
-        if shared.cluster.may_act() && !known {
+        if shared.cluster.can_act() && !known {
             let trouble = Trouble {
-                bar: Bar::LinkDown,
+                bar: AddressBarReason::LinkDown,
                 why: why.to_string(),
                 may_pass: true,
             };
@@ -363,12 +372,12 @@ async fn leave_vanished(shared: &Shared) {
     let Some(endpoint) = shared.endpoint() else {
         return;
     };
-    for address in endpoint.bound() {
+    for address in endpoint.bound_addresses() {
         let on_wire = !matches!(
-            interface::unreachable(address),
-            Some(LiftError::NoNetwork(_))
+            interface::reachability_error(address),
+            Some(AddAddressError::NoNetwork(_))
         );
-        if on_wire && !interface::is_here(address) && shared.cluster.may_act() {
+        if on_wire && !interface::is_local_address(address) && shared.cluster.can_act() {
             warn!(code = code::BIND, %address, "service address disappeared from its interface");
             endpoint.unbind(address).await;
         }
@@ -378,7 +387,7 @@ async fn leave_vanished(shared: &Shared) {
 /// Tells operators about ports for TLS or WebSocket that another program has. The address itself is
 /// served, so that it stays here.
 fn tell_taken(shared: &Shared, known: &mut BTreeMap<SocketAddr, Instant>) {
-    let taken = shared.endpoint().map(Endpoint::taken_ports);
+    let taken = shared.endpoint().map(Endpoint::conflicting_ports);
     let taken = taken.unwrap_or_default();
     let key = |port: &SocketAddr| format!("port {port}");
     known.retain(|port, _| {
@@ -403,7 +412,7 @@ fn tell_taken(shared: &Shared, known: &mut BTreeMap<SocketAddr, Instant>) {
 
 /// Tells operators about other machines that use service addresses of this node.
 fn tell_rivals(shared: &Shared, known: &mut BTreeSet<IpAddr>) {
-    let rivals = shared.interfaces.rivals();
+    let rivals = shared.interfaces.conflicts();
     let conditions = &shared.conditions;
     known.retain(|address| {
         let stays = rivals.contains_key(address);
@@ -426,7 +435,7 @@ fn tell_rivals(shared: &Shared, known: &mut BTreeSet<IpAddr>) {
 }
 
 /// Reports which addresses this node can have again, for ever.
-pub(crate) async fn reconsider(shared: Arc<Shared>) {
+pub(crate) async fn recheck_barred(shared: Arc<Shared>) {
     // For addresses at which a foreign machine answered: the present holder and epoch, and since
     // when.
     let mut holders: BTreeMap<IpAddr, (Option<NodeId>, u32, Instant)> = BTreeMap::new();
@@ -436,7 +445,7 @@ pub(crate) async fn reconsider(shared: Arc<Shared>) {
     every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         every.tick().await;
-        let barred: Vec<(AddressRow, Bar)> = {
+        let barred: Vec<(AddressRow, AddressBarReason)> = {
             let state = shared.state.read();
             let rows = state.addresses.values();
             let barred = rows.filter_map(|row| Some((row, row.barred.get(&shared.node)?)));
@@ -479,13 +488,15 @@ async fn foresee(shared: &Shared, doubts: &mut BTreeSet<IpAddr>) {
     doubts.retain(|address| others.contains(address));
     for address in others {
         // Nodes on one machine share its addresses: one that is here can be had.
-        if address.is_loopback() || interface::is_here(address) {
+        if address.is_loopback() || interface::is_local_address(address) {
             continue;
         }
-        let bar = match interface::unreachable(address) {
-            Some(why) => Some(why.bar()),
-            None if !strowger_platform::networks::may_move_addresses() => Some(Bar::NoRights),
-            None if !port_is_free(address, shared.ports) => Some(Bar::PortTaken),
+        let bar = match interface::reachability_error(address) {
+            Some(why) => Some(why.to_bar()),
+            None if !strowger_platform::networks::can_move_addresses() => {
+                Some(AddressBarReason::NoRights)
+            }
+            None if !port_is_free(address, shared.ports) => Some(AddressBarReason::PortTaken),
             None => None,
         };
         let Some(bar) = bar else {
@@ -493,7 +504,7 @@ async fn foresee(shared: &Shared, doubts: &mut BTreeSet<IpAddr>) {
             continue;
         };
         // Rights stay as they are. Anything else may pass by itself, so look twice.
-        if bar == Bar::NoRights || !doubts.insert(address) {
+        if bar == AddressBarReason::NoRights || !doubts.insert(address) {
             give_up(shared, address, bar).await;
         }
     }
@@ -514,18 +525,23 @@ async fn say_free(shared: &Shared, address: IpAddr) {
 
 /// Whether the reason why this node could not have an address is gone. `settled` says that the
 /// address has had the same holder for a while.
-async fn can_have(shared: &Shared, row: &AddressRow, why: &Bar, settled: bool) -> bool {
+async fn can_have(
+    shared: &Shared,
+    row: &AddressRow,
+    why: &AddressBarReason,
+    settled: bool,
+) -> bool {
     let address = row.address;
-    let is_reachable = || interface::unreachable(address).is_none();
+    let is_reachable = || interface::reachability_error(address).is_none();
     match why {
         // A running process gains no capabilities.
-        Bar::NoRights => false,
-        Bar::NotHere => interface::is_here(address),
-        Bar::NoNetwork | Bar::LinkDown => is_reachable(),
-        Bar::Refused => settled && is_reachable(),
-        Bar::PortTaken => port_is_free(address, shared.ports),
-        Bar::Answers(_) if row.holder.is_some() => settled,
-        Bar::Answers(_) => shared.interfaces.probe(address).await.is_ok(),
+        AddressBarReason::NoRights => false,
+        AddressBarReason::NotHere => interface::is_local_address(address),
+        AddressBarReason::NoNetwork | AddressBarReason::LinkDown => is_reachable(),
+        AddressBarReason::Refused => settled && is_reachable(),
+        AddressBarReason::PortTaken => port_is_free(address, shared.ports),
+        AddressBarReason::Answers(_) if row.holder.is_some() => settled,
+        AddressBarReason::Answers(_) => shared.interfaces.probe(address).await.is_ok(),
     }
 }
 
@@ -547,9 +563,10 @@ fn port_is_free(address: IpAddr, ports: SipPorts) -> bool {
 
 /// The first of these addresses that a foreign machine answers for. They are not service
 /// addresses yet. Where the network cannot be asked, no machine answers.
-pub async fn answering(shared: &Shared, addresses: &[IpAddr]) -> Option<(IpAddr, [u8; 6])> {
+pub async fn find_conflict(shared: &Shared, addresses: &[IpAddr]) -> Option<(IpAddr, [u8; 6])> {
     for address in addresses {
-        if let Err(LiftError::Answers(address, mac)) = shared.interfaces.probe(*address).await {
+        if let Err(AddAddressError::Answers(address, mac)) = shared.interfaces.probe(*address).await
+        {
             return Some((address, mac));
         }
     }
@@ -562,10 +579,10 @@ fn keep_ports(shared: &Shared, address: IpAddr) {
     let checkpoints: Vec<(LegId, Vec<u8>)> = {
         let state = shared.state.read();
         // It may have calls of its own from before it began to accompany another one.
-        let own = [address, state.lead_address(address)];
+        let own = [address, state.primary_address(address)];
         let calls = state.calls.values();
         let calls = calls.filter(|call| own.contains(&call.address));
-        let calls = calls.filter(|call| !shared.legs.is_ready_for(call));
+        let calls = calls.filter(|call| !shared.legs.is_prewarm_current(call));
         let legs = calls.flat_map(|call| &call.legs);
         let legs = legs.filter(|leg| leg.is_live());
         legs.filter_map(|leg| Some((leg.id, leg.checkpoint.clone()?)))
@@ -576,7 +593,7 @@ fn keep_ports(shared: &Shared, address: IpAddr) {
             // It has its ports by now.
             return None;
         }
-        let checkpoint = Checkpoint::read(checkpoint, &shared.vault)?;
+        let checkpoint = Checkpoint::decode(checkpoint, &shared.vault)?;
         let ours = sdp::parse(checkpoint.local_sdp()?).ok()?;
         let port = ours.stream()?.port;
         let here = shared.audio_address(&ours).is_none_or(|at| at == address);
@@ -587,7 +604,7 @@ fn keep_ports(shared: &Shared, address: IpAddr) {
         return;
     }
     debug!(%address, ports = ports.len(), "RTP ports reserved for failover");
-    if let Err(why) = shared.engine.keep_ports(address, ports) {
+    if let Err(why) = shared.engine.reserve_ports(address, ports) {
         debug!(%address, %why, "cannot reserve RTP ports for failover");
     }
 }

@@ -11,7 +11,7 @@ use socket2::SockFilter;
 pub(crate) type Mac = [u8; 6];
 
 /// The machine and the IP address that it claims.
-pub(crate) type Claim = (Mac, IpAddr);
+pub(crate) type AddressClaim = (Mac, IpAddr);
 
 /// EtherType of ARP.
 pub(crate) const ARP: u16 = 0x0806;
@@ -46,7 +46,7 @@ pub(crate) fn announcements(address: IpAddr, mac: Mac) -> Vec<Vec<u8>> {
 }
 
 /// The frame that asks whether a machine has an address, and claims nothing.
-pub(crate) fn question(address: IpAddr, mac: Mac) -> Vec<u8> {
+pub(crate) fn probe_frame(address: IpAddr, mac: Mac) -> Vec<u8> {
     match address {
         IpAddr::V4(address) => arp(Ipv4Addr::UNSPECIFIED, address, mac, 1),
         IpAddr::V6(address) => {
@@ -123,7 +123,7 @@ pub(crate) fn checksum((from, to): (IpAddr, IpAddr), protocol: u8, body: &[u8]) 
 }
 
 /// The machine and address from which a frame says it comes.
-pub(crate) fn sender(frame: &[u8]) -> Option<Claim> {
+pub(crate) fn parse_claim(frame: &[u8]) -> Option<AddressClaim> {
     let kind = frame.get(12..14)?;
     if kind == ARP.to_be_bytes() {
         let about = frame.get(14..20)?;
@@ -147,7 +147,7 @@ pub(crate) fn sender(frame: &[u8]) -> Option<Claim> {
 
 /// Lets a socket for IPv6 frames hear only neighbours that tell their addresses: the sound of calls
 /// does not reach this process twice.
-pub(crate) fn only_neighbours() -> [SockFilter; 8] {
+pub(crate) fn ndp_filter() -> [SockFilter; 8] {
     // Instructions of the classic packet filter (bpf(4)): load two bytes or one, compare, return.
     let (half, byte, is, end) = (0x28, 0x30, 0x15, 0x06);
     let at = u32::try_from(HEADERS).unwrap_or(u32::MAX);
@@ -173,7 +173,7 @@ mod tests {
     fn an_announcement_names_the_address_as_sender_and_target() {
         let address = Ipv4Addr::new(192, 0, 2, 10);
         for (frame, operation) in announcements(address.into(), MAC).iter().zip([1, 2]) {
-            assert_eq!(sender(frame), Some((MAC, address.into())));
+            assert_eq!(parse_claim(frame), Some((MAC, address.into())));
             assert_eq!(frame[38..42], address.octets());
             assert_eq!(frame[20..22], [0, operation]);
         }
@@ -186,7 +186,7 @@ mod tests {
         let [frame] = frames.as_slice() else {
             panic!("{frames:?}");
         };
-        assert_eq!(sender(frame), Some((MAC, address.into())));
+        assert_eq!(parse_claim(frame), Some((MAC, address.into())));
         assert_eq!(
             (frame.len(), &frame[..6]),
             (86, &[0x33, 0x33, 0, 0, 0, 1][..])
@@ -194,20 +194,20 @@ mod tests {
         let body = &frame[HEADERS..];
         let ends = (address.into(), ALL_NODES.into());
         assert_eq!(checksum(ends, ICMP, body), u16::MAX);
-        let asked = question(address.into(), MAC);
+        let asked = probe_frame(address.into(), MAC);
         assert_eq!(asked[..6], [0x33, 0x33, 0xff, 0x0a, 0, 0x10]);
-        assert_eq!(sender(&asked), None, "a question claims nothing");
+        assert_eq!(parse_claim(&asked), None, "a question claims nothing");
         assert!(frame.len().max(asked.len()) <= FRAME_MAX);
     }
 
     #[test]
     fn other_frames_have_no_sender() {
         let mut frame = arp(Ipv4Addr::LOCALHOST, Ipv4Addr::LOCALHOST, MAC, 1);
-        assert_eq!(sender(&frame[..30]), None, "cut short");
+        assert_eq!(parse_claim(&frame[..30]), None, "cut short");
         frame[17] = 6;
-        assert_eq!(sender(&frame), None, "not of IPv4");
+        assert_eq!(parse_claim(&frame), None, "not of IPv4");
         let mut frame = announcements(Ipv6Addr::LOCALHOST.into(), MAC).remove(0);
         frame[21] = 64;
-        assert_eq!(sender(&frame), None, "from beyond a router");
+        assert_eq!(parse_claim(&frame), None, "from beyond a router");
     }
 }

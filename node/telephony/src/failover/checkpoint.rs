@@ -32,7 +32,8 @@ const SECRETS: [&str; 2] = ["a=crypto:", "a=ice-pwd:"];
 
 /// The caller's INVITE.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct KeptInvite {
+#[serde(rename = "KeptInvite")]
+pub struct StoredInvite {
     /// The message as it arrived, without the proof that the caller knows a password.
     #[serde(with = "strowger_core::encoding::bytes")]
     pub raw: Vec<u8>,
@@ -48,14 +49,14 @@ pub struct KeptInvite {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Checkpoint {
     /// A caller's INVITE.
-    Invite(KeptInvite),
+    Invite(StoredInvite),
     /// An established dialog.
     Dialog(Box<Dialog>),
 }
 
 /// The part of a leg's encryption that stands in no description.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Encryption {
+pub struct SrtpCheckpoint {
     /// How far the encrypted streams of the far end had counted, the latest last.
     pub rollovers: Vec<Rollover>,
     /// The keys on which a browser has agreed.
@@ -64,7 +65,8 @@ pub struct Encryption {
 
 /// A checkpoint with keys, as it is sealed.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct WithKeys {
+#[serde(rename = "WithKeys")]
+pub struct KeyedCheckpoint {
     /// The checkpoint.
     checkpoint: Checkpoint,
     /// How far the encrypted streams of the far end had counted.
@@ -112,9 +114,9 @@ impl KeptKeys {
     }
 }
 
-impl KeptInvite {
+impl StoredInvite {
     /// Keeps an INVITE; `None` when it is too long.
-    pub fn of(invite: &IncomingInvite, epoch: u32) -> Option<Self> {
+    pub fn from_invite(invite: &IncomingInvite, epoch: u32) -> Option<Self> {
         let raw = without_proof(invite.request().clone());
         (raw.len() <= INVITE_MAX).then(|| Self {
             raw,
@@ -153,18 +155,18 @@ fn without_proof(mut request: Request) -> Vec<u8> {
 
 impl Checkpoint {
     /// Reads a row's checkpoint; `None` when it cannot be read.
-    pub fn read(bytes: &[u8], vault: &Vault) -> Option<Self> {
-        let (checkpoint, _) = Self::read_whole(bytes, vault)?;
+    pub fn decode(bytes: &[u8], vault: &Vault) -> Option<Self> {
+        let (checkpoint, _) = Self::decode_with_srtp(bytes, vault)?;
         Some(checkpoint)
     }
 
     /// The same, with the leg's encryption.
-    pub fn read_whole(bytes: &[u8], vault: &Vault) -> Option<(Self, Encryption)> {
+    pub fn decode_with_srtp(bytes: &[u8], vault: &Vault) -> Option<(Self, SrtpCheckpoint)> {
         let Some(plain) = vault.open_checkpoint(bytes) else {
-            return Some((encoding::decode(bytes).ok()?, Encryption::default()));
+            return Some((encoding::decode(bytes).ok()?, SrtpCheckpoint::default()));
         };
-        let whole: WithKeys = encoding::decode(&plain).ok()?;
-        let encryption = Encryption {
+        let whole: KeyedCheckpoint = encoding::decode(&plain).ok()?;
+        let encryption = SrtpCheckpoint {
             rollovers: whole.rollovers,
             keys: whole.keys.and_then(|kept| kept.keys()),
         };
@@ -172,11 +174,11 @@ impl Checkpoint {
     }
 
     /// As a row holds it: sealed if there are keys in it or beside it.
-    pub fn bytes(self, encryption: Encryption, vault: &Vault) -> Vec<u8> {
+    pub fn encode(self, encryption: SrtpCheckpoint, vault: &Vault) -> Vec<u8> {
         if encryption.keys.is_none() && !self.has_secrets() {
-            return encoding::encode_in_order(&self);
+            return encoding::encode_positional(&self);
         }
-        let whole = WithKeys {
+        let whole = KeyedCheckpoint {
             checkpoint: self,
             rollovers: encryption.rollovers,
             keys: encryption.keys.as_ref().map(KeptKeys::of),
@@ -216,12 +218,12 @@ impl Checkpoint {
     }
 
     /// The dialog, for a node that only has to end it. `None` for a caller who was not answered.
-    pub fn dialog(self, endpoint: &Endpoint, leg: LegId) -> Option<Dialog> {
+    pub fn into_dialog(self, endpoint: &Endpoint, leg: LegId) -> Option<Dialog> {
         match self {
             Self::Dialog(dialog) => Some(*dialog),
             Self::Invite(kept) => {
                 kept.answer.as_ref()?;
-                endpoint.dialog_of(&kept.raw, kept.flow, kept.token(leg))
+                endpoint.dialog_from_invite(&kept.raw, kept.flow, kept.token(leg))
             }
         }
     }
@@ -253,14 +255,14 @@ mod tests {
         let address = |text: &str| text.parse().expect("an address");
         let kept = |raw: &str, answer: Option<&str>| {
             let flow = Flow::udp(address("192.0.2.10:5060"), address("192.0.2.20:5060"));
-            Checkpoint::Invite(KeptInvite {
+            Checkpoint::Invite(StoredInvite {
                 raw: raw.into(),
                 flow,
                 epoch: 1,
                 answer: answer.map(str::to_owned),
             })
         };
-        let counts = Encryption {
+        let counts = SrtpCheckpoint {
             rollovers: vec![Rollover { ssrc: 7, count: 2 }],
             keys: None,
         };
@@ -270,7 +272,7 @@ mod tests {
             theirs: key(b't'),
             mki: 0,
         };
-        let agreed = Encryption {
+        let agreed = SrtpCheckpoint {
             keys: Some(keys),
             ..counts.clone()
         };
@@ -284,13 +286,13 @@ mod tests {
             (kept("v=0\r\n", Some(line)), &counts, true),
             (kept(password, None), &agreed, true),
         ] {
-            let bytes = checkpoint.bytes(encryption.clone(), &own);
+            let bytes = checkpoint.encode(encryption.clone(), &own);
             let shown = String::from_utf8_lossy(&bytes);
             for secret in ["geheim", "oooo", "tttt"] {
                 assert!(!shown.contains(secret), "{shown}");
             }
-            assert_eq!(Checkpoint::read(&bytes, &other).is_none(), is_secret);
-            let (again, known) = Checkpoint::read_whole(&bytes, &own).expect("ours");
+            assert_eq!(Checkpoint::decode(&bytes, &other).is_none(), is_secret);
+            let (again, known) = Checkpoint::decode_with_srtp(&bytes, &own).expect("ours");
             assert_eq!(again.flow().remote, address("192.0.2.20:5060"));
             let wanted = is_secret.then(|| encryption.clone());
             assert_eq!(known, wanted.unwrap_or_default());

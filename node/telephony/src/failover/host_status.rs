@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_cluster::beat;
-use strowger_core::cluster::host::{Backups, Disk, Host};
+use strowger_core::cluster::host::{BackupStatus, DiskStatus, HostReport};
 use strowger_core::state::command::Command;
 use strowger_platform::alarms::Severity;
 use strowger_platform::backup_status;
@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use tracing::debug;
 
 use crate::Shared;
-use crate::survivability::Survivor;
+use crate::survivability::Survivability;
 
 /// How often the disk is checked. A flood of requests or a large copy fills a disk within
 /// seconds.
@@ -34,17 +34,17 @@ const PROPOSE: Duration = Duration::from_secs(1);
 impl Shared {
     /// True while this node may begin new work: its own disk has room, and so have the disks of a
     /// majority.
-    pub fn has_room(&self) -> bool {
-        self.disk.state() != Disk::Full && self.state.read().has_room()
+    pub fn has_disk_space(&self) -> bool {
+        self.disk.state() != DiskStatus::Full && self.state.read().has_disk_quorum()
     }
 }
 
 /// Raises and clears the operator's alarms about the disk.
-fn tell(shared: &Shared, disk: Disk) {
+fn tell(shared: &Shared, disk: DiskStatus) {
     let conditions = &shared.conditions;
-    let free = shared.disk.free().unwrap_or_default();
+    let free = shared.disk.free_bytes().unwrap_or_default();
     let free_mb = free >> 20;
-    if disk == Disk::Full {
+    if disk == DiskStatus::Full {
         let what = format!(
             "the disk is nearly full ({free_mb} MB left): the node is rejecting new calls and writes"
         );
@@ -53,7 +53,7 @@ fn tell(shared: &Shared, disk: Disk) {
     } else {
         conditions.clear(code::DISK_FULL, "disk");
     }
-    if disk == Disk::Low {
+    if disk == DiskStatus::Low {
         let what = format!("low disk space ({free_mb} MB left)");
         let next = "free up disk space before new calls are rejected";
         let severity = if free < STORE_NEEDS {
@@ -69,29 +69,29 @@ fn tell(shared: &Shared, disk: Disk) {
 
 /// Reports every change, for ever.
 pub async fn run(shared: Arc<Shared>) {
-    let (mut networks, mut backups) = (Vec::new(), Backups::default());
+    let (mut networks, mut backups) = (Vec::new(), BackupStatus::default());
     let mut rest_read: Option<Instant> = None;
     loop {
         let disk = Arc::clone(&shared.disk);
-        let looked = tokio::task::spawn_blocking(move || disk.look()).await;
+        let looked = tokio::task::spawn_blocking(move || disk.check()).await;
         tell(&shared, looked.as_ref().copied().unwrap_or_default());
         if rest_read.is_none_or(|at| at.elapsed() >= REST_LOOK) {
             rest_read = Some(Instant::now());
             networks = strowger_platform::networks::networks();
             networks.truncate(strowger_core::limits::NETWORKS_PER_NODE);
             let disk = Arc::clone(&shared.disk);
-            let noted = tokio::task::spawn_blocking(move || backup_status::read(disk.folder()));
-            backups = noted.await.unwrap_or_default().bounded();
+            let noted = tokio::task::spawn_blocking(move || backup_status::read(disk.dir()));
+            backups = noted.await.unwrap_or_default().truncated();
         }
         let survivor = shared
-            .survivor()
+            .survivability()
             .filter(|_| shared.state.read().has_level(2));
-        let pinned = survivor.map(Survivor::pinned);
-        let host = Host {
+        let pinned = survivor.map(Survivability::pinned_addresses);
+        let host = HostReport {
             networks: networks.clone(),
             disk: looked.unwrap_or_default(),
             backups: backups.clone(),
-            wiped: shared.cluster.wiped(),
+            wiped: shared.cluster.wiped_index(),
             pinned: pinned.unwrap_or_default(),
         };
         let incarnation = shared.cluster.incarnation();
@@ -111,18 +111,18 @@ pub async fn run(shared: Arc<Shared>) {
                 debug!(%why, "cannot commit host status yet");
             }
         }
-        let has_plenty = shared.disk.free().is_some_and(|free| free >= PLENTY);
+        let has_plenty = shared.disk.free_bytes().is_some_and(|free| free >= PLENTY);
         let pause = if is_known && has_plenty {
             LOOK_IN_PEACE
         } else {
             LOOK
         };
-        tokio::time::sleep_until(beat::within(pause)).await;
+        tokio::time::sleep_until(beat::aligned_deadline(pause)).await;
     }
 }
 
 /// Waits until the other nodes know this machine's networks, at most `PROPOSE` and one `LOOK`.
-pub async fn told(shared: &Shared) {
+pub async fn wait_reported(shared: &Shared) {
     let known = || {
         let state = shared.state.read();
         let own = state.nodes.get(&shared.node).filter(|node| node.up);

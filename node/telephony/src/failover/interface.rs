@@ -34,15 +34,15 @@ use rtnetlink::packet_route::address::{
     AddressAttribute, AddressHeaderFlags, AddressMessage, CacheInfo,
 };
 use socket2::{Domain, Protocol, Socket, Type};
-use strowger_core::cluster::host::Bar;
-use strowger_platform::descriptors::closed_last;
+use strowger_core::cluster::host::AddressBarReason;
+use strowger_platform::descriptors::move_to_low_fd;
 use strowger_platform::networks::network_of;
 use tokio::sync::mpsc;
 use tracing::{debug, info, warn};
 
-use super::address_conflict::Rivals;
+use super::address_conflict::AddressConflicts;
 use super::arp_ndp::{
-    ARP, Claim, FRAME_MAX, IPV6, Mac, announcements, only_neighbours, question, sender,
+    ARP, AddressClaim, FRAME_MAX, IPV6, Mac, announcements, ndp_filter, parse_claim, probe_frame,
 };
 
 /// How long the kernel keeps an address that its holder does not renew, in seconds. It is
@@ -65,7 +65,7 @@ pub const QUESTIONS: Duration = Duration::from_secs(10);
 
 /// Why an address cannot be had.
 #[derive(Debug, thiserror::Error)]
-pub enum LiftError {
+pub enum AddAddressError {
     /// No interface that is up reaches its network.
     #[error(
         "{0} is not in the subnet of any local interface; use service addresses in the nodes' \
@@ -94,7 +94,7 @@ pub enum LiftError {
     },
 }
 
-impl LiftError {
+impl AddAddressError {
     fn of(what: &'static str, error: &io::Error) -> Self {
         if error.kind() == io::ErrorKind::PermissionDenied {
             return Self::NoRights(what);
@@ -114,13 +114,13 @@ impl LiftError {
     }
 
     /// The same reason, as other nodes are told it.
-    pub fn bar(&self) -> Bar {
+    pub fn to_bar(&self) -> AddressBarReason {
         match self {
-            Self::NoNetwork(_) => Bar::NoNetwork,
-            Self::LinkDown(_) => Bar::LinkDown,
-            Self::Answers(_, mac) => Bar::Answers(*mac),
-            Self::NoRights(_) => Bar::NoRights,
-            Self::Refused { .. } => Bar::Refused,
+            Self::NoNetwork(_) => AddressBarReason::NoNetwork,
+            Self::LinkDown(_) => AddressBarReason::LinkDown,
+            Self::Answers(_, mac) => AddressBarReason::Answers(*mac),
+            Self::NoRights(_) => AddressBarReason::NoRights,
+            Self::Refused { .. } => AddressBarReason::Refused,
         }
     }
 }
@@ -134,7 +134,7 @@ struct Nic {
 }
 
 /// Addresses asked for, and the machine that answered at each.
-type Asked = Arc<Mutex<BTreeMap<IpAddr, Option<Mac>>>>;
+type NeighbourProbes = Arc<Mutex<BTreeMap<IpAddr, Option<Mac>>>>;
 
 /// How often the network is asked whether a machine has an address, and the pause after each
 /// time. RFC 5227 waits for seconds, but a running machine answers within milliseconds.
@@ -150,10 +150,10 @@ pub struct Interfaces {
     /// Addresses given up because another machine announced them.
     yielded: Mutex<BTreeSet<IpAddr>>,
     kernel: tokio::sync::OnceCell<Kernel>,
-    heard: mpsc::Sender<Claim>,
-    claims: tokio::sync::Mutex<mpsc::Receiver<Claim>>,
-    asked: Asked,
-    rivals: Rivals,
+    heard: mpsc::Sender<AddressClaim>,
+    claims: tokio::sync::Mutex<mpsc::Receiver<AddressClaim>>,
+    asked: NeighbourProbes,
+    rivals: AddressConflicts,
 }
 
 struct Kernel {
@@ -171,8 +171,8 @@ impl Default for Interfaces {
             kernel: tokio::sync::OnceCell::new(),
             heard,
             claims: tokio::sync::Mutex::new(claims),
-            asked: Asked::default(),
-            rivals: Rivals::default(),
+            asked: NeighbourProbes::default(),
+            rivals: AddressConflicts::default(),
         }
     }
 }
@@ -181,20 +181,21 @@ impl Interfaces {
     /// Puts `address` on the interface of its network and announces it.
     ///
     /// # Errors
-    /// [`LiftError`].
-    pub async fn lift(self: &Arc<Self>, address: IpAddr) -> Result<(), LiftError> {
-        self.lift_quietly(address, std::future::ready(())).await
+    /// [`AddAddressError`].
+    pub async fn add_address(self: &Arc<Self>, address: IpAddr) -> Result<(), AddAddressError> {
+        self.add_address_deferred(address, std::future::ready(()))
+            .await
     }
 
     /// The same, but the address is announced only when `is_ready` has ended.
     ///
     /// # Errors
-    /// [`LiftError`].
-    pub async fn lift_quietly(
+    /// [`AddAddressError`].
+    pub async fn add_address_deferred(
         self: &Arc<Self>,
         address: IpAddr,
         is_ready: impl Future<Output = ()> + Send + 'static,
-    ) -> Result<(), LiftError> {
+    ) -> Result<(), AddAddressError> {
         let nic = nic_of(address)?;
         let kernel = self.kernel().await?;
         put(&kernel.handle, address, nic).await?;
@@ -214,9 +215,9 @@ impl Interfaces {
     /// Asks the network whether another machine has `address`.
     ///
     /// # Errors
-    /// [`LiftError::Answers`] if another machine has it, another [`LiftError`] if the network
+    /// [`AddAddressError::Answers`] if another machine has it, another [`AddAddressError`] if the network
     /// cannot be asked.
-    pub async fn probe(&self, address: IpAddr) -> Result<(), LiftError> {
+    pub async fn probe(&self, address: IpAddr) -> Result<(), AddAddressError> {
         let nic = nic_of(address)?;
         let kernel = self.kernel().await?;
         self.asked.lock().insert(address, None);
@@ -224,7 +225,7 @@ impl Interfaces {
         for _ in 0..PROBES {
             if let Err(error) = sendto(
                 kernel.wire.as_raw_fd(),
-                &question(address, nic.mac),
+                &probe_frame(address, nic.mac),
                 &nic.link,
                 MsgFlags::MSG_DONTWAIT,
             ) {
@@ -238,19 +239,19 @@ impl Interfaces {
         }
         self.asked.lock().remove(&address);
         match answered.filter(|mac| *mac != nic.mac) {
-            Some(mac) => Err(LiftError::Answers(address, mac)),
+            Some(mac) => Err(AddAddressError::Answers(address, mac)),
             None => Ok(()),
         }
     }
 
-    /// Asks the network whether other machines have addresses of this one. [`Interfaces::judge`] hears the answers.
-    pub fn question_all(&self) {
+    /// Asks the network whether other machines have addresses of this one. [`Interfaces::watch_conflicts`] hears the answers.
+    pub fn probe_all(&self) {
         let Some(kernel) = self.kernel.get() else {
             return;
         };
         let socket = kernel.wire.as_raw_fd();
         for (address, nic) in &*self.lifted.lock() {
-            let frame = question(*address, nic.mac);
+            let frame = probe_frame(*address, nic.mac);
             if let Err(error) = sendto(socket, &frame, &nic.link, MsgFlags::MSG_DONTWAIT) {
                 debug!(%address, %error, "cannot send ARP/NDP request");
             }
@@ -258,8 +259,8 @@ impl Interfaces {
     }
 
     /// Other machines that go on using an address of this one, with their hardware addresses.
-    pub fn rivals(&self) -> BTreeMap<IpAddr, Mac> {
-        let mut rivals = self.rivals.lasting(Instant::now());
+    pub fn conflicts(&self) -> BTreeMap<IpAddr, Mac> {
+        let mut rivals = self.rivals.persistent(Instant::now());
         let lifted = self.lifted.lock();
         rivals.retain(|address, _| lifted.contains_key(address));
         rivals
@@ -274,14 +275,14 @@ impl Interfaces {
         };
         if let Ok(Some(message)) = find(&kernel.handle, address, nic).await
             && has_lifetime(&message)
-            && let Err(why) = self.lift(address).await
+            && let Err(why) = self.add_address(address).await
         {
             warn!(code = "SW0107", %address, %why, "cannot renew service address");
         }
     }
 
     /// Removes `address` from its interface, if this process put it there.
-    pub async fn lower(&self, address: IpAddr) {
+    pub async fn remove_address(&self, address: IpAddr) {
         self.yielded.lock().remove(&address);
         let Some(nic) = self.lifted.lock().remove(&address) else {
             return;
@@ -290,7 +291,7 @@ impl Interfaces {
     }
 
     /// Removes all of them.
-    pub async fn lower_all(&self) {
+    pub async fn remove_all(&self) {
         let all = std::mem::take(&mut *self.lifted.lock());
         for (address, nic) in all {
             self.remove(address, nic).await;
@@ -298,12 +299,12 @@ impl Interfaces {
     }
 
     /// The addresses that this process has put on interfaces.
-    pub fn lifted(&self) -> Vec<IpAddr> {
+    pub fn added_addresses(&self) -> Vec<IpAddr> {
         self.lifted.lock().keys().copied().collect()
     }
 
     /// The addresses given up because another machine announced them.
-    pub fn yielded(&self) -> Vec<IpAddr> {
+    pub fn yielded_addresses(&self) -> Vec<IpAddr> {
         self.yielded.lock().iter().copied().collect()
     }
 
@@ -329,7 +330,7 @@ impl Interfaces {
 
     /// Removes addresses that an earlier process of this node put on interfaces and that this node
     /// does not hold now: those of `ours` that have a lifetime.
-    pub async fn sweep(&self, ours: &BTreeSet<IpAddr>, held: &BTreeSet<IpAddr>) {
+    pub async fn remove_stale(&self, ours: &BTreeSet<IpAddr>, held: &BTreeSet<IpAddr>) {
         let stale: Vec<(IpAddr, Nic)> = ours
             .difference(held)
             .filter_map(|address| Some((*address, nic_of(*address).ok()?)))
@@ -396,21 +397,21 @@ impl Interfaces {
         }
     }
 
-    async fn kernel(&self) -> Result<&Kernel, LiftError> {
+    async fn kernel(&self) -> Result<&Kernel, AddAddressError> {
         let open = async || {
-            let refused = |what| move |error: io::Error| LiftError::of(what, &error);
+            let refused = |what| move |error: io::Error| AddAddressError::of(what, &error);
             let (connection, handle, _) =
                 rtnetlink::new_connection().map_err(refused("netlink"))?;
             tokio::spawn(connection);
             let socket = |kind: u16| {
                 let protocol = Protocol::from(i32::from(kind.to_be()));
                 let socket = Socket::new(Domain::PACKET, Type::RAW, Some(protocol));
-                let socket = socket.map(|socket| Socket::from(closed_last(socket.into())));
+                let socket = socket.map(|socket| Socket::from(move_to_low_fd(socket.into())));
                 let socket = socket.map(Arc::new);
                 socket.map_err(refused("opening an ARP/NDP socket"))
             };
             let (four, six) = (socket(ARP)?, socket(IPV6)?);
-            six.attach_filter(&only_neighbours())
+            six.attach_filter(&ndp_filter())
                 .map_err(refused("listening for ARP/NDP"))?;
             let wire = Arc::clone(&four);
             // Their own threads: tokio waits for no sockets of this kind.
@@ -428,7 +429,7 @@ impl Interfaces {
 
     /// Decides, for ever, what to do when another machine announces an address of this one. `sure`
     /// says whether this node's lease is valid.
-    pub async fn judge(&self, sure: impl Fn() -> bool) {
+    pub async fn watch_conflicts(&self, sure: impl Fn() -> bool) {
         let mut claims = self.claims.lock().await;
         while let Some((mac, address)) = claims.recv().await {
             let Some(nic) = self.lifted.lock().get(&address).copied() else {
@@ -440,7 +441,7 @@ impl Interfaces {
             }
             if sure() {
                 debug!(%address, "another host announced a service address held by this node");
-                self.rivals.heard(address, mac, Instant::now());
+                self.rivals.record_claim(address, mac, Instant::now());
                 self.say(address, nic);
                 // If both machines are sure, they must not flood the network.
                 tokio::time::sleep(Duration::from_millis(100)).await;
@@ -454,12 +455,12 @@ impl Interfaces {
 }
 
 /// Reads what neighbours say on all interfaces, until nothing takes in the claims any more.
-fn listen_on(mut socket: &Socket, heard: &mpsc::Sender<Claim>, asked: &Asked) {
+fn listen_on(mut socket: &Socket, heard: &mpsc::Sender<AddressClaim>, asked: &NeighbourProbes) {
     let mut frame = [0; FRAME_MAX];
     while !heard.is_closed() {
         match socket.read(&mut frame) {
             Ok(length) => {
-                if let Some(claim) = sender(&frame[..length]) {
+                if let Some(claim) = parse_claim(&frame[..length]) {
                     if let Some(answered) = asked.lock().get_mut(&claim.1) {
                         *answered = Some(claim.0);
                     }
@@ -484,7 +485,7 @@ fn is_own(mac: Mac) -> bool {
 }
 
 /// True when an interface of this machine has the address.
-pub fn is_here(address: IpAddr) -> bool {
+pub fn is_local_address(address: IpAddr) -> bool {
     let mut interfaces = getifaddrs().into_iter().flatten();
     interfaces.any(|one| network_of(&one).is_some_and(|network| network.addr() == address))
 }
@@ -492,17 +493,18 @@ pub fn is_here(address: IpAddr) -> bool {
 /// True for a source that is this machine itself.
 pub fn is_this_machine(source: IpAddr) -> bool {
     let source = source.to_canonical();
-    source.is_loopback() || is_here(source)
+    source.is_loopback() || is_local_address(source)
 }
 
 /// Why this machine cannot reach the network of `address`, when it cannot.
-pub fn unreachable(address: IpAddr) -> Option<LiftError> {
+pub fn reachability_error(address: IpAddr) -> Option<AddAddressError> {
     nic_of(address).err()
 }
 
 /// The interface that reaches the network of `address`.
-fn nic_of(address: IpAddr) -> Result<Nic, LiftError> {
-    let all = getifaddrs().map_err(|error| LiftError::of("listing interfaces", &error.into()))?;
+fn nic_of(address: IpAddr) -> Result<Nic, AddAddressError> {
+    let all =
+        getifaddrs().map_err(|error| AddAddressError::of("listing interfaces", &error.into()))?;
     let all: Vec<_> = all.collect();
     let reaches = |interface: &&InterfaceAddress| {
         let network = network_of(interface);
@@ -514,17 +516,19 @@ fn nic_of(address: IpAddr) -> Result<Nic, LiftError> {
     let works = InterfaceFlags::IFF_UP | InterfaceFlags::IFF_RUNNING;
     let mut reaching = all.iter().filter(reaches).peekable();
     if reaching.peek().is_none() {
-        return Err(LiftError::NoNetwork(address));
+        return Err(AddAddressError::NoNetwork(address));
     }
     let working = reaching.find(|interface| interface.flags.contains(works));
-    let name = &working.ok_or(LiftError::LinkDown(address))?.interface_name;
+    let name = &working
+        .ok_or(AddAddressError::LinkDown(address))?
+        .interface_name;
     let link = all
         .iter()
         .filter(|interface| interface.interface_name == *name)
         .find_map(|interface| interface.address.as_ref()?.as_link_addr().copied());
-    let link = link.ok_or(LiftError::NoNetwork(address))?;
-    let mac = link.addr().ok_or(LiftError::NoNetwork(address))?;
-    let index = u32::try_from(link.ifindex()).map_err(|_| LiftError::NoNetwork(address))?;
+    let link = link.ok_or(AddAddressError::NoNetwork(address))?;
+    let mac = link.addr().ok_or(AddAddressError::NoNetwork(address))?;
+    let index = u32::try_from(link.ifindex()).map_err(|_| AddAddressError::NoNetwork(address))?;
     Ok(Nic { index, mac, link })
 }
 
@@ -533,7 +537,7 @@ fn whole(address: IpAddr) -> u8 {
     if address.is_ipv4() { 32 } else { 128 }
 }
 
-async fn put(handle: &Handle, address: IpAddr, nic: Nic) -> Result<(), LiftError> {
+async fn put(handle: &Handle, address: IpAddr, nic: Nic) -> Result<(), AddAddressError> {
     let request = handle.address().add(nic.index, address, whole(address));
     let mut request = request.replace();
     let mut lifetime = CacheInfo::default();
@@ -549,7 +553,7 @@ async fn put(handle: &Handle, address: IpAddr, nic: Nic) -> Result<(), LiftError
     let attributes = &mut message.attributes;
     attributes.push(AddressAttribute::CacheInfo(lifetime));
     let put = request.execute().await;
-    put.map_err(|error| LiftError::of_netlink("adding an address to an interface", &error))
+    put.map_err(|error| AddAddressError::of_netlink("adding an address to an interface", &error))
 }
 
 async fn find(
@@ -584,7 +588,7 @@ mod tests {
         for documentation in ["203.0.113.77", "2001:db8::77"] {
             let documentation = documentation.parse().expect("an address");
             let why = nic_of(documentation).map(|nic| nic.index);
-            assert!(matches!(why, Err(LiftError::NoNetwork(at)) if at == documentation));
+            assert!(matches!(why, Err(AddAddressError::NoNetwork(at)) if at == documentation));
             assert!(!is_this_machine(documentation));
         }
     }

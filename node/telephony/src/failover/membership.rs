@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_actors::membership::{ClusterDuties, LOOK, Membership, PROPOSE};
+use strowger_actors::membership::{ClusterJobs, LOOK, Membership, PROPOSE};
 use strowger_actors::wake::WakeHub;
 use strowger_cluster::{Cluster, Liveness, beat};
 use strowger_core::ids::{NodeId, TenantId};
@@ -12,7 +12,7 @@ use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
 use strowger_dialplan::business_hours;
 use strowger_platform::fault::code;
-use strowger_platform::systemd::{self, Duty};
+use strowger_platform::systemd::{self, WatchdogCheck};
 use tracing::{debug, info, warn};
 
 use crate::Shared;
@@ -36,22 +36,22 @@ impl Membership for Member {
     }
 
     fn lease_valid(&self) -> bool {
-        self.0.may_act()
+        self.0.can_act()
     }
 
     fn surrender_lease(&self, declared: TimeMs) {
         self.0.surrender_lease(declared.0);
     }
 
-    fn leads(&self) -> bool {
+    fn is_leader(&self) -> bool {
         self.0.leader() == Some(self.0.node())
     }
 
-    fn leads_up_to_date(&self) -> bool {
-        self.0.leads_up_to_date()
+    fn is_caught_up_leader(&self) -> bool {
+        self.0.is_caught_up_leader()
     }
 
-    fn over(&self, node: NodeId) -> Option<u64> {
+    fn expired_incarnation(&self, node: NodeId) -> Option<u64> {
         match self.0.liveness(node.0) {
             Liveness::Dead {
                 incarnation,
@@ -64,26 +64,26 @@ impl Membership for Member {
         }
     }
 
-    fn declares(&self, node: NodeId, begins: bool) {
-        self.0.declares(node.0, begins);
+    fn set_declaring_down(&self, node: NodeId, begins: bool) {
+        self.0.set_declaring_down(node.0, begins);
     }
 
-    fn turn_within(&self, pause: Duration) -> tokio::time::Instant {
-        beat::within(pause)
+    fn coalesced_deadline(&self, pause: Duration) -> tokio::time::Instant {
+        beat::aligned_deadline(pause)
     }
 
     fn now(&self) -> TimeMs {
         TimeMs(self.0.clock_ms())
     }
 
-    fn fence_off(&self, index: u64) {
+    fn fence(&self, index: u64) {
         self.0.fence_off(index);
     }
 }
 
 /// Starts the tasks of the duties.
 pub fn start(shared: &Arc<Shared>, wakes: &WakeHub, witness: bool) {
-    let cluster_duties = ClusterDuties {
+    let cluster_duties = ClusterJobs {
         witness,
         node: shared.node,
         address: shared.address,
@@ -96,9 +96,13 @@ pub fn start(shared: &Arc<Shared>, wakes: &WakeHub, witness: bool) {
     shared.spawn("business-hours", move |shared| hours(shared, steps.clone()));
     let wakes = wakes.clone();
     strowger_supervisor::spawn("timers", &cluster_duties, move |duties| {
-        duties.tick(wakes.clone())
+        duties.run_ticks(wakes.clone())
     });
-    strowger_supervisor::spawn("state-comparison", &cluster_duties, ClusterDuties::compare);
+    strowger_supervisor::spawn(
+        "state-comparison",
+        &cluster_duties,
+        ClusterJobs::run_hash_comparison,
+    );
     shared.spawn("lease", lease);
     shared.spawn("membership", move |shared| {
         membership(shared, cluster_duties.clone())
@@ -106,7 +110,7 @@ pub fn start(shared: &Arc<Shared>, wakes: &WakeHub, witness: bool) {
 }
 
 /// Announces this node, declares others down, and raises the feature level.
-async fn membership(shared: Arc<Shared>, cluster_duties: ClusterDuties) {
+async fn membership(shared: Arc<Shared>, cluster_duties: ClusterJobs) {
     let mut events = shared.cluster.events();
     let mut applied = shared.cluster.applied();
     let mut noted = None;
@@ -115,24 +119,24 @@ async fn membership(shared: Arc<Shared>, cluster_duties: ClusterDuties) {
         // A new leader declares nodes down as soon as it has applied what earlier leaders
         // committed.
         let catches_up = shared.cluster.leader() == Some(shared.cluster.node())
-            && !shared.cluster.leads_up_to_date();
-        let taken = shared.state.read().own_address_taken(shared.address);
+            && !shared.cluster.is_caught_up_leader();
+        let taken = shared.state.read().node_address_conflict(shared.address);
         match &taken {
-            None => cluster_duties.announce().await,
+            None => cluster_duties.announce_up().await,
             Some(why) if noted.is_none_or(|at: Instant| at.elapsed() > TELL_AGAIN) => {
                 noted = Some(Instant::now());
                 warn!(code = code::OWN_ADDRESS, why, "node cannot enter service");
             }
             Some(_) => {}
         }
-        cluster_duties.declare().await;
-        cluster_duties.raise().await;
-        systemd::turned(Duty::Cluster);
+        cluster_duties.declare_dead_nodes().await;
+        cluster_duties.raise_feature_level().await;
+        systemd::report_alive(WatchdogCheck::Cluster);
         tokio::select! {
             _ = applied.changed(), if catches_up => {}
             // If this reader falls behind it loses events, but no state: it checks again at once.
             _ = events.recv() => {}
-            () = tokio::time::sleep_until(beat::within(LOOK)) => {}
+            () = tokio::time::sleep_until(beat::aligned_deadline(LOOK)) => {}
         }
     }
 }
@@ -169,7 +173,7 @@ async fn hours(shared: Arc<Shared>, wakes: WakeHub) {
             let command = Command::HoursSet {
                 tenant: row.site.tenant.clone(),
                 site_version: row.version,
-                times: business_hours::times(&row.site, now),
+                times: business_hours::open_times(&row.site, now),
             };
             if let Err(why) = shared.commands.propose(&command, PROPOSE).await {
                 debug!(%why, "cannot extend the business hours schedule yet");
@@ -185,20 +189,23 @@ async fn lease(shared: Arc<Shared>) {
     // A node that has just started has had no lease to lose.
     let mut held = false;
     loop {
-        systemd::turned(Duty::Lease);
+        systemd::report_alive(WatchdogCheck::Lease);
         let now = Instant::now();
-        let left = shared.cluster.lease_left();
+        let left = shared.cluster.lease_remaining();
         let valid = !left.is_zero() || shared.cluster.lease_valid();
         let survivor = shared
-            .survivor()
-            .inspect(|survivor| survivor.note_lease(valid));
+            .survivability()
+            .inspect(|survivor| survivor.set_lease_valid(valid));
         // A silent party of an emergency call has not moved to another node, and must go on hearing.
-        let no_emergency = || survivor.is_none_or(|survivor| survivor.pinned().is_empty());
-        shared.engine.set_in_doubt(left.is_zero() && no_emergency());
+        let no_emergency =
+            || survivor.is_none_or(|survivor| survivor.pinned_addresses().is_empty());
+        shared
+            .engine
+            .set_ownership_uncertain(left.is_zero() && no_emergency());
         if let Some(endpoint) = shared.endpoint() {
-            endpoint.send_until(now + left, shared.cluster.lease_checks());
+            endpoint.set_send_lease(now + left, shared.cluster.lease_revalidations());
         }
-        shared.silent.majority_is(valid, std::time::Instant::now());
+        shared.silent.set_quorum(valid, std::time::Instant::now());
         let lost = held && !valid;
         held |= valid;
         if let Some(endpoint) = shared.endpoint()
@@ -206,7 +213,7 @@ async fn lease(shared: Arc<Shared>) {
         {
             quiet = !valid;
             endpoint.set_quiet(quiet);
-            if lost && shared.cluster.is_ending() {
+            if lost && shared.cluster.is_shutting_down() {
                 info!("lease released: shutting down");
             } else if lost {
                 warn!("lease lost: SIP sending suspended, audio continues");
@@ -224,7 +231,7 @@ async fn lease(shared: Arc<Shared>) {
         } else if left <= LEASE_LOOK {
             tokio::time::sleep(left).await;
         } else {
-            tokio::time::sleep_until(beat::within(LEASE_LOOK)).await;
+            tokio::time::sleep_until(beat::aligned_deadline(LEASE_LOOK)).await;
         }
     }
 }

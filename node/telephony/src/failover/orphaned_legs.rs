@@ -1,5 +1,5 @@
 //! Orphaned legs: the far ends of calls that were lost with their node, or that were ringing
-//! when it died. The node named by `State::teller` ends them and reports their final answers.
+//! when it died. The node named by `State::orphaned_leg_owner` ends them and reports their final answers.
 //!
 //! Level-triggered: the rows say which far ends are still to be told. If one is told twice, by
 //! another node or after a restart, it answers 481 and no harm is done.
@@ -13,7 +13,7 @@ use strowger_core::cluster::orphaned_leg::OrphanedLegRow;
 use strowger_core::ids::LegId;
 use strowger_core::state::command::Command;
 use strowger_sip::credentials::Credentials;
-use strowger_sip::endpoint::{OrphanedInvite, Revival, StartError};
+use strowger_sip::endpoint::{OrphanedInvite, RestoredInvite, StartError};
 use strowger_sip::message::{HeaderName, NameAddr, ReasonValue, Uri};
 use strowger_sip::token::LegToken;
 use strowger_sip::transport::Flow;
@@ -21,11 +21,11 @@ use strowger_supervisor::Inbox;
 use tokio::sync::mpsc;
 use tracing::{debug, info};
 
-use super::checkpoint::{Checkpoint, KeptInvite};
+use super::checkpoint::{Checkpoint, StoredInvite};
 use crate::Shared;
-use crate::legs::{NodeLegs, flow_of, route_of};
+use crate::legs::{NodeLegs, route_set, to_sip_flow};
 use crate::signalling::{caller_id, leg_events};
-use crate::trunk::carrier::{self, Way};
+use crate::trunk::carrier::{self, InviteRoute};
 use crate::trunk::routing;
 
 /// Without a wake-up, look this often.
@@ -47,19 +47,19 @@ const AGAIN: Duration = Duration::from_millis(100);
 pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let mut changed = wakes.cluster();
     loop {
-        let more = tell_all(&shared);
+        let more = end_due_legs(&shared);
         let has_any =
             !shared.told.lock().is_empty() || !shared.state.read().orphaned_legs.is_empty();
         tokio::select! {
             _ = changed.changed() => {}
             () = tokio::time::sleep(if more { LOOK_SOON } else { LOOK }), if has_any => {}
-            () = shared.cluster.until(|| !shared.state.read().orphaned_legs.is_empty()), if !has_any => {}
+            () = shared.cluster.wait_until(|| !shared.state.read().orphaned_legs.is_empty()), if !has_any => {}
         }
     }
 }
 
 /// Ends the orphaned legs that are due. True when more are due soon.
-pub fn tell_all(shared: &Arc<Shared>) -> bool {
+pub fn end_due_legs(shared: &Arc<Shared>) -> bool {
     let mut told = shared.told.lock();
     if told.is_empty() && shared.state.read().orphaned_legs.is_empty() {
         return false;
@@ -67,7 +67,7 @@ pub fn tell_all(shared: &Arc<Shared>) -> bool {
     let Some(endpoint) = shared.endpoint() else {
         return true;
     };
-    let bound = endpoint.bound();
+    let bound = endpoint.bound_addresses();
     let mut more = false;
     let rows: Vec<(OrphanedLegRow, IpAddr)> = {
         let state = shared.state.read();
@@ -75,7 +75,7 @@ pub fn tell_all(shared: &Arc<Shared>) -> bool {
         let untold = state.orphaned_legs.values();
         let untold = untold.filter(|row| !told.contains(&row.leg));
         let mine = untold.filter_map(|row| {
-            let (teller, address) = state.teller(row)?;
+            let (teller, address) = state.orphaned_leg_owner(row)?;
             (teller == shared.node).then_some((row, address))
         });
         let mut rows = Vec::new();
@@ -100,7 +100,7 @@ pub fn tell_all(shared: &Arc<Shared>) -> bool {
 
 fn tell(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
     let checkpoint = row.checkpoint.as_deref();
-    let checkpoint = checkpoint.and_then(|bytes| Checkpoint::read(bytes, &shared.vault));
+    let checkpoint = checkpoint.and_then(|bytes| Checkpoint::decode(bytes, &shared.vault));
     if let Some(Checkpoint::Invite(kept)) = &checkpoint
         && kept.answer.is_none()
     {
@@ -109,12 +109,12 @@ fn tell(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
     let endpoint = shared.endpoint();
     let dialog = checkpoint
         .zip(endpoint)
-        .and_then(|(checkpoint, endpoint)| checkpoint.dialog(endpoint, row.leg));
+        .and_then(|(checkpoint, endpoint)| checkpoint.into_dialog(endpoint, row.leg));
     match dialog {
         Some(mut dialog) => {
             let legs = NodeLegs::new(Arc::clone(shared));
             let sent_by = dialog.flow.local;
-            dialog.flow = legs.way_on(dialog.flow, row.address, address);
+            dialog.flow = legs.flow_after_move(dialog.flow, row.address, address);
             let shared = Arc::clone(shared);
             tokio::spawn(async move {
                 let Some(endpoint) = shared.endpoint() else {
@@ -128,7 +128,7 @@ fn tell(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
                 let moved = (dialog, sent_by);
                 let ended = endpoint.end_moved_dialog(moved, epoch, q850, credentials.as_ref());
                 match ended.await {
-                    Ok(_) => over(&shared, row.leg),
+                    Ok(_) => on_ended(&shared, row.leg),
                     Err(why) => debug!(leg = %row.leg, %why, "cannot tear down orphaned leg"),
                 }
             });
@@ -138,11 +138,11 @@ fn tell(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
 }
 
 /// Refuses a caller who was never answered: the node that was to do it died first.
-fn refuse(shared: &Arc<Shared>, row: &OrphanedLegRow, kept: &KeptInvite, address: IpAddr) {
+fn refuse(shared: &Arc<Shared>, row: &OrphanedLegRow, kept: &StoredInvite, address: IpAddr) {
     let Some(endpoint) = shared.endpoint() else {
         return;
     };
-    let flow = NodeLegs::new(Arc::clone(shared)).way_on(kept.flow, row.address, address);
+    let flow = NodeLegs::new(Arc::clone(shared)).flow_after_move(kept.flow, row.address, address);
     let epoch = row.epoch + 1;
     let token = LegToken {
         index: row.leg.index(),
@@ -150,20 +150,20 @@ fn refuse(shared: &Arc<Shared>, row: &OrphanedLegRow, kept: &KeptInvite, address
         epoch,
     };
     let sink = leg_events::sink(shared, row.leg);
-    let invite = Revival::read(&kept.raw, flow).ok_or(StartError::Gone);
-    let refused = invite.and_then(|invite| endpoint.revive(invite, (token, epoch), sink));
+    let invite = RestoredInvite::parse(&kept.raw, flow).ok_or(StartError::Gone);
+    let refused = invite.and_then(|invite| endpoint.restore_invite(invite, (token, epoch), sink));
     let headers = [(HeaderName::Reason, ReasonValue::q850(row.cause.q850))];
     match refused.map(|leg| leg.reject(480, "", &headers)) {
         Ok(Ok(())) => {}
         Ok(Err(why)) => debug!(leg = %row.leg, %why, "too late to reject orphaned INVITE"),
         Err(why) => debug!(leg = %row.leg, %why, "cannot reject orphaned INVITE"),
     }
-    over(shared, row.leg);
+    on_ended(shared, row.leg);
 }
 
 /// Cancels what still rings at the contact `uri`, over the connection that its phone has made since. The first CANCEL
 /// was lost with the old connection, and a phone that rings on may be busy for the next INVITE.
-pub fn cancel_again(shared: &Arc<Shared>, uri: &str, connection: Flow) {
+pub fn resend_cancel(shared: &Arc<Shared>, uri: &str, connection: Flow) {
     let rows: Vec<OrphanedLegRow> = {
         let state = shared.state.read();
         let rings = |row: &&OrphanedLegRow| {
@@ -195,15 +195,15 @@ fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr, connectio
     let trunk = row.trunk.clone().map(|name| (row.tenant.clone(), name));
     let draw = carrier::draw(shared, trunk.as_ref(), row.call);
     let flows = match target.flow.as_ref().filter(|_| connection.is_some()) {
-        Some(registered) => vec![flow_of(registered)],
+        Some(registered) => vec![to_sip_flow(registered)],
         None => legs.flows(row.address, target, &uri, draw),
     };
-    let seen_as = shared.seen_over(&flows, row.address);
-    let mut way = Way::new(uri, flows, route_of(target), seen_as);
+    let seen_as = shared.advertised_address_over(&flows, row.address);
+    let mut way = InviteRoute::new(uri, flows, route_set(target), seen_as);
     let mut shown = row.from.clone();
     if let Some(trunk) = trunk {
-        shown = carrier::shown_over(shared, &trunk, shown);
-        way = way.over(shared, &trunk, row.address, draw);
+        shown = carrier::trunk_caller_id(shared, &trunk, shown);
+        way = way.via_trunk(shared, &trunk, row.address, draw);
     }
     // The path on which the INVITE was sent. Its node may have known that the first address does
     // not answer, and have taken another one.
@@ -222,9 +222,9 @@ fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr, connectio
         target: way.uri,
         route: way.route,
         sent_by: flow.local,
-        flow: connection.unwrap_or_else(|| legs.way_on(*flow, row.address, address)),
+        flow: connection.unwrap_or_else(|| legs.flow_after_move(*flow, row.address, address)),
         others: others.iter().map(|flow| flow.remote).collect(),
-        from: caller_id::sender(&shown, &way.host, way.account.as_deref()),
+        from: caller_id::outbound_from_header(&shown, &way.host, way.account.as_deref()),
         to: NameAddr::new(to),
         q850: row.cause.q850,
         // A carrier that challenges the first INVITE gets a second one.
@@ -243,7 +243,7 @@ pub fn credentials(shared: &Shared, leg: LegId) -> Option<Credentials> {
 }
 
 /// The far end of an orphaned leg has given its final answer.
-pub fn over(shared: &Shared, leg: LegId) {
+pub fn on_ended(shared: &Shared, leg: LegId) {
     if shared.state.read().orphaned_legs.contains_key(&leg) {
         // If there is no room, the far end's next repetition is reported, or the row is deleted by
         // its deadline. While no majority takes the report, the far end may repeat its answer.
@@ -252,7 +252,7 @@ pub fn over(shared: &Shared, leg: LegId) {
 }
 
 /// Reports final answers, several at a time, for ever.
-pub async fn report(shared: Arc<Shared>, mut released: Inbox<mpsc::Receiver<LegId>>) {
+pub async fn report_ended(shared: Arc<Shared>, mut released: Inbox<mpsc::Receiver<LegId>>) {
     while let Some(first) = released.recv().await {
         tokio::time::sleep(GATHER).await;
         let mut legs = vec![first];

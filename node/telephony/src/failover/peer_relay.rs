@@ -20,14 +20,15 @@ use strowger_sip::transport::{Flow, Protocol};
 use tracing::debug;
 
 use crate::Shared;
-use crate::audio::quality::ToldSound;
+use crate::audio::quality::PeerQualityReport;
 
 /// First byte of every message of telephony between nodes.
 pub const MARK: u8 = b'S';
 
 /// A request from one node to another.
 #[derive(Serialize, Deserialize)]
-pub enum Forward {
+#[serde(rename = "Forward")]
+pub enum PeerRelayMessage {
     /// Take this message in for one of your legs.
     TakeIn {
         /// The leg.
@@ -54,7 +55,7 @@ pub enum Forward {
     /// So sound these legs of mine.
     Sound {
         /// The legs, each with how it sounds.
-        legs: Vec<ToldSound>,
+        legs: Vec<PeerQualityReport>,
     },
 }
 
@@ -76,12 +77,16 @@ const LOOK_AGAIN: Duration = Duration::from_millis(10);
 /// quick peer answers before this node has applied the call's entry, or sends a request before
 /// this node has resumed the leg of a dead owner. Only messages with tokens of this cluster can
 /// wait.
-pub fn to_owner(shared: &Arc<Shared>, token: LegToken, raw: &[u8], flow: Flow) -> bool {
+pub fn forward_to_owner(shared: &Arc<Shared>, token: LegToken, raw: &[u8], flow: Flow) -> bool {
     let leg = leg_of(token);
     let raw = raw.to_vec();
     match owner_of(shared, leg) {
         Some(owner) if owner != shared.node => {
-            return send(shared, owner, &Forward::TakeIn { token, flow, raw });
+            return send(
+                shared,
+                owner,
+                &PeerRelayMessage::TakeIn { token, flow, raw },
+            );
         }
         None if token.index <= shared.state.read().meta.index => return false,
         // The leg is being resumed here, or this node has not applied its call yet.
@@ -113,7 +118,11 @@ async fn wait_for_leg(
         tokio::time::sleep(LOOK_AGAIN).await;
         match owner_of(&shared, leg) {
             Some(owner) if owner != shared.node && may_forward => {
-                send(&shared, owner, &Forward::TakeIn { token, flow, raw });
+                send(
+                    &shared,
+                    owner,
+                    &PeerRelayMessage::TakeIn { token, flow, raw },
+                );
                 return;
             }
             Some(_) | None if look < LOOKS => {}
@@ -146,7 +155,7 @@ async fn admit_when_held(shared: Arc<Shared>, endpoint: Endpoint, flow: Flow, ra
 
 /// True while this node has taken over the call with this Call-ID and has not resumed the
 /// caller's leg yet.
-pub fn is_awaited(shared: &Shared, call_id: &str) -> bool {
+pub fn is_failover_pending(shared: &Shared, call_id: &str) -> bool {
     let caller = {
         let state = shared.state.read();
         // Every new call asks, so that only calls that have moved are looked at.
@@ -158,12 +167,12 @@ pub fn is_awaited(shared: &Shared, call_id: &str) -> bool {
         });
         call.and_then(|call| call.caller()).map(|leg| leg.id)
     };
-    let signals = |leg| shared.legs.with(leg, |entry| entry.sip.is_some());
+    let signals = |leg| shared.legs.with_entry(leg, |entry| entry.sip.is_some());
     caller.is_some_and(|leg| signals(leg) != Some(true))
 }
 
 /// True when the call of this leg is certainly over, as far as this node knows.
-pub fn is_over(shared: &Shared, token: LegToken) -> bool {
+pub fn is_call_ended(shared: &Shared, token: LegToken) -> bool {
     token.index <= shared.state.read().meta.index
         && !is_live(shared, leg_of(token))
         && shared.cluster.lease_valid()
@@ -179,25 +188,25 @@ fn is_live(shared: &Shared, leg: LegId) -> bool {
 
 fn owner_of(shared: &Shared, leg: LegId) -> Option<NodeId> {
     let state = shared.state.read();
-    state.call_with(leg).map(|call| call.owner)
+    state.call_of_leg(leg).map(|call| call.owner)
 }
 
 /// Forwards bytes to the node that holds the address from which they must be sent. If no node
 /// holds it any more, as after a death with `takeover = "reinvite"`, they leave from an address of
 /// this node: a peer that is not behind a NAT takes them all the same.
-pub fn to_holder(shared: &Shared, flow: Flow, bytes: Bytes) -> bool {
+pub fn forward_to_holder(shared: &Shared, flow: Flow, bytes: Bytes) -> bool {
     let holder = shared.state.read().holder(flow.local.ip());
     match holder {
         Some(holder) if holder != shared.node => send(
             shared,
             holder,
-            &Forward::Send {
+            &PeerRelayMessage::Send {
                 flow,
                 bytes: bytes.to_vec(),
             },
         ),
         None if flow.protocol == Protocol::Udp => shared.endpoint().is_some_and(|endpoint| {
-            let mut own = endpoint.bound().into_iter();
+            let mut own = endpoint.bound_addresses().into_iter();
             let own = own.find(|own| own.is_ipv4() == flow.remote.is_ipv4());
             own.is_some_and(|own| {
                 let local = SocketAddr::new(own, flow.local.port());
@@ -211,14 +220,14 @@ pub fn to_holder(shared: &Shared, flow: Flow, bytes: Bytes) -> bool {
 /// Forwards a new call to the node that holds its address now; there it is admitted as if it had
 /// come there at once, but not forwarded again. False when no other node is known to hold the
 /// address.
-pub fn to_new_holder(shared: &Shared, flow: Flow, raw: &[u8]) -> bool {
+pub fn forward_to_new_holder(shared: &Shared, flow: Flow, raw: &[u8]) -> bool {
     let holder = shared.state.read().holder(flow.local.ip());
     let raw = raw.to_vec();
     let other = holder.filter(|holder| *holder != shared.node);
-    other.is_some_and(|holder| send(shared, holder, &Forward::Admit { flow, raw }))
+    other.is_some_and(|holder| send(shared, holder, &PeerRelayMessage::Admit { flow, raw }))
 }
 
-pub(crate) fn send(shared: &Shared, to: NodeId, forward: &Forward) -> bool {
+pub(crate) fn send(shared: &Shared, to: NodeId, forward: &PeerRelayMessage) -> bool {
     let mut body = vec![MARK];
     encoding::encode_into(forward, &mut body);
     match shared.cluster.send(to.0, body) {
@@ -231,7 +240,7 @@ pub(crate) fn send(shared: &Shared, to: NodeId, forward: &Forward) -> bool {
 }
 
 /// Takes in a message from another node. False when it is not a telephony message.
-pub fn take_in(shared: &Arc<Shared>, body: &[u8]) -> bool {
+pub fn handle_peer_message(shared: &Arc<Shared>, body: &[u8]) -> bool {
     let Some((&MARK, body)) = body.split_first() else {
         return false;
     };
@@ -240,11 +249,11 @@ pub fn take_in(shared: &Arc<Shared>, body: &[u8]) -> bool {
     };
     match encoding::decode(body) {
         // A leg that has moved here may not be resumed yet.
-        Ok(Forward::TakeIn { token, flow, raw }) if endpoint.leg(token).is_none() => {
+        Ok(PeerRelayMessage::TakeIn { token, flow, raw }) if endpoint.leg(token).is_none() => {
             tokio::spawn(wait_for_leg(Arc::clone(shared), token, (flow, raw), false));
         }
-        Ok(Forward::TakeIn { flow, raw, .. }) => endpoint.inject(&raw, flow),
-        Ok(Forward::Admit { flow, raw }) => {
+        Ok(PeerRelayMessage::TakeIn { flow, raw, .. }) => endpoint.inject(&raw, flow),
+        Ok(PeerRelayMessage::Admit { flow, raw }) => {
             tokio::spawn(admit_when_held(
                 Arc::clone(shared),
                 endpoint.clone(),
@@ -252,12 +261,14 @@ pub fn take_in(shared: &Arc<Shared>, body: &[u8]) -> bool {
                 raw,
             ));
         }
-        Ok(Forward::Send { flow, bytes }) => {
+        Ok(PeerRelayMessage::Send { flow, bytes }) => {
             if !endpoint.send_raw(&flow, &Bytes::from(bytes)) {
                 debug!(local = %flow.local, "cannot send from an address this node does not hold");
             }
         }
-        Ok(Forward::Sound { legs }) => shared.quality.take_in(legs, Instant::now()),
+        Ok(PeerRelayMessage::Sound { legs }) => {
+            shared.quality.merge_peer_reports(legs, Instant::now())
+        }
         Err(why) => debug!(%why, "cannot decode forwarded SIP message"),
     }
     true

@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use strowger_actors::wake::WakeHub;
-use strowger_platform::networks::may_move_addresses;
+use strowger_platform::networks::can_move_addresses;
 use tokio::process::Command;
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::{debug, warn};
@@ -26,7 +26,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let (mut site, mut cluster) = (wakes.site(), wakes.cluster());
     let (mut installed, mut due, mut has_warned) = (Vec::new(), Instant::now(), false);
-    let is_permitted = may_move_addresses();
+    let is_permitted = can_move_addresses();
     while is_permitted && !shared.stopped.load(Ordering::SeqCst) {
         let wanted: Vec<IpAddr> = {
             let state = shared.state.read();
@@ -56,7 +56,7 @@ pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
 
 /// Removes this node's table.
 pub(crate) async fn remove(shared: &Shared) {
-    if may_move_addresses()
+    if can_move_addresses()
         && let Err(why) = replace(shared, &[]).await
     {
         debug!(%why, "cannot remove the nftables table; its addresses expire");

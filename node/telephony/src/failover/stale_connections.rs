@@ -49,7 +49,7 @@ const BPF_RET_K: u16 = 0x06;
 type Ends = (SocketAddr, SocketAddr);
 
 /// Tells the phones that were connected to this address, which has just been announced here.
-pub async fn tell(shared: Arc<Shared>, address: IpAddr) {
+pub async fn reset_connections(shared: Arc<Shared>, address: IpAddr) {
     let began = Instant::now();
     for after in SENT_AFTER {
         tokio::time::sleep_until(began + after).await;
@@ -60,7 +60,7 @@ pub async fn tell(shared: Arc<Shared>, address: IpAddr) {
             return;
         }
         let flows = registered(&shared.state.read(), address);
-        let lost = flows.iter().filter(|flow| !endpoint.stands(flow));
+        let lost = flows.iter().filter(|flow| !endpoint.is_flow_alive(flow));
         let lost: BTreeSet<Ends> = lost.map(|flow| (flow.local, flow.remote)).collect();
         if lost.is_empty() {
             return;
@@ -99,7 +99,8 @@ fn registered(state: &State, address: IpAddr) -> Vec<Flow> {
             && binding.flow.local.ip() == address
             && binding.expires_at > state.meta.now
     });
-    own.map(|binding| legs::flow_of(&binding.flow)).collect()
+    own.map(|binding| legs::to_sip_flow(&binding.flow))
+        .collect()
 }
 
 /// A socket that sends TCP segments from this address as they are given to it.

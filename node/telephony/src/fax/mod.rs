@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_core::conversation::{
-    Attachment, Content, ConversationChange, Inbound, Medium, Party, read,
+    Attachment, ConversationChange, ConversationParty, InboundMessage, Medium, MessageContent, read,
 };
 use strowger_core::fax::{FaxAttempt, FaxChange, header, subject};
 use strowger_core::ids::{AccountId, CallId, TenantId};
@@ -27,18 +27,18 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(8);
 const STATION_ID_MAX: usize = 20;
 
 /// A fax to send or receive.
-pub(crate) struct Transfer {
+pub(crate) struct FaxTransfer {
     call: CallId,
     tenant: TenantId,
     line: String,
-    sender: Party,
+    sender: ConversationParty,
     attempt: Option<FaxAttempt>,
     settings: Settings,
     allows_t38: bool,
 }
 
-impl Transfer {
-    pub(crate) fn of(shared: &Shared, id: CallId) -> Option<Self> {
+impl FaxTransfer {
+    pub(crate) fn for_call(shared: &Shared, id: CallId) -> Option<Self> {
         let state = shared.state.read();
         let call = state.calls.get(&id)?;
         let (fax, site) = (call.fax()?, state.site(&call.tenant)?);
@@ -70,7 +70,7 @@ impl Transfer {
         self.allows_t38
     }
 
-    pub(crate) fn sends(&self) -> bool {
+    pub(crate) fn is_sending(&self) -> bool {
         self.attempt.is_some()
     }
 
@@ -110,7 +110,7 @@ impl Transfer {
                 modem.wait();
             }
             (Ok(()), Err(_)) => {}
-            (Err(error), _) if self.sends() => {
+            (Err(error), _) if self.is_sending() => {
                 warn!(call = %self.call, %error, "cannot commit the fax result")
             }
             (Err(error), _) => {
@@ -148,7 +148,7 @@ impl Transfer {
             .map(|attempt| load(attempt).ok_or("the document was deleted"))
             .transpose()?;
         let (mut modem, link) = Program::current()
-            .modem(self.settings.clone(), tiff.as_deref())
+            .spawn_modem(self.settings.clone(), tiff.as_deref())
             .map_err(|error| error.to_string())?;
         drop((rows, tiff));
         let link = Arc::new(link);
@@ -162,9 +162,9 @@ impl Transfer {
 
     fn store(&self, shared: &Shared, modem: &Modem, report: &Report) -> Result<(), String> {
         let file = self.upload(shared, &modem.pdf().map_err(|error| error.to_string())?)?;
-        let mut content = Content {
+        let mut content = MessageContent {
             attachments: vec![file],
-            ..Content::default()
+            ..MessageContent::default()
         };
         content.headers.extend(self.details(report));
         content
@@ -179,12 +179,12 @@ impl Transfer {
                 .insert(header::PARTIAL.to_owned(), error.clone());
         }
         let account = AccountId::new(Medium::Fax, &self.line);
-        let new = Inbound {
+        let new = InboundMessage {
             account,
             from: self.sender.clone(),
             subject,
             content,
-            ..Inbound::default()
+            ..InboundMessage::default()
         };
         self.commit(shared, FaxChange::Received(Box::new(new)))?;
         shared
@@ -241,7 +241,7 @@ impl Transfer {
 fn propose(shared: &Shared, command: &Command) -> Result<Reply, String> {
     match shared
         .runtime
-        .block_on(shared.commands.propose_twice(command, COMMIT_TIMEOUT))
+        .block_on(shared.commands.propose_with_retry(command, COMMIT_TIMEOUT))
     {
         Ok(Reply::Refused(refusal)) => Err(refusal.to_string()),
         other => other.map_err(|error| error.to_string()),

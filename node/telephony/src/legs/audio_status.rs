@@ -9,17 +9,17 @@ use strowger_core::ids::LegId;
 use strowger_core::state::Wake;
 
 use super::super::Shared;
-use super::{Entry, LegTable};
-use crate::audio::allowed_hosts::{Contact, Proof};
-use crate::audio::quality::{OneWay, ToldSound};
+use super::{LegEntry, LegTable};
+use crate::audio::allowed_hosts::{FarEndTrust, ReturnRoutability};
+use crate::audio::quality::{OneWayAudio, PeerQualityReport};
 
 /// The leg with whose far end that of `leg` talks. `None` unless both have answered, and each hears the
 /// other and nobody else.
-fn talks_with(legs: &HashMap<LegId, Box<Entry>>, leg: LegId) -> Option<LegId> {
+fn talks_with(legs: &HashMap<LegId, Box<LegEntry>>, leg: LegId) -> Option<LegId> {
     let entry = legs.get(&leg)?;
     let partner = entry.sound.partner()?;
     let other = legs.get(&partner)?;
-    let is_up = |one: &Entry| one.answered && !one.ended;
+    let is_up = |one: &LegEntry| one.answered && !one.ended;
     let is_talk = is_up(entry) && is_up(other) && other.sound.partner() == Some(leg);
     is_talk.then_some(partner)
 }
@@ -30,8 +30,8 @@ const HEARD_MIN: Duration = Duration::from_millis(100);
 
 /// Something has come from the far end of a leg: sound, a key, or a report about our sound. If it is a stranger, the
 /// call may wait for that.
-pub(crate) fn comes_from(shared: &Shared, leg: LegId) {
-    let stranger = shared.legs.with(leg, |entry| {
+pub(crate) fn on_media_received(shared: &Shared, leg: LegId) {
+    let stranger = shared.legs.with_entry(leg, |entry| {
         let is_first = !std::mem::replace(&mut entry.is_heard_of, true);
         (is_first && entry.place.is_some()).then_some(entry.call)
     });
@@ -41,12 +41,12 @@ pub(crate) fn comes_from(shared: &Shared, leg: LegId) {
 }
 
 /// A caller has acknowledged our answer. If the caller is known by an address alone, the call may wait for that.
-pub(super) fn is_acknowledged(shared: &Shared, leg: LegId) {
+pub(super) fn on_ack(shared: &Shared, leg: LegId) {
     let call = shared.legs.call_of(leg);
     let waits = call.filter(|call| {
         let state = shared.state.read();
         let row = state.calls.get(call);
-        row.and_then(CallRow::awaits_ack) == Some(leg)
+        row.and_then(CallRow::leg_awaiting_ack) == Some(leg)
     });
     if let Some((call, call_registry)) = waits.zip(shared.call_registry()) {
         call_registry.wake(&Wake::Call(call));
@@ -56,23 +56,25 @@ pub(super) fn is_acknowledged(shared: &Shared, leg: LegId) {
 impl LegTable {
     /// True if that has come from the far end of a leg which a call may wait for: anything at all from somebody who has
     /// proved nothing, and the ACK of our answer from anybody else.
-    pub(super) fn is_heard_of(&self, leg: LegId) -> bool {
-        let heard = self.with(leg, |entry| match entry.far.proof {
-            Proof::Nothing => entry.is_heard_of,
-            Proof::Digest | Proof::Trunk | Proof::Device => entry.far.contact == Contact::Confirmed,
+    pub(super) fn is_confirmed(&self, leg: LegId) -> bool {
+        let heard = self.with_entry(leg, |entry| match entry.far.proof {
+            FarEndTrust::Nothing => entry.is_heard_of,
+            FarEndTrust::Digest | FarEndTrust::Trunk | FarEndTrust::Device => {
+                entry.far.contact == ReturnRoutability::Confirmed
+            }
         });
         heard.unwrap_or_default()
     }
 
     /// True for a caller who has hung up now, just when the only others in the call have answered. If
     /// somebody has been there for longer, the caller has talked.
-    pub(super) fn leaves_unheard(&self, caller: LegId, others: &[LegId], now: Instant) -> bool {
+    pub(super) fn hung_up_at_answer(&self, caller: LegId, others: &[LegId], now: Instant) -> bool {
         let legs = self.legs.lock();
         let is_caller = legs.get(&caller).is_some_and(|entry| entry.incoming);
         let others = others.iter().filter_map(|leg| legs.get(leg));
         let there = others.filter(|entry| entry.answered && !entry.ended);
         let mut there = there.map(Box::as_ref);
-        let is_new = |entry: &Entry| {
+        let is_new = |entry: &LegEntry| {
             let answered_at = entry.answered_at;
             answered_at.is_some_and(|at| now.saturating_duration_since(at) < HEARD_MIN)
         };
@@ -80,7 +82,7 @@ impl LegTable {
     }
 
     /// The leg with whose far end this one talks over the relay, without anybody else.
-    pub(super) fn talks_alone_with(&self, leg: LegId) -> Option<LegId> {
+    pub(super) fn sole_peer(&self, leg: LegId) -> Option<LegId> {
         let legs = self.legs.lock();
         let other = talks_with(&legs, leg)?;
         let is_mixed = |leg: &LegId| legs.get(leg).is_some_and(|entry| entry.mixed);
@@ -88,15 +90,15 @@ impl LegTable {
     }
 
     /// Notes which far ends are missed. Returns the talks with sound in one direction only.
-    pub fn judge_sound(&self, now: Instant) -> Vec<OneWay> {
+    pub fn detect_one_way_audio(&self, now: Instant) -> Vec<OneWayAudio> {
         let mut legs = self.legs.lock();
-        let doubtful = legs.iter().filter(|(_, entry)| entry.sound.is_doubtful());
+        let doubtful = legs.iter().filter(|(_, entry)| entry.sound.needs_check());
         let doubtful: Vec<LegId> = doubtful.map(|(leg, _)| *leg).collect();
         let mut talks = Vec::new();
         for leg in doubtful {
             let partner = talks_with(&legs, leg);
             if let Some(entry) = legs.get_mut(&leg) {
-                entry.sound.judge(partner.is_some(), now);
+                entry.sound.check_no_audio(partner.is_some(), now);
             }
             talks.extend(partner.map(|partner| (leg, partner)));
         }
@@ -105,14 +107,14 @@ impl LegTable {
             if other.sound.is_quiet() {
                 return None;
             }
-            let is_missed = entry.sound.is_surely_missed(now);
+            let is_missed = entry.sound.is_no_audio_confirmed(now);
             let (silent, deaf) = if is_missed {
                 (Some(leg), partner)
             } else {
                 (None, leg)
             };
-            let is_one_way = is_missed || entry.sound.hears_nothing();
-            is_one_way.then_some(OneWay {
+            let is_one_way = is_missed || entry.sound.reports_no_audio();
+            is_one_way.then_some(OneWayAudio {
                 call: entry.call,
                 silent,
                 deaf,
@@ -122,19 +124,19 @@ impl LegTable {
     }
 
     /// How each leg sounds of which that is known.
-    pub fn sounds(&self, now: Instant) -> HashMap<LegId, LiveQuality> {
+    pub fn live_qualities(&self, now: Instant) -> HashMap<LegId, LiveQuality> {
         let legs = self.legs.lock();
         let known = legs.iter();
-        let known = known.filter_map(|(leg, entry)| Some((*leg, entry.sound.live(now)?)));
+        let known = known.filter_map(|(leg, entry)| Some((*leg, entry.sound.live_quality(now)?)));
         known.collect()
     }
 
     /// Those with other figures than when this was asked last.
-    pub fn new_sounds(&self, now: Instant) -> Vec<ToldSound> {
+    pub fn take_quality_updates(&self, now: Instant) -> Vec<PeerQualityReport> {
         let mut legs = self.legs.lock();
         let new = legs.iter_mut().filter_map(|(leg, entry)| {
-            let quality = entry.sound.news(now)?;
-            Some(ToldSound { leg: *leg, quality })
+            let quality = entry.sound.take_update(now)?;
+            Some(PeerQualityReport { leg: *leg, quality })
         });
         new.collect()
     }
@@ -154,7 +156,7 @@ mod tests {
         let (table, answered) = (LegTable::default(), Instant::now());
         let leg = |is_caller| {
             let address = IpAddr::V4(Ipv4Addr::LOCALHOST);
-            Entry::new(CallId(1), address, is_caller, Offer::default())
+            LegEntry::new(CallId(1), address, is_caller, Offer::default())
         };
         let rung = |answered_at| {
             let mut rung = leg(false);
@@ -166,14 +168,14 @@ mod tests {
         table.insert(agent, rung(answered));
         let leaves = |leg, other, ms| {
             let now = answered + Duration::from_millis(ms);
-            table.leaves_unheard(leg, &[other], now)
+            table.hung_up_at_answer(leg, &[other], now)
         };
         assert!(leaves(caller, agent, 30));
         assert!(!leaves(caller, agent, 300));
         assert!(!leaves(agent, caller, 30), "the agent hangs up");
         let later = answered + Duration::from_secs(60);
         table.insert(supervisor, rung(later));
-        let has_talked = !table.leaves_unheard(caller, &[agent, supervisor], later);
+        let has_talked = !table.hung_up_at_answer(caller, &[agent, supervisor], later);
         assert!(has_talked, "only the supervisor has just come");
     }
 }

@@ -24,9 +24,9 @@ use strowger_sip::leg::Leg;
 use tracing::info;
 
 use super::super::Shared;
-use super::{Entry, LegTable, NodeLegs, log_refusal};
-use crate::audio::allowed_hosts::Contact;
-use crate::audio::playback::key_of;
+use super::{LegEntry, LegTable, NodeLegs, log_leg_error};
+use crate::audio::allowed_hosts::ReturnRoutability;
+use crate::audio::playback::leg_key;
 use crate::signalling::options;
 
 /// How often the callers are checked.
@@ -47,9 +47,9 @@ const ACK_MAX: Duration = Duration::from_secs(5);
 
 /// When something is due for each of some legs.
 #[derive(Default)]
-pub(super) struct Schedule(HashMap<LegId, Instant>);
+pub(super) struct ProbeSchedule(HashMap<LegId, Instant>);
 
-impl Schedule {
+impl ProbeSchedule {
     /// Those of these legs for which it is due: `first` after they came, and then every `again`. Others
     /// than these are forgotten.
     pub(super) fn due(
@@ -72,10 +72,10 @@ impl Schedule {
 
 impl LegTable {
     /// The legs of callers who have proved their password, have offered a session, and have come so far.
-    fn callers(&self, contact: Contact) -> Vec<(LegId, Leg)> {
+    fn callers(&self, contact: ReturnRoutability) -> Vec<(LegId, Leg)> {
         let legs = self.legs.lock();
-        let is_caller = |entry: &Entry| {
-            let known = !entry.far.is_doubted() && entry.far.contact == contact;
+        let is_caller = |entry: &LegEntry| {
+            let known = !entry.far.may_be_spoofed() && entry.far.contact == contact;
             entry.incoming && !entry.ended && known && entry.offer.sdp.is_some()
         };
         let callers = legs.iter().filter(|(_, entry)| is_caller(entry));
@@ -86,20 +86,20 @@ impl LegTable {
 
 /// Looks for callers whose phone is gone, for ever.
 pub async fn watch_callers(shared: Arc<Shared>) {
-    let (mut questions, mut acks) = (Schedule::default(), Schedule::default());
-    let mut every = beat::every(LOOK);
+    let (mut questions, mut acks) = (ProbeSchedule::default(), ProbeSchedule::default());
+    let mut every = beat::aligned_interval(LOOK);
     loop {
-        shared.legs.until_any().await;
+        shared.legs.wait_non_empty().await;
         every.tick().await;
         if shared.endpoint().is_none_or(Endpoint::is_quiet) {
             // This node may send nothing now, so no answer is missing.
-            questions = Schedule::default();
-            acks = Schedule::default();
+            questions = ProbeSchedule::default();
+            acks = ProbeSchedule::default();
             continue;
         }
         let now = Instant::now();
-        let mut ringing = shared.legs.callers(Contact::Early);
-        ringing.retain(|(_, sip)| sip.takes_options());
+        let mut ringing = shared.legs.callers(ReturnRoutability::Early);
+        ringing.retain(|(_, sip)| sip.supports_options());
         let legs = ringing.iter().map(|(leg, _)| *leg);
         let due = questions.due(legs, now, (ASK_FIRST, ASK_AGAIN));
         ringing.retain(|(leg, _)| due.contains(leg));
@@ -108,13 +108,13 @@ pub async fn watch_callers(shared: Arc<Shared>) {
                 tokio::spawn(ask(Arc::clone(&shared), leg, dialog));
             }
         }
-        let answered = shared.legs.callers(Contact::Answered);
+        let answered = shared.legs.callers(ReturnRoutability::Answered);
         let legs = answered.iter().map(|(leg, _)| *leg);
         let due = acks.due(legs, now, (ACK_MAX, LOOK));
         for (leg, sip) in answered {
             if due.contains(&leg) && is_unheard(&shared, leg).await {
                 info!(%leg, "no ACK or RTP from the caller; ending the leg");
-                log_refusal(leg, sip.give_up());
+                log_leg_error(leg, sip.end_as_lost());
             }
         }
     }
@@ -125,16 +125,18 @@ async fn ask(shared: Arc<Shared>, leg: LegId, dialog: Dialog) {
     let began = Instant::now();
     while began.elapsed() < GONE_AFTER {
         if is_there(&shared, &dialog).await {
-            shared.legs.with(leg, |entry| entry.replies = true);
+            shared.legs.with_entry(leg, |entry| entry.replies = true);
             return;
         }
-        let may_be_gone = shared.legs.with(leg, |entry| entry.replies && !entry.ended);
+        let may_be_gone = shared
+            .legs
+            .with_entry(leg, |entry| entry.replies && !entry.ended);
         if may_be_gone != Some(true) || !hears_answers(&shared, &dialog) {
             return;
         }
         tokio::time::sleep(PAUSE).await;
     }
-    let still_rings = shared.legs.with(leg, |entry| {
+    let still_rings = shared.legs.with_entry(leg, |entry| {
         let rings = !entry.answered && !entry.ended;
         entry.refused = entry.refused.or(rings.then_some(Cause::SILENCE));
         rings
@@ -148,9 +150,13 @@ async fn ask(shared: Arc<Shared>, leg: LegId, dialog: Dialog) {
 /// True if the far end of a dialog has answered a question.
 async fn is_there(shared: &Arc<Shared>, dialog: &Dialog) -> bool {
     let (target, flow) = (dialog.remote_target.clone(), dialog.flow);
-    let status = options::ask_one(shared, target, &dialog.route_set, flow).await;
+    let status = options::probe_one(shared, target, &dialog.route_set, flow).await;
     // A phone may say 503 because it is busy. Only without a connection do we say that in its place.
-    let stands = || shared.endpoint().is_some_and(|one| one.stands(&flow));
+    let stands = || {
+        shared
+            .endpoint()
+            .is_some_and(|one| one.is_flow_alive(&flow))
+    };
     status.is_some_and(|status| is_reachable(status) || (status == 503 && stands()))
 }
 
@@ -165,7 +171,7 @@ fn hears_answers(shared: &Shared, dialog: &Dialog) -> bool {
 /// True if no audio has come on a leg. The engine is asked on a thread that may block.
 async fn is_unheard(shared: &Arc<Shared>, leg: LegId) -> bool {
     let own = Arc::clone(shared);
-    let stats = tokio::task::spawn_blocking(move || own.engine.stats(key_of(leg)));
+    let stats = tokio::task::spawn_blocking(move || own.engine.stats(leg_key(leg)));
     // An engine that is busy says nothing: the leg is judged with the next look.
     let stats = stats.await.ok().and_then(Result::ok);
     stats.is_some_and(|stats| stats.packets_received == 0)
@@ -177,7 +183,7 @@ mod tests {
 
     #[test]
     fn caller_is_asked_soon_then_at_intervals_until_answered() {
-        let (mut schedule, began) = (Schedule::default(), Instant::now());
+        let (mut schedule, began) = (ProbeSchedule::default(), Instant::now());
         let [stays, leaves] = [1, 2].map(LegId);
         let mut asked = Vec::new();
         for second in 0..30 {

@@ -10,21 +10,21 @@ use std::time::Duration;
 use strowger_core::call::Codec;
 use strowger_core::ids::LegId;
 
-use super::Entry;
-use super::fax::{self, Offered};
+use super::LegEntry;
+use super::fax::{self, FaxOfferReason};
 use crate::Shared;
-use crate::audio::media_policy::{self, Terms};
-use crate::audio::session::Session;
+use crate::audio::media_policy::{self, MediaPolicy};
+use crate::audio::session::MediaSession;
 
 /// A re-INVITE has to wait for the caller's ACK, and for any other offer.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 const ATTEMPTS: u32 = 8;
 
 /// True if a caller who has offered these codecs may be upgraded later. Emergency calls are left alone.
-pub(super) fn is_possible(shared: &Shared, terms: &Terms, offered: &[Codec]) -> bool {
+pub(super) fn is_possible(shared: &Shared, terms: &MediaPolicy, offered: &[Codec]) -> bool {
     offered
         .iter()
-        .any(|codec| codec.is_wide() && terms.accepted().contains(codec))
+        .any(|codec| codec.is_wideband() && terms.accepted_codecs().contains(codec))
         && shared
             .state
             .read()
@@ -34,14 +34,14 @@ pub(super) fn is_possible(shared: &Shared, terms: &Terms, offered: &[Codec]) -> 
 }
 
 /// Begins the upgrade if a leg has just completed a caller's first bridge.
-pub(super) fn bridged(shared: &Arc<Shared>, leg: LegId) {
-    let Some(other) = shared.legs.talks_alone_with(leg) else {
+pub(super) fn on_bridged(shared: &Arc<Shared>, leg: LegId) {
+    let Some(other) = shared.legs.sole_peer(leg) else {
         return;
     };
     for caller in [leg, other] {
         if shared
             .legs
-            .with(caller, |entry| std::mem::take(&mut entry.may_upgrade))
+            .with_entry(caller, |entry| std::mem::take(&mut entry.may_upgrade))
             == Some(true)
         {
             tokio::spawn(upgrade(Arc::clone(shared), caller));
@@ -54,27 +54,28 @@ async fn upgrade(shared: Arc<Shared>, caller: LegId) {
         let Some(codecs) = codecs_to_offer(&shared, caller) else {
             return;
         };
-        let propose = |session: &mut Session| session.propose_sound(codecs);
-        if fax::offer(&shared, caller, Offered::Upgrade, propose) {
+        let propose = |session: &mut MediaSession| session.propose_audio(codecs);
+        if fax::send_offer(&shared, caller, FaxOfferReason::Upgrade, propose) {
             return;
         }
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
-    fax::follow(&shared, caller);
+    fax::sync_peer(&shared, caller);
 }
 
 /// The other party's wideband codec, followed by the caller's current ones. `None` if there is nothing to gain.
 fn codecs_to_offer(shared: &Shared, caller: LegId) -> Option<Vec<Codec>> {
-    let other = shared.legs.talks_alone_with(caller)?;
-    let codec = shared
-        .legs
-        .with(other, |entry| entry.session.as_ref().map(Session::codec))??;
-    shared.legs.with(caller, |entry: &mut Entry| {
+    let other = shared.legs.sole_peer(caller)?;
+    let codec = shared.legs.with_entry(other, |entry| {
+        entry.session.as_ref().map(MediaSession::codec)
+    })??;
+    shared.legs.with_entry(caller, |entry: &mut LegEntry| {
         let session = entry.session.as_ref()?;
         let is_better =
-            codec.is_wide() && codec != session.codec() && entry.offer.codecs.contains(&codec);
+            codec.is_wideband() && codec != session.codec() && entry.offer.codecs.contains(&codec);
         let has_audio = session.fax().is_none() && !session.is_held();
-        (is_better && has_audio)
-            .then(|| media_policy::and(session.fitting(&[codec]), &session.codecs()))
+        (is_better && has_audio).then(|| {
+            media_policy::merge_codecs(session.filter_allowed_codecs(&[codec]), &session.codecs())
+        })
     })?
 }

@@ -4,29 +4,32 @@
 //! `core` knows the party and the name that the site gives it. The name of a customer is read from the
 //! customer's row here.
 
-use strowger_core::call::rules::connected_party::ShownParty;
-use strowger_core::call::{CallRow, LegRole, Shown};
+use strowger_core::call::rules::connected_party::PresentedParty;
+use strowger_core::call::{CallRow, LegRole, PresentedCallerId};
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::ids::{LegId, TenantId};
 use strowger_platform::masking::Mask;
 
 use super::super::Shared;
-use super::{NodeLegs, log_refusal};
+use super::{NodeLegs, log_leg_error};
 use crate::signalling::caller_id;
 use crate::trunk::carrier;
 
 impl NodeLegs {
     /// Tells a caller that it rings, with the audio of `early` if the caller can hear it.
     pub(super) fn ring(&self, leg: LegId, early: Option<LegId>) {
-        let Some(sip) = self.shared.legs.sip(leg) else {
+        let Some(sip) = self.shared.legs.sip_leg(leg) else {
             return;
         };
-        tell(&self.shared, leg);
-        let hears = self.shared.legs.with(leg, |entry| entry.far.hears_early());
+        update_identity(&self.shared, leg);
+        let hears = self
+            .shared
+            .legs
+            .with_entry(leg, |entry| entry.far.allows_early_media());
         let with_audio = early.is_some() && hears == Some(true);
         let needs_offer = sip.needs_offer();
         let made = (with_audio || needs_offer) && self.make_answer(leg).is_ok();
-        let sdp = self.shared.legs.with(leg, |entry| {
+        let sdp = self.shared.legs.with_entry(leg, |entry| {
             let is_sent = made && (entry.offer.sdp.is_some() || needs_offer);
             entry.answer.clone().filter(|_| is_sent)
         });
@@ -36,48 +39,55 @@ impl NodeLegs {
         } else {
             180
         };
-        log_refusal(leg, sip.ring(status, sdp));
+        log_leg_error(leg, sip.ring(status, sdp));
     }
 }
 
 /// The caller as the far end of a leg is shown it that is about to be called.
-pub(super) fn shown_to(shared: &Shared, call: &CallRow, leg: LegId, role: &LegRole) -> Shown {
+pub(super) fn caller_id_for(
+    shared: &Shared,
+    call: &CallRow,
+    leg: LegId,
+    role: &LegRole,
+) -> PresentedCallerId {
     let (party, mask) = {
         let state = shared.state.read();
         (
-            state.shown_to(call, role),
-            Mask::of_phone(&state, call, role),
+            state.ringing_party_id(call, role),
+            Mask::for_phone(&state, call, role),
         )
     };
     let shown = named(shared, &call.tenant, &party, &mask);
-    shared.legs.with(leg, |entry| entry.connected = Some(party));
+    shared
+        .legs
+        .with_entry(leg, |entry| entry.connected = Some(party));
     if let LegRole::Trunk(name, _) = role {
-        return carrier::shown_over(shared, &(call.tenant.clone(), name.clone()), shown);
+        return carrier::trunk_caller_id(shared, &(call.tenant.clone(), name.clone()), shown);
     }
     shown
 }
 
 /// Tells a phone of the house with whom it is connected now, unless it knows.
-pub(super) fn tell(shared: &Shared, leg: LegId) {
+pub(super) fn update_identity(shared: &Shared, leg: LegId) {
     let Some(call) = shared.legs.call_of(leg) else {
         return;
     };
-    let told = shared.legs.with(leg, |entry| entry.connected.clone());
+    let told = shared.legs.with_entry(leg, |entry| entry.connected.clone());
     let told = told.flatten();
     let found = {
         let state = shared.state.read();
         let call = state.calls.get(&call);
         call.and_then(|call| {
             let row = call.leg(leg)?;
-            let party = state.connected_after(told.as_ref(), call, row)?;
-            let mask = Mask::of_phone(&state, call, &row.role);
+            let party = state.connected_party_update(told.as_ref(), call, row)?;
+            let mask = Mask::for_phone(&state, call, &row.role);
             Some((call.tenant.clone(), party, mask))
         })
     };
     let Some((tenant, party, mask)) = found else {
         return;
     };
-    let untold = shared.legs.with(leg, |entry| {
+    let untold = shared.legs.with_entry(leg, |entry| {
         let before = entry.connected.replace(party.clone());
         let is_new = before.as_ref() != Some(&party);
         let sip = entry.sip.clone().filter(|_| is_new)?;
@@ -85,34 +95,39 @@ pub(super) fn tell(shared: &Shared, leg: LegId) {
     });
     if let Some((sip, host, address, incoming)) = untold.flatten() {
         let shown = named(shared, &tenant, &party, &mask);
-        let ours = shared.seen_from(host, address);
-        sip.identify(caller_id::connected(&shown, ours, incoming));
+        let ours = shared.advertised_address(host, address);
+        sip.set_connected_identity(caller_id::connected_party_headers(&shown, ours, incoming));
     }
 }
 
 /// Names the conference room to the phone of an extension that comes to its own one, or is there when
 /// another node takes the leg over: the phone passes others on to it.
-pub(super) fn tell_room(shared: &Shared, leg: LegId) {
+pub(super) fn set_conference_focus(shared: &Shared, leg: LegId) {
     let call = shared.legs.call_of(leg);
     let number = {
         let state = shared.state.read();
-        let call = state.joined_by(leg).or(call);
+        let call = state.joined_call(leg).or(call);
         let row = call.and_then(|call| state.calls.get(&call));
-        row.and_then(|row| state.own_room(row, row.leg(leg)?))
+        row.and_then(|row| state.personal_room(row, row.leg(leg)?))
     };
-    if let Some((sip, number)) = shared.legs.sip(leg).zip(number) {
-        sip.leads_to_conference(&number);
+    if let Some((sip, number)) = shared.legs.sip_leg(leg).zip(number) {
+        sip.set_conference_focus(&number);
     }
 }
 
 /// A party with the name that is kept with the customer, if it is one.
-fn named(shared: &Shared, tenant: &TenantId, party: &ShownParty, mask: &Mask) -> Shown {
+fn named(
+    shared: &Shared,
+    tenant: &TenantId,
+    party: &PresentedParty,
+    mask: &Mask,
+) -> PresentedCallerId {
     let mut shown = party.shown.clone();
-    let number = mask.text(&party.shown.number).into_owned();
+    let number = mask.redact_text(&party.shown.number).into_owned();
     let is_outside = number != shown.number;
     shown.number = number;
     // Some carriers send the number as the name too.
-    shown.display = mask.text(&party.shown.display).into_owned();
+    shown.display = mask.redact_text(&party.shown.display).into_owned();
     if is_outside && mask.hides_names() {
         shown.display.clear();
     }

@@ -5,26 +5,26 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_core::call::{Desired, LegRole};
+use strowger_core::call::{DesiredLegState, LegRole};
 use strowger_core::ids::LegId;
-use strowger_core::pbx::rules::forward::is_sent_on;
+use strowger_core::pbx::rules::forward::is_forwarded_by;
 use strowger_sip::leg::Leg;
 
 use super::super::Shared;
-use super::log_refusal;
+use super::log_leg_error;
 
 /// A phone that is there has sent 100 or 180 by then.
 const HEARD_WITHIN: Duration = Duration::from_millis(500);
 
 /// A phone has refused its call with this status. If a person did that, phones that say nothing stop ringing.
-pub(super) fn refused(shared: &Arc<Shared>, leg: LegId, status: u16) {
+pub(super) fn on_rejected(shared: &Arc<Shared>, leg: LegId, status: u16) {
     if matches!(status, 486 | 600 | 603) {
         give_up_silent(shared, leg, Duration::ZERO);
     }
 }
 
 /// A phone has sent its call on to another number. If nobody rings there, phones that say nothing stop ringing.
-pub(super) fn sent_on(shared: &Arc<Shared>, leg: LegId) {
+pub(super) fn on_redirected(shared: &Arc<Shared>, leg: LegId) {
     // The state knows by then whom the other number rings.
     give_up_silent(shared, leg, HEARD_WITHIN);
 }
@@ -38,7 +38,7 @@ fn give_up_silent(shared: &Arc<Shared>, leg: LegId, pause: Duration) {
             tokio::time::sleep(rest.max(pause)).await;
             // Without its lease this node sends nothing, so that the silence proves nothing.
             if shared.cluster.lease_valid() && !rings_elsewhere(&shared, other) {
-                log_refusal(other, sip.give_up_unheard());
+                log_leg_error(other, sip.abort_if_no_response());
             }
         });
     }
@@ -51,7 +51,7 @@ fn rings_elsewhere(shared: &Shared, leg: LegId) -> bool {
     let row = call.and_then(|call| state.calls.get(&call));
     row.is_some_and(|row| {
         let role = row.leg(leg).map(|leg| &leg.role);
-        matches!(role, Some(LegRole::Extension(extension)) if is_sent_on(row, extension))
+        matches!(role, Some(LegRole::Extension(extension)) if is_forwarded_by(row, extension))
     })
 }
 
@@ -68,13 +68,13 @@ fn others(shared: &Shared, leg: LegId) -> Vec<(LegId, Leg, Instant)> {
         let own = own.map(|row| &row.role);
         let own = own.filter(|role| matches!(role, LegRole::Extension(_) | LegRole::Agent(_)));
         let others = legs.iter().filter(|row| row.id != leg);
-        let others = others.filter(|row| row.is_live() && row.want == Desired::Alert);
+        let others = others.filter(|row| row.is_live() && row.want == DesiredLegState::Alert);
         let others = others.filter(|row| Some(&row.role) == own);
         others.map(|row| row.id).collect()
     };
     let sent = |leg: LegId| {
-        let sent = |entry: &mut super::Entry| Some((leg, entry.sip.clone()?, entry.began));
-        shared.legs.with(leg, sent).flatten()
+        let sent = |entry: &mut super::LegEntry| Some((leg, entry.sip.clone()?, entry.began));
+        shared.legs.with_entry(leg, sent).flatten()
     };
     rung.into_iter().filter_map(sent).collect()
 }

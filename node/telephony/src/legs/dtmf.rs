@@ -15,18 +15,18 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use strowger_actors::ports::KeysFor;
+use strowger_actors::ports::DtmfRecipient;
 use strowger_core::call::LegRole;
 use strowger_core::ids::LegId;
-use strowger_core::ivr::speech::Key;
-use strowger_core::site::KeysAs;
+use strowger_core::ivr::speech::DtmfDigit;
+use strowger_core::site::TrunkDtmfMode;
 use strowger_media::Digit;
 use tracing::debug;
 
 use super::super::Shared;
-use super::{Entry, comes_from, early_media};
-use crate::audio::playback::{self, key_of};
-use crate::audio::session::Session;
+use super::{LegEntry, early_media, on_media_received};
+use crate::audio::playback::{self, leg_key};
+use crate::audio::session::MediaSession;
 use crate::signalling::info;
 
 /// The same key comes in the other way within this time.
@@ -36,7 +36,7 @@ const REMEMBERED: usize = 32;
 
 /// A key press.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Press {
+pub struct DtmfPress {
     /// The key.
     pub digit: Digit,
     /// How long it was held, in ms.
@@ -46,40 +46,41 @@ pub struct Press {
 /// A press that counts, on its way to the other party.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Waiting {
-    press: Press,
-    came: KeysAs,
+    press: DtmfPress,
+    came: TrunkDtmfMode,
     /// The engine has not relayed it.
     is_held: bool,
 }
 
 /// How a far end sends its keys.
 #[derive(Debug, Default)]
-pub struct KeysSent {
+pub struct DtmfState {
     /// A digit has come both as a telephone event and as INFO, so an INFO says nothing new.
     is_doubled: bool,
     /// Some came as INFO.
     as_info: bool,
     /// Presses that have counted, and may still come in another way: the key, its way, and when it came.
-    counted: Vec<(Digit, KeysAs, Instant)>,
+    counted: Vec<(Digit, TrunkDtmfMode, Instant)>,
     /// Presses of which it is not known yet for whom they are, the oldest first.
     waiting: VecDeque<Waiting>,
 }
 
-impl KeysSent {
+impl DtmfState {
     /// Notes a press. False if it has counted already, or counts only in another way.
-    fn note(&mut self, digit: Digit, came: KeysAs, now: Instant) -> bool {
-        self.as_info |= came == KeysAs::Info;
+    fn note(&mut self, digit: Digit, came: TrunkDtmfMode, now: Instant) -> bool {
+        self.as_info |= came == TrunkDtmfMode::Info;
         match came {
-            KeysAs::Info if self.is_doubled => return false,
-            KeysAs::Events if self.is_doubled => return true,
-            KeysAs::Events | KeysAs::Info | KeysAs::Sound => {}
+            TrunkDtmfMode::Info if self.is_doubled => return false,
+            TrunkDtmfMode::Events if self.is_doubled => return true,
+            TrunkDtmfMode::Events | TrunkDtmfMode::Info | TrunkDtmfMode::Sound => {}
         }
         let is_young = |at: Instant| now.saturating_duration_since(at) < SENT_TWICE;
         self.counted.retain(|(_, _, at)| is_young(*at));
-        let is_same = |(key, way, _): &(Digit, KeysAs, Instant)| *key == digit && *way != came;
+        let is_same =
+            |(key, way, _): &(Digit, TrunkDtmfMode, Instant)| *key == digit && *way != came;
         if let Some(place) = self.counted.iter().position(is_same) {
             let (_, first, _) = self.counted.remove(place);
-            self.is_doubled |= ![first, came].contains(&KeysAs::Sound);
+            self.is_doubled |= ![first, came].contains(&TrunkDtmfMode::Sound);
             return false;
         }
         if self.counted.len() < REMEMBERED {
@@ -120,16 +121,17 @@ enum Way {
     Told,
 }
 
-fn way(came: KeysAs, goes: KeysAs) -> Way {
+fn way(came: TrunkDtmfMode, goes: TrunkDtmfMode) -> Way {
     match (came, goes) {
-        (_, KeysAs::Info) => Way::Told,
-        (KeysAs::Events, KeysAs::Events) | (KeysAs::Sound, KeysAs::Sound) => Way::Relayed,
-        (_, KeysAs::Events | KeysAs::Sound) => Way::Made,
+        (_, TrunkDtmfMode::Info) => Way::Told,
+        (TrunkDtmfMode::Events, TrunkDtmfMode::Events)
+        | (TrunkDtmfMode::Sound, TrunkDtmfMode::Sound) => Way::Relayed,
+        (_, TrunkDtmfMode::Events | TrunkDtmfMode::Sound) => Way::Made,
     }
 }
 
 /// True if the phone of a leg may dial codes while it talks: one of the house, if the site has such codes.
-pub(super) fn may_dial(shared: &Shared, leg: LegId) -> bool {
+pub(super) fn can_dial_feature_codes(shared: &Shared, leg: LegId) -> bool {
     let Some(call) = shared.legs.call_of(leg) else {
         return false;
     };
@@ -153,20 +155,20 @@ pub(super) fn may_dial(shared: &Shared, leg: LegId) -> bool {
 
 /// Notes a press of a leg. False if the far end sends the same press in another way too, and it counts
 /// there.
-fn counts(shared: &Shared, leg: LegId, digit: Digit, came: KeysAs) -> bool {
-    let note = |entry: &mut Entry| {
+fn counts(shared: &Shared, leg: LegId, digit: Digit, came: TrunkDtmfMode) -> bool {
+    let note = |entry: &mut LegEntry| {
         // A re-INVITE may have removed telephone events.
         entry.keys_sent.is_doubled &=
-            entry.session.as_ref().map(Session::keys) == Some(KeysAs::Events);
+            entry.session.as_ref().map(MediaSession::dtmf_mode) == Some(TrunkDtmfMode::Events);
         entry.keys_sent.note(digit, came, Instant::now())
     };
-    shared.legs.with(leg, note) != Some(false)
+    shared.legs.with_entry(leg, note) != Some(false)
 }
 
 /// Takes in a press that the RTP engine has received from a leg, and held back or relayed.
-pub fn received(shared: &Shared, leg: LegId, press: Press, is_held: bool) {
-    let keys = |entry: &mut Entry| entry.session.as_ref().map(Session::keys);
-    if let Some(came) = shared.legs.with(leg, keys).flatten() {
+pub fn on_rtp_dtmf(shared: &Shared, leg: LegId, press: DtmfPress, is_held: bool) {
+    let keys = |entry: &mut LegEntry| entry.session.as_ref().map(MediaSession::dtmf_mode);
+    if let Some(came) = shared.legs.with_entry(leg, keys).flatten() {
         let one = Waiting {
             press,
             came,
@@ -177,11 +179,11 @@ pub fn received(shared: &Shared, leg: LegId, press: Press, is_held: bool) {
 }
 
 /// Takes in a press that has come in an INFO.
-pub fn told(shared: &Shared, leg: LegId, press: Press) {
-    comes_from(shared, leg);
+pub fn on_info_dtmf(shared: &Shared, leg: LegId, press: DtmfPress) {
+    on_media_received(shared, leg);
     let one = Waiting {
         press,
-        came: KeysAs::Info,
+        came: TrunkDtmfMode::Info,
         is_held: true,
     };
     take(shared, leg, one);
@@ -193,21 +195,21 @@ fn take(shared: &Shared, leg: LegId, one: Waiting) {
     if !counts(shared, leg, digit, one.came) {
         return;
     }
-    let wait = |entry: &mut Entry| entry.keys_sent.wait(one);
-    if let Some(oldest) = shared.legs.with(leg, wait).flatten() {
+    let wait = |entry: &mut LegEntry| entry.keys_sent.wait(one);
+    if let Some(oldest) = shared.legs.with_entry(leg, wait).flatten() {
         pass_on(shared, leg, oldest);
     }
-    let key = Key::parse(digit.as_char());
-    if !key.is_some_and(|key| playback::key_pressed(shared, leg, key)) {
-        settle(shared, leg, &digit.to_string(), KeysFor::OtherParty);
+    let key = DtmfDigit::parse(digit.as_char());
+    if !key.is_some_and(|key| playback::report_dtmf(shared, leg, key)) {
+        resolve_digits(shared, leg, &digit.to_string(), DtmfRecipient::OtherParty);
     }
 }
 
 /// It is known for whom these keys of a leg are. Those for the other party go on to it.
-pub(super) fn settle(shared: &Shared, leg: LegId, keys: &str, party: KeysFor) {
-    let settle = |entry: &mut Entry| entry.keys_sent.settle(keys);
-    let settled = shared.legs.with(leg, settle).unwrap_or_default();
-    if party == KeysFor::OtherParty {
+pub(super) fn resolve_digits(shared: &Shared, leg: LegId, keys: &str, party: DtmfRecipient) {
+    let settle = |entry: &mut LegEntry| entry.keys_sent.settle(keys);
+    let settled = shared.legs.with_entry(leg, settle).unwrap_or_default();
+    if party == DtmfRecipient::OtherParty {
         for one in settled {
             pass_on(shared, leg, one);
         }
@@ -228,13 +230,13 @@ fn pass_on(shared: &Shared, leg: LegId, one: Waiting) {
 }
 
 /// How a far end takes its keys. One that knows no telephone events gets them as it sends them.
-fn taken_as(entry: &Entry) -> Option<KeysAs> {
+fn taken_as(entry: &LegEntry) -> Option<TrunkDtmfMode> {
     let session = entry.session.as_ref()?;
-    let by_info = session.lacks_events() && entry.keys_sent.as_info;
+    let by_info = session.lacks_telephone_event() && entry.keys_sent.as_info;
     Some(if by_info {
-        KeysAs::Info
+        TrunkDtmfMode::Info
     } else {
-        session.keys()
+        session.dtmf_mode()
     })
 }
 
@@ -245,7 +247,7 @@ fn pass(shared: &Shared, to: LegId, one: Waiting) -> bool {
         came,
         is_held,
     } = one;
-    let far = shared.legs.with(to, |entry| {
+    let far = shared.legs.with_entry(to, |entry| {
         let keys = taken_as(entry)?;
         Some((entry.sip.clone()?, keys, entry.mixed))
     });
@@ -256,11 +258,11 @@ fn pass(shared: &Shared, to: LegId, one: Waiting) -> bool {
         Way::Relayed if !mixed && !is_held => true,
         Way::Relayed | Way::Made => {
             let engine = &shared.engine;
-            let made = engine.send_digit(key_of(to), press.digit, press.ms);
+            let made = engine.send_digit(leg_key(to), press.digit, press.ms);
             made.is_ok()
         }
         Way::Told => {
-            let told = sip.info(info::KEY_TYPE, info::key_body(press));
+            let told = sip.send_info(info::KEY_TYPE, info::dtmf_body(press));
             if let Err(why) = told {
                 debug!(leg = %to, %why, "cannot send DTMF digit");
             }
@@ -275,7 +277,7 @@ mod tests {
 
     #[test]
     fn key_that_comes_in_two_ways_counts_once() {
-        use KeysAs::{Events, Info, Sound};
+        use TrunkDtmfMode::{Events, Info, Sound};
         for presses in [
             vec![
                 ('5', Info, 0, true),
@@ -309,7 +311,7 @@ mod tests {
             vec![('5', Sound, 0, true), ('6', Info, 100, true)],
             vec![('5', Sound, 0, true), ('5', Info, 3_000, true)],
         ] {
-            let (mut sent, start) = (KeysSent::default(), Instant::now());
+            let (mut sent, start) = (DtmfState::default(), Instant::now());
             for (key, came, after_ms, counts) in presses {
                 let digit = Digit::from_char(key).expect("a key");
                 let now = start + Duration::from_millis(after_ms);
@@ -320,13 +322,13 @@ mod tests {
 
     #[test]
     fn keys_wait_in_their_order_until_they_are_settled() {
-        let mut sent = KeysSent::default();
-        let wait = |sent: &mut KeysSent, keys: &str| {
+        let mut sent = DtmfState::default();
+        let wait = |sent: &mut DtmfState, keys: &str| {
             let overflow = keys.chars().filter_map(|key| {
                 let digit = Digit::from_char(key).expect("a key");
                 sent.wait(Waiting {
-                    press: Press { digit, ms: 100 },
-                    came: KeysAs::Events,
+                    press: DtmfPress { digit, ms: 100 },
+                    came: TrunkDtmfMode::Events,
                     is_held: true,
                 })
             });
@@ -347,14 +349,14 @@ mod tests {
 
     #[test]
     fn each_far_end_gets_keys_in_its_own_way() {
-        use KeysAs::{Events, Info, Sound};
+        use TrunkDtmfMode::{Events, Info, Sound};
         use Way::{Made, Relayed, Told};
         for (came, ways) in [
             (Events, [Relayed, Told, Made]),
             (Info, [Made, Told, Made]),
             (Sound, [Made, Told, Relayed]),
         ] {
-            let found = KeysAs::ALL.map(|goes| way(came, goes));
+            let found = TrunkDtmfMode::ALL.map(|goes| way(came, goes));
             assert_eq!(found, ways, "{came:?}");
         }
     }

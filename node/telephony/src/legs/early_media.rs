@@ -7,9 +7,9 @@ use strowger_actors::ports::LegEvent;
 use strowger_core::ids::LegId;
 use strowger_media::{Engine, Ringback};
 
-use super::{Entry, accept, optional_srtp, report};
+use super::{LegEntry, accept_sdp, optional_srtp, report_event};
 use crate::Shared;
-use crate::audio::playback::key_of;
+use crate::audio::playback::leg_key;
 
 /// What an outgoing leg has signalled before its answer.
 #[derive(Debug, Default)]
@@ -24,35 +24,35 @@ impl EarlyMedia {
     pub(super) fn set_ringback(&mut self, engine: &Engine, leg: LegId, mode: Ringback) {
         if std::mem::replace(&mut self.ringback, mode) != mode {
             // The engine refuses only a leg that has just ended.
-            let _ = engine.set_ringback(key_of(leg), mode);
+            let _ = engine.set_ringback(leg_key(leg), mode);
         }
     }
 }
 
-impl Entry {
+impl LegEntry {
     fn is_early(&self) -> bool {
         !self.incoming && !self.answered && !self.ended
     }
 }
 
 /// Takes a provisional response above 100.
-pub(super) fn progress(shared: &Shared, leg: LegId, status: u16, sdp: Option<&str>) {
+pub(super) fn on_progress(shared: &Shared, leg: LegId, status: u16, sdp: Option<&str>) {
     let early_media = sdp.is_some_and(|sdp| {
-        optional_srtp::note(shared, leg);
-        accept(shared, leg, sdp).is_ok()
+        optional_srtp::record_accepted_variant(shared, leg);
+        accept_sdp(shared, leg, sdp).is_ok()
     });
     shared
         .legs
-        .with(leg, |entry| entry.early.rings |= status == 180);
+        .with_entry(leg, |entry| entry.early.rings |= status == 180);
     update_ringback(shared, leg);
-    report(shared, leg, LegEvent::Alerting { early_media });
+    report_event(shared, leg, LegEvent::Alerting { early_media });
 }
 
 /// Takes a P-Early-Media header.
 pub(super) fn authorise(shared: &Shared, leg: LegId, authorised: bool) {
     shared
         .legs
-        .with(leg, |entry| entry.early.is_unauthorised = !authorised);
+        .with_entry(leg, |entry| entry.early.is_unauthorised = !authorised);
     update_ringback(shared, leg);
 }
 
@@ -84,7 +84,7 @@ fn update_ringback(shared: &Shared, leg: LegId) {
         return;
     }
     for fork in forks {
-        if let Some(entry) = legs.get_mut(&fork).filter(|entry| entry.has_agreed()) {
+        if let Some(entry) = legs.get_mut(&fork).filter(|entry| entry.is_negotiated()) {
             let mode = if entry.early.is_unauthorised {
                 Ringback::Always
             } else {

@@ -7,7 +7,7 @@ use strowger_cluster::beat;
 use strowger_core::call::{Cause, LegRole};
 use strowger_core::ids::LegId;
 
-use super::{NodeLegs, ended, report};
+use super::{NodeLegs, ended, report_event};
 use crate::signalling::late_notice;
 
 /// How long the end of a leg may take after we have sent BYE or CANCEL. Then it counts as
@@ -18,7 +18,7 @@ const ENDING: Duration = Duration::from_secs(2);
 const ENDING_TRUNK: Duration = Duration::from_secs(5);
 
 /// The words that the caller's phone shows beside the status; empty for the usual ones.
-pub(super) fn words(cause: Cause) -> &'static str {
+pub(super) fn reason_phrase(cause: Cause) -> &'static str {
     match cause {
         Cause::NOT_FORWARDED => "Forwarding Failed",
         _ => "",
@@ -27,9 +27,9 @@ pub(super) fn words(cause: Cause) -> &'static str {
 
 impl NodeLegs {
     /// Reports a leg as ended if that has not happened some time after we asked for it.
-    pub(super) fn end_by_force(&self, leg: LegId) {
+    pub(super) fn force_end_after_timeout(&self, leg: LegId) {
         let shared = Arc::clone(&self.shared);
-        let call = shared.legs.with(leg, |entry| entry.call);
+        let call = shared.legs.with_entry(leg, |entry| entry.call);
         let over_trunk = call.is_some_and(|call| {
             let state = shared.state.read();
             let row = state.calls.get(&call);
@@ -47,13 +47,16 @@ impl NodeLegs {
             (ENDING, Cause::NORMAL)
         };
         tokio::spawn(async move {
-            tokio::time::sleep_until(beat::within(patience)).await;
-            if let Some(left) = late_notice::left(&shared, leg) {
+            tokio::time::sleep_until(beat::aligned_deadline(patience)).await;
+            if let Some(left) = late_notice::time_left(&shared, leg) {
                 tokio::time::sleep(left + patience).await;
             }
-            let still = shared.legs.with(leg, |entry| !entry.ended).unwrap_or(false);
+            let still = shared
+                .legs
+                .with_entry(leg, |entry| !entry.ended)
+                .unwrap_or(false);
             if still {
-                report(&shared, leg, ended(cause));
+                report_event(&shared, leg, ended(cause));
             }
         });
     }

@@ -7,7 +7,7 @@ use strowger_actors::ports::LegEvent;
 use strowger_cluster::beat;
 use strowger_core::call::Cause;
 use strowger_core::ids::LegId;
-use strowger_sip::leg::{By, LegEvent as SipEvent};
+use strowger_sip::leg::{LegEndedBy, LegEvent as SipEvent};
 use strowger_sip::token::LegToken;
 use strowger_sip::transport::UNDELIVERED;
 use strowger_supervisor::Inbox;
@@ -16,16 +16,17 @@ use tracing::{debug, info};
 
 use super::super::Shared;
 use super::{
-    Entry, accept, answered, audio_status, declined, early_media, end_sip, ended, fax, opened,
-    outgoing, redirect, refer, renegotiation, renewed, report, resume, srtp,
+    LegEntry, accept_sdp, answered, audio_status, declined, early_media, end_sip, ended, fax,
+    on_actor_started, outgoing, redirect, refer, renegotiation, renewed, report_event, resume,
+    srtp,
 };
-use crate::audio::allowed_hosts::Contact;
+use crate::audio::allowed_hosts::ReturnRoutability;
 use crate::signalling::late_notice;
-use crate::signalling::leg_events::Report;
+use crate::signalling::leg_events::QueuedLegEvent;
 use crate::trunk::{missing_ack, rejections};
 
 /// Takes in the events of SIP legs, for ever.
-pub async fn run(shared: Arc<Shared>, mut reports: Inbox<mpsc::UnboundedReceiver<Report>>) {
+pub async fn run(shared: Arc<Shared>, mut reports: Inbox<mpsc::UnboundedReceiver<QueuedLegEvent>>) {
     while let Some(report) = reports.recv().await {
         know_sip(&shared, report.leg, report.token);
         take(&shared, report.leg, report.event);
@@ -37,17 +38,17 @@ const STORED_LOOK: Duration = Duration::from_secs(1);
 
 /// Passes on events that were stored because their call had no actor, for ever. An actor that has failed is
 /// replaced, and the new one has to know who has hung up meanwhile.
-pub async fn pass_on_stored(shared: Arc<Shared>) {
-    let mut every = beat::every(STORED_LOOK);
+pub async fn redeliver_stored(shared: Arc<Shared>) {
+    let mut every = beat::aligned_interval(STORED_LOOK);
     loop {
-        shared.legs.until_any().await;
+        shared.legs.wait_non_empty().await;
         every.tick().await;
         let Some(call_registry) = shared.call_registry() else {
             continue;
         };
         for (leg, call) in shared.legs.with_stored_events() {
-            if call_registry.has(call) {
-                opened(&shared, leg);
+            if call_registry.contains(call) {
+                on_actor_started(&shared, leg);
             }
         }
     }
@@ -56,11 +57,11 @@ pub async fn pass_on_stored(shared: Arc<Shared>) {
 /// Stores the SIP leg in its entry. If the far end answers at once, its event can arrive before
 /// `try_invite` has done so, and without the SIP leg the answer would have no checkpoint.
 fn know_sip(shared: &Shared, leg: LegId, token: LegToken) {
-    let unknown = |entry: &mut Entry| entry.sip.is_none();
-    if shared.legs.with(leg, unknown) == Some(true)
+    let unknown = |entry: &mut LegEntry| entry.sip.is_none();
+    if shared.legs.with_entry(leg, unknown) == Some(true)
         && let Some(sip) = shared.endpoint().and_then(|endpoint| endpoint.leg(token))
     {
-        shared.legs.with(leg, |entry| entry.sip = Some(sip));
+        shared.legs.with_entry(leg, |entry| entry.sip = Some(sip));
     }
 }
 
@@ -74,47 +75,49 @@ fn leaves_unheard(shared: &Shared, leg: LegId) -> bool {
         let legs = row.into_iter().flat_map(|row| &row.legs);
         legs.map(|one| one.id).filter(|one| *one != leg).collect()
     };
-    shared.legs.leaves_unheard(leg, &others, Instant::now())
+    shared.legs.hung_up_at_answer(leg, &others, Instant::now())
 }
 
 /// A far end has answered a request as if it did not know the call. If the leg goes on, that was an
 /// OPTIONS: a re-INVITE follows at once, unless the far end always answers so and was asked lately.
 fn denied(shared: &Shared, leg: LegId) {
-    let sip = shared.legs.sip(leg);
+    let sip = shared.legs.sip_leg(leg);
     if sip.is_none_or(|sip| sip.dialog().is_none()) {
-        return renegotiation::refused(shared, leg, 481);
+        return renegotiation::on_probe_rejected(shared, leg, 481);
     }
-    shared.legs.with(leg, |entry| {
+    shared.legs.with_entry(leg, |entry| {
         if !std::mem::replace(&mut entry.denies, true) {
             entry.questioned = None;
         }
     });
-    shared.silent.denied(leg, Instant::now());
+    shared.silent.on_probe_rejected(leg, Instant::now());
 }
 
 fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
-    rejections::heard(shared, leg, &event);
+    rejections::on_leg_event(shared, leg, &event);
     if matches!(
         event,
         SipEvent::Acked { .. } | SipEvent::ReinviteAnswered { .. }
     ) {
-        let confirm = |entry: &mut Entry| entry.has_come_to(Contact::Confirmed, &shared.engine);
-        shared.legs.with(leg, confirm);
-        audio_status::is_acknowledged(shared, leg);
+        let confirm = |entry: &mut LegEntry| {
+            entry.update_routability(ReturnRoutability::Confirmed, &shared.engine)
+        };
+        shared.legs.with_entry(leg, confirm);
+        audio_status::on_ack(shared, leg);
     }
     match event {
-        SipEvent::Ringing => early_media::progress(shared, leg, 180, None),
+        SipEvent::Ringing => early_media::on_progress(shared, leg, 180, None),
         SipEvent::Progress { status, sdp } => {
-            early_media::progress(shared, leg, status, sdp.as_deref())
+            early_media::on_progress(shared, leg, status, sdp.as_deref())
         }
         SipEvent::EarlyMedia { authorised } => early_media::authorise(shared, leg, authorised),
         SipEvent::Answered { sdp, .. } if late_notice::is_ended(shared, leg) => {
-            late_notice::crossed(shared, leg, sdp.as_deref());
+            late_notice::on_crossed_answer(shared, leg, sdp.as_deref());
         }
         SipEvent::Answered { sdp, .. } => answered(shared, leg, sdp.as_deref()),
-        SipEvent::Crossed { sdp } => late_notice::crossed(shared, leg, sdp.as_deref()),
+        SipEvent::Crossed { sdp } => late_notice::on_crossed_answer(shared, leg, sdp.as_deref()),
         SipEvent::Acked { sdp: Some(sdp) } => {
-            if let Err(why) = accept(shared, leg, &sdp) {
+            if let Err(why) = accept_sdp(shared, leg, &sdp) {
                 info!(%leg, %why, "unacceptable SDP answer in ACK");
                 return end_sip(shared, leg, Some(65));
             }
@@ -125,17 +128,17 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
             reason,
             ..
         } if reason == UNDELIVERED => {
-            let cause = outgoing::undelivered(shared, leg);
-            report(shared, leg, outgoing::failed(shared, leg, cause));
+            let cause = outgoing::undelivered_cause(shared, leg);
+            report_event(shared, leg, outgoing::failure_event(shared, leg, cause));
         }
         SipEvent::Failed { status, q850, .. } => {
-            declined::refused(shared, leg, status);
-            let cause = srtp::refused(shared, leg, (status, q850));
-            report(shared, leg, outgoing::failed(shared, leg, cause));
+            declined::on_rejected(shared, leg, status);
+            let cause = srtp::rejection_cause(shared, leg, (status, q850));
+            report_event(shared, leg, outgoing::failure_event(shared, leg, cause));
         }
         SipEvent::Redirected { status, contacts } => {
-            declined::sent_on(shared, leg);
-            let forward = redirect::numbers(shared, leg, status, &contacts);
+            declined::on_redirected(shared, leg);
+            let forward = redirect::redirect_numbers(shared, leg, status, &contacts);
             let ended = LegEvent::Ended {
                 sip_call_id: String::new(),
                 cause: Cause::from_status(status),
@@ -143,21 +146,28 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
                 other_than: None,
                 quality: None,
             };
-            report(shared, leg, ended);
+            report_event(shared, leg, ended);
         }
         SipEvent::Timeout => {
-            report(shared, leg, outgoing::failed(shared, leg, Cause::SILENCE));
+            report_event(
+                shared,
+                leg,
+                outgoing::failure_event(shared, leg, Cause::SILENCE),
+            );
         }
-        SipEvent::Cancelled => report(shared, leg, ended(Cause::CANCELLED)),
+        SipEvent::Cancelled => report_event(shared, leg, ended(Cause::CANCELLED)),
         // Our timers gave up on this leg. Report SILENCE: `apply` ignores that cause if another
         // node owns the call by now.
-        SipEvent::Ended { by: By::Lost, .. } => report(shared, leg, ended(Cause::SILENCE)),
+        SipEvent::Ended {
+            by: LegEndedBy::Lost,
+            ..
+        } => report_event(shared, leg, ended(Cause::SILENCE)),
         SipEvent::Ended { by, q850 } => {
             let q850 = q850.unwrap_or(Cause::NORMAL.q850);
-            if let Some(sip) = shared.legs.sip(leg).filter(|_| by == By::Peer) {
+            if let Some(sip) = shared.legs.sip_leg(leg).filter(|_| by == LegEndedBy::Peer) {
                 shared.legs.unanswered_byes.lock().insert(leg, sip);
             }
-            let cause = if by == By::Peer && leaves_unheard(shared, leg) {
+            let cause = if by == LegEndedBy::Peer && leaves_unheard(shared, leg) {
                 Cause::CANCELLED
             } else {
                 Cause {
@@ -165,44 +175,50 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
                     ..Cause::NORMAL
                 }
             };
-            report(shared, leg, ended(cause));
+            report_event(shared, leg, ended(cause));
         }
-        SipEvent::Reinvited { sdp } => renegotiation::asked(shared, leg, sdp.as_deref()),
-        SipEvent::EarlyOffer { sdp } => renegotiation::asked_early(shared, leg, &sdp),
+        SipEvent::Reinvited { sdp } => renegotiation::on_offer(shared, leg, sdp.as_deref()),
+        SipEvent::EarlyOffer { sdp } => renegotiation::on_early_offer(shared, leg, &sdp),
         SipEvent::Referred {
             request,
             to,
             replaces,
-        } => refer::take(shared, leg, request, (&to, replaces.as_ref())),
+        } => refer::on_refer(shared, leg, request, (&to, replaces.as_ref())),
         SipEvent::Info { content_type, body } => {
-            crate::signalling::info::pass(shared, leg, &content_type, body);
+            crate::signalling::info::on_info(shared, leg, &content_type, body);
         }
-        SipEvent::ReinviteAnswered { sdp: Some(sdp) } => renegotiation::answered(shared, leg, &sdp),
-        SipEvent::ReinviteFailed { status } => resume::not_told(shared, leg, status),
+        SipEvent::ReinviteAnswered { sdp: Some(sdp) } => {
+            renegotiation::on_answer(shared, leg, &sdp)
+        }
+        SipEvent::ReinviteFailed { status } => resume::on_move_rejected(shared, leg, status),
         SipEvent::AckTimeout => {
             info!(%leg, "ACK timeout; ending the leg");
-            missing_ack::answer_lost(shared, leg);
-            let refuse = |entry: &mut Entry| entry.refused = Some(Cause::SILENCE);
-            shared.legs.with(leg, refuse);
+            missing_ack::on_answer_ack_timeout(shared, leg);
+            let refuse = |entry: &mut LegEntry| entry.refused = Some(Cause::SILENCE);
+            shared.legs.with_entry(leg, refuse);
         }
         SipEvent::Acked { sdp: None } => {
-            if shared.legs.with(leg, |entry| entry.has_agreed()) == Some(false) {
+            if shared.legs.with_entry(leg, |entry| entry.is_negotiated()) == Some(false) {
                 info!(%leg, "ACK has no SDP answer");
                 return end_sip(shared, leg, Some(65));
             }
-            renegotiation::keep_early(shared, leg);
-            resume::tell_place(shared, leg);
+            renegotiation::checkpoint_early_session(shared, leg);
+            resume::reinvite_if_moved(shared, leg);
         }
         SipEvent::Replied { status: 408 } => {
-            let may_return = shared.legs.with(leg, |entry| entry.may_connect_anew());
+            let may_return = shared
+                .legs
+                .with_entry(leg, |entry| entry.is_reconnect_pending());
             let may_return = may_return.unwrap_or_default();
-            shared.silent.unreached(leg, may_return, Instant::now());
+            shared
+                .silent
+                .on_probe_failed(leg, may_return, Instant::now());
         }
         SipEvent::Replied { status: 481 } => denied(shared, leg),
-        SipEvent::Replied { .. } => shared.silent.answered(leg, Instant::now()),
-        SipEvent::Reacknowledged => shared.silent.acknowledged(leg, Instant::now()),
+        SipEvent::Replied { .. } => shared.silent.on_probe_answered(leg, Instant::now()),
+        SipEvent::Reacknowledged => shared.silent.on_repeated_ack(leg, Instant::now()),
         SipEvent::ReinviteAnswered { sdp: None } => {
-            fax::answered(shared, leg, "");
+            fax::on_answer(shared, leg, "");
         }
         _ => debug!(%leg, "unknown leg event"),
     }

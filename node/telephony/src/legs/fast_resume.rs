@@ -15,20 +15,20 @@ use std::sync::{Arc, LazyLock};
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
-use strowger_actors::ports::{Connecting, Legs};
+use strowger_actors::ports::{Legs, ReconnectFuture};
 use strowger_core::call::reconcile::{
-    Audio, CallObserved, Effect, LegObserved, Phase, reconcile_plan,
+    Audio, CallObserved, Effect, LegObserved, LegPhase, reconcile_plan,
 };
-use strowger_core::call::{CallRow, Observed};
+use strowger_core::call::{CallRow, ObservedLegState};
 use strowger_core::ids::{CallId, LegId};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::info;
 
 use super::super::Shared;
-use super::resume::{Resumed, StoredDialog, Unresumed, When};
-use super::{Entry, NodeLegs, dtmf, opened};
-use crate::audio::playback::key_of;
+use super::resume::{ResumeError, ResumeTiming, ResumedLeg, StoredDialog};
+use super::{LegEntry, NodeLegs, dtmf, on_actor_started};
+use crate::audio::playback::leg_key;
 
 /// How long talks wait for their service address to be bound. After that their actors wait for it.
 const ADDRESS_AWAITED: Duration = Duration::from_millis(20);
@@ -44,10 +44,10 @@ const THREADS_MAX: usize = 4;
 const TAKEN_LOOK: Duration = Duration::from_millis(50);
 
 /// For each service address, the last epoch whose talks were connected here.
-pub(super) type Connected = watch::Sender<BTreeMap<IpAddr, u32>>;
+pub(super) type ResumedEpochs = watch::Sender<BTreeMap<IpAddr, u32>>;
 
 /// The mark of a leg that was resumed here, and that its actor has not taken yet.
-pub(super) struct Ahead {
+pub(super) struct FastResumed {
     /// The epoch of its call then.
     epoch: u32,
     /// The service address from which its messages leave.
@@ -58,7 +58,7 @@ pub(super) struct Ahead {
 
 impl NodeLegs {
     /// Connects the talks among these calls. `None` if none of them was taken over.
-    pub(super) fn connect_ahead(&self, calls: &[CallId]) -> Option<Connecting> {
+    pub(super) fn fast_resume(&self, calls: &[CallId]) -> Option<ReconnectFuture> {
         let began = Instant::now();
         let calls: Vec<CallId> = {
             let state = self.shared.state.read();
@@ -73,44 +73,48 @@ impl NodeLegs {
     }
 
     /// Gives a leg to its actor, if it was resumed ahead of it. `None` for any other leg.
-    pub(super) fn take_ahead(&self, call: &CallRow, leg: LegId) -> Option<Result<(), Unresumed>> {
+    pub(super) fn take_fast_resumed(
+        &self,
+        call: &CallRow,
+        leg: LegId,
+    ) -> Option<Result<(), ResumeError>> {
         let shared = &self.shared;
-        let face = |entry: &mut Entry| Some(entry.ahead.as_ref()?.face);
-        if !self.is_bound(shared.legs.with(leg, face)??) {
-            return Some(Err(Unresumed::Occupied));
+        let face = |entry: &mut LegEntry| Some(entry.ahead.as_ref()?.face);
+        if !self.is_bound(shared.legs.with_entry(leg, face)??) {
+            return Some(Err(ResumeError::Occupied));
         }
-        let take = |entry: &mut Entry| Some((entry.call, entry.ahead.take()?));
-        let (of, ahead) = shared.legs.with(leg, take)??;
+        let take = |entry: &mut LegEntry| Some((entry.call, entry.ahead.take()?));
+        let (of, ahead) = shared.legs.with_entry(leg, take)??;
         if (of, ahead.epoch) != (call.id, call.epoch) {
-            self.forget(leg);
+            self.discard(leg);
             return None;
         }
-        if !talk_of(call).is_some_and(|talk| talk.contains(&leg)) {
+        if !bridged_pair(call).is_some_and(|talk| talk.contains(&leg)) {
             // The row has changed, and the actor takes it that the leg hears nothing. The engine
             // refuses this only when it is stopping.
-            let _ = shared.engine.unbridge(key_of(leg));
+            let _ = shared.engine.unbridge(leg_key(leg));
         }
         let resumed = match ahead.dialog {
             Some(dialog) => self.resume_dialog(call, leg, dialog),
             None => Ok(()),
         };
-        opened(shared, leg);
+        on_actor_started(shared, leg);
         Some(resumed)
     }
 
     /// Connects a call if it is a talk, and returns its legs. The takeover has begun at `began`.
     fn connect_one(&self, call: CallId, began: Instant) -> Option<[LegId; 2]> {
         let shared = &self.shared;
-        let (call, talk, open) = if let Some(foreseen) = self.take_foreseen(call) {
+        let (call, talk, open) = if let Some(foreseen) = self.take_prewarmed(call) {
             (foreseen.call, foreseen.talk, foreseen.legs)
         } else {
             let call = shared.state.read().calls.get(&call).cloned();
             let call = call.filter(|call| call.owner == shared.node)?;
-            let talk = talk_of(&call)?;
+            let talk = bridged_pair(&call)?;
             (call, talk, Vec::new())
         };
         // Open ports get their packets as soon as the address is here.
-        let stays = |(_, leg): &&(LegId, Resumed)| leg.entry.moved_at.is_none();
+        let stays = |(_, leg): &&(LegId, ResumedLeg)| leg.entry.moved_at.is_none();
         if open.iter().filter(stays).count() < talk.len() {
             self.await_address(call.address, began);
         }
@@ -131,13 +135,13 @@ impl NodeLegs {
     }
 
     /// Connects a talk, whose first legs may be `open` already.
-    fn connect(&self, call: &CallRow, talk: [LegId; 2], open: Vec<(LegId, Resumed)>) {
+    fn connect(&self, call: &CallRow, talk: [LegId; 2], open: Vec<(LegId, ResumedLeg)>) {
         let shared = &self.shared;
         let mut open = open.into_iter().map(|(_, resumed)| resumed);
         let mut moved = Vec::new();
         let is_whole = talk.into_iter().all(|leg| {
-            let resume = || self.resume_sound(call, leg, When::Patiently).ok();
-            let Some(Resumed { mut entry, dialog }) = open.next().or_else(resume) else {
+            let resume = || self.resume_media(call, leg, ResumeTiming::Patiently).ok();
+            let Some(ResumedLeg { mut entry, dialog }) = open.next().or_else(resume) else {
                 return false;
             };
             let (epoch, face) = (call.epoch, dialog.face);
@@ -147,7 +151,7 @@ impl NodeLegs {
             } else {
                 Some(dialog)
             };
-            entry.ahead = Some(Ahead {
+            entry.ahead = Some(FastResumed {
                 epoch,
                 face,
                 dialog,
@@ -157,10 +161,13 @@ impl NodeLegs {
         });
         // The engine refuses these only when it is stopping.
         if is_whole {
-            for leg in talk.into_iter().filter(|leg| dtmf::may_dial(shared, *leg)) {
-                let _ = shared.engine.hold_codes(key_of(leg), true);
+            for leg in talk
+                .into_iter()
+                .filter(|leg| dtmf::can_dial_feature_codes(shared, *leg))
+            {
+                let _ = shared.engine.intercept_feature_codes(leg_key(leg), true);
             }
-            let [one, other] = talk.map(key_of);
+            let [one, other] = talk.map(leg_key);
             let _ = shared.engine.bridge(one, other);
         }
         for (leg, dialog) in moved {
@@ -173,8 +180,8 @@ impl NodeLegs {
     /// log or has moved on, it is closed without any message.
     fn waits_for_actor(&self, leg: LegId) -> bool {
         let shared = &self.shared;
-        let mark = |entry: &mut Entry| Some((entry.call, entry.ahead.as_ref()?.epoch));
-        let Some((call, epoch)) = shared.legs.with(leg, mark).flatten() else {
+        let mark = |entry: &mut LegEntry| Some((entry.call, entry.ahead.as_ref()?.epoch));
+        let Some((call, epoch)) = shared.legs.with_entry(leg, mark).flatten() else {
             return false;
         };
         let is_wanted = shared.state.read().calls.get(&call).is_some_and(|row| {
@@ -182,7 +189,7 @@ impl NodeLegs {
             is_live && (row.owner, row.epoch) == (shared.node, epoch)
         });
         if !is_wanted {
-            let is_same = |entry: &mut Entry| mark(entry) == Some((call, epoch));
+            let is_same = |entry: &mut LegEntry| mark(entry) == Some((call, epoch));
             self.close(leg, shared.legs.remove_if(leg, is_same));
         }
         is_wanted
@@ -192,10 +199,12 @@ impl NodeLegs {
 /// Ends when the talks are connected that have come to this node with an epoch of a service address. The address is
 /// announced only then: until the announcement, phones send to the last holder's machine, and its kernel may still
 /// relay their sound. A silent node has probably lost its power, so then this ends at once.
-pub(crate) async fn talks_connected(shared: Arc<Shared>, address: IpAddr, epoch: u32) {
+pub(crate) async fn wait_resumed(shared: Arc<Shared>, address: IpAddr, epoch: u32) {
     let has_come = |call: &CallRow| (call.address, call.address_epoch) == (address, epoch);
-    let is_talk = |call: &CallRow| call.moved && has_come(call) && talk_of(call).is_some();
-    if shared.legs.foresight.follows_silence() || !shared.state.read().calls.values().any(is_talk) {
+    let is_talk = |call: &CallRow| call.moved && has_come(call) && bridged_pair(call).is_some();
+    if shared.legs.foresight.follows_heartbeat_loss()
+        || !shared.state.read().calls.values().any(is_talk)
+    {
         return;
     }
     let mut connected = shared.legs.connected.subscribe();
@@ -205,7 +214,7 @@ pub(crate) async fn talks_connected(shared: Arc<Shared>, address: IpAddr, epoch:
 }
 
 /// How many processors this node may use.
-pub(super) fn processors() -> usize {
+pub(super) fn cpu_count() -> usize {
     // Finding out means reading several files.
     static COUNT: LazyLock<usize> =
         LazyLock::new(|| available_parallelism().map_or(1, usize::from));
@@ -243,7 +252,7 @@ where
 
 async fn connect_all(shared: Arc<Shared>, mut calls: Vec<CallId>, began: Instant) {
     // The quick ones go first.
-    let is_later = |call: &CallId| !shared.legs.foresees(*call);
+    let is_later = |call: &CallId| !shared.legs.is_prewarmed(*call);
     calls.sort_by_cached_key(is_later);
     let foreseen = calls.partition_point(|call| !is_later(call));
     let anchors: BTreeMap<IpAddr, u32> = {
@@ -252,9 +261,9 @@ async fn connect_all(shared: Arc<Shared>, mut calls: Vec<CallId>, began: Instant
         rows.map(|row| (row.address, row.address_epoch)).collect()
     };
     let (count, node) = (calls.len(), NodeLegs::new(Arc::clone(&shared)));
-    let talks = in_parallel(calls, processors(), move |call| {
-        if !node.shared.legs.foresees(*call) {
-            node.await_foresight();
+    let talks = in_parallel(calls, cpu_count(), move |call| {
+        if !node.shared.legs.is_prewarmed(*call) {
+            node.await_prewarm();
         }
         node.connect_one(*call, began)
     });
@@ -278,16 +287,16 @@ async fn connect_all(shared: Arc<Shared>, mut calls: Vec<CallId>, began: Instant
 
 /// The two legs of a call, if its actor would resume them, bridge them, and do nothing else. A call that
 /// is recorded is none of these: no word may be heard that is not recorded.
-pub(super) fn talk_of(call: &CallRow) -> Option<[LegId; 2]> {
+pub(super) fn bridged_pair(call: &CallRow) -> Option<[LegId; 2]> {
     let resumed = LegObserved {
         known: true,
-        phase: Phase::Up,
+        phase: LegPhase::Up,
         announced: true,
-        noticed: call.notices(),
+        noticed: call.join_leave_tones(),
         ..LegObserved::default()
     };
     let legs = call.legs.iter();
-    let legs = legs.filter(|leg| leg.is_live() && leg.seen == Observed::Answered);
+    let legs = legs.filter(|leg| leg.is_live() && leg.seen == ObservedLegState::Answered);
     let legs: BTreeMap<LegId, LegObserved> = legs.map(|leg| (leg.id, resumed.clone())).collect();
     let observed = CallObserved {
         legs,

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use strowger_core::call::Confirmation;
+use strowger_core::call::ConfirmationTone;
 use strowger_core::ids::LegId;
-use strowger_core::ivr::feature_code_result::{Report, Said};
+use strowger_core::ivr::feature_code_result::{FeatureCodeReport, ReportPhrase};
 use strowger_media::{Clip, PlayToken, Tone};
 use strowger_speech::prompt_pack::Phrase;
 use strowger_speech::tts::Utterance;
@@ -20,19 +20,23 @@ const TONE_SAMPLES: usize = 4_800;
 
 impl NodeLegs {
     /// Plays a report as soon as all of it is there.
-    pub(super) fn report_on_code(&self, play: (LegId, PlayToken), report: Report) {
+    pub(super) fn play_feature_code_result(
+        &self,
+        play: (LegId, PlayToken),
+        report: FeatureCodeReport,
+    ) {
         let own = Self::new(Arc::clone(&self.shared));
         tokio::spawn(async move {
             let clip = put_together(&own.shared, &report).await;
-            own.begin(play, clip);
+            own.play_clip(play, clip);
         });
     }
 }
 
-async fn put_together(shared: &Shared, report: &Report) -> Clip {
+async fn put_together(shared: &Shared, report: &FeatureCodeReport) -> Clip {
     let tone = match report.result {
-        Confirmation::Done => Tone::Confirmation,
-        Confirmation::Refused => Tone::Refusal,
+        ConfirmationTone::Done => Tone::Confirmation,
+        ConfirmationTone::Refused => Tone::Refusal,
     };
     let tone = tone.clip();
     let mut samples: Vec<i16> = tone.pcm().iter().take(TONE_SAMPLES).copied().collect();
@@ -42,12 +46,12 @@ async fn put_together(shared: &Shared, report: &Report) -> Clip {
     Clip::from_pcm(samples)
 }
 
-async fn say(shared: &Shared, report: &Report, said: &Said) -> Vec<i16> {
-    if let Said::Name { text, .. } = said {
+async fn say(shared: &Shared, report: &FeatureCodeReport, said: &ReportPhrase) -> Vec<i16> {
+    if let ReportPhrase::Name { text, .. } = said {
         let utterance = Utterance::new(None, text);
         let spoken = shared
             .voices
-            .speak_for_all(&utterance, limits::VALUE_SPOKEN);
+            .synthesize_and_share(&utterance, limits::VALUE_SPOKEN);
         match spoken.await {
             Ok(clip) => return clip.pcm().to_vec(),
             Err(why) => debug!(%why, "TTS failed for a name; announcing its number instead"),

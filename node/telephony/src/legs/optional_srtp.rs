@@ -11,12 +11,12 @@ use std::net::IpAddr;
 use parking_lot::Mutex;
 use strowger_core::call::LegTarget;
 use strowger_core::ids::LegId;
-use strowger_core::site::Secure;
+use strowger_core::site::EncryptionPolicy;
 use strowger_sip::leg::Leg;
 use strowger_sip::transport::Flow;
 
 use super::super::Shared;
-use crate::audio::srtp_policy::is_private;
+use crate::audio::srtp_policy::is_secure_flow;
 
 /// The transport of an offer that leaves the choice, as a description has it.
 const OPEN: &str = " RTP/AVP ";
@@ -27,14 +27,14 @@ const STRICT: &str = " RTP/SAVP ";
 const PHONES_MAX: usize = 10_000;
 
 /// A registered phone: its Contact, and its host.
-pub(super) type Phone = (String, IpAddr);
+pub(super) type PhoneContact = (String, IpAddr);
 
 /// The phones that took the form with a choice last.
 #[derive(Default)]
-pub(super) struct OpenPhones(Mutex<BTreeSet<Phone>>);
+pub(super) struct OptionalSrtpPhones(Mutex<BTreeSet<PhoneContact>>);
 
-impl OpenPhones {
-    fn note(&self, phone: Phone, is_open: bool) {
+impl OptionalSrtpPhones {
+    fn note(&self, phone: PhoneContact, is_open: bool) {
         let mut phones = self.0.lock();
         if !is_open {
             phones.remove(&phone);
@@ -49,27 +49,28 @@ impl OpenPhones {
 }
 
 /// Our offer in its forms.
-pub(super) struct Offers {
+pub(super) struct OfferVariants {
     /// The one to begin with.
     pub(super) first: String,
     /// Those for a far end that refuses it, in the order in which they are tried.
     pub(super) others: Vec<String>,
     /// The phone, if it gets each offer with and without a choice.
-    pub(super) phone: Option<Phone>,
+    pub(super) phone: Option<PhoneContact>,
 }
 
 /// The forms of an offer to a phone that is called on this path. Over a path that others can read, there is
 /// only the one with a choice: a phone that insists would not be protected there. `fuller` is the offer with
 /// further codecs, which comes last.
-pub(super) fn offers(
+pub(super) fn offer_variants(
     shared: &Shared,
     (target, flow): (&LegTarget, &Flow),
-    secure: Secure,
+    secure: EncryptionPolicy,
     (offer, fuller): (String, Option<String>),
-) -> Offers {
-    let has_two = target.flow.is_some() && secure == Secure::Wanted && is_private(flow);
+) -> OfferVariants {
+    let has_two =
+        target.flow.is_some() && secure == EncryptionPolicy::Wanted && is_secure_flow(flow);
     if !has_two || !offer.contains(OPEN) {
-        return Offers {
+        return OfferVariants {
             first: offer,
             others: fuller.into_iter().collect(),
             phone: None,
@@ -87,7 +88,7 @@ pub(super) fn offers(
     };
     let [first, second] = both(offer);
     let fuller = fuller.into_iter().flat_map(both);
-    Offers {
+    OfferVariants {
         first,
         others: std::iter::once(second).chain(fuller).collect(),
         phone: Some(phone),
@@ -96,11 +97,11 @@ pub(super) fn offers(
 
 /// The far end answers our first offer. Notes which form of it was sent last: the answer is to that one, and
 /// further offers follow on it.
-pub(super) fn note(shared: &Shared, leg: LegId) {
-    let taken = shared.legs.with(leg, |entry| {
+pub(super) fn record_accepted_variant(shared: &Shared, leg: LegId) {
+    let taken = shared.legs.with_entry(leg, |entry| {
         let offer = entry.sip.as_ref().and_then(Leg::dialog)?.local_sdp?;
         let is_open = !offer.contains(STRICT);
-        entry.session.as_mut()?.has_offered(offer);
+        entry.session.as_mut()?.set_sent_offer(offer);
         Some((entry.insists.clone()?, is_open))
     });
     if let Some((phone, is_open)) = taken.flatten() {
@@ -114,7 +115,7 @@ mod tests {
 
     #[test]
     fn phones_are_forgotten_when_they_change_or_are_too_many() {
-        let phones = OpenPhones::default();
+        let phones = OptionalSrtpPhones::default();
         let phone = |number: usize| (format!("sip:{number}@h"), IpAddr::from([192, 0, 2, 9]));
         let knows = |number| phones.0.lock().contains(&phone(number));
         phones.note(phone(1), true);

@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use strowger_actors::ports::LegEvent;
 use strowger_core::call::{CallRow, Cause, Codec, FlowRef, LegRole, LegRow, LegTarget, Transport};
 use strowger_core::ids::LegId;
-use strowger_core::site::Secure;
+use strowger_core::site::EncryptionPolicy;
 use strowger_core::state::State;
-use strowger_media::{Need, Work};
+use strowger_media::{MediaWorkload, PortPriority};
 use strowger_sip::leg::{InviteSpec, Leg, early_media_supported};
 use strowger_sip::message::{HeaderName, NameAddr, Uri};
 use strowger_sip::token::LegToken;
@@ -17,20 +17,20 @@ use strowger_sip::transport::{Flow, Protocol};
 use tracing::{debug, warn};
 
 use super::super::{Shared, SipPorts};
-use super::{Entry, LegTable, NodeLegs, connected_party, ended, optional_srtp, report};
+use super::{LegEntry, LegTable, NodeLegs, connected_party, ended, optional_srtp, report_event};
 use crate::audio::allowed_hosts::FarEnd;
-use crate::audio::media_policy::Terms;
+use crate::audio::media_policy::MediaPolicy;
 use crate::audio::overload;
-use crate::audio::session::{Offer, Session, SessionError};
-use crate::audio::srtp_policy::{is_encrypted_only, is_private, suited};
+use crate::audio::session::{MediaSession, Offer, SessionError};
+use crate::audio::srtp_policy::{effective_mode, is_encrypted_only, is_secure_flow};
 use crate::failover::interface::is_this_machine;
 use crate::failover::orphaned_legs;
 use crate::limits;
 use crate::network::transports;
 use crate::registrar::bindings;
-use crate::security::extension_limits::Ports;
+use crate::security::extension_limits::RtpPortPermit;
 use crate::signalling::{auto_answer, caller_id, diversion, late_notice, leg_events};
-use crate::trunk::carrier::{self, Way};
+use crate::trunk::carrier::{self, InviteRoute};
 use crate::trunk::dns::{self, protocol_of};
 use crate::trunk::routing;
 
@@ -42,7 +42,7 @@ const RUNG_MAX: Duration = Duration::from_secs(2);
 const RUNG_LOOK: Duration = Duration::from_millis(10);
 
 /// The path on which a phone registered, in the form that the SIP crate uses.
-pub(crate) fn flow_of(flow: &FlowRef) -> Flow {
+pub(crate) fn to_sip_flow(flow: &FlowRef) -> Flow {
     Flow {
         protocol: transports::protocol_of(flow.transport),
         local: flow.local,
@@ -52,7 +52,7 @@ pub(crate) fn flow_of(flow: &FlowRef) -> Flow {
 }
 
 /// The proxies that requests to this phone go through, the nearest first (RFC 3327).
-pub(crate) fn route_of(target: &LegTarget) -> &[String] {
+pub(crate) fn route_set(target: &LegTarget) -> &[String] {
     target.flow.as_ref().map_or(&[], |flow| &flow.path)
 }
 
@@ -88,7 +88,7 @@ const SILENT_HEARD_WITHIN: Duration = Duration::from_secs(2);
 impl LegTable {
     /// Says in the log that a leg gets no audio: once in [`limits::FULL_NOTE_INTERVAL`], because
     /// without free ports that is so for each call.
-    pub(super) fn note_no_audio(&self, leg: LegId, why: &SessionError) {
+    pub(super) fn log_no_audio(&self, leg: LegId, why: &SessionError) {
         let mut noted = self.without_audio.lock();
         let (last, others) = *noted;
         if last.is_some_and(|last| last.elapsed() < limits::FULL_NOTE_INTERVAL) {
@@ -102,18 +102,18 @@ impl LegTable {
 
 /// How much the legs of a call need their ports. Of many emergency calls of one extension, the first
 /// get the last ports.
-fn need(state: &State, call: &CallRow) -> Need {
-    if call.emergency.is_some() && state.has_precedence(call) {
-        Need::Urgent
+fn need(state: &State, call: &CallRow) -> PortPriority {
+    if call.emergency.is_some() && state.has_emergency_precedence(call) {
+        PortPriority::Urgent
     } else {
-        Need::Ordinary
+        PortPriority::Ordinary
     }
 }
 
 /// How long a phone may leave its INVITE without any response.
 fn phone_patience(shared: &Shared, call: &CallRow, leg: LegId) -> Duration {
     let state = shared.state.read();
-    let was_silent = |leg| state.was_silent(&call.tenant, leg);
+    let was_silent = |leg| state.was_unresponsive(&call.tenant, leg);
     if call.leg(leg).is_some_and(was_silent) {
         SILENT_HEARD_WITHIN
     } else {
@@ -124,7 +124,11 @@ fn phone_patience(shared: &Shared, call: &CallRow, leg: LegId) -> Duration {
 /// Takes ports for a phone that rings beside others for a caller at an extension, so that no
 /// extension takes all ports by calling many phones at once. Those of the first phone were taken when
 /// the call began. Agents are not counted: each of them is offered one caller at a time.
-fn further_ports(shared: &Shared, call: &CallRow, leg: LegId) -> Result<Option<Ports>, Cause> {
+fn further_ports(
+    shared: &Shared,
+    call: &CallRow,
+    leg: LegId,
+) -> Result<Option<RtpPortPermit>, Cause> {
     let is_phone = |row: &LegRow| matches!(row.role, LegRole::Extension(_));
     let earlier = call.legs.iter().filter(|row| row.id < leg);
     let mut earlier = earlier.filter(|row| row.is_live());
@@ -137,7 +141,7 @@ fn further_ports(shared: &Shared, call: &CallRow, leg: LegId) -> Result<Option<P
     if shared.state.read().is_fixed_device(&own) {
         return Ok(None);
     }
-    let ports = shared.extensions.take_ports(&own, 1);
+    let ports = shared.extensions.reserve_ports(&own, 1);
     if ports.is_none() {
         debug!(%leg, caller = %own.1, "not ringing phone: the caller has reached its RTP port limit");
     }
@@ -146,53 +150,57 @@ fn further_ports(shared: &Shared, call: &CallRow, leg: LegId) -> Result<Option<P
 
 impl NodeLegs {
     /// How much a leg needs its ports, by the call it belongs to.
-    pub(super) fn need_of(&self, leg: LegId) -> Need {
+    pub(super) fn port_priority(&self, leg: LegId) -> PortPriority {
         let call = self.shared.legs.call_of(leg);
         let state = self.shared.state.read();
         let call = call.and_then(|call| state.calls.get(&call));
-        call.map_or(Need::Ordinary, |call| need(&state, call))
+        call.map_or(PortPriority::Ordinary, |call| need(&state, call))
     }
 
     /// The terms of a leg's session; `None` if there is no such leg.
-    pub(super) fn terms_of(&self, leg: LegId) -> Option<Terms> {
+    pub(super) fn media_policy(&self, leg: LegId) -> Option<MediaPolicy> {
         let shared = &self.shared;
-        let known = |entry: &mut Entry| {
+        let known = |entry: &mut LegEntry| {
             let place = (entry.address, entry.far.host);
             (entry.call, place, is_encrypted_only(&entry.offer))
         };
-        let (call, place, insists) = shared.legs.with(leg, known)?;
+        let (call, place, insists) = shared.legs.with_entry(leg, known)?;
         let (trunk, secure) = {
             let state = shared.state.read();
             let call = state.calls.get(&call);
             let row = call.and_then(|call| Some((call, call.leg(leg)?)));
             let trunk = row.and_then(|(call, row)| State::trunk_of(call, row));
             let secure = row.map(|(call, row)| {
-                let secure = state.security_of(call, row);
-                suited(secure, state.is_for_help(call), insists)
+                let secure = state.leg_security(call, row);
+                effective_mode(secure, state.is_emergency_call(call), insists)
             });
             (trunk, secure.unwrap_or_default())
         };
-        Some(Terms::new(shared, call, place, trunk.as_ref()).secured(secure))
+        Some(MediaPolicy::new(shared, call, place, trunk.as_ref()).with_srtp(secure))
     }
 
     /// The codecs of a caller, as another party is offered them: those of the session or, while
     /// the choice is open, all that the caller has offered and may have.
     fn codecs_of(&self, caller: LegId) -> Vec<Codec> {
-        let terms = self.terms_of(caller);
-        let may_upgrade = self.shared.engine.has_capacity(Work::Transcoding);
-        let known = |entry: &mut Entry| match &entry.session {
+        let terms = self.media_policy(caller);
+        let may_upgrade = self.shared.engine.has_capacity(MediaWorkload::Transcoding);
+        let known = |entry: &mut LegEntry| match &entry.session {
             Some(session) if !(entry.may_upgrade && may_upgrade) => session.codecs(),
             _ => entry.offer.codecs.clone(),
         };
-        let mut codecs = self.shared.legs.with(caller, known).unwrap_or_default();
+        let mut codecs = self
+            .shared
+            .legs
+            .with_entry(caller, known)
+            .unwrap_or_default();
         if let Some(terms) = terms {
-            codecs.retain(|codec| terms.accepted().contains(codec));
+            codecs.retain(|codec| terms.accepted_codecs().contains(codec));
         }
         codecs
     }
 
     /// The codec of the party with whom a caller is about to talk, if that party has agreed on one.
-    pub(super) fn codec_beside(&self, caller: LegId) -> Option<Codec> {
+    pub(super) fn peer_codec(&self, caller: LegId) -> Option<Codec> {
         let call = self.shared.legs.call_of(caller)?;
         let others: Vec<LegId> = {
             let state = self.shared.state.read();
@@ -214,7 +222,7 @@ impl NodeLegs {
 
     /// True while the phone of a leg still has an INVITE or call of a node that died, or of the call in
     /// which it was asked before the caller was passed on.
-    pub(super) fn is_rung_still(&self, call: &CallRow, leg: LegId) -> bool {
+    pub(super) fn has_stale_call(&self, call: &CallRow, leg: LegId) -> bool {
         let Some(target) = call.leg(leg).and_then(|row| row.target.as_ref()) else {
             return false;
         };
@@ -230,20 +238,20 @@ impl NodeLegs {
     }
 
     /// Sends the INVITE as soon as the phone's old call is over.
-    pub(super) fn invite_later(&self, call: &CallRow, leg: LegId) {
-        orphaned_legs::tell_all(&self.shared);
-        let entry = Entry::new(call.id, call.address, false, Offer::default());
+    pub(super) fn invite_when_free(&self, call: &CallRow, leg: LegId) {
+        orphaned_legs::end_due_legs(&self.shared);
+        let entry = LegEntry::new(call.id, call.address, false, Offer::default());
         self.shared.legs.insert(leg, entry);
         let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
         tokio::spawn(async move {
             let until = Instant::now() + RUNG_MAX;
             let mut is_cancelled = false;
-            while own.is_rung_still(&call, leg) && Instant::now() < until {
-                is_cancelled = is_cancelled || own.cancel_if_back(&call, leg).is_some();
+            while own.has_stale_call(&call, leg) && Instant::now() < until {
+                is_cancelled = is_cancelled || own.cancel_if_reconnected(&call, leg).is_some();
                 tokio::time::sleep(RUNG_LOOK).await;
             }
-            if own.is_to_invite(&call, leg) {
-                own.invite_connected(&call, leg);
+            if own.is_invite_pending(&call, leg) {
+                own.invite_when_connected(&call, leg);
             }
         });
     }
@@ -252,32 +260,32 @@ impl NodeLegs {
     pub(super) fn send_invite(&self, call: &CallRow, leg: LegId) {
         if let Err(cause) = self.try_invite(call, leg) {
             self.shared.legs.ensure(call, leg, false);
-            report(&self.shared, leg, ended(cause));
+            report_event(&self.shared, leg, ended(cause));
         }
     }
 
     fn try_invite(&self, call: &CallRow, leg: LegId) -> Result<(), Cause> {
         let shared = &self.shared;
         // First cancel what rang at this phone before.
-        orphaned_legs::tell_all(shared);
+        orphaned_legs::end_due_legs(shared);
         let target = call
             .leg(leg)
             .and_then(|row| row.target.as_ref())
             .ok_or(Cause::FAILURE)?;
-        let (way, flow) = self.way_of(call, leg, target)?;
+        let (way, flow) = self.invite_route(call, leg, target)?;
         // If it says nothing or refuses, the call goes on to another address of this host.
         let other_than = Some(flow.remote).filter(|_| way.flows.len() > 1);
         let secure = call.leg(leg);
-        let secure = secure.map(|row| shared.state.read().security_of(call, row));
+        let secure = secure.map(|row| shared.state.read().leg_security(call, row));
         let secure = secure.unwrap_or_default();
-        if secure == Secure::Required && !is_private(&flow) {
+        if secure == EncryptionPolicy::Required && !is_secure_flow(&flow) {
             // Anybody on the way could read our keys.
             return Err(Cause::UNENCRYPTED);
         }
         let caller = call.caller().map(|row| row.id);
         let address = call.address;
         let role = call.leg(leg).map_or(&LegRole::Caller, |row| &row.role);
-        let far = FarEnd::called(role, target, flow.remote.ip());
+        let far = FarEnd::for_callee(role, target, flow.remote.ip());
         let need = need(&shared.state.read(), call);
         // When an emergency service answers, the caller's ports must be open.
         let urgent = caller.filter(|_| call.emergency.is_some());
@@ -289,23 +297,24 @@ impl NodeLegs {
         let codecs = talks.map_or_else(Vec::new, |caller| self.codecs_of(caller));
         let ports = further_ports(shared, call, leg)?;
         let trunk = call.leg(leg).and_then(|row| State::trunk_of(call, row));
-        let terms =
-            Terms::new(shared, call.id, (address, far.host), trunk.as_ref()).secured(secure);
-        let terms = overload::restrict(shared, terms, &codecs)?;
-        let session = Session::open(&shared.engine, leg, (&terms, need), far, codecs);
+        let terms = MediaPolicy::new(shared, call.id, (address, far.host), trunk.as_ref())
+            .with_srtp(secure);
+        let terms = overload::restrict_codecs(shared, terms, &codecs)?;
+        let session = MediaSession::open(&shared.engine, leg, (&terms, need), far, codecs);
         let mut session = session.map_err(|why| {
-            shared.legs.note_no_audio(leg, &why);
+            shared.legs.log_no_audio(leg, &why);
             Cause::CONGESTION
         })?;
         if target.flow.is_some() && is_browser(&way.uri) {
-            session.face_browser();
+            session.enable_webrtc();
         }
         let offer = session.offer();
         // A carrier gets G.722 unasked only if the site names it.
         let may_be_wide = trunk.is_none() || !terms.codecs.is_empty();
-        let fuller = session.fuller_offer().filter(|_| may_be_wide);
-        let offers = optional_srtp::offers(shared, (target, &flow), secure, (offer, fuller));
-        let mut entry = Entry::new(call.id, address, false, Offer::default());
+        let fuller = session.fallback_offer().filter(|_| may_be_wide);
+        let offers =
+            optional_srtp::offer_variants(shared, (target, &flow), secure, (offer, fuller));
+        let mut entry = LegEntry::new(call.id, address, false, Offer::default());
         entry.session = Some(session);
         entry.ports = ports;
         entry.far = far;
@@ -317,28 +326,29 @@ impl NodeLegs {
             epoch: call.epoch,
         };
         let endpoint = shared.endpoint().ok_or(Cause::FAILURE)?;
-        entry.sip_call_id = endpoint.tokens().call_id(token);
+        entry.sip_call_id = endpoint.token_key().call_id(token);
         shared.legs.insert(leg, entry);
         let mut to = way.uri.clone();
         to.params.clear();
         to.headers.clear();
-        let shown = connected_party::shown_to(shared, call, leg, role);
+        let shown = connected_party::caller_id_for(shared, call, leg, role);
         let (patience, language) = {
             let state = shared.state.read();
             let language = late_notice::language(&state, call, role);
             let patience = call.leg(leg);
-            let patience = patience.and_then(|leg| state.trunk_patience(call, leg));
+            let patience = patience.and_then(|leg| state.trunk_timeout(call, leg));
             (patience, language)
         };
         let heard_within = phone_patience(shared, call, leg);
-        let parts = |entry: &mut Entry| entry.late_notice.language = language;
-        shared.legs.with(leg, parts);
+        let parts = |entry: &mut LegEntry| entry.late_notice.language = language;
+        shared.legs.with_entry(leg, parts);
         let patience = patience.map(|known| {
             let end = known.end_ms.map(Duration::from_millis);
             let next = Duration::from_millis(known.next_ms);
             patience_of(next, end, other_than.is_some())
         });
-        let mut headers = caller_id::asserted(&shown, role, &way.host, way.account.as_deref());
+        let mut headers =
+            caller_id::asserted_identity_headers(&shown, role, &way.host, way.account.as_deref());
         let asked = auto_answer::headers(&shared.state.read(), call, role, &way.host);
         headers.extend(asked);
         headers.extend(trunk.is_some().then(early_media_supported));
@@ -358,7 +368,7 @@ impl NodeLegs {
             target: way.uri,
             flow,
             route: way.route,
-            from: caller_id::sender(&shown, &way.host, way.account.as_deref()),
+            from: caller_id::outbound_from_header(&shown, &way.host, way.account.as_deref()),
             to: NameAddr::new(to),
             sdp: Some(offers.first),
             other_sdps: offers.others,
@@ -372,7 +382,7 @@ impl NodeLegs {
             },
         };
         let sip = endpoint
-            .invite_within(
+            .invite_with_router(
                 spec,
                 routing::router(shared, trunk.as_ref()),
                 leg_events::sink(shared, leg),
@@ -384,39 +394,42 @@ impl NodeLegs {
         if let Some((next, _)) = patience {
             self.watch(leg, sip.clone(), next, (flow.remote, other_than));
         }
-        shared.legs.with(leg, |entry| entry.sip = Some(sip));
+        shared.legs.with_entry(leg, |entry| entry.sip = Some(sip));
         Ok(())
     }
 
     /// Max-Forwards for calls that this one leads to: one less than its caller has written.
     fn max_forwards(&self, call: &CallRow) -> Option<(HeaderName, String)> {
         let caller = call.caller()?.id;
-        let kept = self.shared.legs.with(caller, |entry| entry.kept.clone());
+        let kept = self
+            .shared
+            .legs
+            .with_entry(caller, |entry| entry.kept.clone());
         let left = kept.flatten()?.max_forwards()?.saturating_sub(1);
         Some((HeaderName::MaxForwards, left.to_string()))
     }
 
     /// The way to the far end of a leg, and which of its paths is taken.
-    pub(super) fn way_of(
+    pub(super) fn invite_route(
         &self,
         call: &CallRow,
         leg: LegId,
         target: &LegTarget,
-    ) -> Result<(Way, Flow), Cause> {
+    ) -> Result<(InviteRoute, Flow), Cause> {
         let trunk = call.leg(leg).and_then(|row| State::trunk_of(call, row));
         let uri = Uri::parse(&target.uri).ok_or(Cause::UNKNOWN_NUMBER)?;
         let unreachable = no_way(trunk.is_some(), target);
         let draw = carrier::draw(&self.shared, trunk.as_ref(), call.id);
-        let place = bindings::place(&self.shared.state.read(), call, leg, target);
+        let place = bindings::current_target(&self.shared.state.read(), call, leg, target);
         let flows = self.flows(call.address, &place, &uri, draw);
-        let seen_as = self.shared.seen_over(&flows, call.address);
-        let mut way = Way::new(uri, flows, route_of(target), seen_as);
+        let seen_as = self.shared.advertised_address_over(&flows, call.address);
+        let mut way = InviteRoute::new(uri, flows, route_set(target), seen_as);
         if let Some(trunk) = trunk {
-            way = way.over(&self.shared, &trunk, call.address, draw);
+            way = way.via_trunk(&self.shared, &trunk, call.address, draw);
         }
-        way.leave_out(&call.addresses_tried(leg));
+        way.exclude_tried(&call.addresses_tried(leg));
         let flow = way.flows.first().ok_or(unreachable)?;
-        let flow = self.way_on(*flow, call.address, call.address);
+        let flow = self.flow_after_move(*flow, call.address, call.address);
         Ok((way, flow))
     }
 
@@ -431,14 +444,14 @@ impl NodeLegs {
         let shared = Arc::clone(&self.shared);
         tokio::spawn(async move {
             tokio::time::sleep(patience).await;
-            if sip.is_heard() {
+            if sip.has_response() {
                 return;
             }
             // Without its lease this node sends nothing, so that the silence proves nothing.
             if shared.cluster.lease_valid() {
-                shared.names.silent(remote);
+                shared.names.mark_unresponsive(remote);
             }
-            report(&shared, leg, LegEvent::Silent { other_than });
+            report_event(&shared, leg, LegEvent::Silent { other_than });
         });
     }
 
@@ -452,7 +465,7 @@ impl NodeLegs {
         draw: u64,
     ) -> Vec<Flow> {
         // The first proxy of a path stands for the phone, which we may be unable to reach directly.
-        let proxy = route_of(target).first();
+        let proxy = route_set(target).first();
         let proxy = proxy.and_then(|proxy| NameAddr::parse(proxy));
         let hop = Hop {
             uri: proxy.as_ref().map_or(uri, |proxy| &proxy.uri),
@@ -462,24 +475,27 @@ impl NodeLegs {
             return flows_to(&self.shared, hop.uri, address, draw);
         };
         if registered.transport != Transport::Udp && self.connected(registered) {
-            return vec![flow_of(registered)];
+            return vec![to_sip_flow(registered)];
         }
         let host = registered.remote.ip();
         let listens = hop.uri.socket_address().map(|named| named.ip());
         let listens = listens.filter(|_| registered.transport == Transport::Tcp);
         let mut hosts = std::iter::once(host).chain(listens);
         let is_trunk = hosts.any(|host| is_trunk_host(&self.shared, host));
-        let address = self.shared.face(address, host).unwrap_or(address);
+        let address = self
+            .shared
+            .local_address_for(address, host)
+            .unwrap_or(address);
         let flow = to_registered(registered, &hop, is_trunk, address, self.shared.ports);
         flow.into_iter().collect()
     }
 
     /// True while the node that accepted the connection still holds its address, unless the connection is known
-    /// to be lost (see [`bindings::place`]). If that is this node, it also knows whether there is a connection.
+    /// to be lost (see [`bindings::current_target`]). If that is this node, it also knows whether there is a connection.
     fn connected(&self, flow: &FlowRef) -> bool {
         let holder = self.shared.state.read().holder(flow.local.ip());
         let endpoint = self.shared.endpoint();
-        let stands = || endpoint.is_none_or(|endpoint| endpoint.stands(&flow_of(flow)));
+        let stands = || endpoint.is_none_or(|endpoint| endpoint.is_flow_alive(&to_sip_flow(flow)));
         let may_stand = flow.connection.is_some() || holder == Some(self.shared.node);
         holder == Some(flow.node) && may_stand && stands()
     }
@@ -487,7 +503,7 @@ impl NodeLegs {
 
 /// True for the Contact of a phone in a browser: no other phone signals over WebSocket (RFC 7118 §5.2).
 fn is_browser(contact: &Uri) -> bool {
-    Protocol::of(contact).is_some_and(Protocol::is_of_browsers)
+    Protocol::from_uri(contact).is_some_and(Protocol::is_websocket)
 }
 
 /// Why a leg fails to which no path leads.
@@ -525,8 +541,11 @@ fn patience_of(
 
 /// The end of a leg whose far end has refused the call or said nothing. If another address of its
 /// host may take the call, the end names the address that did not (RFC 3263 §4.3).
-pub(super) fn failed(shared: &Shared, leg: LegId, cause: Cause) -> LegEvent {
-    let called = shared.legs.with(leg, |entry| entry.other_than).flatten();
+pub(super) fn failure_event(shared: &Shared, leg: LegId, cause: Cause) -> LegEvent {
+    let called = shared
+        .legs
+        .with_entry(leg, |entry| entry.other_than)
+        .flatten();
     LegEvent::Ended {
         sip_call_id: String::new(),
         cause,
@@ -537,7 +556,7 @@ pub(super) fn failed(shared: &Shared, leg: LegId, cause: Cause) -> LegEvent {
 }
 
 /// The cause of a leg whose far end could not be connected to.
-pub(super) fn undelivered(shared: &Shared, leg: LegId) -> Cause {
+pub(super) fn undelivered_cause(shared: &Shared, leg: LegId) -> Cause {
     let call = shared.legs.call_of(leg);
     let state = shared.state.read();
     let trunk = call
@@ -551,8 +570,8 @@ pub(super) fn undelivered(shared: &Shared, leg: LegId) -> Cause {
 /// The paths from a service address to the host of a URI, the best first.
 pub(crate) fn flows_to(shared: &Shared, uri: &Uri, from: IpAddr, draw: u64) -> Vec<Flow> {
     let remotes = shared.names.remotes(uri, shared.families_at(from), draw);
-    let flow = |to: dns::Remote| {
-        let from = shared.face(from, to.address.ip())?;
+    let flow = |to: dns::ResolvedAddress| {
+        let from = shared.local_address_for(from, to.address.ip())?;
         Some(new_flow(to.protocol, from, to.address, shared.ports))
     };
     remotes.into_iter().filter_map(flow).collect()
@@ -560,7 +579,7 @@ pub(crate) fn flows_to(shared: &Shared, uri: &Uri, from: IpAddr, draw: u64) -> V
 
 /// A new path from a service address to a far end.
 fn new_flow(protocol: Protocol, from: IpAddr, to: SocketAddr, ports: SipPorts) -> Flow {
-    Flow::new(protocol, SocketAddr::new(from, ports.of(protocol)), to)
+    Flow::new(protocol, SocketAddr::new(from, ports.port(protocol)), to)
 }
 
 /// The path to a phone that registered over UDP, or whose connection is gone. Over TLS and WebSocket there
@@ -609,7 +628,7 @@ fn to_registered(
             let protocol = protocol_of(hop.uri).unwrap_or(Protocol::Udp);
             new_flow(protocol, registered.local.ip(), named, ports)
         }
-        None => flow_of(registered),
+        None => to_sip_flow(registered),
     })
 }
 

@@ -6,16 +6,18 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::LegEvent;
-use strowger_core::call::Confirmation;
+use strowger_core::call::ConfirmationTone;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{BlobId, CallId, LegId};
-use strowger_core::voicemail::mailbox::MailSound;
+use strowger_core::voicemail::mailbox::MailboxAudio;
 use strowger_media::{Clip, PlayToken, Repeat, Tone};
 use strowger_speech::prompt_pack::Phrase;
 use tracing::{debug, warn};
 
-use super::{Entry, LegTable, NodeLegs, codec_upgrade, connected_party, dtmf, fax, report};
-use crate::audio::playback::{self, key_of, system_prompt};
+use super::{
+    LegEntry, LegTable, NodeLegs, codec_upgrade, connected_party, dtmf, fax, report_event,
+};
+use crate::audio::playback::{self, leg_key, system_prompt};
 use crate::streams::bot;
 
 /// Length of the tone that confirms a feature code, in ms.
@@ -31,9 +33,9 @@ impl LegTable {
 
     /// The call and the sound to which a finished play belongs. `None` if the leg hears something
     /// else by now, or if the next stretch of a recording follows.
-    pub fn played(&self, leg: LegId, token: PlayToken) -> Option<(CallId, Audio)> {
+    pub fn finish_play(&self, leg: LegId, token: PlayToken) -> Option<(CallId, Audio)> {
         let next = self.next_token();
-        let played = self.with(leg, |entry| {
+        let played = self.with_entry(leg, |entry| {
             let playing = entry.playing.as_mut();
             let (playing, _) = playing.filter(|(playing, _)| *playing == token)?;
             *playing = next;
@@ -50,7 +52,7 @@ impl LegTable {
     /// Notes that a sound begins to play. `None` if there is no such leg.
     pub fn next_play(&self, leg: LegId, audio: Audio) -> Option<PlayToken> {
         let token = self.next_token();
-        self.with(leg, |entry| {
+        self.with_entry(leg, |entry| {
             entry.missing = matches!(audio, Audio::Music(_));
             entry.playing = Some((token, audio));
             entry.goes_on = None;
@@ -59,14 +61,14 @@ impl LegTable {
     }
 
     /// Music that legs should hear and that does not play yet.
-    pub fn missing(&self) -> BTreeSet<BlobId> {
+    pub fn missing_music(&self) -> BTreeSet<BlobId> {
         let legs = self.legs.lock();
         let missing = legs.values().filter_map(|entry| entry.missing());
         missing.map(|(_, blob)| blob).collect()
     }
 
     /// Starts the missing music. The legs cannot change meanwhile what they should hear.
-    pub fn play_missing(&self, play: impl Fn(LegId, BlobId, PlayToken) -> bool) {
+    pub fn play_missing_music(&self, play: impl Fn(LegId, BlobId, PlayToken) -> bool) {
         for (leg, entry) in &mut *self.legs.lock() {
             if let Some((token, blob)) = entry.missing() {
                 entry.missing = !play(*leg, blob, token);
@@ -75,8 +77,8 @@ impl LegTable {
     }
 }
 
-impl Entry {
-    pub(super) fn plays(&self, token: PlayToken) -> bool {
+impl LegEntry {
+    pub(super) fn is_playing(&self, token: PlayToken) -> bool {
         let playing = self.playing.as_ref();
         playing.is_some_and(|(playing, _)| *playing == token)
     }
@@ -91,11 +93,11 @@ impl Entry {
 
 impl NodeLegs {
     /// Notes that a leg hears something else from now on.
-    pub(super) fn begins_to_hear(&self, leg: LegId, audio: &Audio) {
-        self.shared.legs.with(leg, |entry| {
+    pub(super) fn on_audio_changed(&self, leg: LegId, audio: &Audio) {
+        self.shared.legs.with_entry(leg, |entry| {
             entry.playing = None;
             entry.goes_on = None;
-            entry.sound.hears(audio, Instant::now());
+            entry.sound.set_audio(audio, Instant::now());
             if !matches!(audio, Audio::Notice(..)) {
                 entry.mixed = matches!(audio, Audio::Mix(_));
             }
@@ -104,9 +106,9 @@ impl NodeLegs {
 
     /// Lets a leg hear something else.
     pub(super) fn change_audio(&self, leg: LegId, audio: &Audio) {
-        let key = key_of(leg);
+        let key = leg_key(leg);
         let engine = &self.shared.engine;
-        self.begins_to_hear(leg, audio);
+        self.on_audio_changed(leg, audio);
         bot::stop(&self.shared, leg);
         // The engine refuses changes to a leg that has just ended.
         let changed = match audio {
@@ -119,10 +121,15 @@ impl NodeLegs {
                 .and_then(|()| engine.start_amd(key, *phase)),
             Audio::Bridge(other) => engine
                 .stop_playing(key)
-                .and_then(|()| engine.hold_codes(key, dtmf::may_dial(&self.shared, leg)))
-                .and_then(|()| engine.bridge(key, key_of(*other))),
+                .and_then(|()| {
+                    engine.intercept_feature_codes(
+                        key,
+                        dtmf::can_dial_feature_codes(&self.shared, leg),
+                    )
+                })
+                .and_then(|()| engine.bridge(key, leg_key(*other))),
             Audio::Mix(others) => {
-                let others: Vec<_> = others.iter().copied().map(key_of).collect();
+                let others: Vec<_> = others.iter().copied().map(leg_key).collect();
                 engine
                     .stop_playing(key)
                     .and_then(|()| engine.mix(key, &others))
@@ -154,13 +161,13 @@ impl NodeLegs {
             debug!(%leg, %why, "cannot change playback");
         }
         if matches!(audio, Audio::Bridge(_) | Audio::Mix(_)) {
-            connected_party::tell(&self.shared, leg);
-            codec_upgrade::bridged(&self.shared, leg);
+            connected_party::update_identity(&self.shared, leg);
+            codec_upgrade::on_bridged(&self.shared, leg);
         }
         if let Audio::Bot(prompt) = audio {
             bot::start(&self.shared, leg, *prompt);
         }
-        fax::hears(&self.shared, leg, audio);
+        fax::on_audio_changed(&self.shared, leg, audio);
     }
 
     pub(super) fn play(&self, leg: LegId, audio: Audio) {
@@ -169,14 +176,14 @@ impl NodeLegs {
             return;
         };
         let engine = &shared.engine;
-        let key = key_of(leg);
+        let key = leg_key(leg);
         let once = |clip: Arc<Clip>| {
             let length = Duration::from_millis(clip.duration_ms());
             let begun = engine.play(key, clip, Repeat::Once, token);
             begun.is_ok().then_some(Some(length))
         };
         let tone = |tone: Tone| {
-            let begun = engine.tone(key, tone, Some(CONFIRMATION_MS), token);
+            let begun = engine.play_tone(key, tone, Some(CONFIRMATION_MS), token);
             let length = Duration::from_millis(u64::from(CONFIRMATION_MS));
             begun.is_ok().then_some(Some(length))
         };
@@ -192,31 +199,34 @@ impl NodeLegs {
             | Audio::Whisper(blob)
             | Audio::Informs(blob)
             | Audio::MenuPrompt(blob, _)
-            | Audio::Mailbox(MailSound::Site(blob), _) => shared.sounds.clip(blob).and_then(once),
-            Audio::Mailbox(MailSound::Words(language, ref words), _) => {
+            | Audio::Mailbox(MailboxAudio::Site(blob), _) => {
+                shared.sounds.clip(blob).and_then(once)
+            }
+            Audio::Mailbox(MailboxAudio::Words(language, ref words), _) => {
                 once(system_prompt(shared, language, Phrase::Voicemail(words)))
             }
             Audio::Music(blob) => shared.sounds.clip(blob).and_then(|clip| {
                 let begun = engine.play(key, clip, Repeat::Loop, token);
                 begun.is_ok().then_some(None)
             }),
-            Audio::Tone(Confirmation::Done)
-            | Audio::Notice(Confirmation::Done, _)
-            | Audio::Mailbox(MailSound::Tone, _) => tone(Tone::Confirmation),
-            Audio::Tone(Confirmation::Refused) | Audio::Notice(Confirmation::Refused, _) => {
-                tone(Tone::Refusal)
-            }
+            Audio::Tone(ConfirmationTone::Done)
+            | Audio::Notice(ConfirmationTone::Done, _)
+            | Audio::Mailbox(MailboxAudio::Tone, _) => tone(Tone::Confirmation),
+            Audio::Tone(ConfirmationTone::Refused)
+            | Audio::Notice(ConfirmationTone::Refused, _) => tone(Tone::Refusal),
             Audio::Ringing => {
                 // A caller without a media session was sent 180, and makes its own ringback.
-                let _ = engine.tone(key, Tone::Ringback, None, token);
+                let _ = engine.play_tone(key, Tone::Ringback, None, token);
                 Some(None)
             }
             Audio::Replay(recording, from_ms, _) => {
                 return self.replay((leg, token), (recording, from_ms));
             }
-            Audio::Text(ref text, _) => return self.speak((leg, token), text.clone()),
-            Audio::Report(ref report) => return self.report_on_code((leg, token), report.clone()),
-            Audio::Mailbox(MailSound::Spoken(recording), _) => {
+            Audio::Text(ref text, _) => return self.play_tts((leg, token), text.clone()),
+            Audio::Report(ref report) => {
+                return self.play_feature_code_result((leg, token), report.clone());
+            }
+            Audio::Mailbox(MailboxAudio::Spoken(recording), _) => {
                 return self.replay((leg, token), (recording, 0));
             }
             Audio::Silence
@@ -228,28 +238,28 @@ impl NodeLegs {
         };
         let Some(length) = begun else {
             warn!(%leg, audio = told(&audio), "audio file missing on this node; skipping it");
-            return report(shared, leg, LegEvent::Played(audio));
+            return report_event(shared, leg, LegEvent::Played(audio));
         };
         shared
             .legs
-            .with(leg, |entry| entry.missing &= !entry.plays(token));
+            .with_entry(leg, |entry| entry.missing &= !entry.is_playing(token));
         if let Some(length) = length {
-            self.watch_end(leg, token, length);
+            self.arm_play_timeout(leg, token, length);
         }
     }
 
     /// Makes sure that the call learns of the end of a sound even if the engine does not report it.
-    pub(super) fn watch_end(&self, leg: LegId, token: PlayToken, length: Duration) {
+    pub(super) fn arm_play_timeout(&self, leg: LegId, token: PlayToken, length: Duration) {
         let shared = Arc::clone(&self.shared);
         tokio::spawn(async move {
             // Nothing is sent, and nothing ends, before the far end has described its audio, or
             // before the ACK of a caller who must send one.
-            let state = |entry: &mut Entry| entry.plays(token).then(|| entry.is_heard());
-            while let Some(heard) = shared.legs.with(leg, state).flatten() {
+            let state = |entry: &mut LegEntry| entry.is_playing(token).then(|| entry.is_heard());
+            while let Some(heard) = shared.legs.with_entry(leg, state).flatten() {
                 tokio::time::sleep(length + SLACK).await;
-                if heard && let Some((call, audio)) = shared.legs.played(leg, token) {
+                if heard && let Some((call, audio)) = shared.legs.finish_play(leg, token) {
                     warn!(%leg, audio = told(&audio), "no playback completion event");
-                    playback::tell(&shared, call, leg, audio);
+                    playback::report_played(&shared, call, leg, audio);
                 }
             }
         });

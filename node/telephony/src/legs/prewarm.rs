@@ -20,8 +20,8 @@ use tokio::sync::broadcast::error::RecvError;
 use tracing::info;
 
 use super::super::Shared;
-use super::fast_resume::{in_parallel, processors, talk_of};
-use super::resume::{Resumed, When};
+use super::fast_resume::{bridged_pair, cpu_count, in_parallel};
+use super::resume::{ResumeTiming, ResumedLeg};
 use super::{LegTable, NodeLegs};
 
 /// How long ports stay open for a node that is not declared down.
@@ -33,7 +33,7 @@ const LOOK: Duration = Duration::from_millis(10);
 /// The talks that this node expects to take over.
 #[derive(Default)]
 pub(super) struct Prewarm {
-    talks: Mutex<HashMap<CallId, Box<Foreseen>>>,
+    talks: Mutex<HashMap<CallId, Box<PrewarmedCall>>>,
     /// Held for reading while a talk is opened.
     opening: RwLock<()>,
     /// When a node was last about to be reported as silent.
@@ -42,19 +42,19 @@ pub(super) struct Prewarm {
 
 impl Prewarm {
     /// True if a node has just fallen silent, as that of a machine without power does.
-    pub(super) fn follows_silence(&self) -> bool {
+    pub(super) fn follows_heartbeat_loss(&self) -> bool {
         self.faded_at.lock().is_some_and(|at| at.elapsed() < KEPT)
     }
 }
 
 /// A talk that this node expects to take over.
-pub(super) struct Foreseen {
+pub(super) struct PrewarmedCall {
     /// Its row as it would be then.
     pub(super) call: CallRow,
     /// Its two legs.
     pub(super) talk: [LegId; 2],
     /// Those of them that could be opened.
-    pub(super) legs: Vec<(LegId, Resumed)>,
+    pub(super) legs: Vec<(LegId, ResumedLeg)>,
     /// Its owner and epoch so far.
     before: (NodeId, u32),
     until: Instant,
@@ -62,24 +62,24 @@ pub(super) struct Foreseen {
 
 impl LegTable {
     /// True while the ports of a call are open because this node expects to take it over.
-    pub(super) fn foresees(&self, call: CallId) -> bool {
+    pub(super) fn is_prewarmed(&self, call: CallId) -> bool {
         self.foresight.talks.lock().contains_key(&call)
     }
 
     /// True if both legs of a talk were opened for it as it is now.
-    pub fn is_ready_for(&self, call: &CallRow) -> bool {
+    pub fn is_prewarm_current(&self, call: &CallRow) -> bool {
         let talks = self.foresight.talks.lock();
-        let is_ready = |one: &Foreseen| one.legs.len() == one.talk.len() && one.call == *call;
+        let is_ready = |one: &PrewarmedCall| one.legs.len() == one.talk.len() && one.call == *call;
         talks.get(&call.id).is_some_and(|one| is_ready(one))
     }
 }
 
 /// Gets ready for each death that is in sight, for ever.
-pub async fn foresee(shared: Arc<Shared>) {
+pub async fn run_prewarm(shared: Arc<Shared>) {
     let mut events = shared.cluster.events();
     let legs = NodeLegs::new(Arc::clone(&shared));
     // One processor is left to the nodes, so that they agree as soon as ever.
-    let threads = processors() - 1;
+    let threads = cpu_count() - 1;
     loop {
         let has_talks = !shared.legs.foresight.talks.lock().is_empty();
         let event = tokio::select! {
@@ -107,12 +107,12 @@ pub async fn foresee(shared: Arc<Shared>) {
 
 async fn get_ready(shared: &Arc<Shared>, node: NodeId, threads: usize) {
     let began = Instant::now();
-    let calls = shared.state.read().inheritance(node, shared.node);
+    let calls = shared.state.read().failover_plan(node, shared.node);
     let legs = NodeLegs::new(Arc::clone(shared));
     let opened = in_parallel(calls, threads, move |&(call, anchor)| {
         let foresight = &legs.shared.legs.foresight;
         let _opening = foresight.opening.read();
-        let is_open = |row: &&CallRow| row.owner == node && !legs.shared.legs.foresees(call);
+        let is_open = |row: &&CallRow| row.owner == node && !legs.shared.legs.is_prewarmed(call);
         let row = legs
             .shared
             .state
@@ -137,12 +137,12 @@ async fn get_ready(shared: &Arc<Shared>, node: NodeId, threads: usize) {
 
 impl NodeLegs {
     /// Waits for talks that are being opened just now. Of calls that this node owns, none is opened afterwards.
-    pub(super) fn await_foresight(&self) {
+    pub(super) fn await_prewarm(&self) {
         drop(self.shared.legs.foresight.opening.write());
     }
 
     /// The talk as it was foreseen, if its call has come just so. Otherwise its legs are closed.
-    pub(super) fn take_foreseen(&self, call: CallId) -> Option<Box<Foreseen>> {
+    pub(super) fn take_prewarmed(&self, call: CallId) -> Option<Box<PrewarmedCall>> {
         let foreseen = self.shared.legs.foresight.talks.lock().remove(&call)?;
         if self.shared.state.read().calls.get(&call) == Some(&foreseen.call) {
             return Some(foreseen);
@@ -152,7 +152,7 @@ impl NodeLegs {
     }
 
     /// Closes the legs that were opened for a call, if any, so that its actor can open them.
-    pub(super) fn give_up_foreseen(&self, call: CallId) {
+    pub(super) fn discard_prewarmed(&self, call: CallId) {
         let foreseen = self.shared.legs.foresight.talks.lock().remove(&call);
         if let Some(foreseen) = foreseen {
             self.close_foreseen(*foreseen);
@@ -169,13 +169,13 @@ impl NodeLegs {
     }
 
     /// `None` if the call is no talk, or none of its legs can be opened yet.
-    fn open_talk(&self, call: CallRow, before: (NodeId, u32)) -> Option<Box<Foreseen>> {
-        let talk = talk_of(&call)?;
-        let when = When::BeforeDeathOf(before.0);
-        let open = |leg| Some((leg, self.resume_sound(&call, leg, when).ok()?));
+    fn open_talk(&self, call: CallRow, before: (NodeId, u32)) -> Option<Box<PrewarmedCall>> {
+        let talk = bridged_pair(&call)?;
+        let when = ResumeTiming::BeforeDeathOf(before.0);
+        let open = |leg| Some((leg, self.resume_media(&call, leg, when).ok()?));
         let legs: Vec<_> = talk.into_iter().map_while(open).collect();
         (!legs.is_empty()).then(|| {
-            Box::new(Foreseen {
+            Box::new(PrewarmedCall {
                 call,
                 talk,
                 legs,
@@ -188,9 +188,9 @@ impl NodeLegs {
     /// Closes talks that have ended, have gone to another node, or have been expected for too long.
     fn close_useless(&self) {
         let shared = &self.shared;
-        let useless: Vec<Box<Foreseen>> = {
+        let useless: Vec<Box<PrewarmedCall>> = {
             let (state, now) = (shared.state.read(), Instant::now());
-            let is_useless = |call: &CallId, foreseen: &mut Box<Foreseen>| {
+            let is_useless = |call: &CallId, foreseen: &mut Box<PrewarmedCall>| {
                 let expected = [foreseen.before, (shared.node, foreseen.call.epoch)];
                 let row = state.calls.get(call);
                 now >= foreseen.until
@@ -204,11 +204,11 @@ impl NodeLegs {
         }
     }
 
-    fn close_foreseen(&self, foreseen: Foreseen) {
+    fn close_foreseen(&self, foreseen: PrewarmedCall) {
         for (leg, resumed) in foreseen.legs {
             self.close(leg, Some(resumed.entry));
         }
         // The same ports may be wanted again at once.
-        self.shared.engine.hurry();
+        self.shared.engine.wake_workers();
     }
 }

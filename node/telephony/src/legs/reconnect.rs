@@ -11,12 +11,12 @@ use strowger_actors::ports::LegEvent;
 use strowger_core::call::{CallRow, LegTarget};
 use strowger_core::ids::LegId;
 
-use super::{Entry, NodeLegs, Offer, flow_of, report};
+use super::{LegEntry, NodeLegs, Offer, report_event, to_sip_flow};
 use crate::failover::orphaned_legs;
-use crate::registrar::bindings::{self, Connection};
+use crate::registrar::bindings::{self, PhoneConnection};
 
 /// A phone that has not come back by then is called as if nothing had happened, unless it is awaited longer (see
-/// [`bindings::is_awaited`]).
+/// [`bindings::awaits_reconnect`]).
 const WAITS_MAX: Duration = Duration::from_secs(3);
 /// From then on the caller hears ringing. Most phones are back before, and ring or refuse by themselves.
 const RINGS_AFTER: Duration = Duration::from_millis(500);
@@ -25,95 +25,97 @@ const LOOK: Duration = Duration::from_millis(20);
 
 impl NodeLegs {
     /// Sends the INVITE, as soon as the phone has a connection if it has just lost one.
-    pub(super) fn invite_connected(&self, call: &CallRow, leg: LegId) {
+    pub(super) fn invite_when_connected(&self, call: &CallRow, leg: LegId) {
         match self.connection_to(call, leg) {
-            Connection::Known => self.invite_now(call, leg),
-            Connection::Renewed(target) => self.invite_now(&sent_to(call, leg, target), leg),
-            Connection::Lost => self.invite_returned(call, leg),
+            PhoneConnection::Known => self.invite_now(call, leg),
+            PhoneConnection::Renewed(target) => self.invite_now(&sent_to(call, leg, target), leg),
+            PhoneConnection::Lost => self.invite_returned(call, leg),
         }
     }
 
-    fn connection_to(&self, call: &CallRow, leg: LegId) -> Connection {
-        bindings::connection(&self.shared.state.read(), call, leg)
+    fn connection_to(&self, call: &CallRow, leg: LegId) -> PhoneConnection {
+        bindings::connection_status(&self.shared.state.read(), call, leg)
     }
 
     /// Ends the old ringing at the phone of a leg over its new connection. `None` while it has made none.
-    pub(super) fn cancel_if_back(&self, call: &CallRow, leg: LegId) -> Option<()> {
-        let Connection::Renewed(new) = self.connection_to(call, leg) else {
+    pub(super) fn cancel_if_reconnected(&self, call: &CallRow, leg: LegId) -> Option<()> {
+        let PhoneConnection::Renewed(new) = self.connection_to(call, leg) else {
             return None;
         };
         let old = call.leg(leg)?.target.as_ref()?;
-        orphaned_legs::cancel_again(&self.shared, &old.uri, flow_of(new.flow.as_ref()?));
+        orphaned_legs::resend_cancel(&self.shared, &old.uri, to_sip_flow(new.flow.as_ref()?));
         Some(())
     }
 
     fn invite_returned(&self, call: &CallRow, leg: LegId) {
-        let new = || Entry::new(call.id, call.address, false, Offer::default()).into();
+        let new = || LegEntry::new(call.id, call.address, false, Offer::default()).into();
         let mut legs = self.shared.legs.legs.lock();
         legs.entry(leg).or_insert_with(new);
         drop(legs);
         let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
         // There may be a connection already that this node has made for an earlier call: it is used at once.
-        let way = own.way_over_tcp(&call, leg);
+        let way = own.tcp_flow(&call, leg);
         tokio::spawn(async move {
             let listens = async {
                 match &way {
-                    Some(flow) => own.connects(flow).await,
+                    Some(flow) => own.try_connect(flow).await,
                     None => false,
                 }
             };
             let connection = tokio::select! {
                 connection = own.returned(&call, leg) => connection,
                 // A phone that does not listen is waited for.
-                true = listens => Connection::Known,
+                true = listens => PhoneConnection::Known,
             };
-            if !own.is_to_invite(&call, leg) {
+            if !own.is_invite_pending(&call, leg) {
                 return;
             }
             match connection {
-                Connection::Renewed(target) => own.invite_now(&sent_to(&call, leg, target), leg),
-                Connection::Known | Connection::Lost => own.invite_now(&call, leg),
+                PhoneConnection::Renewed(target) => {
+                    own.invite_now(&sent_to(&call, leg, target), leg)
+                }
+                PhoneConnection::Known | PhoneConnection::Lost => own.invite_now(&call, leg),
             }
         });
     }
 
     /// Waits until the phone is back, but not for long if others can take the call, nor for a leg that is not
     /// wanted any more.
-    async fn returned(&self, call: &CallRow, leg: LegId) -> Connection {
+    async fn returned(&self, call: &CallRow, leg: LegId) -> PhoneConnection {
         let began = Instant::now();
-        let mut is_silent = call.leg(leg).is_some_and(bindings::is_of_extension);
+        let mut is_silent = call.leg(leg).is_some_and(bindings::is_extension_leg);
         loop {
             tokio::time::sleep(LOOK).await;
-            if !self.is_to_invite(call, leg) {
-                return Connection::Lost;
+            if !self.is_invite_pending(call, leg) {
+                return PhoneConnection::Lost;
             }
             let connection = self.connection_to(call, leg);
             let waited = began.elapsed();
             let is_given_up = waited >= WAITS_MAX && !self.is_awaited(call, leg);
-            if connection != Connection::Lost || is_given_up {
+            if connection != PhoneConnection::Lost || is_given_up {
                 return connection;
             }
             if is_silent && waited >= RINGS_AFTER {
                 is_silent = false;
-                report(&self.shared, leg, LegEvent::Alerting { early_media: false });
+                report_event(&self.shared, leg, LegEvent::Alerting { early_media: false });
             }
         }
     }
 
     fn is_awaited(&self, call: &CallRow, leg: LegId) -> bool {
-        bindings::is_awaited(&self.shared.state.read(), call, leg)
+        bindings::awaits_reconnect(&self.shared.state.read(), call, leg)
     }
 
     /// True while a leg that waits for its INVITE is still wanted here.
-    pub(super) fn is_to_invite(&self, call: &CallRow, leg: LegId) -> bool {
-        let waits = |entry: &mut Entry| entry.sip.is_none() && !entry.ended;
-        if self.shared.legs.with(leg, waits) != Some(true) {
+    pub(super) fn is_invite_pending(&self, call: &CallRow, leg: LegId) -> bool {
+        let waits = |entry: &mut LegEntry| entry.sip.is_none() && !entry.ended;
+        if self.shared.legs.with_entry(leg, waits) != Some(true) {
             return false;
         }
         let state = self.shared.state.read();
         let row = state.calls.get(&call.id);
         // A leg that has joined another call gets its INVITE there.
-        let row = row.filter(|_| state.joined_by(leg).is_none_or(|other| other == call.id));
+        let row = row.filter(|_| state.joined_call(leg).is_none_or(|other| other == call.id));
         row.is_some_and(|row| row.epoch == call.epoch && row.owner == self.shared.node)
     }
 }

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_actors::ports::{LegEvent, SoundKept};
+use strowger_actors::ports::{AudioSaveResult, LegEvent};
 use strowger_core::ids::{LegId, RecordingId};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::limits::RECORDING_COPIES;
-use strowger_core::recording::Tape;
+use strowger_core::recording::RecordedLegs;
 use strowger_core::time::TimeMs;
-use strowger_core::voicemail::mailbox::Spoken;
+use strowger_core::voicemail::mailbox::CallerRecording;
 use strowger_platform::alarms::wall;
 use strowger_recording::catalog::Catalog;
 use strowger_recording::layout::{Layout, RATE};
@@ -17,8 +17,8 @@ use strowger_recording::writer::{self, has_voice};
 use tracing::warn;
 
 use super::super::Shared;
-use super::{NodeLegs, report};
-use crate::audio::playback::{self, key_of};
+use super::{NodeLegs, report_event};
+use crate::audio::playback::{self, leg_key};
 use crate::limits;
 use crate::streams::listen;
 
@@ -33,7 +33,7 @@ fn samples(began_at: TimeMs, now: TimeMs) -> u64 {
 
 impl NodeLegs {
     /// Records these legs from now on. If their call is recorded already, that goes on with them.
-    pub(super) fn begin_tape(&self, tape: &Tape) {
+    pub(super) fn start_recording(&self, tape: &RecordedLegs) {
         let now = self.shared.state.read().meta.now.max(wall());
         if let Some((leg, silence_ms)) = tape
             .customers
@@ -45,17 +45,17 @@ impl NodeLegs {
             self.heed_silence(*leg, tape.recording, most);
         }
         let channels = [&tape.customers, &tape.others];
-        let channels = channels.map(|legs| legs.iter().copied().map(key_of).collect::<Vec<_>>());
+        let channels = channels.map(|legs| legs.iter().copied().map(leg_key).collect::<Vec<_>>());
         let [customers, others] = &channels;
-        let key = writer::key_of(tape.recording, tape.epoch);
+        let key = writer::recording_key(tape.recording, tape.epoch);
         let at = samples(tape.began_at, now);
         if let Err(why) = self.shared.recorder.record(key, at, [customers, others]) {
             warn!(recording = %tape.recording, %why, "cannot record call");
         }
-        listen::follow(&self.shared, tape, [customers, others]);
+        listen::start_or_update(&self.shared, tape, [customers, others]);
         if let Some(prompt) = tape.prompt {
             // Silence detection starts again after the prompt.
-            self.shared.recordings.heed_no_more(tape.recording);
+            self.shared.recordings.untrack_silence(tape.recording);
             if let Some(clip) = self.shared.sounds.clip(prompt) {
                 self.shared.recorder.overlay(key, clip);
             }
@@ -63,24 +63,24 @@ impl NodeLegs {
     }
 
     /// Records them no more.
-    pub(super) fn end_tape(&self, tape: &Tape) {
-        let key = writer::key_of(tape.recording, tape.epoch);
+    pub(super) fn close_recorder(&self, tape: &RecordedLegs) {
+        let key = writer::recording_key(tape.recording, tape.epoch);
         self.shared.recorder.stop(key);
         listen::mute(&self.shared, tape);
-        self.shared.recordings.heed_no_more(tape.recording);
+        self.shared.recordings.untrack_silence(tape.recording);
     }
 
     /// Ends the words of a caller who says nothing for so long, as if the caller had pressed #.
     fn heed_silence(&self, leg: LegId, id: RecordingId, most: Duration) {
-        if !self.shared.recordings.heed(id) {
+        if !self.shared.recordings.track_silence(id) {
             return;
         }
         let shared = Arc::clone(&self.shared);
         tokio::spawn(async move {
-            while let Some(quiet) = shared.recordings.quiet(id) {
+            while let Some(quiet) = shared.recordings.silence_duration(id) {
                 if quiet >= most {
-                    if let Some(end) = Key::parse('#') {
-                        playback::key_pressed(&shared, leg, end);
+                    if let Some(end) = DtmfDigit::parse('#') {
+                        playback::report_dtmf(&shared, leg, end);
                     }
                     return;
                 }
@@ -90,7 +90,7 @@ impl NodeLegs {
     }
 
     /// Waits until two nodes have what the far end of a leg has spoken, and says so.
-    pub(super) fn report_copies(&self, leg: LegId, spoken: Spoken) {
+    pub(super) fn report_when_replicated(&self, leg: LegId, spoken: CallerRecording) {
         let shared = Arc::clone(&self.shared);
         let now = shared.state.read().meta.now;
         tokio::spawn(async move {
@@ -103,12 +103,12 @@ impl NodeLegs {
             let copied = tokio::time::timeout(limits::MESSAGE_COPIED, copied).await;
             // A flow asks again if the caller has said nothing.
             let is_answer = row.is_some_and(|row| row.answers.is_some());
-            let kept = SoundKept {
+            let kept = AudioSaveResult {
                 recording,
                 is_safe: copied.is_ok(),
                 is_silent: is_answer && is_silent(&catalog, recording).await,
             };
-            report(&shared, leg, LegEvent::SoundKept(kept));
+            report_event(&shared, leg, LegEvent::SoundKept(kept));
         });
     }
 }
@@ -118,8 +118,8 @@ async fn is_silent(catalog: &Catalog, id: RecordingId) -> bool {
     let layout = Layout::find(&catalog.cluster, id).await;
     let mut at = 0;
     while at < layout.samples {
-        let stretch = layout.stretch(at);
-        if has_voice(&layout.mixed(catalog, id, &stretch).await) {
+        let stretch = layout.playback_range(at);
+        if has_voice(&layout.mono_audio(catalog, id, &stretch).await) {
             return false;
         }
         at = stretch.end;
@@ -131,7 +131,7 @@ async fn is_silent(catalog: &Catalog, id: RecordingId) -> bool {
 async fn has_copies(shared: &Arc<Shared>, id: RecordingId, end: u64) {
     loop {
         let own = Arc::clone(&shared.recordings);
-        let places = tokio::task::spawn_blocking(move || own.store().passages(id)).await;
+        let places = tokio::task::spawn_blocking(move || own.store().chunks(id)).await;
         let places = places.unwrap_or_default().into_iter();
         let ends = places.map(|(_, place)| place.at + u64::from(place.samples));
         if ends.max().unwrap_or(0) + TOLERATED >= end {

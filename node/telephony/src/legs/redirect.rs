@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use strowger_core::ids::{Extension, LegId};
-use strowger_core::state::{Of, State};
+use strowger_core::state::{State, TenantKey};
 use strowger_dialplan::numbering::Subscriber;
 use strowger_sip::message::{Scheme, Uri};
 
@@ -15,15 +15,20 @@ use crate::limits;
 
 /// The numbers among the redirect targets of a leg's phone, in their order. 305 asks for a
 /// proxy and 380 for another service, so they name no number to ring.
-pub(super) fn numbers(shared: &Shared, leg: LegId, status: u16, places: &[Uri]) -> Vec<String> {
+pub(super) fn redirect_numbers(
+    shared: &Shared,
+    leg: LegId,
+    status: u16,
+    places: &[Uri],
+) -> Vec<String> {
     match status {
-        300..=302 => numbers_at(shared, leg, places),
+        300..=302 => numbers_from_uris(shared, leg, places),
         _ => Vec::new(),
     }
 }
 
 /// A number that somebody has dialled with keys at the far end of a leg, as the site writes it.
-pub(super) fn as_written(shared: &Shared, leg: LegId, text: String) -> String {
+pub(super) fn normalize_dialled(shared: &Shared, leg: LegId, text: String) -> String {
     let call = shared.legs.call_of(leg);
     let site = {
         let state = shared.state.read();
@@ -37,24 +42,24 @@ pub(super) fn as_written(shared: &Shared, leg: LegId, text: String) -> String {
         text,
         in_context: None,
     };
-    shared.directories.of(&site).find(&site, &dialled)
+    shared.directories.for_site(&site).resolve(&site, &dialled)
 }
 
 /// True for a host that means this exchange when a phone of this extension writes it: an address, a domain of the site,
 /// or the name that the phone has for its server. Another name belongs to another company, whose users may have the
 /// same numbers.
-fn is_server(state: &State, phone: Option<&Of<Extension>>, host: &str) -> bool {
+fn is_server(state: &State, phone: Option<&TenantKey<Extension>>, host: &str) -> bool {
     let is_address = host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
     let registered = phone.and_then(|phone| state.registrations.get(phone));
     is_address
         || host.eq_ignore_ascii_case("localhost")
         || state.tenant_of(host).is_some()
-        || registered.is_some_and(|row| row.knows_server(host))
+        || registered.is_some_and(|row| row.uses_server_name(host))
 }
 
 /// The numbers that URIs from the far end of a leg stand for; an URI that leads elsewhere stands
 /// for none.
-pub(super) fn numbers_at(shared: &Shared, leg: LegId, places: &[Uri]) -> Vec<String> {
+pub(super) fn numbers_from_uris(shared: &Shared, leg: LegId, places: &[Uri]) -> Vec<String> {
     let Some(call) = shared.legs.call_of(leg) else {
         return Vec::new();
     };
@@ -62,7 +67,7 @@ pub(super) fn numbers_at(shared: &Shared, leg: LegId, places: &[Uri]) -> Vec<Str
         let state = shared.state.read();
         let row = state.calls.get(&call);
         let site = row.and_then(|row| state.site(&row.tenant)).map(Arc::clone);
-        let party = row.and_then(|row| Some((row, state.party(row, row.leg(leg)?))));
+        let party = row.and_then(|row| Some((row, state.party_at(row, row.leg(leg)?))));
         let phone = party.and_then(|(row, party)| Some((row.tenant.clone(), party.extension?)));
         let leads_here = |place: &&Uri| {
             place.scheme == Scheme::Tel || is_server(&state, phone.as_ref(), &place.host)
@@ -72,9 +77,9 @@ pub(super) fn numbers_at(shared: &Shared, leg: LegId, places: &[Uri]) -> Vec<Str
     let Some(site) = site else {
         return Vec::new();
     };
-    let directory = shared.directories.of(&site);
-    let numbers = places.into_iter().filter_map(Subscriber::of);
-    let numbers = numbers.map(|place| directory.find(&site, &place));
+    let directory = shared.directories.for_site(&site);
+    let numbers = places.into_iter().filter_map(Subscriber::from_uri);
+    let numbers = numbers.map(|place| directory.resolve(&site, &place));
     numbers
         .filter(|number| number.len() <= limits::USER_BYTES_MAX)
         .collect()

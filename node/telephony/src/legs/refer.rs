@@ -11,12 +11,12 @@ use strowger_core::pbx::transfer::TransferReport;
 use strowger_sip::message::{Replaces, Uri};
 
 use super::super::Shared;
-use super::{Entry, log_refusal, redirect, report};
-use crate::signalling::replaces::{catch_up, entry_ahead, leg_named, leg_without_tag};
+use super::{LegEntry, log_leg_error, redirect, report_event};
+use crate::signalling::replaces::{catch_up, find_leg, leg_without_tag, unapplied_index};
 
 /// Takes in the REFER of a leg. Trunks, strangers, legs without a talk, and those that have asked
 /// for too many changes are refused at once.
-pub(super) fn take(
+pub(super) fn on_refer(
     shared: &Arc<Shared>,
     leg: LegId,
     request: u32,
@@ -27,25 +27,25 @@ pub(super) fn take(
         let state = shared.state.read();
         let row = call.and_then(|call| state.calls.get(&call));
         // The old owner of the leg may have committed this request.
-        let told = row.and_then(|row| row.report_to(leg));
+        let told = row.and_then(|row| row.transfer_report_for(leg));
         let is_known = told.is_some_and(|told| told.request == request);
-        let may = row.is_some_and(|row| state.may_transfer(row, leg));
+        let may = row.is_some_and(|row| state.can_transfer(row, leg));
         (is_known, may)
     };
-    let may_change = |entry: &mut Entry| entry.may_change(Instant::now());
+    let may_change = |entry: &mut LegEntry| entry.check_change_rate_limit(Instant::now());
     let refusal = match (is_known, may) {
         (true, _) => None,
         (false, false) => Some(403),
-        (false, true) if shared.legs.with(leg, may_change) == Some(true) => None,
+        (false, true) if shared.legs.with_entry(leg, may_change) == Some(true) => None,
         (false, true) => Some(500),
     };
     if let Some(status) = refusal {
-        if let Some(sip) = shared.legs.sip(leg) {
-            log_refusal(leg, sip.answer_refer(status));
+        if let Some(sip) = shared.legs.sip_leg(leg) {
+            log_leg_error(leg, sip.answer_refer(status));
         }
         return;
     }
-    let ahead = replaces.and_then(|dialog| entry_ahead(shared, dialog));
+    let ahead = replaces.and_then(|dialog| unapplied_index(shared, dialog));
     let Some(index) = ahead.filter(|_| !is_known) else {
         return pass(shared, leg, request, (to, replaces), is_known);
     };
@@ -65,19 +65,19 @@ fn pass(
     is_known: bool,
 ) {
     let joins = replaces
-        .and_then(|dialog| leg_named(shared, dialog).or_else(|| leg_without_tag(shared, dialog)));
+        .and_then(|dialog| find_leg(shared, dialog).or_else(|| leg_without_tag(shared, dialog)));
     if replaces.is_some() && joins.is_none() && !is_known {
         let status = 481;
-        return tell(shared, leg, TransferReport { request, status });
+        return notify_progress(shared, leg, TransferReport { request, status });
     }
-    let to = redirect::numbers_at(shared, leg, std::slice::from_ref(to)).pop();
+    let to = redirect::numbers_from_uris(shared, leg, std::slice::from_ref(to)).pop();
     let to = to.unwrap_or_default();
-    report(shared, leg, LegEvent::Referred { request, to, joins });
+    report_event(shared, leg, LegEvent::Referred { request, to, joins });
 }
 
 /// Tells the far end how the transfer goes that it asked for.
-pub(super) fn tell(shared: &Shared, leg: LegId, report: TransferReport) {
-    if let Some(sip) = shared.legs.sip(leg) {
-        log_refusal(leg, sip.report_refer(report.request, report.status));
+pub(super) fn notify_progress(shared: &Shared, leg: LegId, report: TransferReport) {
+    if let Some(sip) = shared.legs.sip_leg(leg) {
+        log_leg_error(leg, sip.notify_refer(report.request, report.status));
     }
 }

@@ -7,14 +7,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_actors::ports::{LegEvent, SoundMissing};
+use strowger_actors::ports::{AudioMissing, LegEvent};
 use strowger_core::ids::{LegId, RecordingId};
 use strowger_media::{Clip, PlayToken, Repeat};
 use strowger_recording::layout::RATE;
 use tokio::sync::oneshot;
 
-use super::{Entry, NodeLegs, report};
-use crate::audio::playback::{self, key_of};
+use super::{LegEntry, NodeLegs, report_event};
+use crate::audio::playback::{self, leg_key};
 
 impl NodeLegs {
     /// Plays a recording from so many milliseconds on, as soon as its sound is here: other nodes may
@@ -33,21 +33,21 @@ impl NodeLegs {
         let catalog = shared.catalog.clone();
         let layout = catalog.open(id).await.unwrap_or_default();
         if layout.parts.is_empty() {
-            if shared.legs.played(leg, token).is_some() {
+            if shared.legs.finish_play(leg, token).is_some() {
                 let row = catalog.row(id);
-                let missing = SoundMissing {
+                let missing = AudioMissing {
                     sound: id,
-                    is_lost: row.is_some_and(|row| shared.state.read().has_lost_sound(&row)),
+                    is_lost: row.is_some_and(|row| shared.state.read().has_lost_audio(&row)),
                 };
-                report(shared, leg, LegEvent::Missing(missing));
+                report_event(shared, leg, LegEvent::Missing(missing));
             }
             return;
         }
         let first = from_ms.saturating_mul(RATE / 1_000).min(layout.samples);
-        let mut stretch = layout.stretch(first);
+        let mut stretch = layout.playback_range(first);
         let mut before: Option<oneshot::Receiver<PlayToken>> = None;
         loop {
-            let sound = layout.mixed(&catalog, id, &stretch).await;
+            let sound = layout.mono_audio(&catalog, id, &stretch).await;
             if let Some(before) = before.take() {
                 let Ok(next) = before.await else {
                     // The leg hears something else by now.
@@ -59,26 +59,26 @@ impl NodeLegs {
             let length = Duration::from_millis(clip.duration_ms());
             let is_last = stretch.end >= layout.samples;
             let (goes_on, ended) = oneshot::channel();
-            let begins = |entry: &mut Entry| {
+            let begins = |entry: &mut LegEntry| {
                 let engine = &shared.engine;
-                let begins = entry.plays(token)
-                    && engine.play(key_of(leg), clip, Repeat::Once, token).is_ok();
+                let begins = entry.is_playing(token)
+                    && engine.play(leg_key(leg), clip, Repeat::Once, token).is_ok();
                 if begins && !is_last {
                     entry.goes_on = Some(goes_on);
                 }
                 begins
             };
-            if shared.legs.with(leg, begins) != Some(true) {
-                if let Some((call, audio)) = shared.legs.played(leg, token) {
-                    playback::tell(shared, call, leg, audio);
+            if shared.legs.with_entry(leg, begins) != Some(true) {
+                if let Some((call, audio)) = shared.legs.finish_play(leg, token) {
+                    playback::report_played(shared, call, leg, audio);
                 }
                 return;
             }
-            self.watch_end(leg, token, length);
+            self.arm_play_timeout(leg, token, length);
             if is_last {
                 return;
             }
-            stretch = layout.stretch(stretch.end);
+            stretch = layout.playback_range(stretch.end);
             before = Some(ended);
         }
     }
@@ -101,25 +101,29 @@ mod tests {
         let (leg, call) = (LegId(1), CallId(2));
         let address = IpAddr::from([127, 0, 0, 1]);
         let offer = (Offer::default(), None);
-        legs.expect(leg, call, address, FarEnd::UNKNOWN, offer);
+        legs.insert_incoming(leg, call, address, FarEnd::UNKNOWN, offer);
         let replay = |skips: u32| Audio::Replay(RecordingId(3), 0, skips);
         let plays = |skips: u32| {
             let token = legs.next_play(leg, replay(skips)).expect("a leg");
             let (goes_on, ended) = oneshot::channel();
-            legs.with(leg, |entry| entry.goes_on = Some(goes_on));
+            legs.with_entry(leg, |entry| entry.goes_on = Some(goes_on));
             (token, ended)
         };
         let (first, mut ended) = plays(0);
-        assert_eq!(legs.played(leg, first), None, "the next stretch follows");
+        assert_eq!(
+            legs.finish_play(leg, first),
+            None,
+            "the next stretch follows"
+        );
         let last = ended.try_recv().expect("the task is told");
-        assert_eq!(legs.played(leg, first), None, "it ends once");
-        assert_eq!(legs.played(leg, last), Some((call, replay(0))));
+        assert_eq!(legs.finish_play(leg, first), None, "it ends once");
+        assert_eq!(legs.finish_play(leg, last), Some((call, replay(0))));
 
         let (before, mut ended) = plays(1);
         assert_eq!(ended.try_recv(), Err(TryRecvError::Empty));
         let (_, mut other) = plays(2);
         assert_eq!(ended.try_recv(), Err(TryRecvError::Closed));
-        assert_eq!(legs.played(leg, before), None);
+        assert_eq!(legs.finish_play(leg, before), None);
         assert_eq!(other.try_recv(), Err(TryRecvError::Empty));
     }
 }

@@ -18,8 +18,8 @@ use strowger_sip::transport::{Flow, Protocol};
 use tracing::debug;
 
 use super::super::Shared;
-use super::caller_probes::Schedule;
-use super::{Entry, LegTable, NodeLegs, log_refusal};
+use super::caller_probes::ProbeSchedule;
+use super::{LegEntry, LegTable, NodeLegs, log_leg_error};
 use crate::signalling::options;
 
 /// How often it is checked whether an address is lost.
@@ -28,7 +28,7 @@ const LOOK: Duration = Duration::from_millis(200);
 const AGAIN: Duration = Duration::from_secs(5);
 
 /// True for an established leg whose far end knows where its sound goes.
-fn is_settled(entry: &Entry) -> bool {
+fn is_settled(entry: &LegEntry) -> bool {
     entry.answered && !entry.ended && entry.moved_at.is_none()
 }
 
@@ -50,15 +50,16 @@ impl LegTable {
 }
 
 /// Gives such legs another way, for ever.
-pub async fn watch_detours(shared: Arc<Shared>) {
+pub async fn watch_relayed_legs(shared: Arc<Shared>) {
     let node = NodeLegs::new(Arc::clone(&shared));
-    let (mut attempts, mut every) = (Schedule::default(), beat::every(LOOK));
+    let (mut attempts, mut every) = (ProbeSchedule::default(), beat::aligned_interval(LOOK));
     loop {
-        shared.legs.until_any().await;
+        shared.legs.wait_non_empty().await;
         every.tick().await;
         let mut lost: Vec<IpAddr> = {
             let state = shared.state.read();
-            let is_lost = |one: &IpAddr| !state.is_served(*one) && state.may_be_barred(*one);
+            let is_lost =
+                |one: &IpAddr| !state.is_address_reachable(*one) && state.may_be_barred(*one);
             state.addresses.keys().copied().filter(is_lost).collect()
         };
         lost.retain(|address| !node.is_bound(*address));
@@ -75,23 +76,23 @@ pub async fn watch_detours(shared: Arc<Shared>) {
 
 /// Tells a far end to send to the address of its call, if it can be reached from there.
 async fn lead_here(shared: Arc<Shared>, leg: LegId) -> Option<()> {
-    let known = |entry: &mut Entry| Some((entry.address, entry.sip.clone()?));
-    let (address, sip) = shared.legs.with(leg, known)??;
+    let known = |entry: &mut LegEntry| Some((entry.address, entry.sip.clone()?));
+    let (address, sip) = shared.legs.with_entry(leg, known)??;
     let dialog = sip.dialog()?;
-    let flow = NodeLegs::new(Arc::clone(&shared)).way_on(dialog.flow, address, address);
+    let flow = NodeLegs::new(Arc::clone(&shared)).flow_after_move(dialog.flow, address, address);
     if flow == dialog.flow {
         return None;
     }
-    options::ask_one(&shared, dialog.remote_target, &dialog.route_set, flow).await?;
-    let offer = |entry: &mut Entry| {
+    options::probe_one(&shared, dialog.remote_target, &dialog.route_set, flow).await?;
+    let offer = |entry: &mut LegEntry| {
         entry
             .session
             .as_ref()?
-            .in_force()
+            .current_sdp()
             .filter(|_| is_settled(entry))
     };
-    let offer = shared.legs.with(leg, offer)??;
+    let offer = shared.legs.with_entry(leg, offer)??;
     debug!(%leg, "local address lost; moving the leg to another address");
-    log_refusal(leg, sip.reinvite_over(flow, offer));
+    log_leg_error(leg, sip.reinvite_over(flow, offer));
     Some(())
 }

@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 
 use strowger_actors::ports::{LegEvent, Legs};
 use strowger_core::call::reconcile::Audio;
-use strowger_core::call::{CallRow, Cause, Desired, LegRole, LegRow, Observed};
+use strowger_core::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow, ObservedLegState};
 use strowger_core::ids::{LegId, NodeId};
 use strowger_core::state::State;
 use strowger_media::MediaError;
 use strowger_sip::dialog::{Dialog, Role};
-use strowger_sip::endpoint::Revival;
+use strowger_sip::endpoint::RestoredInvite;
 use strowger_sip::leg::Leg;
 use strowger_sip::sdp;
 use strowger_sip::token::LegToken;
@@ -24,14 +24,15 @@ use tracing::{debug, warn};
 
 use super::super::Shared;
 use super::{
-    Entry, NodeLegs, connected_party, ended, fax, log_refusal, opened, renegotiation, report,
+    LegEntry, NodeLegs, connected_party, ended, fax, log_leg_error, on_actor_started,
+    renegotiation, report_event,
 };
-use crate::audio::allowed_hosts::{Contact, FarEnd, Proof};
-use crate::audio::media_policy::Terms;
-use crate::audio::playback::key_of;
-use crate::audio::quality::LegSound;
-use crate::audio::session::{Heard, Offer, Session, SessionError};
-use crate::failover::checkpoint::{Checkpoint, Encryption};
+use crate::audio::allowed_hosts::{FarEnd, FarEndTrust, ReturnRoutability};
+use crate::audio::media_policy::MediaPolicy;
+use crate::audio::playback::leg_key;
+use crate::audio::quality::LegAudioMonitor;
+use crate::audio::session::{MediaSession, Offer, SessionError, StoredSdp};
+use crate::failover::checkpoint::{Checkpoint, SrtpCheckpoint};
 use crate::signalling::leg_events;
 use crate::trunk::carrier;
 
@@ -51,15 +52,15 @@ const TELL_AGAIN: Duration = Duration::from_secs(1);
 const UNHEARD_MAX: Duration = Duration::from_secs(3);
 
 /// Why a leg was not resumed.
-pub(super) enum Unresumed {
+pub(super) enum ResumeError {
     /// Its address or ports are still held by its old owner.
     Occupied,
     /// The checkpoint cannot be used, and why.
     Unusable(String),
 }
 
-fn unusable(why: impl std::fmt::Display) -> Unresumed {
-    Unresumed::Unusable(why.to_string())
+fn unusable(why: impl std::fmt::Display) -> ResumeError {
+    ResumeError::Unusable(why.to_string())
 }
 
 /// The part of a leg that is resumed after its sound.
@@ -70,28 +71,28 @@ pub(super) struct StoredDialog {
     /// The epoch under which this node signals for it.
     epoch: u32,
     /// The encryption that the row knows of.
-    encryption: Encryption,
+    encryption: SrtpCheckpoint,
     /// The service address of its call, in the family of its far end.
     pub(super) face: IpAddr,
 }
 
 /// A checkpoint as the SIP endpoint takes it.
 enum Signalling {
-    Invite(Box<Revival>, LegToken),
+    Invite(Box<RestoredInvite>, LegToken),
     Dialog(Box<Dialog>),
 }
 
 /// A leg whose ports are open again.
-pub(super) struct Resumed {
+pub(super) struct ResumedLeg {
     /// For the table of legs.
-    pub(super) entry: Box<Entry>,
+    pub(super) entry: Box<LegEntry>,
     /// The rest of it.
     pub(super) dialog: Box<StoredDialog>,
 }
 
 /// The moment at which the ports of a leg are opened.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum When {
+pub(super) enum ResumeTiming {
     /// This node does not own the call yet, but expects to when that node is declared down.
     BeforeDeathOf(NodeId),
     /// If the ports are taken, it can be tried again.
@@ -105,13 +106,13 @@ type Descriptions = (Option<String>, Option<String>);
 
 impl NodeLegs {
     /// Carries out [`Legs::resume`].
-    pub(super) fn take_up(&self, call: &CallRow, leg: LegId, patient: bool) -> bool {
+    pub(super) fn resume_leg(&self, call: &CallRow, leg: LegId, patient: bool) -> bool {
         if let Some(row) = call.leg(leg).filter(|row| row.rings_from_other_call()) {
             return self.adopt_ringing(call, row, patient);
         }
-        self.give_up_foreseen(call.id);
-        let resumed = self.take_ahead(call, leg).unwrap_or_else(|| {
-            if self.shared.legs.with(leg, |entry| !entry.ended) == Some(true) {
+        self.discard_prewarmed(call.id);
+        let resumed = self.take_fast_resumed(call, leg).unwrap_or_else(|| {
+            if self.shared.legs.with_entry(leg, |entry| !entry.ended) == Some(true) {
                 self.adopt(call, leg);
                 return Ok(());
             }
@@ -124,12 +125,12 @@ impl NodeLegs {
         });
         match resumed {
             Ok(()) => true,
-            Err(Unresumed::Occupied) => false,
-            Err(Unresumed::Unusable(why)) => {
+            Err(ResumeError::Occupied) => false,
+            Err(ResumeError::Unusable(why)) => {
                 warn!(code = "SW0302", %leg, %why, "cannot resume leg from its checkpoint");
-                let entry = Entry::new(call.id, call.address, false, Offer::default());
+                let entry = LegEntry::new(call.id, call.address, false, Offer::default());
                 self.shared.legs.insert(leg, entry);
-                report(&self.shared, leg, ended(Cause::FAILURE));
+                report_event(&self.shared, leg, ended(Cause::FAILURE));
                 true
             }
         }
@@ -138,25 +139,25 @@ impl NodeLegs {
     /// Takes a leg from another call of this node into this one, as it is. Does nothing for a leg that
     /// is in this call already.
     fn adopt(&self, call: &CallRow, leg: LegId) {
-        let adopted = self.shared.legs.with(leg, |entry| {
+        let adopted = self.shared.legs.with_entry(leg, |entry| {
             let is_new = std::mem::replace(&mut entry.call, call.id) != call.id;
             is_new.then_some((entry.incoming, entry.answered))
         });
         let Some((incoming, answered)) = adopted.flatten() else {
             return;
         };
-        self.hear(call.id, leg, Audio::Silence);
+        self.set_audio(call.id, leg, Audio::Silence);
         if !incoming {
             // It may have joined this call with its very answer, which waits for our ACK.
-            self.confirm(leg);
+            self.send_ack(leg);
         } else if !answered
             && call
                 .leg(leg)
-                .is_some_and(|row| row.seen == Observed::Answered)
+                .is_some_and(|row| row.seen == ObservedLegState::Answered)
         {
             self.answer(leg);
         }
-        opened(&self.shared, leg);
+        on_actor_started(&self.shared, leg);
     }
 
     /// Takes a leg that rings from another call of this node into this one. False while that call may
@@ -165,70 +166,70 @@ impl NodeLegs {
         let (shared, leg) = (&self.shared, row.id);
         let is_sent = shared
             .legs
-            .with(leg, |entry| entry.sip.is_some() && !entry.ended);
+            .with_entry(leg, |entry| entry.sip.is_some() && !entry.ended);
         if is_sent != Some(true) {
             if patient {
                 return false;
             }
-            self.forget(leg);
-            if row.want == Desired::Alert {
+            self.discard(leg);
+            if row.want == DesiredLegState::Alert {
                 self.invite(call, leg);
             } else {
-                let entry = Entry::new(call.id, call.address, false, Offer::default());
+                let entry = LegEntry::new(call.id, call.address, false, Offer::default());
                 shared.legs.insert(leg, entry);
-                report(shared, leg, ended(Cause::CANCELLED));
+                report_event(shared, leg, ended(Cause::CANCELLED));
             }
             return true;
         }
         // An answer that went to the actor of the other call is not committed there.
-        let answer = shared.legs.with(leg, |entry| {
+        let answer = shared.legs.with_entry(leg, |entry| {
             entry.call = call.id;
-            entry.answered.then(|| entry.facts(&shared.vault))
+            entry.answered.then(|| entry.answer_details(&shared.vault))
         });
-        self.hear(call.id, leg, Audio::Silence);
-        opened(shared, leg);
+        self.set_audio(call.id, leg, Audio::Silence);
+        on_actor_started(shared, leg);
         if let Some(answer) = answer.flatten() {
-            report(shared, leg, LegEvent::Answered(answer));
+            report_event(shared, leg, LegEvent::Answered(answer));
         }
         true
     }
 
     /// Resumes a leg from its checkpoint.
-    fn try_resume(&self, call: &CallRow, leg: LegId, patient: bool) -> Result<(), Unresumed> {
+    fn try_resume(&self, call: &CallRow, leg: LegId, patient: bool) -> Result<(), ResumeError> {
         let when = if patient {
-            When::Patiently
+            ResumeTiming::Patiently
         } else {
-            When::Finally
+            ResumeTiming::Finally
         };
-        let Resumed { entry, dialog } = self.resume_sound(call, leg, when)?;
+        let ResumedLeg { entry, dialog } = self.resume_media(call, leg, when)?;
         self.shared.legs.insert(leg, entry);
         self.resume_dialog(call, leg, dialog)
     }
 
     /// Opens the ports of a leg as its checkpoint says, and sends nothing.
-    pub(super) fn resume_sound(
+    pub(super) fn resume_media(
         &self,
         call: &CallRow,
         leg: LegId,
-        when: When,
-    ) -> Result<Resumed, Unresumed> {
+        when: ResumeTiming,
+    ) -> Result<ResumedLeg, ResumeError> {
         let shared = &self.shared;
         let row = call
             .leg(leg)
             .ok_or_else(|| unusable("the call has no such leg"))?;
         let bytes = row.checkpoint.as_deref().unwrap_or_default();
-        let known = Checkpoint::read_whole(bytes, &shared.vault);
+        let known = Checkpoint::decode_with_srtp(bytes, &shared.vault);
         let (mut checkpoint, encryption) =
             known.ok_or_else(|| unusable("no readable checkpoint"))?;
-        let face = shared.face(call.address, checkpoint.flow().remote.ip());
+        let face = shared.local_address_for(call.address, checkpoint.flow().remote.ip());
         let face = face.unwrap_or(call.address);
         let is_doomed = |address: IpAddr| match when {
-            When::BeforeDeathOf(node) => shared.state.read().holder(address) == Some(node),
-            When::Patiently | When::Finally => false,
+            ResumeTiming::BeforeDeathOf(node) => shared.state.read().holder(address) == Some(node),
+            ResumeTiming::Patiently | ResumeTiming::Finally => false,
         };
         if !self.is_bound(face) && !is_doomed(face) {
             // Our messages must leave from that address.
-            return Err(Unresumed::Occupied);
+            return Err(ResumeError::Occupied);
         }
         // Asked first, since the death may be applied at any moment.
         let way = checkpoint.flow().local.ip();
@@ -239,10 +240,10 @@ impl NodeLegs {
         }
         if is_way_doomed && checkpoint.flow().local.ip() == way {
             // Only the death tells whether this way stays of use.
-            return Err(Unresumed::Occupied);
+            return Err(ResumeError::Occupied);
         }
         if let Checkpoint::Invite(kept) = &mut checkpoint
-            && row.seen != Observed::Answered
+            && row.seen != ObservedLegState::Answered
         {
             // Give our response another To tag, and so begin another early dialog: a caller who was
             // sent early media ignores a second SDP in the first one (RFC 3261 §13.2.1).
@@ -251,49 +252,49 @@ impl NodeLegs {
         let incoming = row.target.is_none();
         // Above every epoch under which an earlier owner has signalled for the leg.
         let epoch = call.epoch.saturating_add(row.epochs);
-        let entry = Entry::new(call.id, call.address, incoming, Offer::default());
+        let entry = LegEntry::new(call.id, call.address, incoming, Offer::default());
         let mut entry = Box::new(entry);
         entry.sip_call_id.clone_from(&row.sip_call_id);
-        entry.answered = row.seen == Observed::Answered;
+        entry.answered = row.seen == ObservedLegState::Answered;
         entry.resumed_at = Some(Instant::now());
-        entry.sound = LegSound::resumed();
-        entry.connected = shared.state.read().told_before(call, row);
+        entry.sound = LegAudioMonitor::resumed();
+        entry.connected = shared.state.read().connected_party_before_resume(call, row);
         entry.far = self.far_end(call, row, &checkpoint);
         let source = checkpoint.flow().remote.ip();
         let (signalling, said) = described(&mut entry, checkpoint, leg)?;
         let mut moved = None;
         if entry.answered {
             let trunk = State::trunk_of(call, row);
-            let secure = shared.state.read().security_of(call, row);
-            let terms = Terms::new(
+            let secure = shared.state.read().leg_security(call, row);
+            let terms = MediaPolicy::new(
                 shared,
                 call.id,
                 (call.address, entry.far.host),
                 trunk.as_ref(),
             );
-            let terms = terms.secured(secure);
-            let (place, patient) = ((&terms, entry.far), when != When::Finally);
+            let terms = terms.with_srtp(secure);
+            let (place, patient) = ((&terms, entry.far), when != ResumeTiming::Finally);
             let mut session = self.session_of(place, leg, &signalling, &said, patient)?;
-            session.go_on_with(&shared.engine, encryption.keys);
+            session.resume_webrtc(&shared.engine, encryption.keys);
             if session.is_moved() {
                 entry.moved_at = Some(Instant::now());
-                moved = Some((session.answer_again(), session.offer_moved()));
+                moved = Some((session.rebuild_answer(), session.offer_after_move()));
             }
             entry.session = Some(session);
         }
-        entry.stays_secured(leg, (row.media, encryption.rollovers), &shared.engine);
-        if row.role == LegRole::Caller && incoming && !call.from.is_proven() {
+        entry.restore_srtp(leg, (row.media, encryption.rollovers), &shared.engine);
+        if row.role == LegRole::Caller && incoming && !call.from.is_authenticated() {
             let limited = !shared.trusts(source);
-            entry.place = limited.then(|| shared.strangers.take_up(source, call.address));
+            entry.place = limited.then(|| shared.strangers.adopt(source, call.address));
         }
         let dialog = Box::new(StoredDialog {
             signalling,
             moved,
             epoch,
-            encryption: entry.encryption(),
+            encryption: entry.srtp_checkpoint(),
             face,
         });
-        Ok(Resumed { entry, dialog })
+        Ok(ResumedLeg { entry, dialog })
     }
 
     /// True if messages can leave from this service address.
@@ -308,35 +309,37 @@ impl NodeLegs {
         call: &CallRow,
         leg: LegId,
         stored: Box<StoredDialog>,
-    ) -> Result<(), Unresumed> {
+    ) -> Result<(), ResumeError> {
         let (shared, epoch) = (&self.shared, stored.epoch);
         let Some(row) = call.leg(leg) else {
-            self.forget(leg);
+            self.discard(leg);
             return Err(unusable("the call has no such leg"));
         };
-        let endpoint = shared.endpoint().ok_or(Unresumed::Occupied)?;
+        let endpoint = shared.endpoint().ok_or(ResumeError::Occupied)?;
         let sink = leg_events::sink(shared, leg);
         let sip = match stored.signalling {
-            Signalling::Invite(invite, token) => endpoint.revive(*invite, (token, epoch), sink),
+            Signalling::Invite(invite, token) => {
+                endpoint.restore_invite(*invite, (token, epoch), sink)
+            }
             Signalling::Dialog(dialog) => endpoint.import(*dialog, epoch, sink),
         };
         let sip = sip.map_err(|why| {
-            self.forget(leg);
+            self.discard(leg);
             unusable(why)
         })?;
-        carrier::authenticate(shared, State::trunk_of(call, row).as_ref(), &sip);
-        let renewed = shared.legs.with(leg, |entry| {
+        carrier::configure_leg(shared, State::trunk_of(call, row).as_ref(), &sip);
+        let renewed = shared.legs.with_entry(leg, |entry| {
             entry.sip = Some(sip.clone());
             // The sound has gone on meanwhile, and without the dialog no checkpoint could be made.
-            let has_changed = entry.encryption() != stored.encryption;
-            has_changed.then(|| entry.renewal(&shared.vault))?
+            let has_changed = entry.srtp_checkpoint() != stored.encryption;
+            has_changed.then(|| entry.checkpoint_event(&shared.vault))?
         });
         if let Some(renewed) = renewed.flatten() {
-            report(shared, leg, renewed);
+            report_event(shared, leg, renewed);
         }
-        if row.seen == Observed::Answered {
+        if row.seen == ObservedLegState::Answered {
             if row.target.is_none() {
-                connected_party::tell_room(shared, leg);
+                connected_party::set_conference_focus(shared, leg);
             }
             self.stand_again(row, &sip, stored.moved);
         }
@@ -352,13 +355,13 @@ impl NodeLegs {
         };
         let state = self.shared.state.read();
         let mut far = match (&row.target, state.site(&call.tenant)) {
-            (Some(target), _) => FarEnd::called(&row.role, target, host),
-            (None, Some(site)) => FarEnd::caller(site, &state.party(call, row), host),
+            (Some(target), _) => FarEnd::for_callee(&row.role, target, host),
+            (None, Some(site)) => FarEnd::for_caller(site, &state.party_at(call, row), host),
             (None, None) => FarEnd::UNKNOWN,
         };
-        let answered = row.seen == Observed::Answered;
-        if answered && !(is_kept && far.proof == Proof::Nothing) {
-            far.contact = Contact::Confirmed;
+        let answered = row.seen == ObservedLegState::Answered;
+        if answered && !(is_kept && far.proof == FarEndTrust::Nothing) {
+            far.contact = ReturnRoutability::Confirmed;
         }
         far.goes_on = answered;
         far
@@ -367,27 +370,27 @@ impl NodeLegs {
     /// The session of an established leg, as it was agreed.
     fn session_of(
         &self,
-        (terms, far): (&Terms, FarEnd),
+        (terms, far): (&MediaPolicy, FarEnd),
         leg: LegId,
         signalling: &Signalling,
         (ours, theirs): &Descriptions,
         patient: bool,
-    ) -> Result<Session, Unresumed> {
+    ) -> Result<MediaSession, ResumeError> {
         let ours = ours.as_deref().ok_or_else(|| unusable("no local SDP"))?;
         let role = match signalling {
             Signalling::Invite(..) => Role::Uas,
             Signalling::Dialog(dialog) => dialog.role,
         };
-        let heard = Heard {
+        let heard = StoredSdp {
             ours,
             theirs: theirs.as_deref(),
             role,
         };
-        let session = Session::resume(&self.shared.engine, leg, terms, far, &heard, patient);
+        let session = MediaSession::resume(&self.shared.engine, leg, terms, far, &heard, patient);
         session.map_err(|why| match why {
             SessionError::Open(_) if patient => {
                 debug!(%leg, %why, "cannot bind the leg's RTP ports yet");
-                Unresumed::Occupied
+                ResumeError::Occupied
             }
             SessionError::Open(_) | SessionError::Negotiate(_) => unusable(why),
         })
@@ -401,15 +404,15 @@ impl NodeLegs {
             let now = shared.state.read().meta.now;
             now.since(row.answered_at.unwrap_or_default()) < ANSWER_REPEATED_MS
         };
-        let prepared = shared.legs.with(leg, |entry| {
+        let prepared = shared.legs.with_entry(leg, |entry| {
             let kept = entry.kept.as_ref();
             let over_tcp = kept.is_some_and(|kept| kept.flow.protocol.is_reliable());
             if !recent || (over_tcp && moved.is_none()) {
                 // No ACK is to be expected any more.
-                entry.has_come_to(Contact::Confirmed, &shared.engine);
+                entry.update_routability(ReturnRoutability::Confirmed, &shared.engine);
             }
-            if entry.far.is_doubted() {
-                sip.hurry_ack();
+            if entry.far.may_be_spoofed() {
+                sip.shorten_ack_timeout();
             }
             (entry.incoming, entry.answer.clone(), over_tcp)
         });
@@ -425,7 +428,7 @@ impl NodeLegs {
             (false, _, None) if recent && is_over_udp(sip) => sip.ack(None),
             // Without our ACK the far end would repeat its answer to an address that is gone.
             (false, _, Some(_)) if recent => sip.ack(None),
-            (false, _, _) => sip.acknowledged_before(),
+            (false, _, _) => sip.restore_acknowledged(),
             (true, None, _) => Ok(()),
             // The caller's connection was lost with its node, and we do not know where the caller
             // listens. So a missing ACK proves nothing: answer once, and do not end the leg for
@@ -436,15 +439,15 @@ impl NodeLegs {
             // A caller who has received the first answer ignores this one. Either way there is a
             // dialog for the re-INVITE that follows.
             (true, Some(_), Some((again, _))) if recent => sip.answer_once(again.clone()),
-            (true, Some(answer), _) => sip.answered_before(answer),
+            (true, Some(answer), _) => sip.restore_answered(answer),
         };
-        log_refusal(leg, stood);
+        log_leg_error(leg, stood);
         if is_first {
             return;
         }
         if let Some((_, offer)) = moved {
             debug!(%leg, "leg moved; sending re-INVITE");
-            log_refusal(leg, sip.reinvite(Some(offer)));
+            log_leg_error(leg, sip.reinvite(Some(offer)));
         } else {
             ask_when_unheard(shared, leg);
         }
@@ -453,7 +456,7 @@ impl NodeLegs {
     /// True while a node serves this address of ours. Then a leg that has joined another call is still
     /// reached through it, so that a NAT or connection on the way stays of use.
     fn is_served(&self, address: IpAddr) -> bool {
-        self.shared.state.read().is_served(address)
+        self.shared.state.read().is_address_reachable(address)
     }
 
     /// Changes a checkpoint to another service address of ours, if the leg's own did not come here.
@@ -462,12 +465,12 @@ impl NodeLegs {
         match checkpoint {
             Checkpoint::Invite(kept) => {
                 let old = kept.flow.local.ip();
-                kept.flow = self.way_on(kept.flow, old, address);
+                kept.flow = self.flow_after_move(kept.flow, old, address);
             }
             Checkpoint::Dialog(dialog) => {
                 let ours = dialog.local_sdp.as_deref().map(sdp::parse);
                 let old = ours.and_then(|ours| self.shared.audio_address(&ours.ok()?));
-                dialog.flow = self.way_on(dialog.flow, old.unwrap_or(address), address);
+                dialog.flow = self.flow_after_move(dialog.flow, old.unwrap_or(address), address);
             }
         }
     }
@@ -475,9 +478,9 @@ impl NodeLegs {
     /// The path to a far end after its leg moved from one address to another. A path through a
     /// third address of ours (at which the phone registered) stays as long as a node holds that
     /// address.
-    pub(crate) fn way_on(&self, flow: Flow, old: IpAddr, new: IpAddr) -> Flow {
+    pub(crate) fn flow_after_move(&self, flow: Flow, old: IpAddr, new: IpAddr) -> Flow {
         let (local, far) = (flow.local.ip(), flow.remote.ip());
-        let face = |ours: IpAddr| self.shared.face(ours, far).unwrap_or(ours);
+        let face = |ours: IpAddr| self.shared.local_address_for(ours, far).unwrap_or(ours);
         let (old, new) = (face(old), face(new));
         let stays = if local == old {
             old == new
@@ -489,7 +492,7 @@ impl NodeLegs {
         }
         let mut flow = flow;
         flow.local.set_ip(new);
-        flow.local.set_port(self.shared.ports.of(flow.protocol));
+        flow.local.set_port(self.shared.ports.port(flow.protocol));
         flow.connection = None;
         flow
     }
@@ -509,7 +512,7 @@ fn ask_when_unheard(shared: &Arc<Shared>, leg: LegId) {
         tokio::time::sleep(UNHEARD_MAX).await;
         // All legs of a dead node are looked at together, and each answer takes a round of the engine.
         let own = Arc::clone(&shared);
-        let stats = tokio::task::spawn_blocking(move || own.engine.stats(key_of(leg)));
+        let stats = tokio::task::spawn_blocking(move || own.engine.stats(leg_key(leg)));
         let packets = match stats.await {
             Ok(Ok(stats)) => stats.packets_received,
             // Nobody knows, and a question does no harm.
@@ -517,40 +520,40 @@ fn ask_when_unheard(shared: &Arc<Shared>, leg: LegId) {
             // The leg has ended, or yet another node owns it.
             Ok(Err(_)) | Err(_) => return,
         };
-        let Some(sip) = shared.legs.sip(leg).filter(|_| packets == 0) else {
+        let Some(sip) = shared.legs.sip_leg(leg).filter(|_| packets == 0) else {
             return;
         };
         debug!(%leg, "no RTP after failover; probing the remote party");
-        let may_be_silent = shared.legs.with(leg, |entry| {
+        let may_be_silent = shared.legs.with_entry(leg, |entry| {
             // Its BYE may have been lost with the node.
             entry.doubted = true;
             let session = entry.session.as_ref();
-            let may_be_silent = session.is_some_and(Session::may_be_silent);
+            let may_be_silent = session.is_some_and(MediaSession::may_be_silent);
             // An offer could disturb a fax page.
             may_be_silent || entry.has_fax() == Some(true)
         });
         let may_be_silent = !doubted && may_be_silent == Some(true);
         let now = Instant::now();
-        if doubted || sip.takes_options() {
-            return shared.silent.taken_up(leg, may_be_silent, now);
+        if doubted || sip.supports_options() {
+            return shared.silent.on_resumed(leg, may_be_silent, now);
         }
-        log_refusal(leg, sip.probe());
-        shared.silent.taken_up_unasked(leg, now);
+        log_leg_error(leg, sip.probe());
+        shared.silent.on_resumed_without_probe(leg, now);
     });
 }
 
 /// Reads the last SDP of both sides from a checkpoint, and gives a caller's INVITE to the entry.
 fn described(
-    entry: &mut Entry,
+    entry: &mut LegEntry,
     checkpoint: Checkpoint,
     leg: LegId,
-) -> Result<(Signalling, Descriptions), Unresumed> {
+) -> Result<(Signalling, Descriptions), ResumeError> {
     Ok(match checkpoint {
         Checkpoint::Invite(mut kept) => {
-            let invite = Revival::read(&kept.raw, kept.flow);
+            let invite = RestoredInvite::parse(&kept.raw, kept.flow);
             let invite = invite.ok_or_else(|| unusable("the stored request is not an INVITE"))?;
             let (theirs, token) = (invite.sdp(), kept.token(leg));
-            entry.offer = Offer::read(theirs.as_deref()).map_err(unusable)?;
+            entry.offer = Offer::parse(theirs.as_deref()).map_err(unusable)?;
             entry.answer = kept.answer.take();
             entry.kept = Some(kept);
             (
@@ -566,23 +569,26 @@ fn described(
 }
 
 /// Tells a far end where its leg is now, unless it knows.
-pub(super) fn tell_place(shared: &Shared, leg: LegId) {
-    let told = shared.legs.with(leg, |entry| {
+pub(super) fn reinvite_if_moved(shared: &Shared, leg: LegId) {
+    let told = shared.legs.with_entry(leg, |entry| {
         let sip = entry.sip.clone().filter(|_| entry.moved_at.is_some())?;
-        Some((sip, entry.session.as_mut()?.offer_moved()))
+        Some((sip, entry.session.as_mut()?.offer_after_move()))
     });
     if let Some((sip, offer)) = told.flatten() {
-        log_refusal(leg, sip.reinvite(Some(offer)));
+        log_leg_error(leg, sip.reinvite(Some(offer)));
     }
 }
 
 /// A far end refused our re-INVITE. If that was to tell it where its leg is now, it has to
 /// know: the leg ends unless the far end may still accept a later one.
-pub(super) fn not_told(shared: &Arc<Shared>, leg: LegId, status: u16) {
-    let moved_at = shared.legs.with(leg, |entry| entry.moved_at).flatten();
+pub(super) fn on_move_rejected(shared: &Arc<Shared>, leg: LegId, status: u16) {
+    let moved_at = shared
+        .legs
+        .with_entry(leg, |entry| entry.moved_at)
+        .flatten();
     let Some(moved_at) = moved_at else {
-        fax::refused(shared, leg, status);
-        return renegotiation::refused(shared, leg, status);
+        fax::on_rejected(shared, leg, status);
+        return renegotiation::on_probe_rejected(shared, leg, status);
     };
     match status {
         // The dialog is gone, and the signalling has ended it.
@@ -591,14 +597,14 @@ pub(super) fn not_told(shared: &Arc<Shared>, leg: LegId, status: u16) {
             let shared = Arc::clone(shared);
             tokio::spawn(async move {
                 tokio::time::sleep(TELL_AGAIN).await;
-                tell_place(&shared, leg);
+                reinvite_if_moved(&shared, leg);
             });
         }
         _ => {
             warn!(code = "SW0303", %leg, status, "remote party did not accept the leg's new address");
             let cause = Cause::from_status(status);
-            let refuse = |entry: &mut Entry| entry.refused = Some(cause);
-            shared.legs.with(leg, refuse);
+            let refuse = |entry: &mut LegEntry| entry.refused = Some(cause);
+            shared.legs.with_entry(leg, refuse);
             NodeLegs::new(Arc::clone(shared)).end(leg, cause);
         }
     }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use strowger_core::call::{CallRow, LegRole};
 use strowger_core::ids::LegId;
 
-use super::{Entry, NodeLegs, Offer};
+use super::{LegEntry, NodeLegs, Offer};
 
 /// How long the card is ahead of the INVITE. Another node learns of a commit within 50 ms.
 const CARD_AHEAD: Duration = Duration::from_millis(150);
@@ -20,7 +20,7 @@ const CARD_AHEAD: Duration = Duration::from_millis(150);
 impl NodeLegs {
     /// True if this leg rings an agent who may have a desktop open. An agent who has pressed the
     /// key to answer has seen the card.
-    pub(super) fn shows_card(&self, call: &CallRow, leg: LegId) -> bool {
+    pub(super) fn needs_screen_pop(&self, call: &CallRow, leg: LegId) -> bool {
         let row = call.leg(leg).filter(|row| !row.answers);
         let Some(LegRole::Agent(agent)) = row.map(|row| &row.role) else {
             return false;
@@ -33,14 +33,14 @@ impl NodeLegs {
     }
 
     /// Sends the INVITE when the screen has had its time.
-    pub(super) fn invite_after_card(&self, call: &CallRow, leg: LegId) {
-        let entry = Entry::new(call.id, call.address, false, Offer::default());
+    pub(super) fn invite_after_screen_pop(&self, call: &CallRow, leg: LegId) {
+        let entry = LegEntry::new(call.id, call.address, false, Offer::default());
         self.shared.legs.insert(leg, entry);
         let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
         tokio::spawn(async move {
             tokio::time::sleep(CARD_AHEAD).await;
-            if own.is_to_invite(&call, leg) {
-                own.invite_connected(&call, leg);
+            if own.is_invite_pending(&call, leg) {
+                own.invite_when_connected(&call, leg);
             }
         });
     }

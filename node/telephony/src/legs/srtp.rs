@@ -20,11 +20,11 @@ use strowger_platform::secrets::Vault;
 use tokio::time::MissedTickBehavior;
 
 use super::super::Shared;
-use super::{Entry, LegTable, report};
-use crate::audio::playback::key_of;
-use crate::audio::session::Session;
-use crate::audio::srtp_policy::is_private;
-use crate::failover::checkpoint::Encryption;
+use super::{LegEntry, LegTable, report_event};
+use crate::audio::playback::leg_key;
+use crate::audio::session::MediaSession;
+use crate::audio::srtp_policy::is_secure_flow;
+use crate::failover::checkpoint::SrtpCheckpoint;
 use crate::trunk::rejections;
 
 /// Streams of a far end whose counts are stored: the present one, and the one before.
@@ -38,7 +38,7 @@ const TOLD: usize = 8;
 
 /// The encryption of one leg.
 #[derive(Debug, Default)]
-pub(super) struct Secured {
+pub(super) struct LegSrtpState {
     /// How the sound travels, as the call was told last.
     told: MediaKind,
     /// Somebody on the way could hear a part of the talk.
@@ -51,7 +51,7 @@ pub(super) struct Secured {
     is_unreadable: bool,
 }
 
-impl Secured {
+impl LegSrtpState {
     fn note(&mut self, rollover: Rollover) {
         self.rollovers.retain(|known| known.ssrc != rollover.ssrc);
         self.rollovers.push(rollover);
@@ -78,20 +78,20 @@ impl Secured {
     }
 }
 
-impl Entry {
+impl LegEntry {
     /// The part of the encryption that stands in no description, for a checkpoint.
-    pub(super) fn encryption(&self) -> Encryption {
+    pub(super) fn srtp_checkpoint(&self) -> SrtpCheckpoint {
         let session = self.session.as_ref();
-        Encryption {
+        SrtpCheckpoint {
             rollovers: self.secured.rollovers.clone(),
-            keys: session.and_then(Session::browser_keys),
+            keys: session.and_then(MediaSession::dtls_keys),
         }
     }
 
     /// The same session with a new checkpoint. `None` before it is up: its answer brings one. Also while its
     /// dialog is still to be resumed.
-    pub(super) fn renewal(&self, vault: &Vault) -> Option<LegEvent> {
-        let is_up = self.answered && !self.ended && self.has_agreed() && self.sip.is_some();
+    pub(super) fn checkpoint_event(&self, vault: &Vault) -> Option<LegEvent> {
+        let is_up = self.answered && !self.ended && self.is_negotiated() && self.sip.is_some();
         let session = self.session.as_ref().filter(|_| is_up)?;
         Some(LegEvent::Renewed {
             held: session.is_held(),
@@ -101,20 +101,20 @@ impl Entry {
     }
 
     /// How the sound travels with the session that the next event reports. `None` if the call knows that.
-    pub(super) fn media_news(&mut self) -> Option<MediaKind> {
+    pub(super) fn media_kind_update(&mut self) -> Option<MediaKind> {
         let is_encrypted = self.session.as_ref()?.is_encrypted()?;
-        let is_secure = is_encrypted && is_private(&self.sip.as_ref()?.dialog()?.flow);
+        let is_secure = is_encrypted && is_secure_flow(&self.sip.as_ref()?.dialog()?.flow);
         self.secured.news(is_secure)
     }
 
     /// True if nothing of it may go in the clear.
     pub(super) fn must_be_encrypted(&self) -> bool {
         let session = self.session.as_ref();
-        session.is_some_and(Session::must_be_encrypted)
+        session.is_some_and(MediaSession::must_be_encrypted)
     }
 
     /// Goes on with what the last owner of the leg has stored, as soon as there is a session.
-    pub(super) fn stays_secured(
+    pub(super) fn restore_srtp(
         &mut self,
         leg: LegId,
         (told, rollovers): (MediaKind, Vec<Rollover>),
@@ -122,13 +122,13 @@ impl Entry {
     ) {
         if !rollovers.is_empty() {
             // The engine is stopping, and the leg ends.
-            let _ = engine.recall(key_of(leg), rollovers.clone());
+            let _ = engine.restore_rollovers(leg_key(leg), rollovers.clone());
         }
-        self.secured = Secured {
+        self.secured = LegSrtpState {
             told,
-            was_open: self.has_agreed() && told == MediaKind::Rtp,
+            was_open: self.is_negotiated() && told == MediaKind::Rtp,
             rollovers,
-            ..Secured::default()
+            ..LegSrtpState::default()
         };
     }
 }
@@ -146,48 +146,54 @@ impl LegTable {
 
 /// The sequence numbers of a far end have begun anew, as they do every 22 minutes. The next owner of the leg
 /// has to know that. If this commit is missing, it finds out by itself, but not after two.
-pub(crate) fn rolled_over(shared: &Shared, leg: LegId, rollover: Rollover) {
-    let renewed = shared.legs.with(leg, |entry| {
+pub(crate) fn on_rollover(shared: &Shared, leg: LegId, rollover: Rollover) {
+    let renewed = shared.legs.with_entry(leg, |entry| {
         entry.secured.note(rollover);
-        let renewed = entry.renewal(&shared.vault)?;
-        entry.may_change(Instant::now()).then_some(renewed)
+        let renewed = entry.checkpoint_event(&shared.vault)?;
+        entry
+            .check_change_rate_limit(Instant::now())
+            .then_some(renewed)
     });
     if let Some(renewed) = renewed.flatten() {
-        report(shared, leg, renewed);
+        report_event(shared, leg, renewed);
     }
 }
 
 /// A leg and the browser at its far end have agreed on keys. The next owner goes on with them: to agree on others,
 /// the browser would first have to be told, and its connection for signalling has ended with the node.
-pub(crate) fn agreed(shared: &Shared, leg: LegId, keys: SrtpKeys) {
-    let renewed = shared.legs.with(leg, |entry| {
-        entry.session.as_mut()?.keep_keys(keys);
-        entry.renewal(&shared.vault)
+pub(crate) fn on_dtls_keys(shared: &Shared, leg: LegId, keys: SrtpKeys) {
+    let renewed = shared.legs.with_entry(leg, |entry| {
+        entry.session.as_mut()?.set_dtls_keys(keys);
+        entry.checkpoint_event(&shared.vault)
     });
     if let Some(renewed) = renewed.flatten() {
-        report(shared, leg, renewed);
+        report_event(shared, leg, renewed);
     }
 }
 
 /// The engine tells the counts of a leg.
-pub(crate) fn measured(shared: &Shared, leg: LegId, stats: &LegStats) {
+pub(crate) fn on_leg_stats(shared: &Shared, leg: LegId, stats: &LegStats) {
     if stats.forged_dropped > 0 {
-        let measure = |entry: &mut Entry| entry.secured.measure(stats);
-        shared.legs.with(leg, measure);
+        let measure = |entry: &mut LegEntry| entry.secured.measure(stats);
+        shared.legs.with_entry(leg, measure);
     }
 }
 
 /// The cause for the record of a leg that the far end has refused. A phone without encryption refuses our offer
 /// where the site requires it, and one that insists on encryption refuses sound in the clear. Both mostly do not say
 /// why.
-pub(super) fn refused(shared: &Shared, leg: LegId, (status, q850): (u16, Option<u16>)) -> Cause {
+pub(super) fn rejection_cause(
+    shared: &Shared,
+    leg: LegId,
+    (status, q850): (u16, Option<u16>),
+) -> Cause {
     let mut cause = Cause::from_status(status);
     if status == Cause::UNENCRYPTED.status {
         // A phone that got our offer in both forms has another reason.
-        let offered = |entry: &mut Entry| (entry.must_be_encrypted(), entry.insists.is_some());
-        match shared.legs.with(leg, offered) {
+        let offered = |entry: &mut LegEntry| (entry.must_be_encrypted(), entry.insists.is_some());
+        match shared.legs.with_entry(leg, offered) {
             Some((true, _)) => cause = Cause::UNENCRYPTED,
-            Some((false, false)) if rejections::refuses_clear(shared, leg) => {
+            Some((false, false)) if rejections::report_srtp_required(shared, leg) => {
                 return Cause::CLEAR_REFUSED;
             }
             Some((false, _)) | None => {}
@@ -198,13 +204,13 @@ pub(super) fn refused(shared: &Shared, leg: LegId, (status, q850): (u16, Option<
 }
 
 /// Tells operators of far ends whose packets cannot be read, for ever.
-pub async fn watch_keys(shared: Arc<Shared>) {
+pub async fn watch_decrypt_failures(shared: Arc<Shared>) {
     let mut every = tokio::time::interval(LOOK);
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut told = BTreeSet::new();
     loop {
         if told.is_empty() {
-            shared.legs.until_any().await;
+            shared.legs.wait_non_empty().await;
         }
         every.tick().await;
         let unreadable = shared.legs.unreadable();
@@ -249,7 +255,7 @@ mod tests {
 
     #[test]
     fn only_a_talk_that_was_encrypted_throughout_is_secure() {
-        let mut leg = Secured::default();
+        let mut leg = LegSrtpState::default();
         assert_eq!(leg.news(true), Some(MediaKind::Srtp));
         assert_eq!(leg.news(true), None);
         assert_eq!(leg.news(false), Some(MediaKind::Rtp));
@@ -258,7 +264,7 @@ mod tests {
 
     #[test]
     fn counts_of_the_latest_streams_are_stored() {
-        let mut leg = Secured::default();
+        let mut leg = LegSrtpState::default();
         let at = |ssrc, count| Rollover { ssrc, count };
         for rollover in [at(1, 1), at(2, 1), at(1, 2), at(3, 1)] {
             leg.note(rollover);
@@ -268,7 +274,7 @@ mod tests {
 
     #[test]
     fn leg_is_unreadable_while_only_foreign_packets_come() {
-        let mut leg = Secured::default();
+        let mut leg = LegSrtpState::default();
         let mut stats = LegStats::default();
         for (forged, received, wanted) in [
             (10, 240, false),

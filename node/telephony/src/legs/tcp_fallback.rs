@@ -10,7 +10,7 @@ use strowger_core::ids::LegId;
 use strowger_sip::transport::{Flow, Protocol};
 use tracing::debug;
 
-use super::{Entry, NodeLegs, Offer, ended, report};
+use super::{LegEntry, NodeLegs, Offer, ended, report_event};
 
 /// A phone that listens has taken the connection by then. Firewalls do not refuse one, they say nothing.
 const CONNECTED_WITHIN: Duration = Duration::from_secs(1);
@@ -19,17 +19,17 @@ impl NodeLegs {
     /// Sends the INVITE, or reports that it is not possible. A phone without a connection is connected to
     /// first.
     pub(super) fn invite_now(&self, call: &CallRow, leg: LegId) {
-        let Some(flow) = self.listener(call, leg) else {
+        let Some(flow) = self.listener_flow(call, leg) else {
             return self.send_invite(call, leg);
         };
-        let new = || Entry::new(call.id, call.address, false, Offer::default()).into();
+        let new = || LegEntry::new(call.id, call.address, false, Offer::default()).into();
         let mut legs = self.shared.legs.legs.lock();
         legs.entry(leg).or_insert_with(new);
         drop(legs);
         let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
         tokio::spawn(async move {
-            let is_connected = own.connects(&flow).await;
-            if !own.is_to_invite(&call, leg) {
+            let is_connected = own.try_connect(&flow).await;
+            if !own.is_invite_pending(&call, leg) {
                 return;
             }
             if is_connected {
@@ -37,30 +37,30 @@ impl NodeLegs {
             }
             debug!(%leg, phone = %flow.remote, "phone has no open connection and does not accept one");
             // It comes back by itself, and its agent has missed nothing.
-            report(&own.shared, leg, ended(Cause::FAILURE));
+            report_event(&own.shared, leg, ended(Cause::FAILURE));
         });
     }
 
     /// The place where the phone of a leg may listen, if it registered over TCP and has no connection.
-    pub(super) fn listener(&self, call: &CallRow, leg: LegId) -> Option<Flow> {
-        let flow = self.way_over_tcp(call, leg)?;
-        let stands = self.shared.endpoint()?.stands(&flow);
+    pub(super) fn listener_flow(&self, call: &CallRow, leg: LegId) -> Option<Flow> {
+        let flow = self.tcp_flow(call, leg)?;
+        let stands = self.shared.endpoint()?.is_flow_alive(&flow);
         (!stands).then_some(flow)
     }
 
     /// The way to the phone of a leg, if it registered over TCP and is called so. There may be a connection
     /// already, such as one that this node has made for an earlier call.
-    pub(super) fn way_over_tcp(&self, call: &CallRow, leg: LegId) -> Option<Flow> {
+    pub(super) fn tcp_flow(&self, call: &CallRow, leg: LegId) -> Option<Flow> {
         let target = call.leg(leg)?.target.as_ref()?;
         if target.flow.as_ref()?.transport != Transport::Tcp {
             return None;
         }
-        let (_, flow) = self.way_of(call, leg, target).ok()?;
+        let (_, flow) = self.invite_route(call, leg, target).ok()?;
         (flow.protocol == Protocol::Tcp).then_some(flow)
     }
 
     /// Connects to a phone that may listen there; false if it does not.
-    pub(super) async fn connects(&self, flow: &Flow) -> bool {
+    pub(super) async fn try_connect(&self, flow: &Flow) -> bool {
         let Some(endpoint) = self.shared.endpoint() else {
             return false;
         };

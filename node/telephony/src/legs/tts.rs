@@ -7,44 +7,44 @@ use strowger_core::ids::LegId;
 use strowger_core::ivr::text::SpokenText;
 use strowger_core::site::Site;
 use strowger_media::{Clip, PlayToken, Repeat};
-use strowger_speech::tts::caller::CallerVoice;
+use strowger_speech::tts::caller::TtsRenderer;
 
 use super::super::Shared;
-use super::{Entry, NodeLegs};
-use crate::audio::playback::{self, key_of};
+use super::{LegEntry, NodeLegs};
+use crate::audio::playback::{self, leg_key};
 
 impl NodeLegs {
     /// Plays a text as soon as all of it is there.
-    pub(super) fn speak(&self, play: (LegId, PlayToken), text: SpokenText) {
+    pub(super) fn play_tts(&self, play: (LegId, PlayToken), text: SpokenText) {
         let own = Self::new(Arc::clone(&self.shared));
         tokio::spawn(async move { own.speak_whole(play, &text).await });
     }
 
     async fn speak_whole(&self, (leg, token): (LegId, PlayToken), text: &SpokenText) {
-        let voice = CallerVoice {
+        let voice = TtsRenderer {
             speech: &self.shared.speech,
             sounds: &self.shared.sounds,
             voices: &self.shared.voices,
             site: site_of(&self.shared, leg),
         };
-        let clip = voice.put_together(text).await;
-        self.begin((leg, token), clip);
+        let clip = voice.render(text).await;
+        self.play_clip((leg, token), clip);
     }
 
     /// Plays a sound that is ready now, unless the leg hears something else by now.
-    pub(super) fn begin(&self, (leg, token): (LegId, PlayToken), clip: Clip) {
+    pub(super) fn play_clip(&self, (leg, token): (LegId, PlayToken), clip: Clip) {
         let (shared, clip) = (&self.shared, Arc::new(clip));
         let length = Duration::from_millis(clip.duration_ms());
-        let begins = |entry: &mut Entry| {
+        let begins = |entry: &mut LegEntry| {
             let engine = &shared.engine;
-            entry.plays(token) && engine.play(key_of(leg), clip, Repeat::Once, token).is_ok()
+            entry.is_playing(token) && engine.play(leg_key(leg), clip, Repeat::Once, token).is_ok()
         };
-        if shared.legs.with(leg, begins) == Some(true) {
-            return self.watch_end(leg, token, length);
+        if shared.legs.with_entry(leg, begins) == Some(true) {
+            return self.arm_play_timeout(leg, token, length);
         }
         // Nothing if the leg hears something else by now.
-        if let Some((call, audio)) = shared.legs.played(leg, token) {
-            playback::tell(shared, call, leg, audio);
+        if let Some((call, audio)) = shared.legs.finish_play(leg, token) {
+            playback::report_played(shared, call, leg, audio);
         }
     }
 }

@@ -10,16 +10,16 @@ use crate::Shared;
 
 /// The families of the hosts that we reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Families {
+pub struct IpFamilies {
     /// IPv4.
     pub four: bool,
     /// IPv6.
     pub six: bool,
 }
 
-impl Families {
+impl IpFamilies {
     /// True if this host is of one of them.
-    pub fn have(self, host: IpAddr) -> bool {
+    pub fn contains(self, host: IpAddr) -> bool {
         match host.to_canonical() {
             IpAddr::V4(_) => self.four,
             IpAddr::V6(_) => self.six,
@@ -30,32 +30,32 @@ impl Families {
 impl Shared {
     /// The address at which the far end at `host` is spoken to, in a call that belongs to `address`. `None`
     /// if this node has none of its family.
-    pub fn face(&self, address: IpAddr, host: IpAddr) -> Option<IpAddr> {
+    pub fn local_address_for(&self, address: IpAddr, host: IpAddr) -> Option<IpAddr> {
         let host = host.to_canonical();
         if address.is_ipv4() == host.is_ipv4() {
             return Some(address);
         }
-        self.state.read().face(address, host)
+        self.state.read().local_address_for(address, host)
     }
 
     /// The address to which calls belong that come to this one.
-    pub fn lead(&self, address: IpAddr) -> IpAddr {
-        self.state.read().lead_address(address)
+    pub fn primary_address(&self, address: IpAddr) -> IpAddr {
+        self.state.read().primary_address(address)
     }
 
     /// The families of hosts that are reached in calls that belong to this address.
-    pub fn families_at(&self, address: IpAddr) -> Families {
-        let has = |host: IpAddr| self.face(address, host).is_some();
-        Families {
+    pub fn families_at(&self, address: IpAddr) -> IpFamilies {
+        let has = |host: IpAddr| self.local_address_for(address, host).is_some();
+        IpFamilies {
             four: has(Ipv4Addr::UNSPECIFIED.into()),
             six: has(Ipv6Addr::UNSPECIFIED.into()),
         }
     }
 
     /// The families of all service addresses.
-    pub fn families(&self) -> Families {
+    pub fn families(&self) -> IpFamilies {
         let state = self.state.read();
-        Families {
+        IpFamilies {
             four: state.addresses.keys().any(IpAddr::is_ipv4),
             six: state.addresses.keys().any(IpAddr::is_ipv6),
         }

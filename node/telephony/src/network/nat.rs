@@ -22,7 +22,7 @@ use crate::{Shared, SipPorts};
 const TLS_ABOVE: u16 = 100;
 
 /// The public address of the site in force, if there is one.
-pub fn in_force(state: &State, ports: SipPorts) -> Option<PublicAddress> {
+pub fn public_address(state: &State, ports: SipPorts) -> Option<PublicAddress> {
     let mut sites = state.sites.values();
     sites.find_map(|row| of_site(&row.site, ports))
 }
@@ -49,7 +49,7 @@ fn of_site(site: &Site, ports: SipPorts) -> Option<PublicAddress> {
 
 /// Tells signalling and the RTP engine what the site says. To be called before addresses are bound,
 /// and when the site has changed.
-pub fn settle(shared: &Shared) {
+pub fn apply_config(shared: &Shared) {
     let Some(endpoint) = shared.endpoint() else {
         return;
     };
@@ -59,39 +59,43 @@ pub fn settle(shared: &Shared) {
         let behind = sites.find(|row| row.site.public.is_some());
         let addresses = behind.into_iter().flat_map(|row| row.site.public_ports());
         let addresses: Vec<IpAddr> = addresses.map(|(address, _)| address).collect();
-        (in_force(&state, shared.ports), addresses)
+        (public_address(&state, shared.ports), addresses)
     };
-    let ports = shared.engine.ports_of(0, addresses.len());
+    let ports = shared.engine.port_partition(0, addresses.len());
     // With fewer pairs than addresses, all addresses have all ports.
-    let ports = ports.or_else(|| shared.engine.ports_of(0, 1));
+    let ports = ports.or_else(|| shared.engine.port_partition(0, 1));
     let pairs = ports.map_or(0, |ports| ports.len() / 2);
     shared.strangers.set_port_pairs(pairs);
     shared.extensions.set_port_pairs(pairs);
-    shared.engine.divide_ports(addresses);
-    endpoint.set_public(public);
+    shared.engine.partition_ports(addresses);
+    endpoint.set_public_address(public);
 }
 
 impl Shared {
     /// A service address as the far end at `host` knows it.
-    pub fn seen_from(&self, host: IpAddr, address: IpAddr) -> IpAddr {
-        let address = self.face(address, host).unwrap_or(address);
+    pub fn advertised_address(&self, host: IpAddr, address: IpAddr) -> IpAddr {
+        let address = self.local_address_for(address, host).unwrap_or(address);
         let ours = SocketAddr::new(address, 0);
         let endpoint = self.endpoint();
-        endpoint.map_or(address, |endpoint| endpoint.seen_from(host, ours).ip())
+        endpoint.map_or(address, |endpoint| {
+            endpoint.advertised_address(host, ours).ip()
+        })
     }
 
     /// The same for the far end to which these paths lead.
-    pub fn seen_over(&self, flows: &[Flow], address: IpAddr) -> IpAddr {
+    pub fn advertised_address_over(&self, flows: &[Flow], address: IpAddr) -> IpAddr {
         let first = flows.first();
-        first.map_or(address, |flow| self.seen_from(flow.remote.ip(), address))
+        first.map_or(address, |flow| {
+            self.advertised_address(flow.remote.ip(), address)
+        })
     }
 
     /// True for a port at which one of our addresses, as anybody knows it, takes calls.
     pub fn is_sip_port(&self, port: u16) -> bool {
-        let public = self.endpoint().and_then(Endpoint::public);
+        let public = self.endpoint().and_then(Endpoint::public_address);
         let forwarded = public.iter().flat_map(|public| public.ports.values());
         let others = public.iter().flat_map(|public| public.others.values());
-        self.ports.has(port) || forwarded.chain(others).any(|one| *one == port)
+        self.ports.contains(port) || forwarded.chain(others).any(|one| *one == port)
     }
 
     /// The service address at which a description of ours says that the audio is, or the fax in its place.
@@ -99,7 +103,7 @@ impl Shared {
     pub fn audio_address(&self, ours: &Sdp) -> Option<IpAddr> {
         let stream = ours.stream()?;
         let named = stream.address?;
-        let public = self.endpoint().and_then(Endpoint::public);
+        let public = self.endpoint().and_then(Endpoint::public_address);
         let Some(public) = public.filter(|public| public.address == named) else {
             return Some(named);
         };
@@ -108,8 +112,8 @@ impl Shared {
     }
 
     /// The forwards that the router in front of a site needs, in words.
-    pub fn forwards(&self, site: &Site) -> Vec<String> {
-        let ports_of = |place, count| self.engine.ports_of(place, count);
+    pub fn describe_port_forwards(&self, site: &Site) -> Vec<String> {
+        let ports_of = |place, count| self.engine.port_partition(place, count);
         forwards(site, self.ports, ports_of)
     }
 }
@@ -156,16 +160,16 @@ fn forwards(
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::Public;
+    use strowger_core::site::NatSpec;
 
     use super::*;
 
     fn site() -> Site {
         Site {
             service_addresses: [10, 11].map(|n| IpAddr::from([192, 168, 1, n])).to_vec(),
-            public: Some(Public {
+            public: Some(NatSpec {
                 address: IpAddr::from([203, 0, 113, 5]),
-                ..Public::default()
+                ..NatSpec::default()
             }),
             ..Site::default()
         }
@@ -188,7 +192,7 @@ mod tests {
             ("fe80::1", true),
             ("2001:db8::1", false),
         ] {
-            let seen = public.seen_from(host.parse().expect("an address"), ours);
+            let seen = public.advertised_address(host.parse().expect("an address"), ours);
             let expected = if is_inside {
                 "192.168.1.11:5060"
             } else {

@@ -38,7 +38,7 @@ impl Default for SipPorts {
 
 impl SipPorts {
     /// The ports that are served at a service address.
-    pub fn at(&self, address: IpAddr) -> Ports {
+    pub fn for_address(&self, address: IpAddr) -> Ports {
         let is_ws_served = self.ws_open || address.is_loopback();
         Ports {
             udp: self.udp,
@@ -50,7 +50,7 @@ impl SipPorts {
     }
 
     /// The port for this protocol.
-    pub fn of(&self, protocol: Protocol) -> u16 {
+    pub fn port(&self, protocol: Protocol) -> u16 {
         match protocol {
             Protocol::Udp => self.udp,
             Protocol::Tcp => self.tcp,
@@ -61,7 +61,7 @@ impl SipPorts {
     }
 
     /// True for the port of any protocol.
-    pub fn has(&self, port: u16) -> bool {
+    pub fn contains(&self, port: u16) -> bool {
         [self.udp, self.tcp, self.tls, self.ws, self.wss].contains(&port)
     }
 }
@@ -96,12 +96,15 @@ mod tests {
     fn websockets_in_the_clear_stay_on_the_machine() {
         let ports = SipPorts::default();
         let (here, wire) = (IpAddr::from([127, 0, 0, 2]), IpAddr::from([192, 0, 2, 10]));
-        assert_eq!(ports.at(here).ws, Some(5_080));
-        assert_eq!((ports.at(wire).ws, ports.at(wire).wss), (None, Some(5_443)));
+        assert_eq!(ports.for_address(here).ws, Some(5_080));
+        assert_eq!(
+            (ports.for_address(wire).ws, ports.for_address(wire).wss),
+            (None, Some(5_443))
+        );
         let open = SipPorts {
             ws_open: true,
             ..ports
         };
-        assert_eq!(open.at(wire).ws, Some(5_080));
+        assert_eq!(open.for_address(wire).ws, Some(5_080));
     }
 }

@@ -20,17 +20,17 @@ use parking_lot::Mutex;
 use strowger_actors::wake::WakeHub;
 use strowger_core::ids::{Extension, LegId, MailboxName, NodeId};
 use strowger_core::pbx::blf::BlfToggle;
-use strowger_core::pbx::rules::presence::{CallTaken, ExtensionActivity, ExtensionState};
+use strowger_core::pbx::rules::presence::{ExtensionActivity, ExtensionCall, ExtensionState};
 use strowger_core::pbx::subscription::{Subscribe, SubscriptionKey, SubscriptionRow};
 use strowger_core::state::command::Command;
-use strowger_core::state::{Of, State, Wake};
+use strowger_core::state::{State, TenantKey, Wake};
 use strowger_core::time::TimeMs;
-use strowger_core::voicemail::mailbox::MessageCounts;
+use strowger_core::voicemail::mailbox::VoicemailCounts;
 use strowger_sip::dialog::Dialog;
 use strowger_sip::endpoint::{Endpoint, RequestError};
 use strowger_sip::message::{Response, Uri};
 use strowger_sip::subscription::{
-    Package, Presence, SubscriptionState, WatchedDialog, dialog_info, message_summary, notify,
+    EventPackage, Presence, SubscriptionState, WatchedDialog, dialog_info, message_summary, notify,
     presence_info,
 };
 use tracing::debug;
@@ -60,7 +60,7 @@ struct LampState {
     /// DND is on; only presence shows it.
     is_dnd: bool,
     /// Its messages, for a phone that wants to know only these.
-    messages: MessageCounts,
+    messages: VoicemailCounts,
 }
 
 /// A subscription that this node serves.
@@ -96,14 +96,14 @@ type Watchers = BTreeMap<SubscriptionKey, Told>;
 /// The subscriptions that this node serves, by the extension that is watched.
 struct Notifier {
     shared: Arc<Shared>,
-    told: Mutex<BTreeMap<Of<Extension>, Watchers>>,
+    told: Mutex<BTreeMap<TenantKey<Extension>, Watchers>>,
 }
 
 /// Tells the phones that are this node's to tell, for ever.
 pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let told = Mutex::default();
     let lamps = Arc::new(Notifier { shared, told });
-    let (mut watched, mut cluster) = (wakes.watched(), wakes.cluster());
+    let (mut watched, mut cluster) = (wakes.watched_extensions(), wakes.cluster());
     loop {
         let mut more = lamps.look_at_all();
         let looked = Instant::now();
@@ -131,11 +131,11 @@ pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
 }
 
 /// Tells a phone once that only wanted to know what goes on now (RFC 6665 §4.4.3).
-pub async fn tell_once(shared: Arc<Shared>, wish: Subscribe) {
+pub async fn notify_once(shared: Arc<Shared>, wish: Subscribe) {
     let Some(endpoint) = shared.endpoint() else {
         return;
     };
-    let row = SubscriptionRow::begun(wish, 0, TimeMs::default());
+    let row = SubscriptionRow::new(wish, 0, TimeMs::default());
     let watched = (row.tenant.clone(), row.watched.clone());
     let sight = Look::at(&shared.state.read(), &watched, shared.node).sight(&row);
     let report = Report {
@@ -156,7 +156,7 @@ impl Notifier {
             return true;
         }
         let mut watched: Vec<_> = self.told.lock().keys().cloned().collect();
-        watched.extend(self.shared.state.read().watched().cloned());
+        watched.extend(self.shared.state.read().watched_extensions().cloned());
         watched.sort_unstable();
         watched.dedup();
         let (mut room, mut more) = (TOLD_AT_ONCE, false);
@@ -170,7 +170,7 @@ impl Notifier {
     /// there is room. True when more are to be told soon.
     fn look(
         self: &Arc<Self>,
-        watched: &Of<Extension>,
+        watched: &TenantKey<Extension>,
         only: Option<&SubscriptionKey>,
         room: &mut usize,
     ) -> bool {
@@ -180,7 +180,7 @@ impl Notifier {
         if !self.shared.cluster.lease_valid() {
             return true;
         }
-        let bound = endpoint.bound();
+        let bound = endpoint.bound_addresses();
         let mut reports = Vec::new();
         let mut more = false;
         {
@@ -223,7 +223,7 @@ impl Notifier {
     }
 
     /// Sends a report. Some time after the phone has taken it, looks whether there is more to tell.
-    async fn tell(self: Arc<Self>, watched: Of<Extension>, report: Report) {
+    async fn tell(self: Arc<Self>, watched: TenantKey<Extension>, report: Report) {
         let Some(endpoint) = self.shared.endpoint() else {
             return;
         };
@@ -238,7 +238,7 @@ impl Notifier {
         let is_lost = outcome == Outcome::Lost
             && !report.is_first
             && self.shared.cluster.lease_valid()
-            && endpoint.bound().contains(&report.address);
+            && endpoint.bound_addresses().contains(&report.address);
         if is_lost {
             self.give_up(&report.row).await;
         }
@@ -287,18 +287,18 @@ impl Told {
 /// An extension that is watched, as the rows have it.
 struct Look<'l> {
     state: &'l State,
-    watched: &'l Of<Extension>,
+    watched: &'l TenantKey<Extension>,
     activity: ExtensionActivity,
     /// This node.
     node: NodeId,
 }
 
 impl<'l> Look<'l> {
-    fn at(state: &'l State, watched: &'l Of<Extension>, node: NodeId) -> Self {
+    fn at(state: &'l State, watched: &'l TenantKey<Extension>, node: NodeId) -> Self {
         let mut activity = state.activity_of(watched);
         if state.is_feature_lit(watched) {
             // Phones light a key for a confirmed dialog, and dial its number when it is pressed.
-            activity.talks = Some(CallTaken {
+            activity.talks = Some(ExtensionCall {
                 leg: LegId::default(),
                 was_begun_there: false,
             });
@@ -313,8 +313,8 @@ impl<'l> Look<'l> {
 
     /// The state that the phone of this subscription shows.
     fn sight(&self, row: &SubscriptionRow) -> LampState {
-        let package = Package::of_event(&row.event);
-        if package == Some(Package::Messages) {
+        let package = EventPackage::from_event(&row.event);
+        if package == Some(EventPackage::Messages) {
             let mailbox = MailboxName::from(self.watched.1.as_str());
             return LampState {
                 activity: ExtensionActivity::default(),
@@ -322,11 +322,11 @@ impl<'l> Look<'l> {
                 is_dnd: false,
                 messages: self
                     .state
-                    .message_counts(&(self.watched.0.clone(), mailbox)),
+                    .voicemail_counts(&(self.watched.0.clone(), mailbox)),
             };
         }
         // Lamps do not show whether there is a phone.
-        let shows_phones = package == Some(Package::Presence);
+        let shows_phones = package == Some(EventPackage::Presence);
         let is_free = self.activity.state() == ExtensionState::Free;
         let is_extension = self
             .state
@@ -339,7 +339,7 @@ impl<'l> Look<'l> {
                 && is_free
                 && !self.state.is_reachable(self.watched),
             activity: self.activity.clone(),
-            messages: MessageCounts::default(),
+            messages: VoicemailCounts::default(),
         }
     }
 
@@ -353,7 +353,7 @@ impl<'l> Look<'l> {
             return None;
         };
         let sight = self.sight(row);
-        let number = row.number_at(self.state.meta.index);
+        let number = row.cseq_at(self.state.meta.index);
         // A phone that ended its subscription may begin one with the same ids.
         let known = told.get(&key);
         let known = known.filter(|known| known.row.begun == row.begun);
@@ -385,7 +385,7 @@ impl<'l> Look<'l> {
         let is_there = site.is_some_and(|site| self.state.is_watchable(site, &self.watched.1));
         let report = Report {
             address,
-            number: Some(told.row.number_at(self.state.meta.index)?),
+            number: Some(told.row.cseq_at(self.state.meta.index)?),
             state: if is_there {
                 SubscriptionState::Ended
             } else {
@@ -427,7 +427,7 @@ async fn send(shared: &Arc<Shared>, endpoint: &Endpoint, report: &Report) -> Out
         return Outcome::Lost;
     };
     take_way(shared, &mut dialog, report);
-    if !endpoint.stands(&dialog.flow) {
+    if !endpoint.is_flow_alive(&dialog.flow) {
         return Outcome::Busy;
     }
     let document = document(&dialog, report);
@@ -459,23 +459,23 @@ fn take_way(shared: &Arc<Shared>, dialog: &mut Dialog, report: &Report) {
         latest.map(|binding| binding.flow.clone())
     };
     if let Some(registered) = registered {
-        dialog.flow = legs::flow_of(&registered);
+        dialog.flow = legs::to_sip_flow(&registered);
         if dialog.route_set.is_empty() {
             dialog.route_set = registered.path;
         }
     }
     let legs = NodeLegs::new(Arc::clone(shared));
-    dialog.flow = legs.way_on(dialog.flow, report.row.address, report.address);
+    dialog.flow = legs.flow_after_move(dialog.flow, report.row.address, report.address);
 }
 
-fn document(dialog: &Dialog, report: &Report) -> (Package, String) {
-    let package = Package::of_event(&report.row.event).unwrap_or(Package::Dialog);
+fn document(dialog: &Dialog, report: &Report) -> (EventPackage, String) {
+    let package = EventPackage::from_event(&report.row.event).unwrap_or(EventPackage::Dialog);
     let mut entity = dialog.local.uri.clone();
     entity.params.clear();
     entity.headers.clear();
     let activity = &report.sight.activity;
     let document = match package {
-        Package::Presence => {
+        EventPackage::Presence => {
             let presence = match activity.state() {
                 ExtensionState::Free if report.sight.is_away => Presence::Away,
                 ExtensionState::Free if report.sight.is_dnd => Presence::Dnd,
@@ -485,11 +485,11 @@ fn document(dialog: &Dialog, report: &Report) -> (Package, String) {
             };
             presence_info(&entity, presence)
         }
-        Package::Messages => {
-            let MessageCounts { new, heard } = report.sight.messages;
+        EventPackage::Messages => {
+            let VoicemailCounts { new, heard } = report.sight.messages;
             message_summary(&entity, new, heard)
         }
-        Package::Dialog => {
+        EventPackage::Dialog => {
             let rings = activity.rings.map(|leg| WatchedDialog {
                 id: leg.to_string(),
                 is_initiator: false,

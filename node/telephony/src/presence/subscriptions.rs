@@ -7,21 +7,21 @@ use std::time::{Duration, Instant};
 
 use strowger_core::ids::{Extension, TenantId};
 use strowger_core::pbx::subscription::{Subscribe, SubscriptionRow};
-use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::state::command::{Command, Rejection, Reply};
 use strowger_core::{encoding, limits};
 use strowger_sip::dialog::Dialog;
 use strowger_sip::endpoint::IncomingRequest;
 use strowger_sip::message::{HeaderName, Request, Response, response_to};
 use strowger_sip::registrar::ExpiryBounds;
-use strowger_sip::subscription::Package;
+use strowger_sip::subscription::EventPackage;
 use strowger_sip::token::LegToken;
 
 use super::blf_mwi;
 use crate::Shared;
 use crate::limits::PHONE_EXPIRES_S;
-use crate::registrar::busy;
+use crate::registrar::busy_response;
 use crate::security::auth;
-use crate::security::extension_limits::Begins;
+use crate::security::extension_limits::RateLimitedRequest;
 
 /// How long a SUBSCRIBE may wait for its commit. If it fails, the phone sends it again.
 const DEADLINE: Duration = Duration::from_millis(900);
@@ -51,26 +51,26 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
     let request = incoming.request();
     let flow = incoming.flow();
     let event = request.headers.get(&HeaderName::Event).unwrap_or_default();
-    let Some(package) = Package::of_event(event) else {
+    let Some(package) = EventPackage::from_event(event) else {
         let refused = incoming.response(489);
-        return refused.with(HeaderName::AllowEvents, Package::names());
+        return refused.with_header(HeaderName::AllowEvents, EventPackage::allow_events());
     };
     if !shared.cluster.lease_valid() {
-        return busy(incoming);
+        return busy_response(incoming);
     }
     let Some((tenant, site)) = auth::tenant_of(shared, request) else {
         return incoming.response(404);
     };
     // An extension that does not exist is challenged as well: guessing numbers reveals nothing.
-    let sender = match auth::log_in(shared, &site, None, incoming) {
+    let sender = match auth::authenticate(shared, &site, None, incoming) {
         Ok(sender) => sender,
         Err(refused) => return refused,
     };
     let (own, source) = ((tenant, sender.extension), flow.remote.ip());
-    let begins = Begins::Subscription;
+    let begins = RateLimitedRequest::Subscription;
     let extensions = &shared.extensions;
-    if !shared.trusts(source) && !extensions.may_begin(begins, &own, source, Instant::now()) {
-        return busy(incoming);
+    if !shared.trusts(source) && !extensions.admit_request(begins, &own, source, Instant::now()) {
+        return busy_response(incoming);
     }
     if !package.is_accepted(request) {
         return incoming.response(406);
@@ -82,7 +82,7 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
     };
     let expires_s = match bounds.grant(request.headers.expires()) {
         Ok(expires_s) => expires_s,
-        Err(why) => return why.complete(incoming.response(why.status())),
+        Err(why) => return why.add_headers(incoming.response(why.status())),
     };
     let Some(wish) = wish(shared, own, incoming, expires_s) else {
         return incoming.response(481);
@@ -93,7 +93,7 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
         return incoming.response(404);
     } else if expires_s == 0 && !is_renewal {
         // The phone only wants to know what goes on now.
-        tokio::spawn(blf_mwi::tell_once(Arc::clone(shared), wish));
+        tokio::spawn(blf_mwi::notify_once(Arc::clone(shared), wish));
         Ok(Reply::Done)
     } else {
         shared
@@ -104,20 +104,20 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
     match reply {
         Ok(Reply::Done) => {
             let mut response = response_to(request, 200, "", Some(&tag))
-                .with(HeaderName::Expires, expires_s.to_string())
-                .with(HeaderName::Contact, incoming.contact());
+                .with_header(HeaderName::Expires, expires_s.to_string())
+                .with_header(HeaderName::Contact, incoming.contact());
             // Proxies on the way see the further requests too.
             for proxy in request.headers.get_all(&HeaderName::RecordRoute) {
                 response.headers.push(HeaderName::RecordRoute, proxy);
             }
             response
         }
-        Ok(Reply::Refused(Refusal::OutOfOrder)) => incoming.response(500),
-        Ok(Reply::Refused(Refusal::NotFound(_))) if is_renewal => incoming.response(481),
-        Ok(Reply::Refused(Refusal::NotFound(_))) => incoming.response(404),
+        Ok(Reply::Refused(Rejection::OutOfOrder)) => incoming.response(500),
+        Ok(Reply::Refused(Rejection::NotFound(_))) if is_renewal => incoming.response(481),
+        Ok(Reply::Refused(Rejection::NotFound(_))) => incoming.response(404),
         Ok(Reply::Refused(_)) => incoming.response(403),
         Ok(_) => incoming.response(500),
-        Err(_) => busy(incoming),
+        Err(_) => busy_response(incoming),
     }
 }
 
@@ -141,15 +141,15 @@ fn wish(
         None => {
             let named = request.uri.user_text().unwrap_or_default();
             // Some phones name the code that plays their messages. Nobody sees those of others.
-            let is_own = Package::of_event(event) == Some(Package::Messages);
+            let is_own = EventPackage::from_event(event) == Some(EventPackage::Messages);
             let watched = if is_own { by.to_string() } else { named };
             let from_tag = headers.from_tag().unwrap_or_default();
             let parts = [headers.call_id(), from_tag, &watched, event];
-            let tag = shared.endpoint()?.tokens().subscription_tag(&parts);
+            let tag = shared.endpoint()?.token_key().subscription_tag(&parts);
             (tag, Extension::from(watched), None)
         }
     };
-    let mut dialog = Dialog::of_invite(request, NO_LEG, tag.clone(), flow);
+    let mut dialog = Dialog::from_invite(request, NO_LEG, tag.clone(), flow);
     let is_renewal = kept.is_some();
     if let Some(kept) = kept {
         // The route stays what it was at the beginning (RFC 3261 §12.2).

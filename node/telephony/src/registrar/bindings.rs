@@ -9,7 +9,7 @@ use strowger_core::ids::{CallId, Extension, LegId, TenantId};
 use strowger_core::pbx::registration::Binding;
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
-use strowger_sip::endpoint::Ways;
+use strowger_sip::endpoint::FlowResolver;
 use strowger_sip::transport::Flow;
 
 use crate::{Shared, legs};
@@ -19,7 +19,7 @@ const EXPECTED_BACK_MS: u64 = 10_000;
 
 /// The connection over which a phone is to be called.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Connection {
+pub enum PhoneConnection {
     /// Nothing is known against the one that the leg names.
     Known,
     /// It died with its node a moment ago, or its service address has moved, and the phone has made no other
@@ -30,17 +30,17 @@ pub enum Connection {
 }
 
 /// Whether the connection to the phone of a leg has just been lost with its node or service address.
-pub fn connection(state: &State, call: &CallRow, leg: LegId) -> Connection {
+pub fn connection_status(state: &State, call: &CallRow, leg: LegId) -> PhoneConnection {
     let target = call.leg(leg).and_then(|row| row.target.as_ref());
-    let Some((phone, target)) = phone_in(state, call, leg).zip(target) else {
-        return Connection::Known;
+    let Some((phone, target)) = leg_extension(state, call, leg).zip(target) else {
+        return PhoneConnection::Known;
     };
     let others = call.legs.iter();
     let others = others.filter(|row| row.id != leg && row.is_live());
     let others = others.filter_map(|row| Some(row.target.as_ref()?.uri.as_str()));
     let others: Vec<&str> = others.collect();
     match connection_of(state, &phone, target, &others) {
-        Connection::Known if is_awaited(state, call, leg) => {
+        PhoneConnection::Known if awaits_reconnect(state, call, leg) => {
             renewed(state, &phone, target, &others)
         }
         found => found,
@@ -54,18 +54,18 @@ fn connection_of(
     phone: &(TenantId, Extension),
     target: &LegTarget,
     others: &[&str],
-) -> Connection {
+) -> PhoneConnection {
     let flow = target.flow.as_ref();
     let Some(flow) = flow.filter(|flow| flow.transport != Transport::Udp) else {
-        return Connection::Known;
+        return PhoneConnection::Known;
     };
     let old = binding_at(state, phone, target);
     if let Some(same) = old.filter(|old| may_stand(state, old)) {
         // Some phones connect again from the same port: then the leg may still name the old connection.
         return if same.flow == *flow {
-            Connection::Known
+            PhoneConnection::Known
         } else {
-            Connection::Renewed(same.target())
+            PhoneConnection::Renewed(same.target())
         };
     }
     // Nobody notes when an address moves from one living node to another. So its phones are expected back until
@@ -77,7 +77,7 @@ fn connection_of(
     if is_lost_lately || has_moved(state, flow) && is_expected() {
         return renewed(state, phone, target, others);
     }
-    Connection::Known
+    PhoneConnection::Known
 }
 
 /// The connection that a phone has made since it lost the one at this place.
@@ -86,9 +86,9 @@ fn renewed(
     phone: &(TenantId, Extension),
     target: &LegTarget,
     others: &[&str],
-) -> Connection {
+) -> PhoneConnection {
     let Some(flow) = &target.flow else {
-        return Connection::Known;
+        return PhoneConnection::Known;
     };
     let is_back = |binding: &&Binding| {
         let now = &binding.flow;
@@ -101,8 +101,8 @@ fn renewed(
     let same = back.iter().find(|binding| binding.contact == target.uri);
     let free = |binding: &&&Binding| !others.contains(&binding.contact.as_str());
     match same.or_else(|| back.iter().find(free)) {
-        Some(binding) => Connection::Renewed(binding.target()),
-        None => Connection::Lost,
+        Some(binding) => PhoneConnection::Renewed(binding.target()),
+        None => PhoneConnection::Lost,
     }
 }
 
@@ -110,20 +110,22 @@ fn renewed(
 /// and has lost its connection. Some phones connect anew only when they have to register, and nobody can reach
 /// them behind a NAT before that. Where others can take the call, these are asked soon instead, and where the
 /// extension says what becomes of calls that do not reach it, that happens soon.
-pub fn is_awaited(state: &State, call: &CallRow, leg: LegId) -> bool {
+pub fn awaits_reconnect(state: &State, call: &CallRow, leg: LegId) -> bool {
     let is_other = |row: &LegRow| row.id != leg && row.is_live() && row.role != LegRole::Caller;
     let is_alone =
         call.is_ringing() && call.ring_group().is_none() && !call.legs.iter().any(is_other);
-    let own = call.leg(leg).filter(|row| is_alone && is_of_extension(row));
+    let own = call
+        .leg(leg)
+        .filter(|row| is_alone && is_extension_leg(row));
     let target = own.and_then(|row| row.target.as_ref());
-    let phone = phone_in(state, call, leg).zip(target);
+    let phone = leg_extension(state, call, leg).zip(target);
     phone.is_some_and(|(phone, target)| {
-        is_cut_off(state, &phone, target) && !state.leads_on_unreached(call, &phone.1)
+        is_cut_off(state, &phone, target) && !state.has_unreachable_fallback(call, &phone.1)
     })
 }
 
 /// True for the leg to a phone that is called as an extension, not as that of an agent.
-pub fn is_of_extension(leg: &LegRow) -> bool {
+pub fn is_extension_leg(leg: &LegRow) -> bool {
     matches!(leg.role, LegRole::Extension(_))
 }
 
@@ -139,8 +141,8 @@ fn is_cut_off(state: &State, phone: &(TenantId, Extension), target: &LegTarget) 
 
 /// Where the phone of a leg is called. If it registered over TCP and that connection is surely lost, the place
 /// names no connection: the phone may listen at its Contact, and the old way leads nowhere.
-pub fn place(state: &State, call: &CallRow, leg: LegId, target: &LegTarget) -> LegTarget {
-    match phone_in(state, call, leg) {
+pub fn current_target(state: &State, call: &CallRow, leg: LegId, target: &LegTarget) -> LegTarget {
+    match leg_extension(state, call, leg) {
         Some(phone) => place_of(state, &phone, target),
         None => target.clone(),
     }
@@ -170,7 +172,7 @@ fn binding_at<'a>(
     target: &LegTarget,
 ) -> Option<&'a Binding> {
     let mut bindings = bindings(state, phone).iter();
-    bindings.find(|binding| binding.is_at(target))
+    bindings.find(|binding| binding.matches_target(target))
 }
 
 /// False if the connection of this registration is surely lost. It ends when its service address moves, and when
@@ -196,7 +198,7 @@ fn died_at(state: &State, flow: &FlowRef) -> TimeMs {
 
 /// A function that finds the connections to the phone of a leg whenever it is called. `None`
 /// for a far end that does not register.
-pub fn to_phone(shared: &Shared, leg: LegId) -> Option<Ways> {
+pub fn flow_resolver(shared: &Shared, leg: LegId) -> Option<FlowResolver> {
     let phone = phone_of(&shared.state.read(), leg)?;
     let state = shared.state.clone();
     Some(Arc::new(move || registered(&state.read(), &phone)))
@@ -206,18 +208,22 @@ pub fn to_phone(shared: &Shared, leg: LegId) -> Option<Ways> {
 /// keeps its Call-ID until it restarts (RFC 3261 §10.2).
 pub fn call_ids(state: &State, call: CallId, leg: LegId) -> Vec<&str> {
     let call = state.calls.get(&call);
-    let phone = call.and_then(|call| phone_in(state, call, leg));
+    let phone = call.and_then(|call| leg_extension(state, call, leg));
     let row = phone.and_then(|phone| state.registrations.get(&phone));
     let bindings = row.into_iter().flat_map(|row| &row.bindings);
     bindings.map(|binding| binding.call_id.as_str()).collect()
 }
 
 fn phone_of(state: &State, leg: LegId) -> Option<(TenantId, Extension)> {
-    phone_in(state, state.call_with(leg)?, leg)
+    leg_extension(state, state.call_of_leg(leg)?, leg)
 }
 
 /// The extension whose phone is at the far end of a leg.
-pub(crate) fn phone_in(state: &State, call: &CallRow, leg: LegId) -> Option<(TenantId, Extension)> {
+pub(crate) fn leg_extension(
+    state: &State,
+    call: &CallRow,
+    leg: LegId,
+) -> Option<(TenantId, Extension)> {
     let extension = match &call.leg(leg)?.role {
         LegRole::Caller => call.from.extension.clone(),
         LegRole::Extension(extension) | LegRole::Supervisor(extension) => Some(extension.clone()),
@@ -236,7 +242,7 @@ fn registered(state: &State, phone: &(TenantId, Extension)) -> Vec<Flow> {
     let bindings = row.into_iter().flat_map(|row| &row.bindings);
     let mut flows: Vec<Flow> = bindings
         .filter(|binding| binding.flow.transport != Transport::Udp)
-        .map(|binding| legs::flow_of(&binding.flow))
+        .map(|binding| legs::to_sip_flow(&binding.flow))
         .collect();
     // Newer connections have higher numbers.
     flows.sort_by_key(|flow| std::cmp::Reverse(flow.connection));
@@ -248,7 +254,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use strowger_core::cluster::address::{AddressRow, NodeRow};
-    use strowger_core::cluster::host::Host;
+    use strowger_core::cluster::host::HostReport;
     use strowger_core::ids::NodeId;
     use strowger_core::pbx::registration::RegistrationRow;
 
@@ -309,10 +315,10 @@ mod tests {
         let old = binding("sip:a@h", tls, 40_001, before);
         let same = binding("sip:a@h", tls, 40_002, after);
         let other = binding("sip:b@h", tls, 40_003, after);
-        let renewed = |binding: &Binding| Connection::Renewed(binding.target());
+        let renewed = |binding: &Binding| PhoneConnection::Renewed(binding.target());
         let soon = LOST_AT.plus(1_000);
         for (what, now, bindings, others, expected) in [
-            ("not yet", soon, vec![&old], vec![], Connection::Lost),
+            ("not yet", soon, vec![&old], vec![], PhoneConnection::Lost),
             ("came back", soon, vec![&same], vec![], renewed(&same)),
             (
                 "new contact",
@@ -326,14 +332,14 @@ mod tests {
                 soon,
                 vec![&old, &other],
                 vec!["sip:b@h"],
-                Connection::Lost,
+                PhoneConnection::Lost,
             ),
             (
                 "long ago",
                 LOST_AT.plus(20_000),
                 vec![&old],
                 vec![],
-                Connection::Known,
+                PhoneConnection::Known,
             ),
         ] {
             let state = state(now, bindings.into_iter().cloned().collect());
@@ -343,7 +349,7 @@ mod tests {
         }
         let state = state(soon, vec![same.clone()]);
         let found = connection_of(&state, &("t".into(), "1001".into()), &same.target(), &[]);
-        assert_eq!(found, Connection::Known, "the leg names the new one");
+        assert_eq!(found, PhoneConnection::Known, "the leg names the new one");
     }
 
     #[test]
@@ -356,12 +362,17 @@ mod tests {
         };
         let old = binding("sip:a@h", Transport::Tls, 40_001, LOST_AT.plus(900));
         let (new, same_port) = (at_node_1(40_002), at_node_1(40_001));
-        let renewed = |binding: &Binding| Connection::Renewed(binding.target());
+        let renewed = |binding: &Binding| PhoneConnection::Renewed(binding.target());
         for (what, named, registered, expected) in [
-            ("not yet", &old, &old, Connection::Lost),
+            ("not yet", &old, &old, PhoneConnection::Lost),
             ("came back", &old, &new, renewed(&new)),
             ("same port", &old, &same_port, renewed(&same_port)),
-            ("the leg names the new one", &new, &new, Connection::Known),
+            (
+                "the leg names the new one",
+                &new,
+                &new,
+                PhoneConnection::Known,
+            ),
         ] {
             let mut state = state(LOST_AT.plus(30_000), vec![registered.clone()]);
             let mut address = state.addresses.values().next().cloned().expect("one");
@@ -388,7 +399,7 @@ mod tests {
             diverged: None,
             witness: false,
             conditions: Vec::new(),
-            host: Host::default(),
+            host: HostReport::default(),
         });
         let mut address = state.addresses.values().next().cloned().expect("one");
         address.holder = Some(NodeId(1));
@@ -402,10 +413,10 @@ mod tests {
         let (before, after) = (LOST_AT.before(9), LOST_AT.plus(5_000));
         let (soon, late) = (LOST_AT.plus(12_000), LOST_AT.plus(30_000));
         for (seen_at, now, expected, stands) in [
-            (before, soon, Connection::Lost, false),
+            (before, soon, PhoneConnection::Lost, false),
             // Nobody waits for this phone any more.
-            (before, late, Connection::Known, false),
-            (after, soon, Connection::Known, true),
+            (before, late, PhoneConnection::Known, false),
+            (after, soon, PhoneConnection::Known, true),
         ] {
             for transport in [Transport::Tcp, Transport::Tls] {
                 let what = format!("{transport:?}, seen at {seen_at:?}, now {now:?}");
@@ -445,7 +456,7 @@ mod tests {
         let new = binding("sip:b@h", Transport::Tls, 40_002, LOST_AT.plus(29_000));
         let state = state(late, vec![old.clone(), new.clone()]);
         let found = renewed(&state, &phone, &old.target(), &[]);
-        assert_eq!(found, Connection::Renewed(new.target()));
+        assert_eq!(found, PhoneConnection::Renewed(new.target()));
     }
 
     #[test]
@@ -454,6 +465,6 @@ mod tests {
         let state = state(LOST_AT.plus(1), vec![udp.clone()]);
         let phone = ("t".into(), "1001".into());
         let found = connection_of(&state, &phone, &udp.target(), &[]);
-        assert_eq!(found, Connection::Known);
+        assert_eq!(found, PhoneConnection::Known);
     }
 }

@@ -12,9 +12,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use strowger_core::ids::Extension;
 use strowger_core::pbx::registration::Binding;
-use strowger_core::state::{Of, State};
+use strowger_core::state::{State, TenantKey};
 use strowger_core::time::TimeMs;
-use strowger_platform::alarms::{Conditions, Severity};
+use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::fault::code;
 
 use crate::Shared;
@@ -42,11 +42,11 @@ struct Ended {
 
 /// The last registration of each extension that was ended from another host, at this node.
 #[derive(Default)]
-pub struct PushedOut(Mutex<BTreeMap<Of<Extension>, Ended>>);
+pub struct DisplacedRegistrations(Mutex<BTreeMap<TenantKey<Extension>, Ended>>);
 
 /// The sender of a REGISTER.
 #[derive(Clone, Copy)]
-pub(crate) struct Registrant<'r> {
+pub(crate) struct RegisterSender<'r> {
     pub host: IpAddr,
     pub call_id: &'r str,
 }
@@ -59,7 +59,7 @@ fn host(phone: &Binding) -> IpAddr {
 fn pushed_out<'b>(
     before: &'b [Binding],
     after: &[Binding],
-    by: Registrant<'_>,
+    by: RegisterSender<'_>,
     now: TimeMs,
 ) -> Option<&'b Binding> {
     // A phone that has started anew meanwhile has another Call-ID.
@@ -75,15 +75,15 @@ fn pushed_out<'b>(
 }
 
 /// True if the same phone has registered anew: it has moved.
-fn has_moved(phone: &Binding, after: &[Binding], by: Registrant<'_>) -> bool {
+fn has_moved(phone: &Binding, after: &[Binding], by: RegisterSender<'_>) -> bool {
     let instance = |one: &Binding| one.instance.as_ref().map(|(name, _)| name.clone());
     let own = instance(phone).filter(|name| !name.is_empty());
     let mut new = after.iter().filter(|one| one.call_id == by.call_id);
     own.is_some() && new.any(|one| instance(one) == own)
 }
 
-impl PushedOut {
-    fn note(&self, extension: &Of<Extension>, phone: &Binding, by: IpAddr, at: TimeMs) {
+impl DisplacedRegistrations {
+    fn note(&self, extension: &TenantKey<Extension>, phone: &Binding, by: IpAddr, at: TimeMs) {
         let mut all = self.0.lock();
         let known = all.get(extension);
         if known.is_none() && all.len() >= EXTENSIONS_MAX {
@@ -100,7 +100,7 @@ impl PushedOut {
     }
 
     /// The phone with this Call-ID is still there.
-    fn is_there(&self, conditions: &Conditions, extension: &Of<Extension>, call_id: &str) {
+    fn is_there(&self, conditions: &NodeAlarms, extension: &TenantKey<Extension>, call_id: &str) {
         let mut all = self.0.lock();
         let ended = all.get_mut(extension);
         if let Some(ended) = ended.filter(|ended| ended.call_id == call_id) {
@@ -109,7 +109,7 @@ impl PushedOut {
     }
 
     /// Finds phones that have refreshed a registration which was ended, and ends alarms that are old.
-    pub(crate) fn review(&self, conditions: &Conditions, state: &State, now: TimeMs) {
+    pub(crate) fn update_alarms(&self, conditions: &NodeAlarms, state: &State, now: TimeMs) {
         self.0.lock().retain(|extension, ended| {
             let row = state.registrations.get(extension);
             let mut phones = row.into_iter().flat_map(|row| &row.bindings);
@@ -134,7 +134,7 @@ impl PushedOut {
     }
 }
 
-fn tell(conditions: &Conditions, extension: &Extension, ended: &mut Ended) {
+fn tell(conditions: &NodeAlarms, extension: &Extension, ended: &mut Ended) {
     ended.is_told = true;
     let Ended { phone, by, .. } = ended;
     let what = format!(
@@ -153,18 +153,18 @@ fn tell(conditions: &Conditions, extension: &Extension, ended: &mut Ended) {
 }
 
 /// The phones that are registered at an extension.
-pub(crate) fn phones_of(state: &State, extension: &Of<Extension>) -> Vec<Binding> {
+pub(crate) fn extension_bindings(state: &State, extension: &TenantKey<Extension>) -> Vec<Binding> {
     let row = state.registrations.get(extension);
     row.map(|row| row.bindings.clone()).unwrap_or_default()
 }
 
 /// Compares the phones of an extension `before` and `after` a REGISTER that was committed `at` this time. If it has ended
 /// the registration of another phone, that one is asked whether it is still there.
-pub(crate) fn look(
+pub(crate) fn detect_displacement(
     shared: &Arc<Shared>,
-    extension: &Of<Extension>,
+    extension: &TenantKey<Extension>,
     (before, after): (&[Binding], &[Binding]),
-    by: Registrant<'_>,
+    by: RegisterSender<'_>,
     at: TimeMs,
 ) {
     let Some(phone) = pushed_out(before, after, by, at) else {
@@ -177,7 +177,7 @@ pub(crate) fn look(
     let (shared, extension, phone) = (Arc::clone(shared), extension.clone(), phone.clone());
     tokio::spawn(async move {
         let targets = [(phone.flow.local.ip(), phone.target())];
-        let status = options::ask(&shared, &targets, None).await;
+        let status = options::probe_all(&shared, &targets, None).await;
         // Another device may have the address by now, and does not know the extension.
         if (200..300).contains(&status) {
             let conditions = &shared.conditions;
@@ -228,7 +228,7 @@ mod tests {
         }
     }
 
-    fn own() -> Of<Extension> {
+    fn own() -> TenantKey<Extension> {
         ("t".into(), Extension::from("1018"))
     }
 
@@ -262,7 +262,7 @@ mod tests {
             ),
             (&[ended][..], vec![], 58, "late", false),
         ] {
-            let by = Registrant {
+            let by = RegisterSender {
                 host: at(host),
                 call_id,
             };
@@ -277,7 +277,7 @@ mod tests {
             instance: Some(("<urn:uuid:7>".to_owned(), 1)),
             ..phone(last, call_id)
         };
-        let by = Registrant {
+        let by = RegisterSender {
             host: at(40),
             call_id: "new",
         };
@@ -288,7 +288,7 @@ mod tests {
 
     #[test]
     fn alarm_names_both_addresses_once_the_phone_is_there() {
-        let (pushed_out, conditions) = (PushedOut::default(), Conditions::default());
+        let (pushed_out, conditions) = (DisplacedRegistrations::default(), NodeAlarms::default());
         let owner = phone(30, "owner");
         pushed_out.note(&own(), &owner, at(58), NOW);
         let mut state = State::default();
@@ -299,7 +299,7 @@ mod tests {
                 bindings: phones,
                 is_crowded: false,
             });
-            pushed_out.review(&conditions, &state, NOW.plus(after_ms));
+            pushed_out.update_alarms(&conditions, &state, NOW.plus(after_ms));
             let list = conditions.list();
             list.first().map(|one| one.what.clone())
         };

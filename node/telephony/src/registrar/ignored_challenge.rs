@@ -13,10 +13,10 @@ use strowger_platform::rate_limit::{Buckets, source_of};
 use tracing::warn;
 
 use crate::limits;
-use crate::security::failed_logins::count;
+use crate::security::failed_logins::increment_bucket;
 
 /// Challenges without an answer.
-pub struct Unanswered {
+pub struct IgnoredChallenges {
     hasher: RandomState,
     counts: Mutex<Counts>,
 }
@@ -28,7 +28,7 @@ struct Counts {
     lines: Buckets<IpAddr>,
 }
 
-impl Default for Unanswered {
+impl Default for IgnoredChallenges {
     fn default() -> Self {
         Self {
             hasher: RandomState::new(),
@@ -40,20 +40,20 @@ impl Default for Unanswered {
     }
 }
 
-impl Unanswered {
+impl IgnoredChallenges {
     /// A phone of this extension is asked for its password. True if it has ignored that so often that the
     /// log tells it now.
-    pub fn asked(&self, source: IpAddr, extension: &str, now: Instant) -> bool {
+    pub fn on_challenged(&self, source: IpAddr, extension: &str, now: Instant) -> bool {
         let (phone, from) = (self.key(source, extension), source_of(source));
         let (most, burst) = (limits::UNANSWERED_TOLD, limits::LOGIN_LINES_BURST);
         let mut counts = self.counts.lock();
-        if !counts.phones.has_room(&phone, most, now) {
+        if !counts.phones.has_capacity(&phone, most, now) {
             return false;
         }
-        count(&mut counts.phones, phone, most, now);
-        let is_due = !counts.phones.has_room(&phone, most, now);
+        increment_bucket(&mut counts.phones, phone, most, now);
+        let is_due = !counts.phones.has_capacity(&phone, most, now);
         let is_told = is_due
-            && counts.lines.has_room(&from, burst, now)
+            && counts.lines.has_capacity(&from, burst, now)
             && counts.lines.add(from, burst, now);
         if is_told {
             warn!(
@@ -68,9 +68,9 @@ impl Unanswered {
     }
 
     /// The phone has answered, whatever its password.
-    pub fn answered(&self, source: IpAddr, extension: &str) {
+    pub fn on_answered(&self, source: IpAddr, extension: &str) {
         let phone = self.key(source, extension);
-        self.counts.lock().phones.forget(&phone);
+        self.counts.lock().phones.reset(&phone);
     }
 
     fn key(&self, source: IpAddr, extension: &str) -> u64 {
@@ -84,10 +84,10 @@ mod tests {
 
     #[test]
     fn phone_that_never_answers_is_told_once_in_a_while() {
-        let (phones, start) = (Unanswered::default(), Instant::now());
+        let (phones, start) = (IgnoredChallenges::default(), Instant::now());
         let source = "192.0.2.9".parse().expect("an address");
         let told = |extension: &str, now: Instant| {
-            let asked = (0..20).filter(|_| phones.asked(source, extension, now));
+            let asked = (0..20).filter(|_| phones.on_challenged(source, extension, now));
             asked.count()
         };
         assert_eq!(told("1001", start), 1);
@@ -98,11 +98,11 @@ mod tests {
 
     #[test]
     fn phone_that_answers_is_never_told() {
-        let (phones, now) = (Unanswered::default(), Instant::now());
+        let (phones, now) = (IgnoredChallenges::default(), Instant::now());
         let source = "192.0.2.9".parse().expect("an address");
         for _ in 0..20 {
-            assert!(!phones.asked(source, "1001", now));
-            phones.answered(source, "1001");
+            assert!(!phones.on_challenged(source, "1001", now));
+            phones.on_answered(source, "1001");
         }
     }
 }

@@ -11,9 +11,9 @@ use parking_lot::Mutex;
 use strowger_core::call::Transport;
 use strowger_core::ids::Extension;
 use strowger_core::pbx::registration::Binding;
-use strowger_core::state::{Of, State};
+use strowger_core::state::{State, TenantKey};
 use strowger_core::time::TimeMs;
-use strowger_platform::alarms::{Conditions, Severity};
+use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::fault::code;
 
 use crate::SipPorts;
@@ -29,12 +29,12 @@ const KEY: &str = "phones";
 
 /// The extensions that have a phone, or had one lately.
 #[derive(Default)]
-pub struct PhonesGone(Mutex<Noted>);
+pub struct MassExpiryMonitor(Mutex<Noted>);
 
 #[derive(Default)]
 struct Noted {
     /// When the last registration of each ends, or has ended.
-    until: BTreeMap<Of<Extension>, TimeMs>,
+    until: BTreeMap<TenantKey<Extension>, TimeMs>,
     /// More than half of them have lost their phones. They are remembered until enough are back.
     stands: bool,
 }
@@ -43,12 +43,12 @@ fn is_in_browser(phone: &Binding) -> bool {
     matches!(phone.flow.transport, Transport::Ws | Transport::Wss)
 }
 
-impl PhonesGone {
+impl MassExpiryMonitor {
     /// Compares the registrations with earlier ones, and raises or ends the alarm. The time of the state would stand
     /// still once the last registration has ended and nobody can call.
-    pub(crate) fn review(
+    pub(crate) fn update_alarms(
         &self,
-        conditions: &Conditions,
+        conditions: &NodeAlarms,
         state: &State,
         (ports, leads): (SipPorts, bool),
         now: TimeMs,
@@ -109,7 +109,7 @@ impl PhonesGone {
 
 /// Raises or ends the alarm about service addresses that are gone. `stranded` has such an address for each extension
 /// that has no phone at another one; `all` extensions have a phone.
-fn tell_stranded(conditions: &Conditions, mut stranded: Vec<IpAddr>, all: usize) {
+fn tell_stranded(conditions: &NodeAlarms, mut stranded: Vec<IpAddr>, all: usize) {
     let count = stranded.len();
     if count == 0 {
         return conditions.clear(code::PHONES_STRANDED, KEY);
@@ -207,10 +207,10 @@ mod tests {
 
     /// The alarms after looks at these times, with the extensions that have a phone then.
     fn told(looks: &[(u64, &[&str])]) -> Vec<String> {
-        let (phones, conditions) = (PhonesGone::default(), Conditions::default());
+        let (phones, conditions) = (MassExpiryMonitor::default(), NodeAlarms::default());
         for (now, extensions) in looks {
             let state = state(*now, extensions);
-            phones.review(
+            phones.update_alarms(
                 &conditions,
                 &state,
                 (SipPorts::default(), true),

@@ -14,8 +14,8 @@ use strowger_core::ids::Extension;
 use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
-use strowger_platform::alarms::{Conditions, Severity, wall};
-use strowger_platform::egress::is_inside;
+use strowger_platform::alarms::{NodeAlarms, Severity, wall};
+use strowger_platform::egress::is_internal;
 use strowger_platform::fault::{code, printable};
 
 use crate::Shared;
@@ -72,7 +72,7 @@ impl Tried {
 
 /// The phones of this node that log in with unknown names.
 #[derive(Default)]
-pub struct Unknown {
+pub struct UnknownExtensions {
     phones: Mutex<BTreeMap<Phone, Tried>>,
     nearby: Mutex<Nearby>,
 }
@@ -103,7 +103,7 @@ impl Nearby {
 
     fn has(&self, source: IpAddr) -> bool {
         let is_in = |network: &IpNet| network.contains(&source);
-        is_inside(source) || self.homes.contains(&source) || self.networks.iter().any(is_in)
+        is_internal(source) || self.homes.contains(&source) || self.networks.iter().any(is_in)
     }
 }
 
@@ -122,11 +122,11 @@ pub(crate) fn name<'l>(
     names.find(|name| !site.extensions.contains_key(*name))
 }
 
-impl Unknown {
+impl UnknownExtensions {
     /// A phone was refused whose login has this name that the site lacks, if it has one.
-    pub(crate) fn tried(
+    pub(crate) fn on_rejected(
         &self,
-        conditions: &Conditions,
+        conditions: &NodeAlarms,
         remote: SocketAddr,
         name: Option<&Extension>,
     ) {
@@ -154,9 +154,9 @@ impl Unknown {
     }
 
     /// The same for a phone that tries again, and whose password is not checked for a while.
-    pub(crate) fn tries_on(
+    pub(crate) fn on_throttled(
         &self,
-        conditions: &Conditions,
+        conditions: &NodeAlarms,
         remote: SocketAddr,
         name: Option<&Extension>,
     ) {
@@ -172,7 +172,7 @@ impl Unknown {
     }
 
     /// A phone has logged in: somebody has corrected it, unless it goes on to try the unknown name.
-    pub(crate) fn corrected(&self, conditions: &Conditions, remote: SocketAddr) {
+    pub(crate) fn on_authenticated(&self, conditions: &NodeAlarms, remote: SocketAddr) {
         let (source, port) = (remote.ip().to_canonical(), remote.port());
         let mut phones = self.phones.lock();
         let mut is_changed = false;
@@ -188,7 +188,7 @@ impl Unknown {
     }
 
     /// Learns where phones are, and forgets those whose extension the site has by now, or that are gone.
-    pub(crate) fn review(&self, conditions: &Conditions, state: &State) {
+    pub(crate) fn update_alarms(&self, conditions: &NodeAlarms, state: &State) {
         *self.nearby.lock() = Nearby::of(state);
         let now = wall();
         let has = |name: &str| {
@@ -205,7 +205,7 @@ impl Unknown {
 }
 
 /// Raises the alarm about those of these phones that are not corrected, or ends it.
-fn tell(conditions: &Conditions, phones: &BTreeMap<Phone, Tried>) {
+fn tell(conditions: &NodeAlarms, phones: &BTreeMap<Phone, Tried>) {
     let wrong = phones
         .iter()
         .filter(|(_, tried)| tried.others != Others::Followed);
@@ -227,8 +227,8 @@ fn tell(conditions: &Conditions, phones: &BTreeMap<Phone, Tried>) {
 }
 
 /// Learns where phones are, and ends alarms whose cause is over.
-pub fn review(shared: &Shared, state: &State) {
-    shared.unknown.review(&shared.conditions, state);
+pub fn update_alarms(shared: &Shared, state: &State) {
+    shared.unknown.update_alarms(&shared.conditions, state);
 }
 
 #[cfg(test)]
@@ -237,7 +237,7 @@ mod tests {
 
     use super::*;
 
-    fn told(conditions: &Conditions) -> Option<String> {
+    fn told(conditions: &NodeAlarms) -> Option<String> {
         let list = conditions.list();
         assert!(list.len() <= 1, "{list:?}");
         list.first().map(|one| one.what.clone())
@@ -249,46 +249,46 @@ mod tests {
 
     #[test]
     fn mistyped_number_at_a_phone_is_told_until_it_is_corrected() {
-        let (unknown, conditions) = (Unknown::default(), Conditions::default());
+        let (unknown, conditions) = (UnknownExtensions::default(), NodeAlarms::default());
         let phone = at("192.168.1.23:5060");
-        unknown.tried(&conditions, phone, Some(&"1O01".into()));
+        unknown.on_rejected(&conditions, phone, Some(&"1O01".into()));
         let what = "a phone is trying to register as an unknown extension: \
                     1O01 from 192.168.1.23";
         assert_eq!(told(&conditions).as_deref(), Some(what));
-        unknown.corrected(&conditions, at("192.168.1.23:5062"));
+        unknown.on_authenticated(&conditions, at("192.168.1.23:5062"));
         assert!(told(&conditions).is_some(), "that was another phone");
-        unknown.corrected(&conditions, phone);
+        unknown.on_authenticated(&conditions, phone);
         assert_eq!(told(&conditions), None);
     }
 
     #[test]
     fn alarm_about_one_line_of_a_phone_outlasts_logins_of_others() {
-        let (unknown, conditions) = (Unknown::default(), Conditions::default());
+        let (unknown, conditions) = (UnknownExtensions::default(), NodeAlarms::default());
         let (phone, wrong) = (at("192.168.1.23:5060"), Extension::from("1O01"));
-        unknown.tried(&conditions, phone, Some(&wrong));
-        unknown.corrected(&conditions, phone);
+        unknown.on_rejected(&conditions, phone, Some(&wrong));
+        unknown.on_authenticated(&conditions, phone);
         // Its password is not always checked.
-        unknown.tries_on(&conditions, phone, Some(&wrong));
+        unknown.on_throttled(&conditions, phone, Some(&wrong));
         for _ in 0..3 {
-            unknown.corrected(&conditions, phone);
+            unknown.on_authenticated(&conditions, phone);
             assert!(told(&conditions).is_some(), "the line is still wrong");
-            unknown.tried(&conditions, phone, Some(&wrong));
+            unknown.on_rejected(&conditions, phone, Some(&wrong));
         }
     }
 
     #[test]
     fn strangers_neither_raise_nor_flood_the_alarm() {
-        let (unknown, conditions) = (Unknown::default(), Conditions::default());
+        let (unknown, conditions) = (UnknownExtensions::default(), NodeAlarms::default());
         for n in 0..=255_u8 {
             let stranger = SocketAddr::from(([203, 0, 113, n], 5_060));
             let name = Extension::from(n.to_string());
-            unknown.tried(&conditions, stranger, Some(&name));
+            unknown.on_rejected(&conditions, stranger, Some(&name));
         }
         assert_eq!(told(&conditions), None);
         // A program in the house that searches for accounts.
         for n in 0..1_000 {
             let name = Extension::from(n.to_string());
-            unknown.tried(&conditions, at("10.0.0.9:5060"), Some(&name));
+            unknown.on_rejected(&conditions, at("10.0.0.9:5060"), Some(&name));
         }
         let what = told(&conditions).expect("it is nearby");
         assert!(

@@ -20,25 +20,25 @@ use strowger_core::site::{DigestAlgorithm, Site};
 use strowger_dialplan::numbering;
 use strowger_platform::phone_login;
 use strowger_platform::secrets::Credentials;
-use strowger_platform::webrtc_login::PageLogin;
-use strowger_sip::digest::{Algorithm, Answer, Challenge, Verdict};
+use strowger_platform::webrtc_login::SoftphoneLogin;
+use strowger_sip::digest::{Algorithm, Challenge, DigestResponse, DigestVerdict};
 use strowger_sip::endpoint::IncomingRequest;
 use strowger_sip::message::{HeaderName, NameAddr, Request, Response, Uri};
 use strowger_sip::transport::Flow;
 
-use super::failed_logins::Attempt;
+use super::failed_logins::SipLoginAttempt;
 use crate::Shared;
 use crate::limits;
 use crate::network::transports::transport_of;
 use crate::registrar::unknown_extension;
-use crate::signalling::caller_id::Claim;
+use crate::signalling::caller_id::ClaimedIdentity;
 use crate::trunk::{carrier, tls};
 
 /// Phones show this if they have to use encrypted signalling and do not.
 pub const NOT_SECURE: &str = "Encryption required: use TLS";
 
 /// The sender of a request, as far as it is known.
-pub enum Sender {
+pub enum SenderIdentity {
     /// The request goes on with this caller.
     Known(Caller),
     /// The sender must answer a challenge first.
@@ -71,19 +71,19 @@ pub fn tenant_of(shared: &Shared, request: &Request) -> Option<(TenantId, Arc<Si
 }
 
 /// Determines who sent an INVITE to `to`, or that it has to be challenged for a password.
-pub fn sender(
+pub fn identify_sender(
     shared: &Shared,
     site: &Arc<Site>,
     request: &Request,
     flow: &Flow,
     to: &str,
-) -> Sender {
+) -> SenderIdentity {
     let source = flow.remote.ip().to_canonical();
     let remote = SocketAddr::new(source, flow.remote.port());
-    let trunk = carrier::trunk_of(shared, site, request, remote);
-    if let Some(trunk) = trunk.filter(|trunk| tls::is_proved(shared, (site, trunk), flow)) {
-        let claim = Claim::of_trunk(&request.headers);
-        return Sender::Known(Caller {
+    let trunk = carrier::identify_trunk(shared, site, request, remote);
+    if let Some(trunk) = trunk.filter(|trunk| tls::is_peer_verified(shared, (site, trunk), flow)) {
+        let claim = ClaimedIdentity::from_trunk(&request.headers);
+        return SenderIdentity::Known(Caller {
             e164: numbering::e164(&site.numbering, &claim.number),
             number: claim.number,
             display: claim.display,
@@ -92,8 +92,8 @@ pub fn sender(
             hidden: claim.hidden,
         });
     }
-    let claim = Claim::of_from(&request.headers);
-    let devices = shared.directories.of(site);
+    let claim = ClaimedIdentity::from_untrusted(&request.headers);
+    let devices = shared.directories.for_site(site);
     let device = device_of(
         devices.devices_at(source),
         &claim,
@@ -101,17 +101,17 @@ pub fn sender(
         flow.remote.port(),
     );
     if let Some(device) = device {
-        return Sender::Known(line(device.clone(), claim));
+        return SenderIdentity::Known(line(device.clone(), claim));
     }
-    if let Some(answer) = Answer::of_request(request, site.realm()) {
+    if let Some(answer) = DigestResponse::from_request(request, site.realm()) {
         return match verify(shared, site, None, &answer, (request, flow)) {
-            Ok(extension) => Sender::Known(line(extension, claim)),
+            Ok(extension) => SenderIdentity::Known(line(extension, claim)),
             Err(sender) => sender,
         };
     }
     if !is_public(site, to) || claims_our_domain(shared, request) {
         asks(shared, source);
-        return Sender::Challenge { stale: false };
+        return SenderIdentity::Challenge { stale: false };
     }
     let number = if site
         .extensions
@@ -123,7 +123,7 @@ pub fn sender(
     } else {
         claim.number
     };
-    Sender::Known(Caller {
+    SenderIdentity::Known(Caller {
         e164: numbering::e164(&site.numbering, &number),
         number,
         display: claim.display,
@@ -134,7 +134,7 @@ pub fn sender(
 }
 
 /// The caller at an extension. The number is that of the extension, whatever From says.
-fn line(extension: Extension, claim: Claim) -> Caller {
+fn line(extension: Extension, claim: ClaimedIdentity) -> Caller {
     Caller {
         number: extension.to_string(),
         display: claim.display,
@@ -150,7 +150,7 @@ fn line(extension: Extension, claim: Claim) -> Caller {
 /// port.
 fn device_of<'d>(
     devices: &'d [(Extension, u16)],
-    claim: &Claim,
+    claim: &ClaimedIdentity,
     request: &Request,
     port: u16,
 ) -> Option<&'d Extension> {
@@ -164,7 +164,7 @@ fn device_of<'d>(
     if !claim.hidden || devices.is_empty() {
         return None;
     }
-    let mut users = users_beside_from(request);
+    let mut users = alternate_users(request);
     users.find_map(|user| named(&user)).or_else(|| {
         let mut there = devices.iter().filter(|(_, own)| *own == port);
         let first = there.next().map(|(device, _)| device);
@@ -181,12 +181,12 @@ fn claims_our_domain(shared: &Shared, request: &Request) -> bool {
     };
     let elsewhere = from.uri.port.is_some_and(|port| !shared.is_sip_port(port));
     let is_called = from.uri.host.eq_ignore_ascii_case(&request.uri.host);
-    !elsewhere && (is_called || is_ours(shared, &from.uri.host))
+    !elsewhere && (is_called || is_local_host(shared, &from.uri.host))
 }
 
 /// True for the domain of a tenant, a service address, the public address, this node's address and
 /// `localhost`.
-pub fn is_ours(shared: &Shared, host: &str) -> bool {
+pub fn is_local_host(shared: &Shared, host: &str) -> bool {
     let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
     host.eq_ignore_ascii_case("localhost")
         || address.is_ok_and(|address| address == shared.address)
@@ -203,37 +203,39 @@ fn verify(
     shared: &Shared,
     site: &Arc<Site>,
     expected: Option<&Extension>,
-    answer: &Answer,
+    answer: &DigestResponse,
     (request, flow): (&Request, &Flow),
-) -> Result<Extension, Sender> {
+) -> Result<Extension, SenderIdentity> {
     let is_called = |host: &str| host.eq_ignore_ascii_case(&request.uri.host);
-    if !answer.is_for(&request.uri, |host| {
-        is_called(host) || is_ours(shared, host)
+    if !answer.matches_uri(&request.uri, |host| {
+        is_called(host) || is_local_host(shared, host)
     }) {
-        return Err(Sender::Misdirected);
+        return Err(SenderIdentity::Misdirected);
     }
     let (source, now) = (flow.remote.ip().to_canonical(), Instant::now());
     let account = Extension::from(cut(&answer.user));
     let lines = lines_of(shared, site, &account);
-    let attempt = Attempt {
+    let attempt = SipLoginAttempt {
         source,
         account: account.as_str(),
         is_at_home: is_at_home(shared, site, &lines, (request, flow)),
     };
     let is_held_back = || {
         let state = shared.state.read();
-        let is_held_back = state.is_held_back(shared.node, source, attempt.account)
+        let is_held_back = state.is_account_banned(shared.node, source, attempt.account)
             // Nobody guesses a password that the exchange has drawn.
             || !has_own_login(site, &account)
-                && state.holds_logins_back(source, (&site.tenant, &lines));
+                && state.is_login_blocked(source, (&site.tenant, &lines));
         is_held_back && !attempt.is_at_home && !shared.trusts(source)
     };
     let missing = || unknown_extension::name(site, expected, &account);
-    if !shared.logins.may_try(attempt, now) || is_held_back() {
-        shared.logins.put_off(attempt, now);
+    if !shared.logins.allows_attempt(attempt, now) || is_held_back() {
+        shared.logins.record_throttled(attempt, now);
         let conditions = &shared.conditions;
-        shared.unknown.tries_on(conditions, flow.remote, missing());
-        return Err(Sender::Wrong);
+        shared
+            .unknown
+            .on_throttled(conditions, flow.remote, missing());
+        return Err(SenderIdentity::Wrong);
     }
     let line = match expected {
         Some(expected) => lines.into_iter().find(|line| line == expected),
@@ -243,49 +245,53 @@ fn verify(
         judge(shared, site, &account, answer, (request, source)),
         line,
     ) {
-        (Verdict::Good, Some(line)) => {
-            shared.logins.succeeded(attempt);
-            shared.suspects.proved(source);
-            shared.no_account.proved(source);
-            shared.unknown.corrected(&shared.conditions, flow.remote);
+        (DigestVerdict::Good, Some(line)) => {
+            shared.logins.record_success(attempt);
+            shared.suspects.on_authenticated(source);
+            shared.no_account.on_authenticated(source);
+            shared
+                .unknown
+                .on_authenticated(&shared.conditions, flow.remote);
             Ok(line)
         }
-        (Verdict::Stale, _) => Err(Sender::Challenge { stale: true }),
+        (DigestVerdict::Stale, _) => Err(SenderIdentity::Challenge { stale: true }),
         // The phone still has a line that was taken from it, or the page an old password. It is right,
         // so that nobody is guessing.
-        (Verdict::Good, None) if has_own_login(site, &account) => Err(Sender::Wrong),
+        (DigestVerdict::Good, None) if has_own_login(site, &account) => Err(SenderIdentity::Wrong),
         (verdict, _) => {
-            let guesses = verdict == Verdict::Good
+            let guesses = verdict == DigestVerdict::Good
                 || !is_former(shared, site, &account, answer, (request, source));
             note_wrong(shared, attempt, guesses, now);
             let conditions = &shared.conditions;
-            shared.unknown.tried(conditions, flow.remote, missing());
-            Err(Sender::Wrong)
+            shared
+                .unknown
+                .on_rejected(conditions, flow.remote, missing());
+            Err(SenderIdentity::Wrong)
         }
     }
 }
 
 /// Notes a wrong password. It does not count against anybody if it is an earlier one: after a change, all phones of an
 /// office may still have theirs.
-fn note_wrong(shared: &Shared, attempt: Attempt<'_>, guesses: bool, now: Instant) {
+fn note_wrong(shared: &Shared, attempt: SipLoginAttempt<'_>, guesses: bool, now: Instant) {
     if !guesses {
-        return shared.logins.put_off(attempt, now);
+        return shared.logins.record_throttled(attempt, now);
     }
-    shared.logins.failed(attempt, now);
+    shared.logins.record_failure(attempt, now);
     if !shared.trusts(attempt.source) {
-        shared.suspects.guessed(attempt, now);
+        shared.suspects.on_wrong_password(attempt, now);
     }
 }
 
 /// Notes that a sender is asked for a password and has given none.
 fn asks(shared: &Shared, source: IpAddr) {
     if !shared.trusts(source) {
-        shared.suspects.asked(source, Instant::now());
+        shared.suspects.on_challenged(source, Instant::now());
     }
 }
 
 /// A sender who has proved a password.
-pub struct LoggedIn {
+pub struct AuthenticatedSender {
     /// The extension that the account is for.
     pub extension: Extension,
     /// The account is that of a phone that sets itself up.
@@ -294,8 +300,8 @@ pub struct LoggedIn {
     pub token: Option<TokenId>,
 }
 
-/// True if a request may have the answer to a challenge. Any other is refused by [`log_in`] at once.
-pub fn has_answer(request: &Request) -> bool {
+/// True if a request may have the answer to a challenge. Any other is refused by [`authenticate`] at once.
+pub fn has_credentials(request: &Request) -> bool {
     let names = [HeaderName::Authorization, HeaderName::ProxyAuthorization];
     names.iter().any(|name| request.headers.get(name).is_some())
 }
@@ -305,31 +311,31 @@ pub fn has_answer(request: &Request) -> bool {
 ///
 /// # Errors
 /// The response to send instead.
-pub fn log_in(
+pub fn authenticate(
     shared: &Shared,
     site: &Arc<Site>,
     expected: Option<&Extension>,
     incoming: &IncomingRequest,
-) -> Result<LoggedIn, Response> {
+) -> Result<AuthenticatedSender, Response> {
     let (request, flow) = (incoming.request(), incoming.flow());
     let source = flow.remote.ip();
     let ask = |stale| challenge(shared, site, incoming.response(401), source, stale);
-    let Some(answer) = Answer::of_request(request, site.realm()) else {
+    let Some(answer) = DigestResponse::from_request(request, site.realm()) else {
         asks(shared, source);
         return Err(ask(false));
     };
     let known = verify(shared, site, expected, &answer, (request, &flow));
     let extension = known.map_err(|sender| match sender {
-        Sender::Misdirected => incoming.response(400),
-        Sender::Challenge { stale } => ask(stale),
-        Sender::Known(_) | Sender::Wrong => ask(false),
+        SenderIdentity::Misdirected => incoming.response(400),
+        SenderIdentity::Challenge { stale } => ask(stale),
+        SenderIdentity::Known(_) | SenderIdentity::Wrong => ask(false),
     })?;
     // Only somebody who knows the password learns what the site says about an extension.
-    if !site.admits(&extension, transport_of(flow.protocol)) {
-        return Err(in_clear(incoming));
+    if !site.allows_transport(&extension, transport_of(flow.protocol)) {
+        return Err(tls_required_response(incoming));
     }
     let account = Extension::from(cut(&answer.user));
-    Ok(LoggedIn {
+    Ok(AuthenticatedSender {
         extension,
         is_of_phone: phone_of(site, &account).is_some(),
         token: page_of(site, &account).map(|login| login.token()),
@@ -337,7 +343,7 @@ pub fn log_in(
 }
 
 /// The answer to a phone that has to use TLS and does not. Phones show its reason phrase.
-pub fn in_clear(incoming: &IncomingRequest) -> Response {
+pub fn tls_required_response(incoming: &IncomingRequest) -> Response {
     let mut response = incoming.response(Cause::NOT_SECURE.status);
     response.reason = NOT_SECURE.to_owned();
     response
@@ -345,12 +351,12 @@ pub fn in_clear(incoming: &IncomingRequest) -> Response {
 
 /// The phone that logs in by this name, if it is one that sets itself up.
 fn phone_of(site: &Site, account: &Extension) -> Option<Mac> {
-    phone_login::phone_of(account.as_str()).filter(|_| !site.extensions.contains_key(account))
+    phone_login::parse_login(account.as_str()).filter(|_| !site.extensions.contains_key(account))
 }
 
 /// The agent's page that logs in by this name, if it is one.
-fn page_of(site: &Site, account: &Extension) -> Option<PageLogin> {
-    PageLogin::read(account.as_str()).filter(|_| !site.extensions.contains_key(account))
+fn page_of(site: &Site, account: &Extension) -> Option<SoftphoneLogin> {
+    SoftphoneLogin::parse(account.as_str()).filter(|_| !site.extensions.contains_key(account))
 }
 
 /// True for a login that is not that of an extension.
@@ -361,7 +367,7 @@ pub(crate) fn has_own_login(site: &Site, account: &Extension) -> bool {
 /// The extensions that an account is for: itself, or the lines of the phone or page with this login.
 fn lines_of(shared: &Shared, site: &Site, account: &Extension) -> Vec<Extension> {
     if let Some(page) = page_of(site, account) {
-        let line = page.line(&shared.state.read(), site);
+        let line = page.extension(&shared.state.read(), site);
         return line.into_iter().collect();
     }
     let Some(phone) = phone_of(site, account) else {
@@ -380,14 +386,14 @@ fn lines_of(shared: &Shared, site: &Site, account: &Extension) -> Vec<Extension>
 fn spoken_for(lines: Vec<Extension>, request: &Request) -> Option<Extension> {
     let from = request.headers.from();
     let from = from.and_then(|from| from.uri.user_text());
-    let mut users = from.into_iter().chain(users_beside_from(request));
+    let mut users = from.into_iter().chain(alternate_users(request));
     let named = users.find_map(|user| lines.iter().find(|line| line.as_str() == user));
     named.or(lines.first()).cloned()
 }
 
 /// The users in P-Preferred-Identity and Contact. A phone whose caller is hidden names its line
 /// there.
-pub(crate) fn users_beside_from(request: &Request) -> impl Iterator<Item = String> {
+pub(crate) fn alternate_users(request: &Request) -> impl Iterator<Item = String> {
     let headers = &request.headers;
     let preferred = headers.get(&HeaderName::PPreferredIdentity);
     let preferred = preferred.and_then(NameAddr::parse);
@@ -402,14 +408,14 @@ fn judge(
     shared: &Shared,
     site: &Site,
     account: &Extension,
-    answer: &Answer,
+    answer: &DigestResponse,
     (request, source): (&Request, IpAddr),
-) -> Verdict {
+) -> DigestVerdict {
     let rows = shared.cluster.rows();
     let credentials = match (page_of(site, account), phone_of(site, account)) {
         (Some(page), _) => {
             let password = page.password(&shared.vault);
-            Some(Credentials::of(account.as_str(), site.realm(), &password).into())
+            Some(Credentials::from_password(account.as_str(), site.realm(), &password).into())
         }
         (None, Some(phone)) => {
             let (phone, login) = ((&site.tenant, phone), account.as_str());
@@ -423,7 +429,7 @@ fn judge(
         }
         (None, None) => None,
     };
-    let credentials = credentials.unwrap_or_else(|| shared.vault.nobody());
+    let credentials = credentials.unwrap_or_else(|| shared.vault.dummy_credentials());
     compare(shared, site, &credentials, answer, (request, source))
 }
 
@@ -433,17 +439,17 @@ fn is_former(
     shared: &Shared,
     site: &Site,
     account: &Extension,
-    answer: &Answer,
+    answer: &DigestResponse,
     sent: (&Request, IpAddr),
 ) -> bool {
     let rows = shared.cluster.rows();
     let vault = &shared.vault;
     let mut former = vault.former_credentials(&*rows, &site.tenant, account);
     if former.is_empty() {
-        former.push(Credentials::clone(&vault.nobody()));
+        former.push(Credentials::clone(&vault.dummy_credentials()));
     }
     let mut former = former.iter();
-    former.any(|one| compare(shared, site, one, answer, sent) != Verdict::Bad)
+    former.any(|one| compare(shared, site, one, answer, sent) != DigestVerdict::Bad)
 }
 
 /// Judges the answer to a challenge by these credentials.
@@ -451,14 +457,14 @@ fn compare(
     shared: &Shared,
     site: &Site,
     credentials: &Credentials,
-    answer: &Answer,
+    answer: &DigestResponse,
     (request, source): (&Request, IpAddr),
-) -> Verdict {
+) -> DigestVerdict {
     let algorithm = match answer.algorithm {
         Algorithm::Md5 => DigestAlgorithm::Md5,
         Algorithm::Sha256 => DigestAlgorithm::Sha256,
         // No phone was asked for it, so that there is no hash to compare with.
-        Algorithm::Sha512_256 => return Verdict::Stale,
+        Algorithm::Sha512_256 => return DigestVerdict::Stale,
     };
     let ha1 = credentials.ha1.get(&algorithm).map(String::as_str);
     let method = request.method.as_str();
@@ -472,8 +478,8 @@ fn compare(
     );
     match verdict {
         // Anybody can write another sender into a datagram. Only one who has got our challenge has guessed.
-        Verdict::Stale => verdict,
-        _ if ha1.is_none() || !site.digest.contains(&algorithm) => Verdict::Bad,
+        DigestVerdict::Stale => verdict,
+        _ if ha1.is_none() || !site.digest.contains(&algorithm) => DigestVerdict::Bad,
         _ => verdict,
     }
 }
@@ -539,7 +545,7 @@ pub fn challenge(
         realm: site.realm().to_owned(),
         algorithms: algorithms.collect(),
     };
-    for value in challenge.values(&shared.verifier, source, SystemTime::now(), stale) {
+    for value in challenge.header_values(&shared.verifier, source, SystemTime::now(), stale) {
         response.headers.push(HeaderName::WwwAuthenticate, value);
     }
     response

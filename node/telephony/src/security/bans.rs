@@ -14,13 +14,13 @@ use parking_lot::Mutex;
 use strowger_actors::wake::WakeHub;
 use strowger_cluster::beat;
 use strowger_core::limits::SUSPECTS_TOLD;
-use strowger_core::security::ban::{Hold, Offence, Suspect, source_of};
+use strowger_core::security::ban::{BanLevel, BanReason, Suspect, source_of};
 use strowger_core::state::command::Command;
 use strowger_platform::rate_limit::Buckets;
-use strowger_sip::transport::{Held, Network};
+use strowger_sip::transport::{Network, SourceRestriction};
 use tracing::debug;
 
-use super::failed_logins::{Attempt, count};
+use super::failed_logins::{SipLoginAttempt, increment_bucket};
 use crate::Shared;
 use crate::limits;
 
@@ -30,7 +30,7 @@ const TELL: Duration = Duration::from_millis(500);
 const PROPOSE: Duration = Duration::from_secs(1);
 
 /// Sources that this node watches.
-pub struct Suspects {
+pub struct BanTracker {
     hasher: RandomState,
     watched: Mutex<Watched>,
 }
@@ -47,10 +47,10 @@ struct Watched {
     /// Requests without a password by source, since one from there had the right one.
     scans: Buckets<IpAddr>,
     /// Sources that did too much, and are not told yet.
-    found: BTreeMap<(IpAddr, Option<String>, Offence), Suspect>,
+    found: BTreeMap<(IpAddr, Option<String>, BanReason), Suspect>,
 }
 
-impl Default for Suspects {
+impl Default for BanTracker {
     fn default() -> Self {
         let (most, every) = (limits::GUESSERS_MAX, limits::GUESS_FORGIVEN_AFTER);
         Self {
@@ -67,9 +67,9 @@ impl Default for Suspects {
     }
 }
 
-impl Suspects {
+impl BanTracker {
     /// A password was wrong. Phones that are registered from there do not count.
-    pub fn guessed(&self, attempt: Attempt<'_>, now: Instant) {
+    pub fn on_wrong_password(&self, attempt: SipLoginAttempt<'_>, now: Instant) {
         if attempt.is_at_home {
             return;
         }
@@ -79,33 +79,33 @@ impl Suspects {
         let most = limits::GUESSES_PER_ACCOUNT;
         if is_too_much(&mut watched.pairs, pair, most, now) {
             let account = Some(attempt.account.to_owned());
-            watched.find(source, account, (Offence::Guesses, most));
+            watched.find(source, account, (BanReason::Guesses, most));
         }
         let most = limits::ACCOUNTS_GUESSED;
-        let is_new = watched.tried.has_room(&pair, 1, now);
-        count(&mut watched.tried, pair, 1, now);
+        let is_new = watched.tried.has_capacity(&pair, 1, now);
+        increment_bucket(&mut watched.tried, pair, 1, now);
         if is_new && is_too_much(&mut watched.accounts, source, most, now) {
-            watched.find(source, None, (Offence::ManyAccounts, most));
+            watched.find(source, None, (BanReason::ManyAccounts, most));
         }
         let most = limits::GUESSES_BANNED;
         if is_too_much(&mut watched.guesses, source, most, now) {
-            watched.find(source, None, (Offence::Guesses, most));
+            watched.find(source, None, (BanReason::Guesses, most));
         }
     }
 
     /// A sender is asked for a password, and has given none.
-    pub fn asked(&self, source: IpAddr, now: Instant) {
+    pub fn on_challenged(&self, source: IpAddr, now: Instant) {
         let source = source_of(source);
         let mut watched = self.watched.lock();
         let most = limits::SCANS_SLOWED;
         if is_too_much(&mut watched.scans, source, most, now) {
-            watched.find(source, None, (Offence::Scan, most));
+            watched.find(source, None, (BanReason::Scan, most));
         }
     }
 
     /// A sender there has the right password: the requests without one were the beginnings of logins.
-    pub fn proved(&self, source: IpAddr) {
-        self.watched.lock().scans.forget(&source_of(source));
+    pub fn on_authenticated(&self, source: IpAddr) {
+        self.watched.lock().scans.reset(&source_of(source));
     }
 
     fn take(&self) -> Vec<Suspect> {
@@ -115,7 +115,7 @@ impl Suspects {
 }
 
 impl Watched {
-    fn find(&mut self, source: IpAddr, account: Option<String>, (why, count): (Offence, u32)) {
+    fn find(&mut self, source: IpAddr, account: Option<String>, (why, count): (BanReason, u32)) {
         if self.found.len() < SUSPECTS_TOLD {
             let suspect = Suspect {
                 source,
@@ -136,10 +136,10 @@ fn is_too_much<K: Eq + std::hash::Hash + Copy>(
     most: u32,
     now: Instant,
 ) -> bool {
-    count(buckets, key, most, now);
-    let is_full = !buckets.has_room(&key, most, now);
+    increment_bucket(buckets, key, most, now);
+    let is_full = !buckets.has_capacity(&key, most, now);
     if is_full {
-        buckets.forget(&key);
+        buckets.reset(&key);
     }
     is_full
 }
@@ -147,7 +147,7 @@ fn is_too_much<K: Eq + std::hash::Hash + Copy>(
 /// Tells what was noticed here, and holds back those whom the state names, for ever.
 pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let mut changed = wakes.cluster();
-    let mut every = beat::every(TELL);
+    let mut every = beat::aligned_interval(TELL);
     hold(&shared);
     loop {
         tokio::select! {
@@ -173,14 +173,14 @@ async fn tell(shared: &Shared) {
 
 /// Tells the transports which sources and networks are held back as a whole.
 fn hold(shared: &Shared) {
-    let held: Vec<(Network, Held)> = {
+    let held: Vec<(Network, SourceRestriction)> = {
         let state = shared.state.read();
         let rows = state.bans.values();
         let held = rows.filter_map(|row| {
             let how = match row.hold {
-                Hold::Account => return None,
-                Hold::Slowed | Hold::Logins => Held::Slowed,
-                Hold::Banned => Held::Banned,
+                BanLevel::Account => return None,
+                BanLevel::Slowed | BanLevel::Logins => SourceRestriction::Slowed,
+                BanLevel::Banned => SourceRestriction::Banned,
             };
             // Without a prefix, the source is one.
             let network = Network::new(row.source, row.prefix.unwrap_or(u8::MAX));
@@ -189,7 +189,7 @@ fn hold(shared: &Shared) {
         held.collect()
     };
     if let Some(endpoint) = shared.endpoint() {
-        endpoint.set_held(held);
+        endpoint.set_bans(held);
     }
 }
 
@@ -197,17 +197,17 @@ fn hold(shared: &Shared) {
 mod tests {
     use super::*;
 
-    fn guesses(suspects: &Suspects, source: &str, account: &str, now: Instant) {
-        let attempt = Attempt {
+    fn guesses(suspects: &BanTracker, source: &str, account: &str, now: Instant) {
+        let attempt = SipLoginAttempt {
             source: source.parse().expect("an address"),
             account,
             is_at_home: false,
         };
-        suspects.guessed(attempt, now);
+        suspects.on_wrong_password(attempt, now);
     }
 
     /// The sources that are told, and the account if it is one.
-    fn told(suspects: &Suspects) -> Vec<(String, Option<String>)> {
+    fn told(suspects: &BanTracker) -> Vec<(String, Option<String>)> {
         let all = suspects.take().into_iter();
         all.map(|one| (one.source.to_string(), one.account))
             .collect()
@@ -215,7 +215,7 @@ mod tests {
 
     #[test]
     fn guesses_at_one_account_name_the_account() {
-        let (suspects, now) = (Suspects::default(), Instant::now());
+        let (suspects, now) = (BanTracker::default(), Instant::now());
         for _ in 1..limits::GUESSES_PER_ACCOUNT {
             guesses(&suspects, "192.0.2.1", "1001", now);
         }
@@ -228,7 +228,7 @@ mod tests {
 
     #[test]
     fn guesses_at_many_accounts_name_the_source_once() {
-        let (suspects, now) = (Suspects::default(), Instant::now());
+        let (suspects, now) = (BanTracker::default(), Instant::now());
         for account in 0..limits::GUESSES_BANNED + 50 {
             guesses(&suspects, "192.0.2.1", &account.to_string(), now);
         }
@@ -239,7 +239,7 @@ mod tests {
 
     #[test]
     fn one_password_for_many_accounts_names_the_source() {
-        let (suspects, now) = (Suspects::default(), Instant::now());
+        let (suspects, now) = (BanTracker::default(), Instant::now());
         // A few phones with an old password try it again and again.
         for _ in 1..limits::GUESSES_PER_ACCOUNT {
             for account in 1..limits::ACCOUNTS_GUESSED {
@@ -253,16 +253,16 @@ mod tests {
 
     #[test]
     fn phones_that_log_in_are_no_scan() {
-        let (suspects, now) = (Suspects::default(), Instant::now());
+        let (suspects, now) = (BanTracker::default(), Instant::now());
         let office = "192.0.2.1".parse().expect("an address");
         let scanner = "192.0.2.2".parse().expect("an address");
         for _ in 0..limits::SCANS_SLOWED * 2 {
-            suspects.asked(office, now);
-            suspects.proved(office);
+            suspects.on_challenged(office, now);
+            suspects.on_authenticated(office);
         }
         assert!(told(&suspects).is_empty());
         for _ in 0..limits::SCANS_SLOWED {
-            suspects.asked(scanner, now);
+            suspects.on_challenged(scanner, now);
         }
         assert_eq!(told(&suspects), [("192.0.2.2".to_owned(), None)]);
     }

@@ -20,14 +20,14 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use strowger_core::ids::{Extension, TrunkName};
 use strowger_core::limits::EMERGENCY_CALLS;
-use strowger_core::state::Of;
+use strowger_core::state::TenantKey;
 use strowger_platform::rate_limit::{Buckets, source_of};
 
 use crate::limits;
 
 /// Kinds of requests that have an allowance each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Begins {
+pub enum RateLimitedRequest {
     /// An ordinary call.
     Call,
     /// A call to an emergency service.
@@ -42,8 +42,8 @@ pub enum Begins {
 struct Allowance {
     /// As many may begin at once.
     burst: u32,
-    by_extension: Buckets<Of<Extension>>,
-    by_source: Buckets<(Of<Extension>, IpAddr)>,
+    by_extension: Buckets<TenantKey<Extension>>,
+    by_source: Buckets<(TenantKey<Extension>, IpAddr)>,
 }
 
 impl Allowance {
@@ -56,12 +56,12 @@ impl Allowance {
         }
     }
 
-    fn take(&mut self, extension: &Of<Extension>, source: IpAddr, now: Instant) -> bool {
+    fn take(&mut self, extension: &TenantKey<Extension>, source: IpAddr, now: Instant) -> bool {
         let own = (extension.clone(), source);
-        let is_quiet = self.by_source.take(own, limits::EXTENSION_FEW, now);
+        let is_quiet = self.by_source.try_acquire(own, limits::EXTENSION_FEW, now);
         let kept = if is_quiet { 0 } else { self.burst / 4 };
         let limit = self.burst - kept;
-        self.by_extension.take(extension.clone(), limit, now)
+        self.by_extension.try_acquire(extension.clone(), limit, now)
     }
 }
 
@@ -73,19 +73,19 @@ enum Device {
     /// One of them.
     At(IpAddr, Extension),
     /// The far end of a trunk.
-    Trunk(Of<TrunkName>),
+    Trunk(TenantKey<TrunkName>),
 }
 
 /// The extensions of this node's callers.
-pub struct Extensions {
+pub struct ExtensionLimits {
     calls: Mutex<Allowance>,
     emergency_calls: Mutex<Allowance>,
     registrations: Mutex<Allowance>,
     subscriptions: Mutex<Allowance>,
     /// Refreshes of registrations, by Call-ID.
-    refreshes: Mutex<Buckets<(Of<Extension>, String)>>,
+    refreshes: Mutex<Buckets<(TenantKey<Extension>, String)>>,
     /// Calls refused lately.
-    refused: Mutex<Buckets<Of<Extension>>>,
+    refused: Mutex<Buckets<TenantKey<Extension>>>,
     /// Calls of fixed devices and trunks without ACK.
     unconfirmed: Arc<Mutex<HashMap<Device, usize>>>,
     /// Pairs of RTP ports that the calls of each extension have.
@@ -99,7 +99,7 @@ pub struct Extensions {
 }
 
 /// How many pairs of RTP ports each extension has.
-type Pairs = Arc<Mutex<HashMap<Of<Extension>, usize>>>;
+type Pairs = Arc<Mutex<HashMap<TenantKey<Extension>, usize>>>;
 
 /// Calls over one trunk at a node that ring, or wait for the ACK of our answer; a further one gets 503. Only forged ones
 /// are ever so many, unless the trunk has more channels. There are fewer where these would take too many RTP ports.
@@ -114,19 +114,19 @@ fn share_of(pairs: usize) -> usize {
 }
 
 /// Pairs of RTP ports that a call of an extension has at this node, given back when dropped.
-pub struct Ports {
+pub struct RtpPortPermit {
     taken: Pairs,
-    extension: Of<Extension>,
+    extension: TenantKey<Extension>,
     pairs: usize,
 }
 
 /// The place of a call of a fixed device or trunk that has no ACK yet, given back when dropped.
-pub struct Unconfirmed {
+pub struct UnackedPermit {
     calls: Arc<Mutex<HashMap<Device, usize>>>,
     devices: Vec<Device>,
 }
 
-impl Extensions {
+impl ExtensionLimits {
     /// Nothing has begun yet. This node can have audio for `pairs` legs at once.
     pub fn new(pairs: usize) -> Self {
         let allowance = |burst, every| Mutex::new(Allowance::new(burst, every));
@@ -162,68 +162,85 @@ impl Extensions {
     }
 
     /// Takes a request from the allowance of an extension; false when nothing is left.
-    pub fn may_begin(
+    pub fn admit_request(
         &self,
-        begins: Begins,
-        extension: &Of<Extension>,
+        begins: RateLimitedRequest,
+        extension: &TenantKey<Extension>,
         source: IpAddr,
         now: Instant,
     ) -> bool {
         let allowance = match begins {
-            Begins::Call => &self.calls,
-            Begins::EmergencyCall => &self.emergency_calls,
-            Begins::Registration => &self.registrations,
-            Begins::Subscription => &self.subscriptions,
+            RateLimitedRequest::Call => &self.calls,
+            RateLimitedRequest::EmergencyCall => &self.emergency_calls,
+            RateLimitedRequest::Registration => &self.registrations,
+            RateLimitedRequest::Subscription => &self.subscriptions,
         };
         allowance.lock().take(extension, source_of(source), now)
     }
 
     /// Takes a refresh from the allowance of one registration, which the extension must have; false when nothing is
     /// left. So nobody else who registers at the extension keeps this phone from staying registered.
-    pub fn may_refresh(&self, extension: &Of<Extension>, call_id: &str, now: Instant) -> bool {
+    pub fn admit_refresh(
+        &self,
+        extension: &TenantKey<Extension>,
+        call_id: &str,
+        now: Instant,
+    ) -> bool {
         let own = (extension.clone(), call_id.to_owned());
         let mut refreshes = self.refreshes.lock();
-        refreshes.take(own, limits::EXTENSION_FEW, now)
+        refreshes.try_acquire(own, limits::EXTENSION_FEW, now)
     }
 
     /// Takes the RTP ports of a further call of an extension that has `begun` so many live ones.
     /// `None` if too few would be left to others. The ports count from now on, because many calls may
     /// arrive before the first of them is committed.
-    pub fn begin_call(&self, extension: &Of<Extension>, begun: usize) -> Option<Ports> {
+    pub fn admit_call(
+        &self,
+        extension: &TenantKey<Extension>,
+        begun: usize,
+    ) -> Option<RtpPortPermit> {
         let most = self.ports_max.load(Ordering::Relaxed);
         let leaves_ports = (begun + 1) * PORTS_PER_CALL <= most;
-        let ports = leaves_ports.then(|| self.take_ports(extension, PORTS_PER_CALL));
+        let ports = leaves_ports.then(|| self.reserve_ports(extension, PORTS_PER_CALL));
         ports.flatten()
     }
 
     /// Takes the RTP ports of an emergency call of an extension. The first [`EMERGENCY_CALLS`] here always have
     /// theirs; further ones have a part of all, so that a stolen password leaves some to others.
-    pub fn begin_emergency(&self, extension: &Of<Extension>) -> Option<Ports> {
+    pub fn admit_emergency(&self, extension: &TenantKey<Extension>) -> Option<RtpPortPermit> {
         let most = self.ports_max.load(Ordering::Relaxed);
         let most = most.max(EMERGENCY_CALLS * PORTS_PER_CALL);
         take(&self.emergency_ports, extension, (PORTS_PER_CALL, most))
     }
 
     /// Takes further pairs of RTP ports for a call of an extension.
-    pub fn take_ports(&self, extension: &Of<Extension>, pairs: usize) -> Option<Ports> {
+    pub fn reserve_ports(
+        &self,
+        extension: &TenantKey<Extension>,
+        pairs: usize,
+    ) -> Option<RtpPortPermit> {
         let most = self.ports_max.load(Ordering::Relaxed);
         take(&self.ports, extension, (pairs, most))
     }
 
     /// Notes a call that was refused and has left a record.
-    pub fn note_refused(&self, extension: Of<Extension>, now: Instant) {
+    pub fn record_rejection(&self, extension: TenantKey<Extension>, now: Instant) {
         let mut refused = self.refused.lock();
         refused.add(extension, limits::REFUSED_RECORDED, now);
     }
 
     /// True when so many calls of an extension were refused that a further one needs no record.
-    pub fn is_refused_often(&self, extension: &Of<Extension>, now: Instant) -> bool {
+    pub fn is_rejected_often(&self, extension: &TenantKey<Extension>, now: Instant) -> bool {
         let refused = self.refused.lock();
-        !refused.has_room(extension, limits::REFUSED_RECORDED, now)
+        !refused.has_capacity(extension, limits::REFUSED_RECORDED, now)
     }
 
     /// A place for a call of a fixed device until its ACK comes. `None` when there is none left.
-    pub fn await_ack(&self, host: IpAddr, device: &Extension) -> Option<Unconfirmed> {
+    pub fn reserve_unacked_device(
+        &self,
+        host: IpAddr,
+        device: &Extension,
+    ) -> Option<UnackedPermit> {
         let own = Device::At(host, device.clone());
         self.await_ack_of(&[
             (Device::AnyAt(host), limits::UNCONFIRMED_PER_HOST),
@@ -232,7 +249,11 @@ impl Extensions {
     }
 
     /// The same for a call over a trunk with so many channels. A carrier never has more calls than these.
-    pub fn await_ack_over(&self, trunk: Of<TrunkName>, channels: u32) -> Option<Unconfirmed> {
+    pub fn reserve_unacked_trunk(
+        &self,
+        trunk: TenantKey<TrunkName>,
+        channels: u32,
+    ) -> Option<UnackedPermit> {
         self.await_ack_of(&[(Device::Trunk(trunk), self.places_over(channels))])
     }
 
@@ -244,14 +265,14 @@ impl Extensions {
     }
 
     /// True if calls without ACK have more than two thirds of the places of a trunk with so many channels.
-    pub fn is_crowded(&self, trunk: &Of<TrunkName>, channels: u32) -> bool {
+    pub fn is_near_unacked_limit(&self, trunk: &TenantKey<TrunkName>, channels: u32) -> bool {
         let calls = self.unconfirmed.lock();
         let live = calls.get(&Device::Trunk(trunk.clone()));
         live.is_some_and(|live| 3 * live > 2 * self.places_over(channels))
     }
 
     /// A place with each of these devices, which may have so many.
-    fn await_ack_of(&self, devices: &[(Device, usize)]) -> Option<Unconfirmed> {
+    fn await_ack_of(&self, devices: &[(Device, usize)]) -> Option<UnackedPermit> {
         let mut calls = self.unconfirmed.lock();
         let has_room =
             |(device, most): &(Device, usize)| calls.get(device).is_none_or(|live| live < most);
@@ -264,12 +285,16 @@ impl Extensions {
         }
         drop(calls);
         let calls = Arc::clone(&self.unconfirmed);
-        Some(Unconfirmed { calls, devices })
+        Some(UnackedPermit { calls, devices })
     }
 }
 
 /// Takes so many pairs of RTP ports for an extension, if it then has no more than `most`.
-fn take(all: &Pairs, extension: &Of<Extension>, (pairs, most): (usize, usize)) -> Option<Ports> {
+fn take(
+    all: &Pairs,
+    extension: &TenantKey<Extension>,
+    (pairs, most): (usize, usize),
+) -> Option<RtpPortPermit> {
     let mut taken = all.lock();
     let own = taken.get(extension).copied().unwrap_or_default() + pairs;
     if own > most {
@@ -277,14 +302,14 @@ fn take(all: &Pairs, extension: &Of<Extension>, (pairs, most): (usize, usize)) -
     }
     taken.insert(extension.clone(), own);
     drop(taken);
-    Some(Ports {
+    Some(RtpPortPermit {
         taken: Arc::clone(all),
         extension: extension.clone(),
         pairs,
     })
 }
 
-impl Drop for Ports {
+impl Drop for RtpPortPermit {
     fn drop(&mut self) {
         let mut taken = self.taken.lock();
         if let Some(own) = taken.get_mut(&self.extension) {
@@ -296,9 +321,9 @@ impl Drop for Ports {
     }
 }
 
-impl Unconfirmed {
+impl UnackedPermit {
     /// The trunk over which the call came; `None` for the call of a fixed device.
-    pub fn trunk(&self) -> Option<&Of<TrunkName>> {
+    pub fn trunk(&self) -> Option<&TenantKey<TrunkName>> {
         self.devices.iter().find_map(|device| match device {
             Device::Trunk(trunk) => Some(trunk),
             Device::AnyAt(_) | Device::At(..) => None,
@@ -306,7 +331,7 @@ impl Unconfirmed {
     }
 }
 
-impl Drop for Unconfirmed {
+impl Drop for UnackedPermit {
     fn drop(&mut self) {
         let mut calls = self.calls.lock();
         for device in &self.devices {
@@ -326,7 +351,7 @@ mod tests {
 
     use super::*;
 
-    fn extension(name: &str) -> Of<Extension> {
+    fn extension(name: &str) -> TenantKey<Extension> {
         (TenantId::from("t"), Extension::from(name))
     }
 
@@ -336,12 +361,16 @@ mod tests {
 
     #[test]
     fn a_stolen_password_begins_little_and_its_owner_can_call() {
-        let extensions = Extensions::new(10_000);
+        let extensions = ExtensionLimits::new(10_000);
         let start = Instant::now();
-        for begins in [Begins::Call, Begins::EmergencyCall, Begins::Registration] {
+        for begins in [
+            RateLimitedRequest::Call,
+            RateLimitedRequest::EmergencyCall,
+            RateLimitedRequest::Registration,
+        ] {
             let begin = |name: &str, from, after_s| {
                 let now = start + Duration::from_secs(after_s);
-                extensions.may_begin(begins, &extension(name), host(from), now)
+                extensions.admit_request(begins, &extension(name), host(from), now)
             };
             let at_once = (0..1_000).filter(|_| begin("1001", 66, 0)).count();
             assert!((5..100).contains(&at_once), "{begins:?}: {at_once}");
@@ -354,11 +383,17 @@ mod tests {
 
     #[test]
     fn refreshes_have_an_allowance_for_each_registration() {
-        let (extensions, own, now) = (Extensions::new(10_000), extension("1001"), Instant::now());
-        let register = |from| extensions.may_begin(Begins::Registration, &own, host(from), now);
+        let (extensions, own, now) = (
+            ExtensionLimits::new(10_000),
+            extension("1001"),
+            Instant::now(),
+        );
+        let register = |from| {
+            extensions.admit_request(RateLimitedRequest::Registration, &own, host(from), now)
+        };
         let begun = (1..=100).filter(|from| register(*from)).count();
         assert_eq!(begun, limits::EXTENSION_REGISTERS_BURST as usize);
-        let refresh = |call_id: &str| extensions.may_refresh(&own, call_id, now);
+        let refresh = |call_id: &str| extensions.admit_refresh(&own, call_id, now);
         let thief = (0..100).filter(|_| refresh("thief")).count();
         assert_eq!(thief, limits::EXTENSION_FEW as usize);
         assert!(refresh("owner"));
@@ -366,8 +401,9 @@ mod tests {
 
     #[test]
     fn a_forged_device_holds_few_calls() {
-        let extensions = Extensions::new(10_000);
-        let call = |device: &str| extensions.await_ack(host(60), &Extension::from(device));
+        let extensions = ExtensionLimits::new(10_000);
+        let call =
+            |device: &str| extensions.reserve_unacked_device(host(60), &Extension::from(device));
         let mut held: Vec<_> = (0..100).filter_map(|_| call("b000")).collect();
         assert_eq!(held.len(), limits::UNCONFIRMED_PER_DEVICE);
         held.pop();
@@ -375,7 +411,7 @@ mod tests {
         assert_eq!(held.len(), limits::UNCONFIRMED_PER_DEVICE, "after an ACK");
         held.extend((1..100).filter_map(|n| call(&format!("b{n:03}"))));
         assert_eq!(held.len(), limits::UNCONFIRMED_PER_HOST);
-        let elsewhere = extensions.await_ack(host(61), &Extension::from("b000"));
+        let elsewhere = extensions.reserve_unacked_device(host(61), &Extension::from("b000"));
         assert!(elsewhere.is_some());
         held.clear();
         drop(elsewhere);
@@ -384,87 +420,88 @@ mod tests {
 
     #[test]
     fn trunk_has_as_many_calls_without_ack_as_channels_or_more() {
-        let extensions = Extensions::new(10_000);
+        let extensions = ExtensionLimits::new(10_000);
         let trunk = |name: &str| (TenantId::from("t"), TrunkName::from(name));
         for (name, channels, most) in [("small", 30, UNCONFIRMED_PER_TRUNK), ("large", 900, 900)] {
-            let calls = (0..2_000).map_while(|_| extensions.await_ack_over(trunk(name), channels));
+            let calls =
+                (0..2_000).map_while(|_| extensions.reserve_unacked_trunk(trunk(name), channels));
             let calls: Vec<_> = calls.collect();
             assert_eq!(calls.len(), most, "{name}");
         }
         assert!(extensions.unconfirmed.lock().is_empty());
-        let few_ports = Extensions::new(180);
-        let calls = (0..2_000).map_while(|_| few_ports.await_ack_over(trunk("small"), 30));
+        let few_ports = ExtensionLimits::new(180);
+        let calls = (0..2_000).map_while(|_| few_ports.reserve_unacked_trunk(trunk("small"), 30));
         assert_eq!(calls.collect::<Vec<_>>().len(), 45);
     }
 
     #[test]
     fn refused_calls_are_recorded_until_there_were_many() {
-        let extensions = Extensions::new(10_000);
+        let extensions = ExtensionLimits::new(10_000);
         let (own, now) = (extension("1001"), Instant::now());
         let recorded = (0..100).take_while(|_| {
-            let needs_record = !extensions.is_refused_often(&own, now);
-            extensions.note_refused(own.clone(), now);
+            let needs_record = !extensions.is_rejected_often(&own, now);
+            extensions.record_rejection(own.clone(), now);
             needs_record
         });
         assert_eq!(recorded.count(), limits::REFUSED_RECORDED as usize);
         let later = now + Duration::from_secs(3_600);
-        assert!(!extensions.is_refused_often(&own, later));
+        assert!(!extensions.is_rejected_often(&own, later));
     }
 
     #[test]
     fn an_extension_leaves_ports_where_few_files_may_be_open() {
         let own = extension("1001");
         let begun = |pairs| {
-            let extensions = Extensions::new(pairs);
-            let calls = (0..100).map_while(|_| extensions.begin_call(&own, 0));
+            let extensions = ExtensionLimits::new(pairs);
+            let calls = (0..100).map_while(|_| extensions.admit_call(&own, 0));
             let calls: Vec<_> = calls.collect();
-            assert!(extensions.begin_call(&extension("1002"), 0).is_some());
+            assert!(extensions.admit_call(&extension("1002"), 0).is_some());
             calls.len()
         };
         // None of them is committed yet.
         assert_eq!([begun(180), begun(5_000), begun(4)], [22, 100, 1]);
         // This node has taken them over from another one.
-        assert!(Extensions::new(180).begin_call(&own, 21).is_some());
-        assert!(Extensions::new(180).begin_call(&own, 22).is_none());
+        assert!(ExtensionLimits::new(180).admit_call(&own, 21).is_some());
+        assert!(ExtensionLimits::new(180).admit_call(&own, 22).is_none());
     }
 
     #[test]
     fn an_extension_has_fewer_calls_where_ports_are_divided() {
-        let (extensions, own) = (Extensions::new(180), extension("1001"));
+        let (extensions, own) = (ExtensionLimits::new(180), extension("1001"));
         extensions.set_port_pairs(40);
-        let calls = (0..100).map_while(|_| extensions.begin_call(&own, 0));
+        let calls = (0..100).map_while(|_| extensions.admit_call(&own, 0));
         assert_eq!(calls.collect::<Vec<_>>().len(), 5);
         extensions.set_port_pairs(5_000);
-        assert!(extensions.begin_call(&own, 21).is_some(), "as before");
-        assert!(extensions.begin_call(&own, 22).is_none());
+        assert!(extensions.admit_call(&own, 21).is_some(), "as before");
+        assert!(extensions.admit_call(&own, 22).is_none());
     }
 
     #[test]
     fn many_emergency_calls_of_one_extension_leave_ports_to_others() {
-        let extensions = Extensions::new(180);
-        let begin = |name: &str| extensions.begin_emergency(&extension(name));
+        let extensions = ExtensionLimits::new(180);
+        let begin = |name: &str| extensions.admit_emergency(&extension(name));
         // Its other calls take nothing from them.
-        let talks = (0..100).map_while(|_| extensions.begin_call(&extension("1001"), 0));
+        let talks = (0..100).map_while(|_| extensions.admit_call(&extension("1001"), 0));
         let talks: Vec<_> = talks.collect();
         let calls: Vec<_> = (0..100).map_while(|_| begin("1001")).collect();
         assert_eq!((talks.len(), calls.len()), (22, 22));
         assert!(begin("1002").is_some());
-        let few = Extensions::new(4);
-        let calls = (0..100).map_while(|_| few.begin_emergency(&extension("1001")));
+        let few = ExtensionLimits::new(4);
+        let calls = (0..100).map_while(|_| few.admit_emergency(&extension("1001")));
         assert_eq!(calls.collect::<Vec<_>>().len(), EMERGENCY_CALLS);
     }
 
     #[test]
     fn phones_that_ring_together_take_ports_too() {
-        let (extensions, own) = (Extensions::new(180), extension("1001"));
-        let call = extensions.begin_call(&own, 0);
+        let (extensions, own) = (ExtensionLimits::new(180), extension("1001"));
+        let call = extensions.admit_call(&own, 0);
         let phones: Vec<_> = (0..100)
-            .map_while(|_| extensions.take_ports(&own, 1))
+            .map_while(|_| extensions.reserve_ports(&own, 1))
             .collect();
         assert_eq!(phones.len(), 43);
-        assert!(extensions.begin_call(&own, 1).is_none());
+        assert!(extensions.admit_call(&own, 1).is_none());
         drop(phones);
-        assert!(extensions.begin_call(&own, 1).is_some());
+        assert!(extensions.admit_call(&own, 1).is_some());
         drop(call);
         assert!(extensions.ports.lock().is_empty());
     }

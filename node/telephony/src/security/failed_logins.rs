@@ -32,7 +32,7 @@ const PROPOSE: Duration = Duration::from_secs(1);
 
 /// A login that is tried.
 #[derive(Clone, Copy, Debug)]
-pub struct Attempt<'a> {
+pub struct SipLoginAttempt<'a> {
     /// Where it comes from.
     pub source: IpAddr,
     /// The name of the account.
@@ -42,7 +42,7 @@ pub struct Attempt<'a> {
 }
 
 /// Failed logins at this node.
-pub struct Logins {
+pub struct SipLoginThrottle {
     failed: AtomicU64,
     hasher: RandomState,
     guesses: Mutex<Guesses>,
@@ -62,7 +62,7 @@ struct Guesses {
     others: u64,
 }
 
-impl Default for Logins {
+impl Default for SipLoginThrottle {
     fn default() -> Self {
         let most = limits::GUESSERS_MAX;
         let every = limits::GUESS_FORGIVEN_AFTER;
@@ -81,44 +81,44 @@ impl Default for Logins {
     }
 }
 
-impl Logins {
+impl SipLoginThrottle {
     /// True if an answer is to be checked.
-    pub fn may_try(&self, attempt: Attempt<'_>, now: Instant) -> bool {
+    pub fn allows_attempt(&self, attempt: SipLoginAttempt<'_>, now: Instant) -> bool {
         let (source, account, pair) = self.keys(attempt);
         let guesses = self.guesses.lock();
         let noisy = limits::GUESSES_NOISY;
-        let is_quiet = guesses.sources.has_room(&source, noisy, now)
-            && guesses.accounts.has_room(&account, noisy, now);
+        let is_quiet = guesses.sources.has_capacity(&source, noisy, now)
+            && guesses.accounts.has_capacity(&account, noisy, now);
         let allowed = if is_quiet || attempt.is_at_home {
             limits::GUESSES_PER_ACCOUNT
         } else {
             limits::GUESSES_WHEN_NOISY
         };
-        guesses.pairs.has_room(&pair, allowed, now)
+        guesses.pairs.has_capacity(&pair, allowed, now)
     }
 
     /// A login succeeded: the wrong passwords before it were typing mistakes.
-    pub fn succeeded(&self, attempt: Attempt<'_>) {
+    pub fn record_success(&self, attempt: SipLoginAttempt<'_>) {
         let (_, _, pair) = self.keys(attempt);
-        self.guesses.lock().pairs.forget(&pair);
+        self.guesses.lock().pairs.reset(&pair);
     }
 
     /// A password was wrong.
-    pub fn failed(&self, attempt: Attempt<'_>, now: Instant) {
+    pub fn record_failure(&self, attempt: SipLoginAttempt<'_>, now: Instant) {
         let (from, of, pair) = self.keys(attempt);
         {
             let mut guesses = self.guesses.lock();
-            count(&mut guesses.pairs, pair, limits::GUESSES_PER_ACCOUNT, now);
-            count(&mut guesses.sources, from, limits::GUESSES_NOISY, now);
-            count(&mut guesses.accounts, of, limits::GUESSES_NOISY, now);
+            increment_bucket(&mut guesses.pairs, pair, limits::GUESSES_PER_ACCOUNT, now);
+            increment_bucket(&mut guesses.sources, from, limits::GUESSES_NOISY, now);
+            increment_bucket(&mut guesses.accounts, of, limits::GUESSES_NOISY, now);
         }
-        self.put_off(attempt, now);
+        self.record_throttled(attempt, now);
     }
 
     /// An answer was not checked, or was made with an earlier password. It is reported as a failed login, but does not
     /// prolong the pause: a phone that keeps trying gets in soon after its password was corrected.
-    pub fn put_off(&self, attempt: Attempt<'_>, now: Instant) {
-        let Attempt {
+    pub fn record_throttled(&self, attempt: SipLoginAttempt<'_>, now: Instant) {
+        let SipLoginAttempt {
             source, account, ..
         } = attempt;
         self.failed.fetch_add(1, Ordering::Relaxed);
@@ -131,7 +131,7 @@ impl Logins {
             ..
         } = &mut *guesses;
         let burst = limits::LOGIN_LINES_BURST;
-        if lines.has_room(&from, burst, now) && lines.add(from, burst, now) {
+        if lines.has_capacity(&from, burst, now) && lines.add(from, burst, now) {
             warn!(code = "SW0310", %source, account, count = 1, "login failed");
         }
         if untold.len() >= limits::LOGIN_SOURCES_MAX && !untold.contains_key(&source) {
@@ -169,7 +169,7 @@ impl Logins {
     }
 
     /// Hashes of the source, of the account, and of both.
-    fn keys(&self, attempt: Attempt<'_>) -> (IpAddr, u64, u64) {
+    fn keys(&self, attempt: SipLoginAttempt<'_>) -> (IpAddr, u64, u64) {
         let source = source_of(attempt.source);
         let of = self.hasher.hash_one(attempt.account);
         let pair = self.hasher.hash_one((source, of, attempt.is_at_home));
@@ -179,20 +179,20 @@ impl Logins {
 
 /// Adds one to a bucket. If there is no place for it, all are emptied: to look for an idle one each time
 /// would take long while somebody floods the table.
-pub(crate) fn count<K: Eq + std::hash::Hash + Copy>(
+pub(crate) fn increment_bucket<K: Eq + std::hash::Hash + Copy>(
     buckets: &mut Buckets<K>,
     key: K,
     limit: u32,
     now: Instant,
 ) {
     if !buckets.add(key, limit, now) {
-        buckets.forget_all();
+        buckets.clear();
         buckets.add(key, limit, now);
     }
 }
 
 /// Reports summaries of failed logins in the log and as events, for ever.
-pub async fn report(shared: Arc<Shared>) {
+pub async fn run_reporter(shared: Arc<Shared>) {
     loop {
         tokio::time::sleep(limits::LOGINS_SUMMED_UP).await;
         let (failed, others) = shared.logins.sum_up();
@@ -229,8 +229,8 @@ pub async fn report(shared: Arc<Shared>) {
 mod tests {
     use super::*;
 
-    fn from<'a>(source: &str, account: &'a str) -> Attempt<'a> {
-        Attempt {
+    fn from<'a>(source: &str, account: &'a str) -> SipLoginAttempt<'a> {
+        SipLoginAttempt {
             source: source.parse().expect("an address"),
             account,
             is_at_home: false,
@@ -238,11 +238,11 @@ mod tests {
     }
 
     /// How many of a hundred wrong passwords are checked.
-    fn judged(logins: &Logins, attempt: Attempt<'_>, now: Instant) -> usize {
+    fn judged(logins: &SipLoginThrottle, attempt: SipLoginAttempt<'_>, now: Instant) -> usize {
         let judged = (0..100).filter(|_| {
-            let judged = logins.may_try(attempt, now);
+            let judged = logins.allows_attempt(attempt, now);
             if judged {
-                logins.failed(attempt, now);
+                logins.record_failure(attempt, now);
             }
             judged
         });
@@ -251,7 +251,7 @@ mod tests {
 
     #[test]
     fn a_guesser_has_a_few_tries_and_then_few_more() {
-        let (logins, start) = (Logins::default(), Instant::now());
+        let (logins, start) = (SipLoginThrottle::default(), Instant::now());
         assert_eq!(judged(&logins, from("192.0.2.1", "1001"), start), 5);
         let later = start + Duration::from_secs(60);
         assert_eq!(judged(&logins, from("192.0.2.1", "1001"), later), 2);
@@ -259,37 +259,37 @@ mod tests {
 
     #[test]
     fn a_guesser_locks_out_neither_neighbours_nor_the_account() {
-        let (logins, now) = (Logins::default(), Instant::now());
+        let (logins, now) = (SipLoginThrottle::default(), Instant::now());
         for account in 1_000..1_200 {
             judged(&logins, from("192.0.2.1", &account.to_string()), now);
         }
         // Another account behind the same address, and an attacked account from elsewhere.
-        assert!(logins.may_try(from("192.0.2.1", "2001"), now));
-        assert!(logins.may_try(from("192.0.2.2", "1001"), now));
+        assert!(logins.allows_attempt(from("192.0.2.1", "2001"), now));
+        assert!(logins.allows_attempt(from("192.0.2.2", "1001"), now));
         // A source with many failures has one attempt at each further account.
         assert_eq!(judged(&logins, from("192.0.2.1", "2002"), now), 1);
     }
 
     #[test]
     fn a_guesser_does_not_lock_out_a_phone_that_is_at_home() {
-        let (logins, now) = (Logins::default(), Instant::now());
+        let (logins, now) = (SipLoginThrottle::default(), Instant::now());
         let guesser = from("192.0.2.1", "1001");
         for account in 1_000..1_200 {
             judged(&logins, from("192.0.2.1", &account.to_string()), now);
         }
-        assert!(!logins.may_try(guesser, now));
-        let phone = Attempt {
+        assert!(!logins.allows_attempt(guesser, now));
+        let phone = SipLoginAttempt {
             is_at_home: true,
             ..guesser
         };
-        assert!(logins.may_try(phone, now));
+        assert!(logins.allows_attempt(phone, now));
         // Knowing the phone's port or contact gains a guesser only a few more tries.
         assert_eq!(judged(&logins, phone, now), 5);
     }
 
     #[test]
     fn many_sources_have_one_try_each_at_an_account() {
-        let (logins, now) = (Logins::default(), Instant::now());
+        let (logins, now) = (SipLoginThrottle::default(), Instant::now());
         let tried: usize = (1..=100)
             .map(|n| judged(&logins, from(&format!("192.0.2.{n}"), "1001"), now))
             .sum();
@@ -298,20 +298,20 @@ mod tests {
 
     #[test]
     fn right_password_clears_earlier_failures() {
-        let (logins, now) = (Logins::default(), Instant::now());
+        let (logins, now) = (SipLoginThrottle::default(), Instant::now());
         for _ in 0..4 {
-            logins.failed(from("192.0.2.1", "1001"), now);
+            logins.record_failure(from("192.0.2.1", "1001"), now);
         }
-        logins.succeeded(from("192.0.2.1", "1001"));
+        logins.record_success(from("192.0.2.1", "1001"));
         assert_eq!(judged(&logins, from("192.0.2.1", "1001"), now), 5);
     }
 
     #[test]
     fn summaries_are_bounded_and_complete() {
-        let (logins, now) = (Logins::default(), Instant::now());
+        let (logins, now) = (SipLoginThrottle::default(), Instant::now());
         for n in 0..100_u64 {
             for _ in 0..=n {
-                logins.failed(from(&format!("192.0.2.{n}"), "1001"), now);
+                logins.record_failure(from(&format!("192.0.2.{n}"), "1001"), now);
             }
         }
         let (told, others) = logins.sum_up();

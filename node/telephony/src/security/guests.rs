@@ -2,7 +2,7 @@
 //! may begin. Counts refused calls by cause.
 //!
 //! These are the limits of one node. How many calls live from one source is also counted over all nodes, by
-//! [`State::has_strangers_enough`](strowger_core::state::State::has_strangers_enough).
+//! [`State::is_at_guest_limit`](strowger_core::state::State::is_at_guest_limit).
 //!
 //! A refused stranger leaves a number in a metric and nothing else. Trusted networks of the
 //! node file are not limited.
@@ -24,11 +24,11 @@ macro_rules! causes {
     ($($variant:ident $name:literal $why:literal),* $(,)?) => {
         /// Why a stranger's call was refused.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum Refused {
+        pub enum GuestRejection {
             $(#[doc = $why] $variant,)*
         }
 
-        impl Refused {
+        impl GuestRejection {
             /// Every cause.
             pub const ALL: &'static [Self] = &[$(Self::$variant),*];
 
@@ -63,9 +63,9 @@ causes! {
     Unheard "no_sound" "Nothing was received from a queued caller; already recorded.",
 }
 
-impl Refused {
+impl GuestRejection {
     /// The cause, from that for which the state refuses a stranger.
-    pub fn of(cause: Cause) -> Self {
+    pub fn from_cause(cause: Cause) -> Self {
         match cause {
             Cause::NOT_REGISTERED => Self::Unreachable,
             Cause::NOT_HERE => Self::NotHere,
@@ -76,9 +76,9 @@ impl Refused {
 }
 
 /// The calls of strangers at this node.
-pub struct Guests {
+pub struct GuestLimits {
     calls: Arc<Mutex<Calls>>,
-    refused: [AtomicU64; Refused::ALL.len()],
+    refused: [AtomicU64; GuestRejection::ALL.len()],
 }
 
 struct Calls {
@@ -114,15 +114,15 @@ impl Begun {
     /// Takes a call from the allowance of its source and from that of all; false when nothing is left.
     fn take(&mut self, source: IpAddr, now: Instant) -> bool {
         let burst = limits::STRANGER_CALLS_BURST;
-        let is_new = self.by_source.has_room(&source, 1, now);
+        let is_new = self.by_source.has_capacity(&source, 1, now);
         let kept = if is_new {
             0
         } else {
             limits::STRANGERS_CALLS_KEPT
         };
         let all = limits::STRANGERS_CALLS_BURST - kept;
-        let has_room =
-            self.by_source.has_room(&source, burst, now) && self.in_all.has_room(&(), all, now);
+        let has_room = self.by_source.has_capacity(&source, burst, now)
+            && self.in_all.has_capacity(&(), all, now);
         if !has_room || !self.by_source.add(source, burst, now) {
             return false;
         }
@@ -132,7 +132,7 @@ impl Begun {
 }
 
 /// The place of one stranger's call, given back when dropped.
-pub struct Place {
+pub struct GuestPermit {
     calls: Arc<Mutex<Calls>>,
     source: IpAddr,
     address: IpAddr,
@@ -143,7 +143,7 @@ fn calls_in(pairs: usize, percent: usize) -> usize {
     (pairs / 2 * percent / 100).max(1)
 }
 
-impl Guests {
+impl GuestLimits {
     /// No calls yet. A service address has `port_pairs` pairs of RTP ports, and this process may
     /// open `pairs_max` of them at all its addresses together.
     pub fn new(port_pairs: usize, pairs_max: usize) -> Self {
@@ -172,22 +172,22 @@ impl Guests {
     ///
     /// # Errors
     /// Why there is no place.
-    pub fn enter(
+    pub fn admit(
         &self,
         (source, is_there): (IpAddr, bool),
         address: IpAddr,
         now: Instant,
-    ) -> Result<Place, Refused> {
+    ) -> Result<GuestPermit, GuestRejection> {
         let source = source_of(source);
         let mut calls = self.calls.lock();
         let live = |of: &HashMap<IpAddr, usize>, key| of.get(key).copied().unwrap_or_default();
         if live(&calls.by_source, &source) >= STRANGER_CALLS_PER_SOURCE {
-            return Err(Refused::TooManyCalls);
+            return Err(GuestRejection::TooManyCalls);
         }
         if live(&calls.by_address, &address) >= calls.per_address
             || calls.by_address.values().sum::<usize>() >= calls.in_all
         {
-            return Err(Refused::NoPorts);
+            return Err(GuestRejection::NoPorts);
         }
         let begun = if is_there {
             &mut calls.begun_there
@@ -195,19 +195,19 @@ impl Guests {
             &mut calls.begun
         };
         if !begun.take(source, now) {
-            return Err(Refused::TooFast);
+            return Err(GuestRejection::TooFast);
         }
         drop(calls);
-        Ok(self.take_up(source, address))
+        Ok(self.adopt(source, address))
     }
 
     /// The place of a call that another node admitted and this one has taken over.
-    pub fn take_up(&self, source: IpAddr, address: IpAddr) -> Place {
+    pub fn adopt(&self, source: IpAddr, address: IpAddr) -> GuestPermit {
         let source = source_of(source);
         let mut calls = self.calls.lock();
         *calls.by_source.entry(source).or_default() += 1;
         *calls.by_address.entry(address).or_default() += 1;
-        Place {
+        GuestPermit {
             calls: Arc::clone(&self.calls),
             source,
             address,
@@ -215,22 +215,22 @@ impl Guests {
     }
 
     /// Counts a refused call.
-    pub fn refuse(&self, why: Refused) {
+    pub fn count_rejection(&self, why: GuestRejection) {
         if let Some(count) = self.refused.get(why as usize) {
             count.fetch_add(1, Ordering::Relaxed);
         }
     }
 
     /// Refused calls since the node started, by cause.
-    pub fn refused(&self) -> Vec<(&'static str, u64)> {
-        let counts = Refused::ALL.iter().zip(&self.refused);
+    pub fn rejection_counts(&self) -> Vec<(&'static str, u64)> {
+        let counts = GuestRejection::ALL.iter().zip(&self.refused);
         counts
             .map(|(why, count)| (why.as_str(), count.load(Ordering::Relaxed)))
             .collect()
     }
 }
 
-impl Drop for Place {
+impl Drop for GuestPermit {
     fn drop(&mut self) {
         let mut calls = self.calls.lock();
         let Calls {
@@ -269,12 +269,12 @@ mod tests {
 
     #[test]
     fn one_source_has_its_few_calls_and_others_go_on() {
-        let strangers = Guests::new(5_000, MANY);
+        let strangers = GuestLimits::new(5_000, MANY);
         let now = Instant::now();
-        let enter = |n| strangers.enter(claimed(n), OURS, now);
+        let enter = |n| strangers.admit(claimed(n), OURS, now);
         let mut places: Vec<_> = (0..5).filter_map(|_| enter(1).ok()).collect();
         assert_eq!(places.len(), 5);
-        assert_eq!(enter(1).err(), Some(Refused::TooManyCalls));
+        assert_eq!(enter(1).err(), Some(GuestRejection::TooManyCalls));
         assert!(enter(2).is_ok());
         places.pop();
         assert!(enter(1).is_ok(), "a place is given back");
@@ -282,37 +282,37 @@ mod tests {
 
     #[test]
     fn strangers_leave_nine_ports_of_ten_to_others() {
-        let strangers = Guests::new(1_000, MANY);
+        let strangers = GuestLimits::new(1_000, MANY);
         let now = Instant::now();
         let all: Vec<_> = (0..100)
-            .map(|n| strangers.enter(claimed(n), OURS, now))
+            .map(|n| strangers.admit(claimed(n), OURS, now))
             .collect();
         assert_eq!(all.iter().filter(|place| place.is_ok()).count(), 50);
         assert_eq!(
             all.last().and_then(|last| last.as_ref().err()),
-            Some(&Refused::NoPorts)
+            Some(&GuestRejection::NoPorts)
         );
         let elsewhere = "192.0.2.11".parse().expect("an address");
-        assert!(strangers.enter(claimed(200), elsewhere, now).is_ok());
+        assert!(strangers.admit(claimed(200), elsewhere, now).is_ok());
     }
 
     #[test]
     fn strangers_have_fewer_calls_where_ports_are_divided() {
-        let strangers = Guests::new(5_000, MANY);
+        let strangers = GuestLimits::new(5_000, MANY);
         strangers.set_port_pairs(40);
         let now = Instant::now();
-        let all = (0..5).map(|n| strangers.enter(claimed(n), OURS, now));
+        let all = (0..5).map(|n| strangers.admit(claimed(n), OURS, now));
         let all: Vec<_> = all.collect();
         assert_eq!(all.iter().filter(|place| place.is_ok()).count(), 2);
     }
 
     #[test]
     fn strangers_leave_ports_where_few_files_may_be_open() {
-        let strangers = Guests::new(5_000, 180);
+        let strangers = GuestLimits::new(5_000, 180);
         let now = Instant::now();
         let at = |n: u32| std::net::Ipv4Addr::from_bits(0xc000_0200 + n % 3).into();
         let places: Vec<_> = (0..100)
-            .filter_map(|n| strangers.enter(claimed(n), at(n), now).ok())
+            .filter_map(|n| strangers.admit(claimed(n), at(n), now).ok())
             .collect();
         assert_eq!(
             places.len(),
@@ -323,43 +323,43 @@ mod tests {
 
     #[test]
     fn calls_that_end_at_once_begin_no_faster() {
-        let strangers = Guests::new(5_000, MANY);
+        let strangers = GuestLimits::new(5_000, MANY);
         let now = Instant::now();
-        let begun = (0..100).filter(|_| strangers.enter(claimed(1), OURS, now).is_ok());
+        let begun = (0..100).filter(|_| strangers.admit(claimed(1), OURS, now).is_ok());
         assert_eq!(begun.count(), limits::STRANGER_CALLS_BURST as usize);
-        let of_all = (2..1_000).filter(|n| strangers.enter(claimed(*n), OURS, now).is_ok());
+        let of_all = (2..1_000).filter(|n| strangers.admit(claimed(*n), OURS, now).is_ok());
         let left = limits::STRANGERS_CALLS_BURST - limits::STRANGER_CALLS_BURST;
         assert_eq!(of_all.count(), left as usize);
     }
 
     #[test]
     fn a_few_busy_sources_leave_room_for_a_new_one() {
-        let strangers = Guests::new(5_000, MANY);
+        let strangers = GuestLimits::new(5_000, MANY);
         let now = Instant::now();
         for n in 0..2_000 {
-            let _ = strangers.enter(claimed(n % 20), OURS, now);
+            let _ = strangers.admit(claimed(n % 20), OURS, now);
         }
-        assert!(strangers.enter(claimed(1), OURS, now).is_err());
-        assert!(strangers.enter(claimed(99), OURS, now).is_ok());
+        assert!(strangers.admit(claimed(1), OURS, now).is_err());
+        assert!(strangers.admit(claimed(99), OURS, now).is_ok());
     }
 
     #[test]
     fn forged_sources_lock_out_nobody_who_proves_where_it_is() {
-        let strangers = Guests::new(5_000, MANY);
+        let strangers = GuestLimits::new(5_000, MANY);
         let now = Instant::now();
-        let forged = (0..1_000).filter(|n| strangers.enter(claimed(*n), OURS, now).is_ok());
+        let forged = (0..1_000).filter(|n| strangers.admit(claimed(*n), OURS, now).is_ok());
         assert_eq!(forged.count(), limits::STRANGERS_CALLS_BURST as usize);
-        assert!(strangers.enter(claimed(2_000), OURS, now).is_err());
-        let begun = (0..100).filter(|_| strangers.enter((source(2_000), true), OURS, now).is_ok());
+        assert!(strangers.admit(claimed(2_000), OURS, now).is_err());
+        let begun = (0..100).filter(|_| strangers.admit((source(2_000), true), OURS, now).is_ok());
         assert_eq!(begun.count(), limits::STRANGER_CALLS_BURST as usize);
     }
 
     #[test]
     fn refused_calls_are_counted_by_cause() {
-        let strangers = Guests::new(5_000, MANY);
-        strangers.refuse(Refused::TooFast);
-        strangers.refuse(Refused::TooFast);
-        assert!(strangers.refused().contains(&("too_fast", 2)));
-        assert!(strangers.refused().contains(&("busy", 0)));
+        let strangers = GuestLimits::new(5_000, MANY);
+        strangers.count_rejection(GuestRejection::TooFast);
+        strangers.count_rejection(GuestRejection::TooFast);
+        assert!(strangers.rejection_counts().contains(&("too_fast", 2)));
+        assert!(strangers.rejection_counts().contains(&("busy", 0)));
     }
 }

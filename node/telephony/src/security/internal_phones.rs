@@ -6,10 +6,10 @@ use std::net::{IpAddr, SocketAddr};
 use strowger_core::ids::Extension;
 use strowger_core::site::{Site, TrunkSpec};
 use strowger_core::state::State;
-use strowger_sip::digest::Answer;
+use strowger_sip::digest::DigestResponse;
 use strowger_sip::message::{Request, Uri};
 
-use super::auth::users_beside_from;
+use super::auth::alternate_users;
 
 /// True if a request from `remote` comes from a phone of the house, and not over the trunk whose network that is.
 ///
@@ -18,18 +18,18 @@ use super::auth::users_beside_from;
 ///
 /// With `is_far_end` the trunk names this very host. The exchange there may have callers with the same numbers, so
 /// that a name counts only from the very port of that phone.
-pub fn is_phone(
+pub fn is_internal_phone(
     state: &State,
     site: &Site,
     request: &Request,
     (remote, is_far_end): (SocketAddr, bool),
 ) -> bool {
-    if Answer::of_request(request, site.realm()).is_some() {
+    if DigestResponse::from_request(request, site.realm()).is_some() {
         return true;
     }
     let from = request.headers.from().map(|from| from.uri);
     let user = from.as_ref().and_then(Uri::user_text);
-    let named = user.iter().cloned().chain(users_beside_from(request));
+    let named = user.iter().cloned().chain(alternate_users(request));
     if named
         .map(Extension::from)
         .any(|one| is_at(state, site, &one, (remote, is_far_end)))
@@ -69,7 +69,7 @@ fn is_at(
 }
 
 /// True if `sources` of the trunk name this host alone, and not only a network in which there may be others.
-pub fn names_host(trunk: &TrunkSpec, host: IpAddr) -> bool {
+pub fn has_exact_source(trunk: &TrunkSpec, host: IpAddr) -> bool {
     let mut networks = trunk.sources.iter();
     networks.any(|one| one.prefix_len() == one.max_prefix_len() && one.addr() == host)
 }
@@ -182,8 +182,8 @@ mod tests {
             ] {
                 let site = site(&sources);
                 let trunk = site.trunks.values().next().expect("a trunk");
-                let is_far_end = names_host(trunk, remote.ip());
-                let found = is_phone(&state, &site, &request, (remote, is_far_end));
+                let is_far_end = has_exact_source(trunk, remote.ip());
+                let found = is_internal_phone(&state, &site, &request, (remote, is_far_end));
                 assert_eq!(
                     found, wanted,
                     "{from} {more} at {remote}, trunk at {sources}"

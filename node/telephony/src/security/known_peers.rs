@@ -27,7 +27,7 @@ const LOOK: Duration = Duration::from_secs(5);
 const KEPT: Duration = Duration::from_secs(20);
 
 /// How long a phone's flow counts as known now, if its registration ends in `left` ms.
-pub fn kept_for(left: u64) -> Duration {
+pub fn flow_ttl(left: u64) -> Duration {
     Duration::from_millis(left).min(KEPT)
 }
 
@@ -41,7 +41,7 @@ pub async fn run(shared: Arc<Shared>) {
         if let Some(endpoint) = shared.endpoint() {
             endpoint.set_peers(peers);
             for (flow, left) in phones {
-                endpoint.keep(&flow, left);
+                endpoint.retain_flow(&flow, left);
             }
         }
         tokio::time::sleep(LOOK).await;
@@ -52,9 +52,9 @@ pub async fn run(shared: Arc<Shared>) {
 fn phones(state: &State) -> Vec<(Flow, Duration)> {
     let rows = state.registrations.values();
     let bindings = rows.flat_map(|row| &row.bindings);
-    let left = |until: TimeMs| kept_for(until.since(state.meta.now));
+    let left = |until: TimeMs| flow_ttl(until.since(state.meta.now));
     bindings
-        .map(|binding| (legs::flow_of(&binding.flow), left(binding.expires_at)))
+        .map(|binding| (legs::to_sip_flow(&binding.flow), left(binding.expires_at)))
         .collect()
 }
 

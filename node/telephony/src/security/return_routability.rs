@@ -24,11 +24,11 @@ const VALID_MS: u64 = 60_000;
 const LETTERS: usize = 16;
 
 /// Makes proofs, and knows them again. They are right at the node that has sent them, until its process ends.
-pub struct Proving {
+pub struct RoutabilityKey {
     key: [u8; 32],
 }
 
-impl Default for Proving {
+impl Default for RoutabilityKey {
     fn default() -> Self {
         Self {
             key: rand::random(),
@@ -36,7 +36,7 @@ impl Default for Proving {
     }
 }
 
-impl Proving {
+impl RoutabilityKey {
     fn proof(&self, source: IpAddr, number: &str, period: u64) -> String {
         let said = format!("{} {period} {number}", source.to_canonical());
         let hash = blake3::keyed_hash(&self.key, said.as_bytes());
@@ -47,7 +47,7 @@ impl Proving {
     fn is_right(&self, source: IpAddr, uri: &Uri, now: TimeMs) -> bool {
         let mut parts = uri.user.as_deref().unwrap_or_default().split(';');
         let given = parts.find_map(|part| part.strip_prefix(PARAMETER));
-        let Some((given, number)) = given.zip(Subscriber::of(uri)) else {
+        let Some((given, number)) = given.zip(Subscriber::from_uri(uri)) else {
             return false;
         };
         let period = now.0 / VALID_MS;
@@ -62,7 +62,7 @@ impl Proving {
 
     /// The same address with the proof for `source` behind its number. `None` if it has no number.
     fn with_proof(&self, source: IpAddr, uri: &Uri, now: TimeMs) -> Option<Uri> {
-        let number = Subscriber::of(uri).filter(|one| numbering::is_number(&one.text))?;
+        let number = Subscriber::from_uri(uri).filter(|one| numbering::is_number(&one.text))?;
         let proof = self.proof(source, &number.text, now.0 / VALID_MS);
         let user = uri.user.as_deref().filter(|_| uri.is_sip())?;
         // An earlier proof may be too old.
@@ -77,20 +77,20 @@ impl Proving {
 }
 
 /// True if a caller is surely at the address from which this call to `uri` has come.
-pub(crate) fn is_there(shared: &Shared, flow: &Flow, uri: &Uri) -> bool {
+pub(crate) fn is_verified(shared: &Shared, flow: &Flow, uri: &Uri) -> bool {
     flow.protocol != Protocol::Udp || shared.proving.is_right(flow.remote.ip(), uri, wall())
 }
 
 /// The answer that asks a caller for that proof. `None` for one who has given it, or cannot; and if the answer would be
 /// longer than the INVITE, since it may go to somebody who has sent none.
-pub(crate) fn question(shared: &Shared, invite: &IncomingInvite) -> Option<Response> {
+pub(crate) fn challenge(shared: &Shared, invite: &IncomingInvite) -> Option<Response> {
     let (flow, uri) = (invite.flow(), &invite.request().uri);
-    if is_there(shared, &flow, uri) {
+    if is_verified(shared, &flow, uri) {
         return None;
     }
     let again = shared.proving.with_proof(flow.remote.ip(), uri, wall())?;
     let response = invite.response(302);
-    let response = response.with(HeaderName::Contact, format!("<{again}>"));
+    let response = response.with_header(HeaderName::Contact, format!("<{again}>"));
     (response.to_bytes().len() <= invite.raw().len()).then_some(response)
 }
 
@@ -108,11 +108,11 @@ mod tests {
 
     #[test]
     fn proof_is_right_for_one_address_and_number_and_a_while() {
-        let (proving, now) = (Proving::default(), TimeMs(1_000_000_000_000));
+        let (proving, now) = (RoutabilityKey::default(), TimeMs(1_000_000_000_000));
         let dialled = uri("sip:4000@192.0.2.1:5060;transport=udp");
         assert!(!proving.is_right(at(9), &dialled, now));
         let again = proving.with_proof(at(9), &dialled, now).expect("a number");
-        assert_eq!(Subscriber::of(&again).expect("a number").text, "4000");
+        assert_eq!(Subscriber::from_uri(&again).expect("a number").text, "4000");
         assert_eq!(
             (&again.host, &again.params),
             (&dialled.host, &dialled.params)
@@ -124,7 +124,7 @@ mod tests {
         assert!(!is_right(9, &text, 2 * VALID_MS), "too old");
         assert!(!is_right(8, &text, 0), "another host");
         assert!(!is_right(9, &text.replace("4000", "4001"), 0));
-        let other = Proving::default();
+        let other = RoutabilityKey::default();
         assert!(!other.is_right(at(9), &again, now), "another node");
         let later = now.plus(2 * VALID_MS);
         let renewed = proving.with_proof(at(9), &again, later).expect("a number");
@@ -134,7 +134,7 @@ mod tests {
 
     #[test]
     fn names_and_other_addresses_get_no_proof() {
-        let proving = Proving::default();
+        let proving = RoutabilityKey::default();
         for text in ["sip:reception@192.0.2.1", "sip:192.0.2.1", "tel:4000"] {
             let again = proving.with_proof(at(9), &uri(text), TimeMs(0));
             assert_eq!(again, None, "{text}");

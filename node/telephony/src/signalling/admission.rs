@@ -10,39 +10,39 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
-use strowger_actors::arrivals::{Arrival, Claim};
+use strowger_actors::arrivals::{ArrivalPermit, ArrivalPriority};
 use strowger_actors::call_limiter::CallPermit;
 use strowger_actors::command_client::CommandError;
 use strowger_actors::withdrawal::Withdrawal;
 use strowger_core::call::rules::join::OtherLeg;
 use strowger_core::call::{AckProof, Caller, Cause};
 use strowger_core::ids::{Extension, TenantId, TrunkName};
-use strowger_core::pbx::dial_plan::{Destination, emergency_service, may_dial_out, route};
+use strowger_core::pbx::dial_plan::{Destination, can_dial_out, emergency_service, route};
 use strowger_core::ports::RequestId;
 use strowger_core::site::Site;
-use strowger_core::state::Of;
-use strowger_core::state::command::{CallArrived, Command, Refusal, Reply};
-use strowger_dialplan::directory::{called, known_as};
+use strowger_core::state::TenantKey;
+use strowger_core::state::command::{CallArrived, Command, Rejection, Reply};
+use strowger_dialplan::directory::{called_e164, external_numbers};
 use strowger_dialplan::numbering::{self, Subscriber};
 use strowger_platform::alarms::wall;
 use strowger_sip::endpoint::{IncomingInvite, retry_after};
 use strowger_sip::message::{HeaderName, ReasonValue, Request, Response, Uri};
 use strowger_sip::sdp::{self, NegotiateError};
 use strowger_sip::token::LegToken;
-use strowger_sip::transport::{Protocol, Room};
+use strowger_sip::transport::{FloodBudget, Protocol};
 use tracing::{debug, warn};
 
 use super::{call_return, leg_events, replaces};
 use crate::audio::allowed_hosts::FarEnd;
 use crate::audio::session::Offer;
 use crate::audio::{media_policy, overload, srtp_policy};
-use crate::failover::checkpoint::{Checkpoint, Encryption, KeptInvite};
+use crate::failover::checkpoint::{Checkpoint, SrtpCheckpoint, StoredInvite};
 use crate::failover::interface::is_this_machine;
 use crate::failover::peer_relay;
 use crate::limits;
-use crate::security::auth::{self, Sender};
-use crate::security::extension_limits::{Begins, Ports, Unconfirmed};
-use crate::security::guests::{Place, Refused};
+use crate::security::auth::{self, SenderIdentity};
+use crate::security::extension_limits::{RateLimitedRequest, RtpPortPermit, UnackedPermit};
+use crate::security::guests::{GuestPermit, GuestRejection};
 use crate::security::return_routability;
 use crate::trunk::{carrier, missing_ack, rejections};
 use crate::{Shared, legs};
@@ -70,40 +70,40 @@ const MESSAGE_TOO_LONG: Cause = Cause {
 /// commit. Emergency calls never are, nor calls that go on with one that stands, as when a colleague who was asked
 /// gets the caller.
 pub fn is_too_busy(shared: &Shared, request: &Request) -> bool {
-    shared.arriving.is_full(claim_of(request))
-        && !replaces::names_ours(shared, request)
+    shared.arriving.is_full(admission_priority(request))
+        && !replaces::targets_own_dialog(shared, request)
         && put_off(shared, &request.uri)
 }
 
 /// The same for a call without a password, while more datagrams come than this node can handle.
-pub fn is_refused_in_flood(shared: &Shared, to: &Uri, room: Room) -> bool {
-    (room == Room::UsedUp || shared.arriving.has_enough()) && put_off(shared, to)
+pub fn should_shed(shared: &Shared, to: &Uri, room: FloodBudget) -> bool {
+    (room == FloodBudget::UsedUp || shared.arriving.is_saturated()) && put_off(shared, to)
 }
 
 /// Counts a new call as refused, unless it is an emergency call. True if it is refused.
 fn put_off(shared: &Shared, to: &Uri) -> bool {
     let is_refused = !is_for_help(shared, to);
     if is_refused {
-        shared.strangers.refuse(Refused::Busy);
+        shared.strangers.count_rejection(GuestRejection::Busy);
     }
     is_refused
 }
 
 /// How much a request needs to be let in. One with a password answers our challenge.
-pub fn claim_of(request: &Request) -> Claim {
+pub fn admission_priority(request: &Request) -> ArrivalPriority {
     match request.headers.get(&HeaderName::Authorization) {
-        Some(_) => Claim::Asked,
-        None => Claim::New,
+        Some(_) => ArrivalPriority::Asked,
+        None => ArrivalPriority::New,
     }
 }
 
 /// True if a call is for an emergency service, however its number is written.
 fn is_for_help(shared: &Shared, to: &Uri) -> bool {
-    let Some(Subscriber { text, .. }) = Subscriber::of(to) else {
+    let Some(Subscriber { text, .. }) = Subscriber::from_uri(to) else {
         return false;
     };
-    let text = numbering::ended(&text);
-    let to = numbering::plain(text).unwrap_or_else(|| text.to_owned());
+    let text = numbering::strip_terminator(&text);
+    let to = numbering::strip_separators(text).unwrap_or_else(|| text.to_owned());
     let state = shared.state.read();
     let mut sites = state.sites.values();
     sites.any(|row| emergency_service(&row.site, &to).is_some())
@@ -114,12 +114,12 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
     let has_lease = shared.cluster.lease_valid();
     let local = (!has_lease).then(|| local_for(shared, &invite)).flatten();
     if !has_lease && local.is_none() {
-        return turn_away(shared, invite, Refused::Busy, Cause::FAILURE);
+        return turn_away(shared, invite, GuestRejection::Busy, Cause::FAILURE);
     }
     let Some(permit) = permit(shared, &invite) else {
-        return turn_away(shared, invite, Refused::Busy, Cause::CONGESTION);
+        return turn_away(shared, invite, GuestRejection::Busy, Cause::CONGESTION);
     };
-    let offer = match Offer::read(invite.sdp().as_deref()) {
+    let offer = match Offer::parse(invite.sdp().as_deref()) {
         Ok(offer) => offer,
         Err(why) => return refuse_offer(shared, invite, &why),
     };
@@ -127,7 +127,7 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
         return turn_away(
             shared,
             invite,
-            Refused::UnknownNumber,
+            GuestRejection::UnknownNumber,
             Cause::UNKNOWN_NUMBER,
         );
     };
@@ -136,48 +136,48 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
         .headers
         .get(&HeaderName::Replaces)
         .is_some();
-    let to = match carrier::dialled(shared, &site, invite.request()) {
-        Some(dialled) => shared.directories.of(&site).find(&site, &dialled),
+    let to = match carrier::dialled_number(shared, &site, invite.request()) {
+        Some(dialled) => shared.directories.for_site(&site).resolve(&site, &dialled),
         // Our Contact has no number; the caller wants the place of a leg.
         None if names_leg => String::new(),
-        None => return turn_away(shared, invite, Refused::UnknownNumber, INCOMPLETE),
+        None => return turn_away(shared, invite, GuestRejection::UnknownNumber, INCOMPLETE),
     };
     if to.len() > limits::USER_BYTES_MAX {
-        return turn_away(shared, invite, Refused::TooLong, NUMBER_TOO_LONG);
+        return turn_away(shared, invite, GuestRejection::TooLong, NUMBER_TOO_LONG);
     }
     let source = invite.flow().remote.ip();
-    match auth::sender(shared, &site, invite.request(), &invite.flow(), &to) {
-        Sender::Known(from) if from.number.len() > limits::USER_BYTES_MAX => {
+    match auth::identify_sender(shared, &site, invite.request(), &invite.flow(), &to) {
+        SenderIdentity::Known(from) if from.number.len() > limits::USER_BYTES_MAX => {
             let mut response = invite.response(400);
             response.reason = "Bad Request - the number in From is too long".to_owned();
-            shared.strangers.refuse(Refused::TooLong);
-            invite.turn_away(&response);
+            shared.strangers.count_rejection(GuestRejection::TooLong);
+            invite.reject_without_retransmit(&response);
         }
-        Sender::Known(from)
+        SenderIdentity::Known(from)
             if offer.t38_only().is_some()
                 && (names_leg || !shared.state.read().answers_t38(&tenant, &from, &to)) =>
         {
-            refuse_offer(shared, invite, &sdp::Refused::NoAudio.into());
+            refuse_offer(shared, invite, &sdp::OfferRejection::NoAudio.into());
         }
-        Sender::Known(from) if !media_policy::is_offered(&site, &from, &offer) => {
-            refuse_offer(shared, invite, &sdp::Refused::NoCommonCodec.into());
+        SenderIdentity::Known(from) if !media_policy::has_allowed_codec(&site, &from, &offer) => {
+            refuse_offer(shared, invite, &sdp::OfferRejection::NoCommonCodec.into());
         }
-        Sender::Known(from) => {
+        SenderIdentity::Known(from) => {
             let to = as_sent(shared, &site, (&from, invite.request()), to);
-            let to = call_return::meant(shared, &site, &from, to);
+            let to = call_return::resolve_number(shared, &site, &from, to);
             let owner = local.unwrap_or(shared);
             let Some(to) = admissible(owner, &site, &from, to) else {
-                return turn_away(shared, invite, Refused::Busy, Cause::FAILURE);
+                return turn_away(shared, invite, GuestRejection::Busy, Cause::FAILURE);
             };
             let line = (&from, to.as_str());
-            let refused = srtp_policy::refusal(&site, line, &offer, &invite.flow());
+            let refused = srtp_policy::rejection_reason(&site, line, &offer, &invite.flow());
             let why = refused.as_ref().map(|(cause, _)| *cause);
-            rejections::offers(shared, (&tenant, &from, source), (&offer, why));
+            rejections::on_offer(shared, (&tenant, &from, source), (&offer, why));
             if let Some(refused) = refused {
                 return refuse_protection(shared, invite, refused);
             }
-            shared.routes.note(&from, &invite.flow());
-            let ack = missing_ack::proof_of(shared, &site, &from, &invite.flow());
+            shared.routes.record_call(&from, &invite.flow());
+            let ack = missing_ack::required_ack_proof(shared, &site, &from, &invite.flow());
             // Before anything waits, so that a caller can have only so many INVITEs waiting.
             let places = match places(shared, &invite, &site, &from, (&to, names_leg), ack) {
                 Ok(places) => places,
@@ -186,7 +186,7 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
                     return refuse_place(shared, invite, refused, is_help);
                 }
             };
-            let ahead = replaces::wanted_ahead(shared, invite.request(), &from);
+            let ahead = replaces::unapplied_target_index(shared, invite.request(), &from);
             let admitted = Admitted {
                 tenant,
                 site,
@@ -207,53 +207,67 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
                 enter(&shared, invite, admitted);
             });
         }
-        Sender::Challenge { stale } => {
+        SenderIdentity::Challenge { stale } => {
             if !stale {
-                shared.no_account.asked(&site, (source, wall()), &to);
+                shared
+                    .no_account
+                    .on_challenged(&site, (source, wall()), &to);
             }
             let response = auth::challenge(shared, &site, invite.response(401), source, stale);
-            shared.strangers.refuse(Refused::Challenged);
-            invite.turn_away(&response);
+            shared.strangers.count_rejection(GuestRejection::Challenged);
+            invite.reject_without_retransmit(&response);
         }
-        Sender::Misdirected => {
-            shared.strangers.refuse(Refused::WrongPassword);
+        SenderIdentity::Misdirected => {
+            shared
+                .strangers
+                .count_rejection(GuestRejection::WrongPassword);
             let response = invite.response(400);
-            invite.turn_away(&response);
+            invite.reject_without_retransmit(&response);
         }
-        Sender::Wrong => {
+        SenderIdentity::Wrong => {
             let response = auth::challenge(shared, &site, invite.response(401), source, false);
-            shared.strangers.refuse(Refused::WrongPassword);
-            invite.turn_away(&response);
+            shared
+                .strangers
+                .count_rejection(GuestRejection::WrongPassword);
+            invite.reject_without_retransmit(&response);
         }
     }
 }
 
 /// The telephony that takes a call without quorum, if it may be an emergency call or its callback.
 fn local_for<'s>(shared: &'s Shared, invite: &IncomingInvite) -> Option<&'s Arc<Shared>> {
-    let awaits = |one: &Shared| one.state.read().awaiting_callback(wall()).next().is_some();
+    let awaits = |one: &Shared| {
+        one.state
+            .read()
+            .recent_emergency_callers(wall())
+            .next()
+            .is_some()
+    };
     let may_be = is_for_help(shared, &invite.request().uri)
         || awaits(shared)
-        || awaits(shared.survivor()?.telephony());
-    may_be.then(|| shared.local()).flatten()
+        || awaits(shared.survivability()?.telephony());
+    may_be.then(|| shared.local_instance()).flatten()
 }
 
 /// The number to route. Without quorum or disk space, only emergency calls and their callbacks have one.
 fn admissible(owner: &Shared, site: &Site, from: &Caller, to: String) -> Option<String> {
-    if !owner.is_local && owner.has_room() || calls_for_help(site, from, &to) {
+    if !owner.is_local && owner.has_disk_space() || calls_for_help(site, from, &to) {
         return Some(to);
     }
     let extension = owner
         .state
         .read()
-        .emergency_callback(site, (from, &to), wall());
+        .emergency_callback_target(site, (from, &to), wall());
     extension.map(|extension| extension.to_string())
 }
 
 /// The permit for a new call. Where this node has as many as it can, a few more are kept for emergency calls.
 fn permit(shared: &Shared, invite: &IncomingInvite) -> Option<CallPermit> {
-    shared.limiter.enter().or_else(|| {
+    shared.limiter.try_acquire().or_else(|| {
         let is_help = is_for_help(shared, &invite.request().uri);
-        is_help.then(|| shared.limiter.enter_for_help()).flatten()
+        is_help
+            .then(|| shared.limiter.try_acquire_emergency())
+            .flatten()
     })
 }
 
@@ -265,36 +279,38 @@ fn as_sent(
     (from, request): (&Caller, &Request),
     to: String,
 ) -> String {
-    if may_dial_out(site, from) {
+    if can_dial_out(site, from) {
         return to;
     }
-    let dialled = carrier::dialled(shared, site, request);
+    let dialled = carrier::dialled_number(shared, site, request);
     dialled.map_or(to, |dialled| {
-        let directory = shared.directories.of(site);
-        directory.find_here(site, &dialled)
+        let directory = shared.directories.for_site(site);
+        directory.resolve_internal(site, &dialled)
     })
 }
 
 /// Finds the leg whose place a caller wants, and commits the call.
 fn enter(shared: &Arc<Shared>, invite: IncomingInvite, mut admitted: Admitted) {
-    match replaces::wanted(shared, invite.request(), &admitted.from) {
+    match replaces::target_leg(shared, invite.request(), &admitted.from) {
         Ok(replaces) => admitted.replaces = replaces,
-        Err(cause) => return turn_away(shared, invite, Refused::UnknownNumber, cause),
+        Err(cause) => return turn_away(shared, invite, GuestRejection::UnknownNumber, cause),
     }
     let (site, from) = (&admitted.site, &admitted.from);
     let is_certain = admitted.replaces.is_some() || calls_for_help(site, from, &admitted.to);
-    if !is_certain && !shared.is_local && overload::refuses_call(shared, site, (from, &admitted.to))
+    if !is_certain
+        && !shared.is_local
+        && overload::should_reject_call(shared, site, (from, &admitted.to))
     {
-        return turn_away(shared, invite, Refused::MediaCpu, Cause::CONGESTION);
+        return turn_away(shared, invite, GuestRejection::MediaCpu, Cause::CONGESTION);
     }
     let claim = match &admitted.from.extension {
-        _ if is_certain => Claim::Certain,
-        Some(_) => claim_of(invite.request()),
+        _ if is_certain => ArrivalPriority::Certain,
+        Some(_) => admission_priority(invite.request()),
         // It needs no password, whatever its request has.
-        None => Claim::New,
+        None => ArrivalPriority::New,
     };
-    let Some(arrival) = shared.arriving.enter(claim, Instant::now()) else {
-        return turn_away(shared, invite, Refused::Busy, Cause::CONGESTION);
+    let Some(arrival) = shared.arriving.try_acquire(claim, Instant::now()) else {
+        return turn_away(shared, invite, GuestRejection::Busy, Cause::CONGESTION);
     };
     tokio::spawn(commit(Arc::clone(shared), invite, admitted, arrival));
 }
@@ -302,7 +318,7 @@ fn enter(shared: &Arc<Shared>, invite: IncomingInvite, mut admitted: Admitted) {
 /// True for a call to an emergency service. If somebody dials its number who may not call outside, that leads to the
 /// house, and the call waits like any other.
 fn calls_for_help(site: &Site, from: &Caller, to: &str) -> bool {
-    may_dial_out(site, from) && emergency_service(site, to).is_some()
+    can_dial_out(site, from) && emergency_service(site, to).is_some()
 }
 
 /// True if the caller repeats the INVITE as long as no answer comes.
@@ -319,7 +335,7 @@ fn refuse_offer(shared: &Shared, invite: IncomingInvite, why: &NegotiateError) {
 /// The same for signalling or audio that is not encrypted as the caller's line needs it.
 fn refuse_protection(shared: &Shared, invite: IncomingInvite, (cause, why): (Cause, String)) {
     if cause == Cause::NOT_SECURE {
-        return turn_away(shared, invite, Refused::InClear, cause);
+        return turn_away(shared, invite, GuestRejection::InClear, cause);
     }
     let response = invite.response(cause.status);
     let response = refusal(response, cause.status, Some(cause.q850));
@@ -329,20 +345,22 @@ fn refuse_protection(shared: &Shared, invite: IncomingInvite, (cause, why): (Cau
 fn warn_and_refuse(shared: &Shared, invite: IncomingInvite, response: Response, why: &str) {
     debug!(%why, "unacceptable SDP offer");
     let warning = format!("304 strowger \"{}\"", why.replace('"', "'"));
-    let response = response.with(HeaderName::Other("Warning".into()), warning);
-    shared.strangers.refuse(Refused::Description);
-    invite.turn_away(&response);
+    let response = response.with_header(HeaderName::Other("Warning".into()), warning);
+    shared
+        .strangers
+        .count_rejection(GuestRejection::Description);
+    invite.reject_without_retransmit(&response);
 }
 
 /// The places that a call holds at this node.
 #[derive(Default)]
-pub struct Places {
+pub struct CallPermits {
     /// For a caller who has proved nothing: among strangers' calls, as long as the leg lives.
-    pub stranger: Option<Place>,
+    pub stranger: Option<GuestPermit>,
     /// For a fixed device or a trunk over UDP: among its calls without ACK.
-    pub unconfirmed: Option<Unconfirmed>,
+    pub unconfirmed: Option<UnackedPermit>,
     /// For any other extension: its part of the RTP ports, as long as the leg lives.
-    pub ports: Option<Ports>,
+    pub ports: Option<RtpPortPermit>,
 }
 
 /// Takes the places that a call needs at this node, or says why it is refused here: then nothing is
@@ -354,60 +372,63 @@ fn places(
     from: &Caller,
     (to, names_leg): (&str, bool),
     ack: AckProof,
-) -> Result<Places, (Refused, Cause)> {
+) -> Result<CallPermits, (GuestRejection, Cause)> {
     let tenant = &site.tenant;
     let (is_emergency, turned_away) = {
         let state = shared.state.read();
         // The house may answer an emergency number itself, but only while its hours are open.
         let destination = route(site, |hours| state.is_open(tenant, hours), from, to);
         let is_emergency = matches!(destination, Destination::Emergency { .. });
-        (is_emergency, state.turned_away(tenant, from, &destination))
+        (
+            is_emergency,
+            state.unlogged_limit_rejection(tenant, from, &destination),
+        )
     };
     if let Some(cause) = turned_away {
-        return Err((Refused::Crowded, cause));
+        return Err((GuestRejection::Crowded, cause));
     }
     let source = invite.flow().remote.ip();
     if from.extension.is_none() && names_leg {
         // It leads to no number that a caller over a trunk could be refused. Anybody who has proved
         // nothing gets no leg.
-        return Ok(Places::default());
+        return Ok(CallPermits::default());
     }
     let Some(extension) = &from.extension else {
         let stranger = place(shared, invite, tenant, from, to)?;
         let trunk = from.trunk.as_ref();
         let trunk = trunk.filter(|_| ack != AckProof::Unneeded && !is_emergency);
         let unconfirmed = trunk.map(|trunk| place_over(shared, site, trunk));
-        return Ok(Places {
+        return Ok(CallPermits {
             stranger,
             unconfirmed: unconfirmed.transpose()?,
-            ..Places::default()
+            ..CallPermits::default()
         });
     };
     let (own, now) = ((tenant.clone(), extension.clone()), Instant::now());
     let begins = if is_emergency {
-        Begins::EmergencyCall
+        RateLimitedRequest::EmergencyCall
     } else {
-        Begins::Call
+        RateLimitedRequest::Call
     };
     let is_trusted = shared.trusts(source);
-    if !is_trusted && !shared.extensions.may_begin(begins, &own, source, now) {
-        return Err((Refused::ExtensionTooFast, Cause::CONGESTION));
+    if !is_trusted && !shared.extensions.admit_request(begins, &own, source, now) {
+        return Err((GuestRejection::ExtensionTooFast, Cause::CONGESTION));
     }
     if is_emergency {
         // Its phone learns at once that there is no port. The state decides who gets the last ones.
-        let ports = shared.extensions.begin_emergency(&own);
-        let ports = ports.ok_or((Refused::Crowded, Cause::CONGESTION))?;
-        return Ok(Places {
+        let ports = shared.extensions.admit_emergency(&own);
+        let ports = ports.ok_or((GuestRejection::Crowded, Cause::CONGESTION))?;
+        return Ok(CallPermits {
             ports: Some(ports),
-            ..Places::default()
+            ..CallPermits::default()
         });
     }
     if !is_trusted
         && !names_leg
-        && shared.extensions.is_refused_often(&own, now)
-        && let Some(cause) = shared.state.read().foresee_refusal(tenant, from, to)
+        && shared.extensions.is_rejected_often(&own, now)
+        && let Some(cause) = shared.state.read().predict_rejection(tenant, from, to)
     {
-        return Err((Refused::RefusedOften, cause));
+        return Err((GuestRejection::RefusedOften, cause));
     }
     places_of(shared, &own, source)
 }
@@ -417,43 +438,43 @@ fn place_over(
     shared: &Shared,
     site: &Site,
     trunk: &TrunkName,
-) -> Result<Unconfirmed, (Refused, Cause)> {
+) -> Result<UnackedPermit, (GuestRejection, Cause)> {
     let channels = site.trunks.get(trunk).map_or(0, |spec| spec.channels);
     let trunk = (site.tenant.clone(), trunk.clone());
-    if shared.extensions.is_crowded(&trunk, channels) {
-        missing_ack::make_room(shared, &trunk);
+    if shared.extensions.is_near_unacked_limit(&trunk, channels) {
+        missing_ack::evict_oldest(shared, &trunk);
     }
-    let unconfirmed = shared.extensions.await_ack_over(trunk, channels);
-    unconfirmed.ok_or((Refused::Unconfirmed, Cause::CONGESTION))
+    let unconfirmed = shared.extensions.reserve_unacked_trunk(trunk, channels);
+    unconfirmed.ok_or((GuestRejection::Unconfirmed, Cause::CONGESTION))
 }
 
 /// The places of a call that an extension begins.
 fn places_of(
     shared: &Shared,
-    own: &Of<Extension>,
+    own: &TenantKey<Extension>,
     source: IpAddr,
-) -> Result<Places, (Refused, Cause)> {
+) -> Result<CallPermits, (GuestRejection, Cause)> {
     let (is_fixed, begun) = {
         let state = shared.state.read();
-        (state.is_fixed_device(own), state.calls_begun(own))
+        (state.is_fixed_device(own), state.originated_call_count(own))
     };
     if !is_fixed {
         // This holds for trusted networks too: a proxy with many phones behind it may be there.
-        let ports = shared.extensions.begin_call(own, begun);
-        let ports = ports.ok_or((Refused::Crowded, Cause::CROWDED))?;
-        return Ok(Places {
+        let ports = shared.extensions.admit_call(own, begun);
+        let ports = ports.ok_or((GuestRejection::Crowded, Cause::CROWDED))?;
+        return Ok(CallPermits {
             ports: Some(ports),
-            ..Places::default()
+            ..CallPermits::default()
         });
     }
     if shared.trusts(source) {
-        return Ok(Places::default());
+        return Ok(CallPermits::default());
     }
-    let unconfirmed = shared.extensions.await_ack(source, &own.1);
-    let unconfirmed = unconfirmed.ok_or((Refused::Unconfirmed, Cause::CONGESTION))?;
-    Ok(Places {
+    let unconfirmed = shared.extensions.reserve_unacked_device(source, &own.1);
+    let unconfirmed = unconfirmed.ok_or((GuestRejection::Unconfirmed, Cause::CONGESTION))?;
+    Ok(CallPermits {
         unconfirmed: Some(unconfirmed),
-        ..Places::default()
+        ..CallPermits::default()
     })
 }
 
@@ -462,19 +483,19 @@ fn places_of(
 fn refuse_place(
     shared: &Shared,
     invite: IncomingInvite,
-    (why, cause): (Refused, Cause),
+    (why, cause): (GuestRejection, Cause),
     is_help: bool,
 ) {
-    if is_help && why == Refused::ExtensionTooFast && is_repeated(&invite) {
-        shared.strangers.refuse(why);
-        return invite.pass_over();
+    if is_help && why == GuestRejection::ExtensionTooFast && is_repeated(&invite) {
+        shared.strangers.count_rejection(why);
+        return invite.discard();
     }
     // Only strangers are refused for this, and forged calls may have used up what they may begin.
-    if why == Refused::TooFast
-        && let Some(question) = return_routability::question(shared, &invite)
+    if why == GuestRejection::TooFast
+        && let Some(question) = return_routability::challenge(shared, &invite)
     {
-        shared.strangers.refuse(Refused::SentBack);
-        return invite.answer_and_forget(&question);
+        shared.strangers.count_rejection(GuestRejection::SentBack);
+        return invite.reject_stateless(&question);
     }
     turn_away(shared, invite, why, cause);
 }
@@ -486,28 +507,28 @@ fn place(
     tenant: &TenantId,
     from: &Caller,
     to: &str,
-) -> Result<Option<Place>, (Refused, Cause)> {
-    if let Some(cause) = shared.state.read().turns_away(tenant, from, to) {
-        return Err((Refused::of(cause), cause));
+) -> Result<Option<GuestPermit>, (GuestRejection, Cause)> {
+    if let Some(cause) = shared.state.read().guest_rejection(tenant, from, to) {
+        return Err((GuestRejection::from_cause(cause), cause));
     }
-    if from.is_proven() {
+    if from.is_authenticated() {
         return Ok(None);
     }
     if invite.raw().len() > limits::STRANGER_INVITE_BYTES_MAX {
-        return Err((Refused::TooLong, MESSAGE_TOO_LONG));
+        return Err((GuestRejection::TooLong, MESSAGE_TOO_LONG));
     }
     let flow = invite.flow();
-    let (source, address) = (flow.remote.ip(), shared.lead(flow.local.ip()));
-    let is_there = return_routability::is_there(shared, &flow, &invite.request().uri);
-    let place = match shared.stranger_at((source, is_there), address) {
+    let (source, address) = (flow.remote.ip(), shared.primary_address(flow.local.ip()));
+    let is_there = return_routability::is_verified(shared, &flow, &invite.request().uri);
+    let place = match shared.admit_guest((source, is_there), address) {
         // Calls from there at other nodes count as well.
-        Ok(Some(_)) if shared.state.read().has_strangers_enough(source) => {
-            Err(Refused::TooManyCalls)
+        Ok(Some(_)) if shared.state.read().is_at_guest_limit(source) => {
+            Err(GuestRejection::TooManyCalls)
         }
         known => known,
     };
     place.map_err(|why| match why {
-        Refused::TooManyCalls => (why, Cause::STRANGERS),
+        GuestRejection::TooManyCalls => (why, Cause::STRANGERS),
         _ => (why, Cause::CONGESTION),
     })
 }
@@ -520,35 +541,40 @@ struct Admitted {
     to: String,
     offer: Offer,
     permit: CallPermit,
-    places: Places,
+    places: CallPermits,
     /// Whether the ACK has to prove that the caller is there.
     ack: AckProof,
     /// The leg whose place the caller wants.
     replaces: Option<OtherLeg>,
 }
 
-async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted, arrival: Arrival) {
-    let address = shared.lead(invite.flow().local.ip());
+async fn commit(
+    shared: Arc<Shared>,
+    invite: IncomingInvite,
+    admitted: Admitted,
+    arrival: ArrivalPermit,
+) {
+    let address = shared.primary_address(invite.flow().local.ip());
     let Some(epoch) = shared.held_epoch(address) else {
         return leave_to_new_holder(&shared, invite, false);
     };
-    let called = called(&admitted.site, &admitted.from, &admitted.to);
+    let called = called_e164(&admitted.site, &admitted.from, &admitted.to);
     let known_as = match called {
         Some(_) => Vec::new(),
-        None => known_as(&admitted.site, &admitted.from),
+        None => external_numbers(&admitted.site, &admitted.from),
     };
     let source = invite.flow().remote.ip();
-    let far = FarEnd::caller(&admitted.site, &admitted.from, source);
-    let is_stranger = !admitted.from.is_proven();
+    let far = FarEnd::for_caller(&admitted.site, &admitted.from, source);
+    let is_stranger = !admitted.from.is_authenticated();
     let extension = admitted.from.extension.clone();
     let extension = extension.map(|extension| (admitted.tenant.clone(), extension));
     let trunk = admitted.from.trunk.clone();
     let trunk = trunk.map(|trunk| (admitted.tenant.clone(), trunk));
     let by_carrier = trunk.clone().map(|trunk| (trunk, admitted.to.clone()));
-    let kept = KeptInvite::of(&invite, epoch);
-    let checkpoint = |kept: KeptInvite| {
+    let kept = StoredInvite::from_invite(&invite, epoch);
+    let checkpoint = |kept: StoredInvite| {
         let checkpoint = Checkpoint::Invite(kept);
-        checkpoint.bytes(Encryption::default(), &shared.vault)
+        checkpoint.encode(SrtpCheckpoint::default(), &shared.vault)
     };
     let received_at = shared.state.read().has_level(3).then(wall);
     let command = Command::CallArrived(CallArrived {
@@ -565,7 +591,10 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
         replaces: admitted.replaces,
         known_as,
         data: match admitted.from.trunk.is_some() && shared.state.read().has_level(2) {
-            true => super::carrier_data::read(&invite.request().headers, &admitted.site.numbering),
+            true => super::carrier_data::parse_variables(
+                &invite.request().headers,
+                &admitted.site.numbering,
+            ),
             false => Default::default(),
         },
         is_stranger: is_stranger && !shared.trusts(source) && !is_this_machine(source),
@@ -575,7 +604,7 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
     });
     let proposal = shared
         .commands
-        .propose_twice(&command, strowger_actors::limits::ARRIVAL);
+        .propose_with_retry(&command, strowger_actors::limits::ARRIVAL);
     tokio::pin!(proposal);
     let mut told = false;
     let reply = tokio::select! {
@@ -590,11 +619,11 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
     // Quorum was lost within the lease.
     if let Err(why) = reply
         && calls_for_help(&admitted.site, &admitted.from, &admitted.to)
-        && let Some(local) = shared.local()
+        && let Some(local) = shared.local_instance()
     {
         enter(local, invite, admitted);
         if let (CommandError::Unknown(request), Some(permit)) =
-            (why, shared.limiter.enter_for_help())
+            (why, shared.limiter.try_acquire_emergency())
         {
             withdraw(&shared, request, Arc::new(AtomicBool::new(true)), permit).await;
         }
@@ -613,37 +642,41 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
             invite.trying();
             let sink = leg_events::sink(&shared, leg);
             let offered = (admitted.offer, kept);
-            shared.legs.expect(leg, call, address, far, offered);
-            shared.legs.hold(leg, admitted.places);
+            shared
+                .legs
+                .insert_incoming(leg, call, address, far, offered);
+            shared.legs.attach_permits(leg, admitted.places);
             match invite.accept(token, sink) {
                 Ok(sip) => {
-                    carrier::authenticate(&shared, trunk.as_ref(), &sip);
-                    legs::accepted(&shared, leg, sip);
+                    carrier::configure_leg(&shared, trunk.as_ref(), &sip);
+                    legs::on_accepted(&shared, leg, sip);
                 }
                 Err(why) => {
                     debug!(%call, %why, "caller hung up during call admission");
-                    legs::lost(&shared, leg);
+                    legs::on_caller_lost(&shared, leg);
                 }
             }
             // If the actor cannot be started, `WakeDispatcher::sweep` tries again; if that fails too, the
             // call ends.
             call_registry.admit(call, leg, admitted.permit).await;
-            legs::opened(&shared, leg);
+            legs::on_actor_started(&shared, leg);
         }
         Ok(Reply::CallRefused(cause)) if is_stranger => {
-            turn_away(&shared, invite, Refused::of(cause), cause);
+            turn_away(&shared, invite, GuestRejection::from_cause(cause), cause);
         }
         Ok(Reply::CallRefused(cause)) => {
             if let Some(extension) = extension {
-                shared.extensions.note_refused(extension, Instant::now());
+                shared
+                    .extensions
+                    .record_rejection(extension, Instant::now());
             }
             if let Some(number) = by_carrier.filter(|_| cause == Cause::UNKNOWN_NUMBER) {
                 let (conditions, state) = (&shared.conditions, shared.state.read());
-                shared.lost_callers.lacks(conditions, &state, number);
+                shared.lost_callers.record_call(conditions, &state, number);
             }
             refuse(invite, cause.status, Some(cause.q850));
         }
-        Ok(Reply::Refused(Refusal::Stale)) => leave_to_new_holder(&shared, invite, told),
+        Ok(Reply::Refused(Rejection::Stale)) => leave_to_new_holder(&shared, invite, told),
         Ok(other) => {
             debug!(?other, "call not admitted");
             refuse(invite, 503, Some(41));
@@ -676,10 +709,12 @@ async fn withdraw(
         refusal_known,
         permit,
     };
-    if let Some(call) = withdrawal.carry_out().await
+    if let Some(call) = withdrawal.run().await
         && let Some(call_registry) = shared.call_registry()
     {
-        call_registry.open(call, shared.limiter.enter()).await;
+        call_registry
+            .ensure_actor(call, shared.limiter.try_acquire())
+            .await;
     }
 }
 
@@ -688,17 +723,17 @@ fn contact(request: &Request) -> Option<String> {
 }
 
 /// Refuses a caller who has proved nothing, or not yet.
-fn turn_away(shared: &Shared, invite: IncomingInvite, why: Refused, cause: Cause) {
-    shared.strangers.refuse(why);
-    if why == Refused::TooManyCalls {
-        rejections::crowded(shared, invite.flow().remote.ip());
+fn turn_away(shared: &Shared, invite: IncomingInvite, why: GuestRejection, cause: Cause) {
+    shared.strangers.count_rejection(why);
+    if why == GuestRejection::TooManyCalls {
+        rejections::on_guest_limit(shared, invite.flow().remote.ip());
     }
     let response = refusal(
         invite.response(cause.status),
         cause.status,
         Some(cause.q850),
     );
-    invite.turn_away(&response);
+    invite.reject_without_retransmit(&response);
 }
 
 /// The service address has moved to another node, which gets the call. Over TCP the caller's
@@ -715,9 +750,9 @@ fn leave_to_new_holder(shared: &Shared, invite: IncomingInvite, told: bool) {
     }
     let flow = invite.flow();
     let may_leave = is_repeated(&invite);
-    let is_passed_on = may_leave && peer_relay::to_new_holder(shared, flow, &invite.raw());
+    let is_passed_on = may_leave && peer_relay::forward_to_new_holder(shared, flow, &invite.raw());
     if is_passed_on || (may_leave && !told) {
-        invite.pass_over();
+        invite.discard();
     } else {
         refuse(invite, 503, Some(41));
     }
@@ -752,10 +787,10 @@ fn refusal(mut response: Response, status: u16, q850: Option<u16>) -> Response {
         response.reason = "No calls outside at this time".to_owned();
     }
     if let Some(cause) = q850 {
-        response = response.with(HeaderName::Reason, ReasonValue::q850(cause));
+        response = response.with_header(HeaderName::Reason, ReasonValue::q850(cause));
     }
     if status == 503 {
-        response = response.with(HeaderName::RetryAfter, retry_after());
+        response = response.with_header(HeaderName::RetryAfter, retry_after());
     }
     response
 }

@@ -22,7 +22,7 @@ fn is_asked(state: &State, call: &CallRow, role: &LegRole) -> bool {
             return listeners.any(|one| one.at == *at && one.auto_answer);
         }
         LegRole::Caller | LegRole::Extension(_) | LegRole::Trunk(..) => {
-            return call.asks_to_answer();
+            return call.requests_auto_answer();
         }
     };
     let row = state.agents.get(&(call.tenant.clone(), agent.clone()));

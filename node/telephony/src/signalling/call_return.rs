@@ -15,7 +15,7 @@ use strowger_dialplan::numbering::Subscriber;
 use crate::Shared;
 
 /// The number that a phone means with what it has dialled.
-pub fn meant(shared: &Shared, site: &Arc<Site>, from: &Caller, dialled: String) -> String {
+pub fn resolve_number(shared: &Shared, site: &Arc<Site>, from: &Caller, dialled: String) -> String {
     let Some(extension) = &from.extension else {
         return dialled;
     };
@@ -24,7 +24,7 @@ pub fn meant(shared: &Shared, site: &Arc<Site>, from: &Caller, dialled: String) 
     {
         return code.to_owned();
     }
-    if FeatureCode::of(site, &dialled) != Some(FeatureCode::CallAgain) {
+    if FeatureCode::for_site(site, &dialled) != Some(FeatureCode::CallAgain) {
         return dialled;
     }
     let last = {
@@ -33,7 +33,7 @@ pub fn meant(shared: &Shared, site: &Arc<Site>, from: &Caller, dialled: String) 
         state.last_caller(&station).map(str::to_owned)
     };
     // Without a number the code stays, and the phone is told that there is none.
-    let directory = shared.directories.of(site);
+    let directory = shared.directories.for_site(site);
     last.and_then(|last| callable(site, &directory, from, last))
         .unwrap_or(dialled)
 }
@@ -44,7 +44,7 @@ fn callable(site: &Site, directory: &Directory, from: &Caller, text: String) -> 
         text,
         in_context: None,
     };
-    let to = directory.find(site, &number);
+    let to = directory.resolve(site, &number);
     match route(site, |_| true, from, &to) {
         Destination::Extension(_)
         | Destination::Queue { .. }
@@ -83,7 +83,10 @@ mod tests {
     #[test]
     fn caller_cannot_choose_a_code_or_an_emergency_number() {
         let site = site();
-        let (directory, from) = (Directory::of(&site), Caller::at_extension("1001".into()));
+        let (directory, from) = (
+            Directory::from_site(&site),
+            Caller::from_extension("1001".into()),
+        );
         let called = |text: &str| callable(&site, &directory, &from, text.to_owned());
         assert_eq!(called("+4930123456").as_deref(), Some("030123456"));
         assert_eq!(called("1002").as_deref(), Some("1002"));
@@ -104,14 +107,17 @@ mod tests {
             site: Arc::clone(&site),
             text: String::new(),
         }));
-        let (directory, from) = (Directory::of(&site), Caller::at_extension("1001".into()));
+        let (directory, from) = (
+            Directory::from_site(&site),
+            Caller::from_extension("1001".into()),
+        );
         for (last, refused) in [
             ("+4930123456", None),
             ("+442071234567", Some(Cause::NUMBER_CLOSED)),
             ("+499001234567", Some(Cause::NUMBER_CLOSED)),
         ] {
             let to = callable(&site, &directory, &from, last.to_owned()).expect(last);
-            let found = state.foresee_refusal(&site.tenant, &from, &to);
+            let found = state.predict_rejection(&site.tenant, &from, &to);
             assert_eq!(found, refused, "{last}");
         }
     }

@@ -7,9 +7,9 @@
 
 use std::net::IpAddr;
 
-use strowger_core::call::{LegRole, Shown};
+use strowger_core::call::{LegRole, PresentedCallerId};
 use strowger_dialplan::numbering::{self, Subscriber};
-use strowger_sip::message::{HeaderName, Headers, NameAddr, Uri, host_of, split_list};
+use strowger_sip::message::{HeaderName, Headers, NameAddr, Uri, format_host, split_list};
 
 use crate::limits;
 
@@ -19,7 +19,7 @@ const ANONYMOUS_HOST: &str = "anonymous.invalid";
 
 /// The caller's identity as a request claims it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Claim {
+pub struct ClaimedIdentity {
     /// Number or user part; empty when there is none.
     pub number: String,
     /// Display name, may be empty.
@@ -28,9 +28,9 @@ pub struct Claim {
     pub hidden: bool,
 }
 
-impl Claim {
+impl ClaimedIdentity {
     /// The identity in From, which any sender can make up.
-    pub fn of_from(headers: &Headers) -> Self {
+    pub fn from_untrusted(headers: &Headers) -> Self {
         let from = headers.from();
         let anonymous = from.as_ref().is_some_and(is_anonymous);
         // Older phones ask for privacy in Remote-Party-ID alone.
@@ -45,8 +45,8 @@ impl Claim {
     }
 
     /// The identity that a trunk asserts, else the one in its From.
-    pub fn of_trunk(headers: &Headers) -> Self {
-        let claim = Self::of_from(headers);
+    pub fn from_trunk(headers: &Headers) -> Self {
+        let claim = Self::from_untrusted(headers);
         let party = calling_party(headers);
         let asserted = headers.get_all(&HeaderName::PAssertedIdentity);
         let asserted = asserted.flat_map(split_list).filter_map(NameAddr::parse);
@@ -71,7 +71,7 @@ impl Claim {
     }
 
     fn of(address: Option<&NameAddr>, hidden: bool) -> Self {
-        let number = address.and_then(|address| Subscriber::of(&address.uri));
+        let number = address.and_then(|address| Subscriber::from_uri(&address.uri));
         let display = address.and_then(|address| address.display.clone());
         Self {
             number: number.map(Subscriber::number).unwrap_or_default(),
@@ -81,7 +81,7 @@ impl Claim {
     }
 
     /// True when the number may be copied into rows and records.
-    pub fn fits(&self) -> bool {
+    pub fn is_storable(&self) -> bool {
         self.number.len() <= limits::USER_BYTES_MAX
     }
 }
@@ -130,7 +130,7 @@ fn is_calling_party(address: &NameAddr) -> bool {
 
 /// The From header of a request to a far end that is shown this caller, at this host of ours or of
 /// a carrier.
-pub fn from_header(shown: &Shown, host: &str) -> NameAddr {
+pub fn from_header(shown: &PresentedCallerId, host: &str) -> NameAddr {
     if shown.hidden {
         let mut from = NameAddr::new(Uri::sip(Some(ANONYMOUS), ANONYMOUS_HOST, None));
         from.display = Some("Anonymous".to_owned());
@@ -142,8 +142,12 @@ pub fn from_header(shown: &Shown, host: &str) -> NameAddr {
 }
 
 /// The same for a call out. A carrier that finds our `account` by From gets it there, also for a hidden
-/// caller; the number is in the headers of [`asserted`].
-pub fn sender(shown: &Shown, host: &str, account: Option<&str>) -> NameAddr {
+/// caller; the number is in the headers of [`asserted_identity_headers`].
+pub fn outbound_from_header(
+    shown: &PresentedCallerId,
+    host: &str,
+    account: Option<&str>,
+) -> NameAddr {
     let mut from = from_header(shown, host);
     if let Some(account) = account {
         from.uri = Uri::sip(Some(account), host, None);
@@ -153,8 +157,12 @@ pub fn sender(shown: &Shown, host: &str, account: Option<&str>) -> NameAddr {
 
 /// Tells a phone of the house with whom it is connected, at this address of ours. Some phones read
 /// P-Asserted-Identity, others Remote-Party-ID, which also says whether the phone has called that party.
-pub fn connected(shown: &Shown, ours: IpAddr, has_called: bool) -> Vec<(HeaderName, String)> {
-    let party = from_header(shown, &host_of(ours));
+pub fn connected_party_headers(
+    shown: &PresentedCallerId,
+    ours: IpAddr,
+    has_called: bool,
+) -> Vec<(HeaderName, String)> {
+    let party = from_header(shown, &format_host(ours));
     let side = if has_called { "called" } else { "calling" };
     let privacy = if shown.hidden { "full" } else { "off" };
     vec![
@@ -169,8 +177,8 @@ pub fn connected(shown: &Shown, ours: IpAddr, has_called: bool) -> Vec<(HeaderNa
 /// Further headers for a caller whose number is not in From: a hidden one, or one in whose place our
 /// `account` stands there. A trunk is given the number, that of a hidden caller for the other exchange
 /// alone (RFC 3325 §7); a phone is given nothing.
-pub fn asserted(
-    shown: &Shown,
+pub fn asserted_identity_headers(
+    shown: &PresentedCallerId,
     role: &LegRole,
     host: &str,
     account: Option<&str>,
@@ -249,7 +257,7 @@ mod tests {
             ),
             ("Subject: none", "anonymous", ""),
         ] {
-            let claim = Claim::of_trunk(&headers(&format!("{HIDDEN}\n{more}")));
+            let claim = ClaimedIdentity::from_trunk(&headers(&format!("{HIDDEN}\n{more}")));
             let wanted = (number, display, true);
             assert_eq!(
                 (&*claim.number, &*claim.display, claim.hidden),
@@ -274,17 +282,17 @@ mod tests {
             ("Subject: none", false),
         ] {
             let from = "From: \"Ada\" <sip:1001@t>;tag=1";
-            let claim = Claim::of_from(&headers(&format!("{from}\n{more}")));
+            let claim = ClaimedIdentity::from_untrusted(&headers(&format!("{from}\n{more}")));
             assert_eq!(claim.hidden, hidden, "{more}");
         }
-        assert!(Claim::of_from(&headers(HIDDEN)).hidden);
-        assert!(Claim::of_from(&headers("f: <sip:Anonymous@t>;tag=1")).hidden);
+        assert!(ClaimedIdentity::from_untrusted(&headers(HIDDEN)).hidden);
+        assert!(ClaimedIdentity::from_untrusted(&headers("f: <sip:Anonymous@t>;tag=1")).hidden);
     }
 
     #[test]
     fn a_hidden_number_is_told_to_trunks_only_and_as_private() {
         let address = "192.0.2.1";
-        let shown = Shown {
+        let shown = PresentedCallerId {
             number: "+4930555003".to_owned(),
             display: "Ada".to_owned(),
             hidden: true,
@@ -292,9 +300,9 @@ mod tests {
         let from = from_header(&shown, address).to_string();
         assert_eq!(from, "\"Anonymous\" <sip:anonymous@anonymous.invalid>");
         let phone = LegRole::Extension("1002".into());
-        assert_eq!(asserted(&shown, &phone, address, None), []);
+        assert_eq!(asserted_identity_headers(&shown, &phone, address, None), []);
         let trunk = LegRole::Trunk("out".into(), "030".to_owned());
-        let told = asserted(&shown, &trunk, address, None);
+        let told = asserted_identity_headers(&shown, &trunk, address, None);
         let asserted_as = "<sip:+4930555003@192.0.2.1>".to_owned();
         assert_eq!(
             told,
@@ -303,11 +311,11 @@ mod tests {
                 (HeaderName::Privacy, "id".to_owned()),
             ]
         );
-        let open = Shown {
+        let open = PresentedCallerId {
             hidden: false,
             ..shown
         };
-        assert_eq!(asserted(&open, &trunk, address, None), []);
+        assert_eq!(asserted_identity_headers(&open, &trunk, address, None), []);
         let from = from_header(&open, address).to_string();
         assert_eq!(from, "\"Ada\" <sip:+4930555003@192.0.2.1>");
     }
@@ -324,37 +332,43 @@ mod tests {
                 Some((HeaderName::Privacy, "id".to_owned())),
             ),
         ] {
-            let shown = Shown {
+            let shown = PresentedCallerId {
                 number: "+4930555003".to_owned(),
                 display: String::new(),
                 hidden,
             };
-            assert_eq!(sender(&shown, host, account).to_string(), from);
+            assert_eq!(
+                outbound_from_header(&shown, host, account).to_string(),
+                from
+            );
             let number = "<sip:+4930555003@telco.example>".to_owned();
             let mut wanted = vec![
                 (HeaderName::PAssertedIdentity, number.clone()),
                 (HeaderName::PPreferredIdentity, number),
             ];
             wanted.extend(privacy);
-            assert_eq!(asserted(&shown, &trunk, host, account), wanted);
+            assert_eq!(
+                asserted_identity_headers(&shown, &trunk, host, account),
+                wanted
+            );
         }
     }
 
     #[test]
     fn phone_reads_name_of_the_other_side_in_either_header() {
         let ours = IpAddr::from([192, 0, 2, 1]);
-        let mut shown = Shown {
+        let mut shown = PresentedCallerId {
             number: "1002".to_owned(),
             display: "陈 \"Bo\"".to_owned(),
             hidden: false,
         };
-        let told = connected(&shown, ours, true);
+        let told = connected_party_headers(&shown, ours, true);
         let party = "\"陈 \\\"Bo\\\"\" <sip:1002@192.0.2.1>";
         assert_eq!(told[0].1, party);
         let legacy = format!("{party};party=called;privacy=off;screen=yes");
         assert_eq!(told[1].1, legacy);
         shown.hidden = true;
-        let told = connected(&shown, ours, false);
+        let told = connected_party_headers(&shown, ours, false);
         assert!(told.iter().all(|(_, text)| !text.contains("1002")));
         let legacy = &told[1].1;
         assert!(legacy.ends_with(";party=calling;privacy=full;screen=yes"));

@@ -33,7 +33,7 @@ struct Hop {
 }
 
 /// The variables that these headers set.
-pub fn read(headers: &Headers, plan: &Numbering) -> Variables {
+pub fn parse_variables(headers: &Headers, plan: &Numbering) -> Variables {
     let mut hops = diversions(headers);
     if hops.is_empty() {
         hops = history(headers);
@@ -63,7 +63,7 @@ impl Hop {
         if self.is_private {
             return Some("anonymous".to_owned());
         }
-        let number = Subscriber::of(&self.from.uri)?.number();
+        let number = Subscriber::from_uri(&self.from.uri)?.number();
         let fits = number.len() <= limits::USER_BYTES_MAX && !number.contains(char::is_control);
         fits.then(|| numbering::e164(plan, &number).map_or(number, |number| number.to_string()))
     }
@@ -183,7 +183,7 @@ mod tests {
         let Ok(Message::Request(request)) = parse(text.as_bytes()) else {
             panic!("{lines}")
         };
-        read(&request.headers, &Numbering::default())
+        parse_variables(&request.headers, &Numbering::default())
             .into_values()
             .collect::<Vec<_>>()
             .join(" ")

@@ -1,9 +1,9 @@
 //! Tells a far end who forwarded a call to it, with the headers that phones and carriers know:
 //! Diversion (RFC 5806) and History-Info (RFC 7044).
 
-use strowger_core::call::{CallRow, LegRole, LegRow, Why};
+use strowger_core::call::{CallRow, ForwardReason, LegRole, LegRow};
 use strowger_core::pbx::forwarding::ForwardWhen;
-use strowger_core::pbx::rules::forward::Diverted;
+use strowger_core::pbx::rules::forward::DiversionEntry;
 use strowger_dialplan::numbering;
 use strowger_sip::message::{HeaderName, Uri};
 
@@ -20,13 +20,13 @@ pub fn headers(
 ) -> Vec<(HeaderName, String)> {
     let diverted = leg.map(|leg| {
         let state = shared.state.read();
-        let mut diverted = state.diverted(call, leg);
+        let mut diverted = state.diversions(call, leg);
         let site = state.site(&call.tenant);
         if let LegRole::Trunk(name, _) = &leg.role
             && let Some((site, trunk)) = site.and_then(|site| Some((site, site.trunks.get(name)?)))
         {
             for one in &mut diverted {
-                one.number = numbering::shown_over(site, trunk, &one.number);
+                one.number = numbering::format_caller_id(site, trunk, &one.number);
             }
         }
         diverted
@@ -34,11 +34,11 @@ pub fn headers(
     written(&diverted.unwrap_or_default(), to, host)
 }
 
-fn written(diverted: &[Diverted], to: &Uri, host: &str) -> Vec<(HeaderName, String)> {
+fn written(diverted: &[DiversionEntry], to: &Uri, host: &str) -> Vec<(HeaderName, String)> {
     if diverted.is_empty() {
         return Vec::new();
     }
-    let uri = |one: &Diverted| Uri::sip(Some(&one.number), host, None);
+    let uri = |one: &DiversionEntry| Uri::sip(Some(&one.number), host, None);
     // The last one comes first.
     let diversion = diverted.iter().rev();
     let diversion =
@@ -70,24 +70,24 @@ fn written(diverted: &[Diverted], to: &Uri, host: &str) -> Vec<(HeaderName, Stri
 }
 
 /// The reason in Diversion (RFC 5806 §4).
-fn reason(why: Why) -> &'static str {
+fn reason(why: ForwardReason) -> &'static str {
     match why {
-        Why::Phone | Why::Transfer => "deflection",
-        Why::Set(ForwardWhen::Always) => "unconditional",
-        Why::Set(ForwardWhen::Busy) => "user-busy",
-        Why::Set(ForwardWhen::NoAnswer) => "no-answer",
-        Why::Set(ForwardWhen::Unreachable) => "unavailable",
+        ForwardReason::Phone | ForwardReason::Transfer => "deflection",
+        ForwardReason::Set(ForwardWhen::Always) => "unconditional",
+        ForwardReason::Set(ForwardWhen::Busy) => "user-busy",
+        ForwardReason::Set(ForwardWhen::NoAnswer) => "no-answer",
+        ForwardReason::Set(ForwardWhen::Unreachable) => "unavailable",
     }
 }
 
 /// The cause in the URI of the new target (RFC 4458 §2).
-fn cause(why: Why) -> u16 {
+fn cause(why: ForwardReason) -> u16 {
     match why {
-        Why::Phone | Why::Transfer => 480,
-        Why::Set(ForwardWhen::Always) => 302,
-        Why::Set(ForwardWhen::Busy) => 486,
-        Why::Set(ForwardWhen::NoAnswer) => 408,
-        Why::Set(ForwardWhen::Unreachable) => 503,
+        ForwardReason::Phone | ForwardReason::Transfer => 480,
+        ForwardReason::Set(ForwardWhen::Always) => 302,
+        ForwardReason::Set(ForwardWhen::Busy) => 486,
+        ForwardReason::Set(ForwardWhen::NoAnswer) => 408,
+        ForwardReason::Set(ForwardWhen::Unreachable) => 503,
     }
 }
 
@@ -97,9 +97,9 @@ mod tests {
 
     #[test]
     fn two_forwards_are_told_in_both_orders() {
-        let by = |number: &str, when| Diverted {
+        let by = |number: &str, when| DiversionEntry {
             number: number.to_owned(),
-            why: Why::Set(when),
+            why: ForwardReason::Set(when),
         };
         let diverted = [
             by("1002", ForwardWhen::Always),

@@ -6,17 +6,17 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use strowger_sip::credentials::Credentials;
-use strowger_sip::endpoint::{Handler, IncomingInvite, IncomingRequest, Ways};
+use strowger_sip::endpoint::{FlowResolver, Handler, IncomingInvite, IncomingRequest};
 use strowger_sip::message::{Method, Request, Uri};
 use strowger_sip::token::LegToken;
-use strowger_sip::transport::{Flow, Room, Server, TlsClient};
+use strowger_sip::transport::{FloodBudget, Flow, TlsClient, TlsServer};
 
 use super::admission;
 use crate::Shared;
 use crate::failover::{orphaned_legs, peer_relay};
 use crate::presence::subscriptions;
 use crate::registrar::{self, bindings};
-use crate::survivability::Survivor;
+use crate::survivability::Survivability;
 use crate::trunk::{missing_ack, tls};
 
 /// The daemon's side of the endpoint.
@@ -31,7 +31,7 @@ impl SipHandler {
     }
 
     fn of(&self, token: LegToken) -> &Arc<Shared> {
-        self.shared.carrier_of(peer_relay::leg_of(token))
+        self.shared.instance_for(peer_relay::leg_of(token))
     }
 }
 
@@ -58,52 +58,52 @@ impl Handler for SipHandler {
         admission::is_too_busy(&self.shared, invite)
     }
 
-    fn is_refused_in_flood(&self, to: &Uri, room: Room) -> bool {
-        admission::is_refused_in_flood(&self.shared, to, room)
+    fn should_shed(&self, to: &Uri, room: FloodBudget) -> bool {
+        admission::should_shed(&self.shared, to, room)
     }
 
-    fn on_refusal_lost(&self, source: IpAddr) {
-        missing_ack::refusal_lost(&self.shared, source);
+    fn on_rejection_ack_timeout(&self, source: IpAddr) {
+        missing_ack::on_rejection_ack_timeout(&self.shared, source);
     }
 
     fn on_unrouted(&self, token: LegToken, raw: &[u8], flow: Flow) -> bool {
-        peer_relay::to_owner(self.of(token), token, raw, flow)
+        peer_relay::forward_to_owner(self.of(token), token, raw, flow)
     }
 
-    fn is_awaited(&self, call_id: &str) -> bool {
-        peer_relay::is_awaited(&self.shared, call_id)
+    fn is_failover_pending(&self, call_id: &str) -> bool {
+        peer_relay::is_failover_pending(&self.shared, call_id)
     }
 
     fn on_orphaned_leg(&self, token: LegToken) -> bool {
-        peer_relay::is_over(self.of(token), token)
+        peer_relay::is_call_ended(self.of(token), token)
     }
 
     fn on_orphaned_leg_ended(&self, token: LegToken) {
-        orphaned_legs::over(&self.shared, peer_relay::leg_of(token));
+        orphaned_legs::on_ended(&self.shared, peer_relay::leg_of(token));
     }
 
     fn credentials(&self, token: LegToken) -> Option<Credentials> {
         orphaned_legs::credentials(self.of(token), peer_relay::leg_of(token))
     }
 
-    fn ways_to(&self, token: LegToken) -> Option<Ways> {
-        bindings::to_phone(self.of(token), peer_relay::leg_of(token))
+    fn flow_resolver(&self, token: LegToken) -> Option<FlowResolver> {
+        bindings::flow_resolver(self.of(token), peer_relay::leg_of(token))
     }
 
-    fn server_at(&self, remote: SocketAddr) -> Option<Server> {
+    fn tls_server_at(&self, remote: SocketAddr) -> Option<TlsServer> {
         tls::server_at(&self.shared, remote)
     }
 
-    fn clients_at(&self, remote: SocketAddr) -> Vec<TlsClient> {
+    fn tls_clients_at(&self, remote: SocketAddr) -> Vec<TlsClient> {
         tls::clients_at(&self.shared, remote)
     }
 
-    fn server_proved(&self, remote: SocketAddr, outcome: Result<(), String>) {
-        tls::server_proved(&self.shared, remote, outcome);
+    fn on_tls_handshake(&self, remote: SocketAddr, outcome: Result<(), String>) {
+        tls::on_tls_handshake(&self.shared, remote, outcome);
     }
 
-    fn admits_origin(&self, origin: &str) -> bool {
-        tls::admits_origin(&self.shared, origin)
+    fn allows_origin(&self, origin: &str) -> bool {
+        tls::allows_origin(&self.shared, origin)
     }
 
     fn send_via(&self, flow: Flow, bytes: Bytes) -> bool {
@@ -111,9 +111,9 @@ impl Handler for SipHandler {
         let is_cut_off = !self.shared.cluster.lease_valid();
         let survivor = self
             .shared
-            .survivor()
+            .survivability()
             .filter(|survivor| is_cut_off && survivor.is_seeded());
-        peer_relay::to_holder(
+        peer_relay::forward_to_holder(
             survivor.map_or(&self.shared, |survivor| &**survivor.telephony()),
             flow,
             bytes,
@@ -123,7 +123,10 @@ impl Handler for SipHandler {
     fn sends_without_lease(&self, leg: Option<LegToken>) -> bool {
         match leg {
             Some(token) => self.of(token).is_local,
-            None => self.shared.survivor().is_some_and(Survivor::is_seeded),
+            None => self
+                .shared
+                .survivability()
+                .is_some_and(Survivability::is_seeded),
         }
     }
 }

@@ -2,12 +2,12 @@
 //! that the two ends of a bridge send each other.
 
 use strowger_core::ids::LegId;
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_media::Digit;
 use tracing::debug;
 
 use crate::Shared;
-use crate::legs::dtmf::{self, Press};
+use crate::legs::dtmf::{self, DtmfPress};
 
 /// The type of a key press as we write it.
 pub const KEY_TYPE: &str = "application/dtmf-relay";
@@ -16,16 +16,16 @@ const PRESS_MS: u32 = 160;
 
 /// Takes in an INFO of a leg. A key press is passed to the call, and unless it belongs to a code to the other
 /// end of the bridge, in the way that it knows. Any other content goes there as it is.
-pub fn pass(shared: &Shared, leg: LegId, content_type: &str, body: bytes::Bytes) {
+pub fn on_info(shared: &Shared, leg: LegId, content_type: &str, body: bytes::Bytes) {
     let key = key_of_info(content_type, &body);
     if let Some(digit) = key.and_then(|key| Digit::from_char(key.as_char())) {
         let ms = field(&body, "duration").and_then(|ms| ms.parse().ok());
         let ms = ms.unwrap_or(PRESS_MS);
-        return dtmf::told(shared, leg, Press { digit, ms });
+        return dtmf::on_info_dtmf(shared, leg, DtmfPress { digit, ms });
     }
     for other in peers(shared, leg) {
-        if let Some(sip) = shared.legs.sip(other)
-            && let Err(why) = sip.info(content_type, body.clone())
+        if let Some(sip) = shared.legs.sip_leg(other)
+            && let Err(why) = sip.send_info(content_type, body.clone())
         {
             debug!(%leg, %why, "cannot send INFO");
         }
@@ -43,12 +43,12 @@ pub fn peers(shared: &Shared, leg: LegId) -> Vec<LegId> {
     // A party that is asked about a transfer counts as well.
     let peers = row
         .into_iter()
-        .flat_map(|row| row.peers(leg).chain(row.counterpart(leg)));
+        .flat_map(|row| row.peers(leg).chain(row.consult_peer(leg)));
     peers.map(|peer| peer.id).collect()
 }
 
 /// A key press as the body of an INFO.
-pub fn key_body(press: Press) -> String {
+pub fn dtmf_body(press: DtmfPress) -> String {
     format!("Signal={}\r\nDuration={}\r\n", press.digit, press.ms)
 }
 
@@ -62,7 +62,7 @@ fn field<'b>(body: &'b [u8], name: &str) -> Option<&'b str> {
 
 /// The key named in an INFO, in either of the two forms that phones use: `Signal=5` in
 /// application/dtmf-relay, the key alone in application/dtmf.
-fn key_of_info(content_type: &str, body: &[u8]) -> Option<Key> {
+fn key_of_info(content_type: &str, body: &[u8]) -> Option<DtmfDigit> {
     let kind = content_type.split(';').next()?.trim();
     let key = if kind.eq_ignore_ascii_case(KEY_TYPE) {
         field(body, "signal")?
@@ -73,11 +73,11 @@ fn key_of_info(content_type: &str, body: &[u8]) -> Option<Key> {
     };
     // Some phones write the event codes 10 to 15 for *, # and A to D.
     if let Ok(event) = key.parse() {
-        return Key::parse(Digit::from_event(event)?.as_char());
+        return DtmfDigit::parse(Digit::from_event(event)?.as_char());
     }
     let mut chars = key.chars();
     let first = chars.next()?;
-    Key::parse(first).filter(|_| chars.next().is_none())
+    DtmfDigit::parse(first).filter(|_| chars.next().is_none())
 }
 
 #[cfg(test)]
@@ -86,7 +86,8 @@ mod tests {
 
     #[test]
     fn keys_are_read_from_both_kinds_of_info() {
-        let key = |kind: &str, body: &str| key_of_info(kind, body.as_bytes()).map(Key::as_char);
+        let key =
+            |kind: &str, body: &str| key_of_info(kind, body.as_bytes()).map(DtmfDigit::as_char);
         let relay = "application/dtmf-relay";
         assert_eq!(key(relay, "Signal=5\r\nDuration=160\r\n"), Some('5'));
         assert_eq!(key(relay, "Duration=160\r\nSignal= * \r\n"), Some('*'));
@@ -107,10 +108,10 @@ mod tests {
     #[test]
     fn written_keys_are_read_again() {
         let digit = Digit::from_char('#').expect("a key");
-        let body = key_body(Press { digit, ms: 90 });
+        let body = dtmf_body(DtmfPress { digit, ms: 90 });
         assert_eq!(body, "Signal=#\r\nDuration=90\r\n");
         let key = key_of_info(KEY_TYPE, body.as_bytes());
-        assert_eq!(key.map(Key::as_char), Some('#'));
+        assert_eq!(key.map(DtmfDigit::as_char), Some('#'));
         assert_eq!(field(body.as_bytes(), "duration"), Some("90"));
     }
 }

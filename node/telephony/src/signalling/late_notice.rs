@@ -20,8 +20,8 @@ use tokio::sync::Notify;
 use tracing::debug;
 
 use crate::Shared;
-use crate::audio::playback::{key_of, system_prompt};
-use crate::legs::{accept, report};
+use crate::audio::playback::{leg_key, system_prompt};
+use crate::legs::{accept_sdp, report_event};
 
 /// The notice is cut off after this time.
 const LONGEST: Duration = Duration::from_secs(5);
@@ -52,10 +52,10 @@ pub fn language(state: &State, call: &CallRow, role: &LegRole) -> Option<Languag
 
 /// Called when a leg is to be ended. True if its far end has just answered and hears the notice
 /// first; then the leg ends by itself.
-pub fn comes_first(shared: &Arc<Shared>, leg: LegId, cause: Cause) -> bool {
-    let known = shared.legs.with(leg, |entry| {
+pub fn play_before_hangup(shared: &Arc<Shared>, leg: LegId, cause: Cause) -> bool {
+    let known = shared.legs.with_entry(leg, |entry| {
         let again = entry.late_notice.ending.replace(cause).is_some();
-        let heard = entry.has_agreed();
+        let heard = entry.is_negotiated();
         let sip = entry.sip.clone().filter(|_| !again);
         sip.filter(|_| entry.late_notice.language.is_some())
             .map(|sip| (sip, heard))
@@ -74,8 +74,8 @@ pub fn comes_first(shared: &Arc<Shared>, leg: LegId, cause: Cause) -> bool {
 
 /// The far end answered a leg that we have ended already. The answer of a carrier is reported although nobody hears
 /// a notice there: it costs a minute.
-pub fn crossed(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
-    let known = shared.legs.with(leg, |entry| {
+pub fn on_crossed_answer(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
+    let known = shared.legs.with_entry(leg, |entry| {
         let ending = entry.late_notice.ending.unwrap_or(Cause::NORMAL);
         let told = entry.late_notice.until.is_some();
         entry.sip.clone().map(|sip| (sip, ending, told))
@@ -84,15 +84,15 @@ pub fn crossed(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
     let Some((sip, ending, told)) = known.flatten() else {
         return;
     };
-    let taken = sdp.is_some_and(|sdp| accept(shared, leg, sdp).is_ok());
+    let taken = sdp.is_some_and(|sdp| accept_sdp(shared, leg, sdp).is_ok());
     let told = told || taken && may_be_told(shared, leg, ending) && tell(shared, leg, sip.clone());
-    let facts = shared.legs.with(leg, |entry| {
+    let facts = shared.legs.with_entry(leg, |entry| {
         let notice = &entry.late_notice;
         let is_billed = notice.language.is_none() && notice.ending.is_some();
-        (told || is_billed).then(|| entry.facts(&shared.vault))
+        (told || is_billed).then(|| entry.answer_details(&shared.vault))
     });
     if let Some(facts) = facts.flatten() {
-        report(shared, leg, LegEvent::Answered(facts));
+        report_event(shared, leg, LegEvent::Answered(facts));
     }
     if !told {
         end(leg, &sip, ending);
@@ -101,25 +101,25 @@ pub fn crossed(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
 
 /// True once we have begun to end this leg.
 pub fn is_ended(shared: &Shared, leg: LegId) -> bool {
-    let ended = |entry: &mut crate::legs::Entry| {
+    let ended = |entry: &mut crate::legs::LegEntry| {
         entry.late_notice.ending.is_some() && entry.late_notice.language.is_some()
     };
-    shared.legs.with(leg, ended).unwrap_or(false)
+    shared.legs.with_entry(leg, ended).unwrap_or(false)
 }
 
 /// The notice has been played.
-pub fn said(shared: &Shared, leg: LegId) {
+pub fn on_played(shared: &Shared, leg: LegId) {
     let said = shared
         .legs
-        .with(leg, |entry| entry.late_notice.said.clone());
+        .with_entry(leg, |entry| entry.late_notice.said.clone());
     if let Some(said) = said {
         said.notify_one();
     }
 }
 
 /// How much time is left for the notice on this leg.
-pub fn left(shared: &Shared, leg: LegId) -> Option<Duration> {
-    let until = shared.legs.with(leg, |entry| entry.late_notice.until);
+pub fn time_left(shared: &Shared, leg: LegId) -> Option<Duration> {
+    let until = shared.legs.with_entry(leg, |entry| entry.late_notice.until);
     let until = until.flatten()?;
     Some(until.saturating_duration_since(Instant::now()))
 }
@@ -138,7 +138,9 @@ fn may_be_told(shared: &Shared, leg: LegId, cause: Cause) -> bool {
     let row = state.calls.get(&call);
     let own = row.and_then(|row| Some((row, &row.leg(leg)?.role)));
     own.is_some_and(|(row, role)| match role {
-        LegRole::Agent(agent) => row.agent.as_ref() != Some(agent) && !row.is_called_anew(leg),
+        LegRole::Agent(agent) => {
+            row.agent.as_ref() != Some(agent) && !row.is_auto_answer_redial(leg)
+        }
         LegRole::Caller | LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => {
             false
         }
@@ -147,7 +149,9 @@ fn may_be_told(shared: &Shared, leg: LegId, cause: Cause) -> bool {
 
 /// Plays the notice and then ends the leg. False when it cannot be played.
 fn tell(shared: &Arc<Shared>, leg: LegId, sip: Leg) -> bool {
-    let language = shared.legs.with(leg, |entry| entry.late_notice.language);
+    let language = shared
+        .legs
+        .with_entry(leg, |entry| entry.late_notice.language);
     let Some(language) = language.flatten() else {
         return false;
     };
@@ -162,28 +166,28 @@ fn tell(shared: &Arc<Shared>, leg: LegId, sip: Leg) -> bool {
     }
     let longest = (length + SLACK).min(LONGEST);
     let audio = Audio::Say(language, Announcement::CallerLeft);
-    let said = shared.legs.with(leg, |entry| {
+    let said = shared.legs.with_entry(leg, |entry| {
         entry.late_notice.until = Some(Instant::now() + longest);
         entry.late_notice.said.clone()
     });
     let Some((token, said)) = shared.legs.next_play(leg, audio).zip(said) else {
         return false;
     };
-    let key = key_of(leg);
+    let key = leg_key(leg);
     // The leg may still hear what came before the answer.
     let _ = shared.engine.unbridge(key);
     if let Err(why) = shared.engine.play(key, words, Repeat::Once, token) {
         debug!(%leg, %why, "cannot notify an agent who answered too late");
         shared
             .legs
-            .with(leg, |entry| entry.late_notice.until = None);
+            .with_entry(leg, |entry| entry.late_notice.until = None);
         return false;
     }
     let shared = Arc::clone(shared);
     tokio::spawn(async move {
         // If it takes too long, it is cut off.
         let _ = tokio::time::timeout(longest, said.notified()).await;
-        let ending = shared.legs.with(leg, |entry| {
+        let ending = shared.legs.with_entry(leg, |entry| {
             entry.late_notice.until = None;
             entry.late_notice.ending
         });

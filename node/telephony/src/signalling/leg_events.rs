@@ -18,7 +18,7 @@ use crate::Shared;
 const WAITING_MAX: usize = 128;
 
 /// An event on its way.
-pub struct Report {
+pub struct QueuedLegEvent {
     /// The leg it belongs to. An event that arrives after its leg has ended finds no entry.
     pub leg: LegId,
     /// The leg's token in the SIP endpoint.
@@ -69,7 +69,7 @@ pub fn sink(shared: &Arc<Shared>, leg: LegId) -> LegSink {
             dropped.fetch_add(1, Ordering::Relaxed);
             return;
         };
-        let report = Report {
+        let report = QueuedLegEvent {
             leg,
             token,
             event,

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use strowger_actors::probe::is_reachable;
 use strowger_core::call::LegTarget;
-use strowger_sip::message::{HeaderName, Method, Uri, host_of, new_request};
+use strowger_sip::message::{HeaderName, Method, Uri, format_host, new_request};
 use strowger_sip::transport::{Flow, connection_error};
 
 use crate::Shared;
-use crate::legs::{NodeLegs, route_of};
+use crate::legs::{NodeLegs, route_set};
 use crate::trunk::routing::loose_route;
 
 /// SIP retransmits the request twice within this time.
@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// Asks all contacts of a phone, or all addresses of a trunk's host. The best of their answers; 408
 /// if none answers.
-pub(crate) async fn ask(
+pub(crate) async fn probe_all(
     shared: &Arc<Shared>,
     targets: &[(IpAddr, LegTarget)],
     outbound_proxy: Option<&str>,
@@ -31,10 +31,10 @@ pub(crate) async fn ask(
             continue;
         };
         for flow in legs.flows(*address, target, proxy.as_ref().unwrap_or(&uri), 0) {
-            let (shared, mut route) = (Arc::clone(shared), route_of(target).to_vec());
+            let (shared, mut route) = (Arc::clone(shared), route_set(target).to_vec());
             route.extend(proxy.as_ref().map(loose_route));
             let uri = uri.clone();
-            asking.spawn(async move { ask_one(&shared, uri, &route, flow).await });
+            asking.spawn(async move { probe_one(&shared, uri, &route, flow).await });
         }
     }
     let mut worst = 408;
@@ -53,7 +53,7 @@ pub(crate) async fn ask(
 }
 
 /// Asks one far end. Returns the status of its answer; `None` if there was none in time.
-pub(crate) async fn ask_one(
+pub(crate) async fn probe_one(
     shared: &Arc<Shared>,
     uri: Uri,
     route: &[String],
@@ -65,8 +65,10 @@ pub(crate) async fn ask_one(
     for proxy in route {
         request.headers.push(HeaderName::Route, proxy.as_str());
     }
-    let us = endpoint.seen_from(flow.remote.ip(), flow.local).ip();
-    let us = format!("<sip:{}>", host_of(us));
+    let us = endpoint
+        .advertised_address(flow.remote.ip(), flow.local)
+        .ip();
+    let us = format!("<sip:{}>", format_host(us));
     request.headers.push(HeaderName::From, us);
     request.headers.push(HeaderName::To, to);
     request.headers.push(HeaderName::Accept, "application/sdp");
@@ -76,8 +78,8 @@ pub(crate) async fn ask_one(
         .filter(|response| connection_error(response).is_none())
         .map(|response| response.status);
     match status {
-        Some(_) => shared.names.answers(flow.remote),
-        None if shared.cluster.lease_valid() => shared.names.silent(flow.remote),
+        Some(_) => shared.names.mark_responsive(flow.remote),
+        None if shared.cluster.lease_valid() => shared.names.mark_unresponsive(flow.remote),
         None => {}
     }
     status

@@ -6,7 +6,7 @@
 //! Lamps name a call that rings without its dialog ([`PICKUP_TAG`]).
 
 use strowger_core::call::rules::join::OtherLeg;
-use strowger_core::call::{Caller, Cause, Desired, LegRow};
+use strowger_core::call::{Caller, Cause, DesiredLegState, LegRow};
 use strowger_core::ids::LegId;
 use strowger_sip::message::{HeaderName, Replaces, Request};
 use strowger_sip::subscription::PICKUP_TAG;
@@ -32,8 +32,8 @@ fn leg_of_lamp(dialog: &Replaces, from: &Caller) -> Option<LegId> {
 /// The call of a leg that rings.
 fn leg_rung(shared: &Shared, leg: LegId) -> Option<OtherLeg> {
     let state = shared.state.read();
-    let call = state.call_with(leg)?;
-    let rings = |row: &LegRow| row.is_live() && row.want == Desired::Alert;
+    let call = state.call_of_leg(leg)?;
+    let rings = |row: &LegRow| row.is_live() && row.want == DesiredLegState::Alert;
     let call = call.leg(leg).is_some_and(rings).then_some(call.id)?;
     Some(OtherLeg { call, leg })
 }
@@ -49,17 +49,17 @@ fn ahead(shared: &Shared, leg: LegId) -> Option<u64> {
 fn token_in(shared: &Shared, dialog: &Replaces) -> Option<LegToken> {
     let endpoint = shared.endpoint()?;
     let mut tags = [&dialog.to_tag, &dialog.from_tag].into_iter();
-    tags.find_map(|tag| endpoint.tokens().from_tag(tag))
+    tags.find_map(|tag| endpoint.token_key().from_tag(tag))
 }
 
 /// The entry that made the leg of a dialog, if this node has not applied it yet.
-pub fn entry_ahead(shared: &Shared, dialog: &Replaces) -> Option<u64> {
+pub fn unapplied_index(shared: &Shared, dialog: &Replaces) -> Option<u64> {
     let token = token_in(shared, dialog)?;
     ahead(shared, peer_relay::leg_of(token))
 }
 
 /// True if an INVITE names a dialog that we have or had, and wants the place of its party.
-pub fn names_ours(shared: &Shared, request: &Request) -> bool {
+pub fn targets_own_dialog(shared: &Shared, request: &Request) -> bool {
     let value = request.headers.get(&HeaderName::Replaces);
     let dialog = value.and_then(Replaces::parse);
     dialog.is_some_and(|dialog| token_in(shared, &dialog).is_some())
@@ -67,13 +67,13 @@ pub fn names_ours(shared: &Shared, request: &Request) -> bool {
 
 /// The same for the leg whose place the sender of an INVITE wants. A lamp's name for a leg has no
 /// MAC, so that it can name an entry that never comes.
-pub fn wanted_ahead(shared: &Shared, request: &Request, from: &Caller) -> Option<u64> {
+pub fn unapplied_target_index(shared: &Shared, request: &Request, from: &Caller) -> Option<u64> {
     let value = request.headers.get(&HeaderName::Replaces)?;
-    let dialog = Replaces::parse(value).filter(|_| from.is_proven())?;
+    let dialog = Replaces::parse(value).filter(|_| from.is_authenticated())?;
     if dialog.to_tag == PICKUP_TAG {
         return ahead(shared, leg_of_lamp(&dialog, from)?);
     }
-    entry_ahead(shared, &dialog)
+    unapplied_index(shared, &dialog)
 }
 
 /// Waits until this node has applied an entry, or for a moment if there is no such entry.
@@ -84,9 +84,9 @@ pub async fn catch_up(shared: &Shared, index: u64) {
 }
 
 /// The live leg of a dialog.
-pub fn leg_named(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
+pub fn find_leg(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
     let endpoint = shared.endpoint()?;
-    let tokens = endpoint.tokens();
+    let tokens = endpoint.token_key();
     // Some phones write the tags as they see them, not as we do.
     let (to, from) = (&dialog.to_tag, &dialog.from_tag);
     let named = [(to, from), (from, to)].into_iter();
@@ -95,14 +95,14 @@ pub fn leg_named(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
     let leg = peer_relay::leg_of(token);
     let (call, sip_call_id, checkpoint) = {
         let state = shared.state.read();
-        let call = state.call_with(leg)?;
+        let call = state.call_of_leg(leg)?;
         let row = call.leg(leg).filter(|row| row.is_live())?;
         (call.id, row.sip_call_id.clone(), row.checkpoint.clone())
     };
     let is_named = dialog.call_id == sip_call_id || dialog.call_id == tokens.call_id(token);
     let known = checkpoint.as_deref();
-    let known = known.and_then(|bytes| Checkpoint::read(bytes, &shared.vault));
-    let known = known.and_then(|known| known.dialog(endpoint, leg));
+    let known = known.and_then(|bytes| Checkpoint::decode(bytes, &shared.vault));
+    let known = known.and_then(|known| known.into_dialog(endpoint, leg));
     let is_peer = known.is_none_or(|known| known.remote_tag == *theirs);
     (is_named && is_peer).then_some(OtherLeg { call, leg })
 }
@@ -126,7 +126,7 @@ pub fn leg_without_tag(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
 ///
 /// # Errors
 /// The cause for which the INVITE is refused.
-pub fn wanted(
+pub fn target_leg(
     shared: &Shared,
     request: &Request,
     from: &Caller,
@@ -137,13 +137,13 @@ pub fn wanted(
     };
     let dialog = Replaces::parse(value).filter(|_| values.next().is_none());
     let dialog = dialog.ok_or(MALFORMED)?;
-    if !from.is_proven() {
+    if !from.is_authenticated() {
         return Err(Cause::NO_DIALOG);
     }
     let leg = if dialog.to_tag == PICKUP_TAG {
         leg_of_lamp(&dialog, from).and_then(|leg| leg_rung(shared, leg))
     } else {
-        leg_named(shared, &dialog)
+        find_leg(shared, &dialog)
     };
     let leg = leg.ok_or(Cause::NO_DIALOG)?;
     let is_answered = {
@@ -171,7 +171,7 @@ mod tests {
             from_tag: PICKUP_TAG.to_owned(),
             early_only: false,
         };
-        let phone = Caller::at_extension("1001".into());
+        let phone = Caller::from_extension("1001".into());
         assert_eq!(leg_of_lamp(&dialog, &phone), Some(leg));
         let over_trunk = Caller {
             extension: None,

@@ -9,15 +9,15 @@ use strowger_actors::ports::LegEvent;
 use strowger_core::call::data::{Variables, is_private};
 use strowger_core::ids::LegId;
 use strowger_core::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
-use strowger_core::ivr::speech::Key;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_media::stream::{Duplex, Input, Output, PlayoutQueue};
 use tokio::sync::mpsc;
 
 use super::connection::{Connection, Failure};
 use super::protocol::{self, Request, TEXT_BYTES};
 use super::{Stream, runtime};
-use crate::audio::playback::key_of;
-use crate::legs::report;
+use crate::audio::playback::leg_key;
+use crate::legs::report_event;
 use crate::{Shared, limits};
 
 /// Connects a leg to the bot of the step with this prompt number.
@@ -36,7 +36,7 @@ pub(crate) fn start(shared: &Arc<Shared>, leg: LegId, prompt: u32) {
             data: Variables::new(),
             status: BotStatus::Failed(BotFailure::Unreachable),
         };
-        report(&own, leg, LegEvent::Bot(prompt, failed));
+        report_event(&own, leg, LegEvent::Bot(prompt, failed));
     });
 }
 
@@ -44,20 +44,20 @@ pub(crate) fn start(shared: &Arc<Shared>, leg: LegId, prompt: u32) {
 pub(crate) fn stop(shared: &Shared, leg: LegId) {
     if shared
         .legs
-        .with(leg, |entry| entry.bot.take())
+        .with_entry(leg, |entry| entry.bot.take())
         .flatten()
         .is_some()
     {
         // The leg may have just ended.
-        let _ = shared.engine.stream(key_of(leg), None);
+        let _ = shared.engine.stream(leg_key(leg), None);
     }
 }
 
 /// Forwards a DTMF digit to the bot of a leg, if it has one.
-pub(crate) fn send_dtmf(shared: &Shared, leg: LegId, key: Key) {
+pub(crate) fn send_dtmf(shared: &Shared, leg: LegId, key: DtmfDigit) {
     shared
         .legs
-        .with(leg, |entry| entry.bot.as_ref()?.try_send(key).ok());
+        .with_entry(leg, |entry| entry.bot.as_ref()?.try_send(key).ok());
 }
 
 struct Session {
@@ -67,7 +67,7 @@ struct Session {
     playout: PlayoutQueue,
     outputs: mpsc::Receiver<Output>,
     /// Closed when the leg ends or leaves the step.
-    digits: mpsc::Receiver<Key>,
+    digits: mpsc::Receiver<DtmfDigit>,
     /// Variables that are not reported yet.
     data: Variables,
     /// The bot has sent audio or data, perhaps to an earlier owner.
@@ -86,7 +86,7 @@ impl Session {
         let (stream, is_active) = {
             let state = shared.state.read();
             let call = state.calls.get(&id)?;
-            let ivr = call.guided().filter(|ivr| ivr.run.prompt == prompt)?;
+            let ivr = call.ivr().filter(|ivr| ivr.run.prompt == prompt)?;
             let (name, spec) = state
                 .site(&call.tenant)?
                 .bots
@@ -111,8 +111,10 @@ impl Session {
             sender.take_if(|sender| sender.try_send(output).is_err());
         });
         let (keypad, digits) = mpsc::channel(limits::BOT_DIGITS);
-        shared.legs.with(leg, |entry| entry.bot = Some(keypad))?;
-        shared.engine.stream(key_of(leg), Some(duplex)).ok()?;
+        shared
+            .legs
+            .with_entry(leg, |entry| entry.bot = Some(keypad))?;
+        shared.engine.stream(leg_key(leg), Some(duplex)).ok()?;
         Some(Self {
             stream,
             leg,
@@ -301,7 +303,7 @@ impl Session {
     fn report(&mut self, status: BotStatus) {
         if !self.has_left() {
             let data = std::mem::take(&mut self.data);
-            report(
+            report_event(
                 &self.stream.shared,
                 self.leg,
                 LegEvent::Bot(self.prompt, BotReport { data, status }),

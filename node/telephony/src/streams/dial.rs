@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use rustls_pki_types::ServerName;
 use strowger_core::site::StreamSpec;
-use strowger_platform::http_client::{Credential, LATE, authorities, oauth, proxy, tls_config};
+use strowger_platform::http_client::{
+    Credential, LATE, oauth, parse_ca_certificates, proxy, tls_config,
+};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
@@ -76,7 +78,7 @@ async fn handshake(
             }
             let login = proxy
                 .username()
-                .map(|user| oauth::basic(user, proxy.password().unwrap_or_default()));
+                .map(|user| oauth::basic_auth(user, proxy.password().unwrap_or_default()));
             tunnel(transport, &format!("{host}:{port}"), login).await?
         }
     };
@@ -105,7 +107,7 @@ async fn tls(
     host: &str,
     pem: Option<&str>,
 ) -> Result<Box<dyn Transport>, Error> {
-    let config = tls_config(&authorities(pem.unwrap_or_default())?)?;
+    let config = tls_config(&parse_ca_certificates(pem.unwrap_or_default())?)?;
     let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())?;
     Ok(Box::new(
         TlsConnector::from(Arc::new(config))

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use strowger_core::ids::RecordingId;
-use strowger_core::recording::Tape;
+use strowger_core::recording::RecordedLegs;
 use strowger_media::LegKey;
 use strowger_media::stream::{FRAME_TIME, Tap};
 
@@ -22,7 +22,7 @@ const TRACKS: [&str; 2] = ["inbound", "outbound"];
 pub(super) type Taps = Mutex<BTreeMap<(RecordingId, u32), BTreeMap<String, Arc<Mutex<Tap>>>>>;
 
 /// Starts the streams of a recorded conversation, or changes their sources.
-pub(crate) fn follow(shared: &Arc<Shared>, tape: &Tape, channels: [&[LegKey]; 2]) {
+pub(crate) fn start_or_update(shared: &Arc<Shared>, tape: &RecordedLegs, channels: [&[LegKey]; 2]) {
     let wanted = streams_for(shared, tape).unwrap_or_default();
     let key = (tape.recording, tape.epoch);
     let mut taps = shared.streams.taps.lock();
@@ -55,7 +55,7 @@ pub(crate) fn follow(shared: &Arc<Shared>, tape: &Tape, channels: [&[LegKey]; 2]
 }
 
 /// Sends silence from now on, which keeps a recogniser's session and timeline intact.
-pub(crate) fn mute(shared: &Shared, tape: &Tape) {
+pub(crate) fn mute(shared: &Shared, tape: &RecordedLegs) {
     let taps = shared.streams.taps.lock();
     for tap in taps
         .get(&(tape.recording, tape.epoch))
@@ -66,7 +66,7 @@ pub(crate) fn mute(shared: &Shared, tape: &Tape) {
     }
 }
 
-fn streams_for(shared: &Arc<Shared>, tape: &Tape) -> Option<Vec<Stream>> {
+fn streams_for(shared: &Arc<Shared>, tape: &RecordedLegs) -> Option<Vec<Stream>> {
     let id = shared
         .legs
         .call_of(*tape.customers.first().or(tape.others.first())?)?;

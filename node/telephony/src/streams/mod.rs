@@ -63,7 +63,7 @@ impl Stream {
         call: &CallRow,
         mut parameters: Variables,
     ) -> Self {
-        let (from, to) = call.ends();
+        let (from, to) = call.calling_and_called();
         let from = if call.from.hidden { "anonymous" } else { from };
         parameters.insert("from_number".to_owned(), from.to_owned());
         parameters.insert("to_number".to_owned(), to.to_owned());

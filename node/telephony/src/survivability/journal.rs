@@ -29,7 +29,7 @@ const DIRECTORY: &str = "emergency";
 const INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(shared: Arc<Shared>, log: Arc<LocalLog>) {
-    let directory = shared.disk.folder().join(DIRECTORY);
+    let directory = shared.disk.dir().join(DIRECTORY);
     let found = directory.clone();
     // Each CDR, with whether it is final. Those of an earlier process are.
     let mut entries = spawn_blocking(move || read(&found))
@@ -69,7 +69,7 @@ pub(super) async fn run(shared: Arc<Shared>, log: Arc<LocalLog>) {
 
 async fn commit(shared: &Shared, cdr: &CdrRow) -> bool {
     let command = Command::LocalCallEnded(Box::new(cdr.clone()));
-    let is_readable = shared.state.read().has_level(command.level());
+    let is_readable = shared.state.read().has_level(command.feature_level());
     is_readable && shared.commands.propose(&command, PROPOSE).await == Ok(Reply::Done)
 }
 

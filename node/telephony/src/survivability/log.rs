@@ -12,7 +12,7 @@ use strowger_core::call::{Cause, Disposition};
 use strowger_core::emergency::rules::survivability::LOCAL_INDEX;
 use strowger_core::ids::{CallId, CdrId, NodeId};
 use strowger_core::ports::{
-    Machine, Meta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, Row, Rows, RowsRead,
+    EntryMeta, Machine, Outcome, Proposal, ProposeFuture, Proposer, RequestId, Row, Rows, RowsRead,
     Table,
 };
 use strowger_core::state::command::Command;
@@ -106,7 +106,7 @@ impl LocalLog {
             return;
         }
         inner.seeded_at = Some(replicated.meta.index);
-        inner.rows.seed = replicated.local_rows(self.node);
+        inner.rows.seed = replicated.survivability_rows(self.node);
         drop(replicated);
         inner.rows.seed.sort();
         inner.machine.restore(&inner.rows);
@@ -120,7 +120,7 @@ impl LocalLog {
         let (state, lost) = (self.state.read(), (Disposition::NodeLost, Cause::NODE_LOST));
         let live = state.calls.values().map(|call| {
             (
-                CdrRow::of(CdrId(0), call, wall(), call.ending.unwrap_or(lost)),
+                CdrRow::from_call(CdrId(0), call, wall(), call.ending.unwrap_or(lost)),
                 false,
             )
         });
@@ -152,7 +152,7 @@ impl LocalLog {
     fn apply(&self, command: Vec<u8>) -> Outcome {
         let inner = &mut *self.inner.lock();
         inner.index += 1;
-        let meta = Meta {
+        let meta = EntryMeta {
             index: inner.index,
             stamp_ms: self.state.read().meta.clock.stamp_of(wall()),
         };
@@ -165,7 +165,7 @@ impl LocalLog {
             inner
                 .machine
                 .apply(&mut inner.rows, meta, &[Proposal { request, command }]);
-        inner.machine.published(meta.index);
+        inner.machine.on_published(meta.index);
         self.changed.notify_one();
         replies.pop().map_or(Outcome::NoQuorum, Outcome::Committed)
     }
@@ -176,7 +176,7 @@ impl Proposer for LocalLog {
         Box::pin(async move { self.apply(command) })
     }
 
-    fn propose_again(
+    fn retry_proposal(
         &self,
         _request: RequestId,
         command: Vec<u8>,

@@ -29,13 +29,13 @@ const OUTAGE: Duration = Duration::from_secs(3);
 pub const REGISTRATION_S: u32 = 30;
 
 /// The part of a node that works without quorum.
-pub struct Survivor {
+pub struct Survivability {
     local: Arc<Shared>,
     log: Arc<LocalLog>,
     lease_lost_at: Mutex<Option<Instant>>,
 }
 
-impl Survivor {
+impl Survivability {
     pub(crate) fn start(main: &Arc<Shared>, local: Arc<Shared>, log: Arc<LocalLog>) -> Self {
         strowger_supervisor::spawn("emergency-timers", &log, LocalLog::tick);
         strowger_supervisor::spawn(
@@ -50,7 +50,7 @@ impl Survivor {
         }
     }
 
-    pub(crate) fn note_lease(&self, is_valid: bool) {
+    pub(crate) fn set_lease_valid(&self, is_valid: bool) {
         let mut lost_at = self.lease_lost_at.lock();
         *lost_at = (!is_valid).then(|| lost_at.unwrap_or_else(Instant::now));
     }
@@ -72,7 +72,7 @@ impl Survivor {
     }
 
     /// The service address of each live call.
-    pub fn pinned(&self) -> Vec<IpAddr> {
+    pub fn pinned_addresses(&self) -> Vec<IpAddr> {
         self.local
             .state
             .read()
@@ -85,32 +85,38 @@ impl Survivor {
 
 impl Shared {
     /// The part that works without quorum; `None` in that part itself.
-    pub fn survivor(&self) -> Option<&Survivor> {
+    pub fn survivability(&self) -> Option<&Survivability> {
         self.survivor.get()
     }
 
     /// Telephony on the private state, brought up to date. `None` if there is no emergency route.
-    pub(crate) fn local(&self) -> Option<&Arc<Self>> {
+    pub(crate) fn local_instance(&self) -> Option<&Arc<Self>> {
         let survivor = self
-            .survivor()
+            .survivability()
             .filter(|_| self.state.read().has_emergency_route())?;
         survivor.log.seed(&self.state);
         Some(&survivor.local)
     }
 
     /// The telephony that carries a leg: this one, or that on the private state.
-    pub(crate) fn carrier_of(self: &Arc<Self>, leg: LegId) -> &Arc<Self> {
-        let survivor = self.survivor().filter(|_| leg.index() >= LOCAL_INDEX);
+    pub(crate) fn instance_for(self: &Arc<Self>, leg: LegId) -> &Arc<Self> {
+        let survivor = self.survivability().filter(|_| leg.index() >= LOCAL_INDEX);
         survivor.map_or(self, |survivor| &survivor.local)
     }
 
     /// True if this node may register at carriers. Without quorum it does so only for an emergency callback,
     /// because that takes inbound calls away from nodes that may be alive.
-    pub(crate) fn may_register(&self) -> bool {
+    pub(crate) fn can_register(&self) -> bool {
         let has_lease = self.cluster.lease_valid();
         if !self.is_local {
             return has_lease;
         }
-        !has_lease && self.state.read().awaiting_callback(wall()).next().is_some()
+        !has_lease
+            && self
+                .state
+                .read()
+                .recent_emergency_callers(wall())
+                .next()
+                .is_some()
     }
 }

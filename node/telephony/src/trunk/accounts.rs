@@ -10,7 +10,7 @@ use strowger_sip::message::{HeaderName, NameAddr, Request, Uri};
 const BASE_DIGITS_MIN: usize = 6;
 
 /// The trunk whose account a request names best; the first one if it names none.
-pub(super) fn best<'s>(
+pub(super) fn best_match<'s>(
     site: &Site,
     request: &Request,
     trunks: &[(&'s TrunkName, &'s TrunkSpec)],

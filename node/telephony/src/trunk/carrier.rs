@@ -8,15 +8,15 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use strowger_core::call::Shown;
+use strowger_core::call::PresentedCallerId;
 use strowger_core::ids::{CallId, TenantId, TrunkName};
 use strowger_core::site::{CallerId, Site, TrunkSpec};
-use strowger_core::state::Of;
+use strowger_core::state::TenantKey;
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::{self, Subscriber};
 use strowger_sip::credentials::Credentials;
 use strowger_sip::leg::Leg;
-use strowger_sip::message::{HeaderName, NameAddr, Request, Uri, escape_user, host_of};
+use strowger_sip::message::{HeaderName, NameAddr, Request, Uri, escape_user, format_host};
 use strowger_sip::transport::Flow;
 
 use super::dns::hosts;
@@ -27,18 +27,22 @@ use crate::limits;
 use crate::security::internal_phones;
 
 /// The user part of the address that is registered for a trunk.
-pub fn line_user(shared: &Shared, tenant: &TenantId, trunk: &TrunkName) -> String {
-    shared.vault.alias(&format!("line {tenant} {trunk}"))
+pub fn contact_user(shared: &Shared, tenant: &TenantId, trunk: &TrunkName) -> String {
+    shared.vault.derive_name(&format!("line {tenant} {trunk}"))
 }
 
 /// The caller as the carrier of a trunk is told: the number has the form of those that are called there.
-pub fn shown_over(shared: &Shared, trunk: &Of<TrunkName>, shown: Shown) -> Shown {
+pub fn trunk_caller_id(
+    shared: &Shared,
+    trunk: &TenantKey<TrunkName>,
+    shown: PresentedCallerId,
+) -> PresentedCallerId {
     let state = shared.state.read();
     let site = state.site(&trunk.0);
     let spec = site.and_then(|site| Some((site, site.trunks.get(&trunk.1)?)));
     match spec {
-        Some((site, spec)) => Shown {
-            number: numbering::shown_over(site, spec, &shown.number),
+        Some((site, spec)) => PresentedCallerId {
+            number: numbering::format_caller_id(site, spec, &shown.number),
             ..shown
         },
         None => shown,
@@ -47,7 +51,7 @@ pub fn shown_over(shared: &Shared, trunk: &Of<TrunkName>, shown: Shown) -> Shown
 
 /// Name and password for the challenges of a trunk's carrier, and the realms that get an answer.
 /// `None` for a trunk without an account.
-pub fn credentials(shared: &Shared, trunk: &Of<TrunkName>) -> Option<Credentials> {
+pub fn credentials(shared: &Shared, trunk: &TenantKey<TrunkName>) -> Option<Credentials> {
     let (user, realms) = {
         let state = shared.state.read();
         let spec = state.site(&trunk.0)?.trunks.get(&trunk.1)?;
@@ -76,18 +80,18 @@ pub fn credentials(shared: &Shared, trunk: &Of<TrunkName>) -> Option<Credentials
 
 /// Lets a leg over this trunk answer the challenges of its carrier, and reach its other servers. Legs that we call
 /// can do so from the beginning.
-pub fn authenticate(shared: &Shared, trunk: Option<&Of<TrunkName>>, sip: &Leg) {
+pub fn configure_leg(shared: &Shared, trunk: Option<&TenantKey<TrunkName>>, sip: &Leg) {
     if let Some(credentials) = trunk.and_then(|trunk| credentials(shared, trunk)) {
         sip.authenticate_as(credentials);
     }
     if let Some(router) = routing::router(shared, trunk) {
-        sip.route_within(router);
+        sip.set_trunk_router(router);
     }
 }
 
 /// The trunk over which a request comes: the one whose registered address it is for, else the best
 /// one with its source address, unless a phone of the house is there.
-pub fn trunk_of<'s>(
+pub fn identify_trunk<'s>(
     shared: &Shared,
     site: &'s Site,
     request: &Request,
@@ -114,11 +118,11 @@ pub fn trunk_of<'s>(
         let trunks: Vec<_> = named
             .chain(registered().filter(|(_, trunk)| of_carrier(trunk)))
             .collect();
-        let found = accounts::best(site, request, &trunks);
+        let found = accounts::best_match(site, request, &trunks);
         found.filter(|(_, trunk)| {
-            let is_far_end = internal_phones::names_host(trunk, source) || of_carrier(trunk);
+            let is_far_end = internal_phones::has_exact_source(trunk, source) || of_carrier(trunk);
             let state = shared.state.read();
-            !internal_phones::is_phone(&state, site, request, (remote, is_far_end))
+            !internal_phones::is_internal_phone(&state, site, request, (remote, is_far_end))
         })
     };
     line.or_else(by_address).map(|(name, _)| name)
@@ -131,7 +135,7 @@ pub fn is_source(trunk: &TrunkSpec, source: IpAddr) -> bool {
 }
 
 fn is_line(shared: &Shared, site: &Site, trunk: &TrunkName, user: &str) -> bool {
-    let line = line_user(shared, &site.tenant, trunk);
+    let line = contact_user(shared, &site.tenant, trunk);
     // Hashes are compared in constant time.
     blake3::hash(line.as_bytes()) == blake3::hash(user.as_bytes())
 }
@@ -139,9 +143,14 @@ fn is_line(shared: &Shared, site: &Site, trunk: &TrunkName, user: &str) -> bool 
 /// The dialled number of an INVITE. A carrier that calls the address we registered, or our account,
 /// names the number elsewhere: in P-Called-Party-ID (RFC 7315 §4.2), or in To. If it names none, as
 /// Asterisk does that dials an account, the call is for the number of the account.
-pub fn dialled(shared: &Shared, site: &Arc<Site>, request: &Request) -> Option<Subscriber> {
+pub fn dialled_number(shared: &Shared, site: &Arc<Site>, request: &Request) -> Option<Subscriber> {
     let is_contact = |trunk: &TrunkName, user: &str| is_line(shared, site, trunk, user);
-    called(&shared.directories.of(site), site, request, is_contact)
+    called(
+        &shared.directories.for_site(site),
+        site,
+        request,
+        is_contact,
+    )
 }
 
 /// The same; `is_contact` knows the user that we registered for a trunk.
@@ -151,7 +160,7 @@ fn called(
     request: &Request,
     is_contact: impl Fn(&TrunkName, &str) -> bool,
 ) -> Option<Subscriber> {
-    let own = Subscriber::of(&request.uri)?;
+    let own = Subscriber::from_uri(&request.uri)?;
     let is_ours = |name: &TrunkName, trunk: &TrunkSpec, user: &str| {
         let account = trunk.account.as_ref();
         let account = account.filter(|account| account.registrar.is_some());
@@ -164,7 +173,7 @@ fn called(
     let called = request.headers.get(&HeaderName::PCalledPartyId);
     let called = called.and_then(NameAddr::parse);
     let named = called.into_iter().chain(request.headers.to());
-    let mut named = named.filter_map(|named| Subscriber::of(&named.uri));
+    let mut named = named.filter_map(|named| Subscriber::from_uri(&named.uri));
     let other = named.find(|named| !is_ours(name, trunk, &named.text));
     // Phones may dial the digits of an account too, and mean a number outside.
     if other.is_none() && !numbering::is_number(&own.text) {
@@ -187,7 +196,7 @@ fn number_of(directory: &Directory, site: &Site, trunk: &TrunkSpec) -> Option<Su
     };
     let mut numbers = std::iter::once(account).chain(shown).map(written);
     let known = numbers.find(|number| {
-        let own = directory.find_here(site, number);
+        let own = directory.resolve_internal(site, number);
         site.numbers.contains_key(&own)
     });
     known.or_else(|| Some(written(account)))
@@ -196,8 +205,8 @@ fn number_of(directory: &Directory, site: &Site, trunk: &TrunkSpec) -> Option<Su
 /// Orders servers with weights for a call out. Each call draws anew, but not over a trunk that
 /// registers: its registrar may know us at one of its servers only. Every node comes to the same
 /// result.
-pub fn draw(shared: &Shared, trunk: Option<&Of<TrunkName>>, call: CallId) -> u64 {
-    let registers = |trunk: &&Of<TrunkName>| {
+pub fn draw(shared: &Shared, trunk: Option<&TenantKey<TrunkName>>, call: CallId) -> u64 {
+    let registers = |trunk: &&TenantKey<TrunkName>| {
         let state = shared.state.read();
         let site = state.site(&trunk.0);
         let spec = site.and_then(|site| site.trunks.get(&trunk.1));
@@ -206,12 +215,12 @@ pub fn draw(shared: &Shared, trunk: Option<&Of<TrunkName>>, call: CallId) -> u64
     // The site's own weights are drawn by the number itself.
     trunk
         .filter(registers)
-        .map_or(!call.0, |trunk| line_draw(shared, trunk))
+        .map_or(!call.0, |trunk| registration_srv_seed(shared, trunk))
 }
 
 /// The same for a trunk that registers.
-pub fn line_draw(shared: &Shared, (tenant, trunk): &Of<TrunkName>) -> u64 {
-    let line = blake3::hash(line_user(shared, tenant, trunk).as_bytes());
+pub fn registration_srv_seed(shared: &Shared, (tenant, trunk): &TenantKey<TrunkName>) -> u64 {
+    let line = blake3::hash(contact_user(shared, tenant, trunk).as_bytes());
     let [a, b, c, d, e, f, g, h, ..] = *line.as_bytes();
     u64::from_be_bytes([a, b, c, d, e, f, g, h])
 }
@@ -227,7 +236,7 @@ fn as_secure(before: Vec<Flow>, named: Vec<Flow>) -> Vec<Flow> {
 }
 
 /// An INVITE on its way out, as far as it depends on the carrier.
-pub struct Way {
+pub struct InviteRoute {
     /// Request-URI.
     pub uri: Uri,
     /// The paths it can take, the best first. Only to a host name there are several.
@@ -242,14 +251,14 @@ pub struct Way {
     pub credentials: Option<Credentials>,
 }
 
-impl Way {
+impl InviteRoute {
     /// The way of a call for a far end without wishes, which knows us by `address`.
     pub fn new(uri: Uri, flows: Vec<Flow>, route: &[String], address: IpAddr) -> Self {
         Self {
             uri,
             flows,
             route: route.to_vec(),
-            host: host_of(address),
+            host: format_host(address),
             account: None,
             credentials: None,
         }
@@ -259,7 +268,13 @@ impl Way {
     /// there, the server that knows us, our address as it is registered, the carrier's domain in
     /// the caller's address, and the proxies that the registrar has named. `from` and `draw` select the paths to
     /// an outbound proxy.
-    pub fn over(mut self, shared: &Shared, trunk: &Of<TrunkName>, from: IpAddr, draw: u64) -> Self {
+    pub fn via_trunk(
+        mut self,
+        shared: &Shared,
+        trunk: &TenantKey<TrunkName>,
+        from: IpAddr,
+        draw: u64,
+    ) -> Self {
         let proxy = shared
             .state
             .read()
@@ -268,7 +283,7 @@ impl Way {
         if let Some(proxy) = &proxy {
             self.flows = flows_to(shared, proxy, from, draw);
             self.route = vec![routing::loose_route(proxy)];
-            self.host = host_of(shared.seen_over(&self.flows, from));
+            self.host = format_host(shared.advertised_address_over(&self.flows, from));
         }
         self.credentials = credentials(shared, trunk);
         let (calls_registrar, registration, registered) = {
@@ -280,7 +295,7 @@ impl Way {
             };
             self.account = spec.account_in_from().map(str::to_owned);
             if let Some(number) = self.uri.user_text() {
-                let sent = numbering::sent_over(site, spec, &number);
+                let sent = numbering::format_for_trunk(site, spec, &number);
                 if sent != number {
                     self.uri.user = Some(escape_user(&sent));
                 }
@@ -295,7 +310,11 @@ impl Way {
             let Some(registration) = registration.filter(|known| known.is_up) else {
                 return self;
             };
-            (calls_registrar, registration, state.carrier_address(trunk))
+            (
+                calls_registrar,
+                registration,
+                state.registration_address(trunk),
+            )
         };
         // The site may send calls elsewhere than to the registrar, and then knows the way.
         let first = registration.route.first().filter(|_| calls_registrar);
@@ -307,7 +326,12 @@ impl Way {
             }
             self.route.extend_from_slice(&registration.route);
         } else if let Some((first, address)) = first.zip(registered) {
-            let flows = flows_to(shared, &first.uri, address, line_draw(shared, trunk));
+            let flows = flows_to(
+                shared,
+                &first.uri,
+                address,
+                registration_srv_seed(shared, trunk),
+            );
             if !flows.is_empty() {
                 self.flows = as_secure(std::mem::take(&mut self.flows), flows);
                 self.route.clone_from(&registration.route);
@@ -315,7 +339,7 @@ impl Way {
         }
         shared.names.prefer(registration.server, &mut self.flows);
         for flow in &mut self.flows {
-            let ours = registered.and_then(|ours| shared.face(ours, flow.remote.ip()));
+            let ours = registered.and_then(|ours| shared.local_address_for(ours, flow.remote.ip()));
             flow.local.set_ip(ours.unwrap_or(flow.local.ip()));
         }
         self
@@ -323,7 +347,7 @@ impl Way {
 
     /// Leaves out addresses that did not take the call, and those for which this turn of their host
     /// has no time. If no other is left, one of them gets it once more.
-    pub fn leave_out(&mut self, tried: &[SocketAddr]) {
+    pub fn exclude_tried(&mut self, tried: &[SocketAddr]) {
         let last = self.flows.first().copied();
         self.flows.retain(|flow| !tried.contains(&flow.remote));
         let left = limits::ADDRESSES_PER_TURN.saturating_sub(tried.len());
@@ -391,11 +415,11 @@ mod tests {
             (other, "4930555019", "4930555019", "4930555019"),
         ] {
             let site = site(trunk);
-            let directory = Directory::of(&site);
+            let directory = Directory::from_site(&site);
             let is_contact = |_: &TrunkName, user: &str| user == "wgx4";
             let dialled = called(&directory, &site, &invite(user, to), is_contact);
             let dialled = dialled.expect("a number");
-            let found = directory.find_here(&site, &dialled);
+            let found = directory.resolve_internal(&site, &dialled);
             assert_eq!(found, wanted, "{user}, {to} at {trunk}");
         }
     }
@@ -419,8 +443,8 @@ mod tests {
         let mut tried = Vec::new();
         loop {
             let uri = Uri::parse("sip:1@telco.example").expect("a URI");
-            let mut way = Way::new(uri, (1..=9).map(to).collect(), &[], ours.ip());
-            way.leave_out(&tried);
+            let mut way = InviteRoute::new(uri, (1..=9).map(to).collect(), &[], ours.ip());
+            way.exclude_tried(&tried);
             let next = way.flows[0].remote;
             assert!(!tried.contains(&next), "{next}");
             tried.push(next);

@@ -20,7 +20,7 @@ use strowger_core::ids::TrunkName;
 use strowger_core::operations::condition::Severity;
 use strowger_core::site::TrunkSpec;
 use strowger_core::state::State;
-use strowger_platform::alarms::Conditions;
+use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::fault::code;
 use strowger_sip::message::{NameAddr, Uri};
 use strowger_sip::transport::{Flow, Protocol};
@@ -28,9 +28,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::info;
 
-use self::resolver::{Found, Servers};
+use self::resolver::{DnsAnswer, Servers};
 use crate::Shared;
-use crate::network::dual_stack::Families;
+use crate::network::dual_stack::IpFamilies;
 
 /// Records are used for as long as they say, but never for less or more than this.
 const AGE_MIN: Duration = Duration::from_secs(5);
@@ -74,12 +74,12 @@ impl Host {
 
 /// The protocol that a URI asks for, of those over which we can call.
 pub fn protocol_of(uri: &Uri) -> Option<Protocol> {
-    Protocol::of(uri).filter(|one| !one.is_of_browsers())
+    Protocol::from_uri(uri).filter(|one| !one.is_websocket())
 }
 
 /// An address at which a host can be called.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Remote {
+pub struct ResolvedAddress {
     /// How it is called.
     pub protocol: Protocol,
     /// The address.
@@ -105,21 +105,23 @@ pub struct DnsCache {
 impl DnsCache {
     /// The addresses of the host in a URI that are reached, in the order in which they are tried. `draw`
     /// orders servers with weights.
-    pub fn remotes(&self, uri: &Uri, reached: Families, draw: u64) -> Vec<Remote> {
+    pub fn remotes(&self, uri: &Uri, reached: IpFamilies, draw: u64) -> Vec<ResolvedAddress> {
         let Some(host) = Host::of(uri) else {
             let protocol = protocol_of(uri).unwrap_or(Protocol::Udp);
-            let address = uri.socket_address().filter(|one| reached.have(one.ip()));
-            let remote = address.map(|address| Remote { protocol, address });
+            let address = uri
+                .socket_address()
+                .filter(|one| reached.contains(one.ip()));
+            let remote = address.map(|address| ResolvedAddress { protocol, address });
             return remote.into_iter().collect();
         };
         let known = self.known.read();
         let Some(servers) = known.get(&host) else {
             return Vec::new();
         };
-        let mut remotes = servers.in_turn(draw);
-        remotes.retain(|remote| reached.have(remote.ip()));
+        let mut remotes = servers.ordered_addresses(draw);
+        remotes.retain(|remote| reached.contains(remote.ip()));
         remotes.sort_by_cached_key(|address| self.rests(*address));
-        let remotes = remotes.into_iter().map(|address| Remote {
+        let remotes = remotes.into_iter().map(|address| ResolvedAddress {
             protocol: servers.protocol,
             address,
         });
@@ -146,7 +148,7 @@ impl DnsCache {
         }
         let known = self.known.read();
         let servers = Host::of(uri).and_then(|host| known.get(&host));
-        let addresses = servers.map(|servers| servers.in_turn(0));
+        let addresses = servers.map(|servers| servers.ordered_addresses(0));
         let addresses = addresses.into_iter().flatten();
         addresses.map(|address| address.ip()).collect()
     }
@@ -160,10 +162,12 @@ impl DnsCache {
     }
 
     /// An address has not answered: others of its host come first for a while.
-    pub fn silent(&self, address: SocketAddr) {
+    pub fn mark_unresponsive(&self, address: SocketAddr) {
         let is_known = {
             let known = self.known.read();
-            let mut all = known.values().flat_map(|servers| servers.in_turn(0));
+            let mut all = known
+                .values()
+                .flat_map(|servers| servers.ordered_addresses(0));
             all.any(|one| one == address)
         };
         if !is_known {
@@ -183,16 +187,16 @@ impl DnsCache {
     }
 
     /// An address answers.
-    pub fn answers(&self, address: SocketAddr) {
+    pub fn mark_responsive(&self, address: SocketAddr) {
         self.resting.lock().remove(&address);
     }
 
     /// The addresses at which the host in a URI can be called now, as people read them: those of its name, or the one
     /// that stands there.
-    pub fn shown(&self, uri: &str, reached: Families) -> Vec<String> {
+    pub fn display_addresses(&self, uri: &str, reached: IpFamilies) -> Vec<String> {
         let all = Uri::parse(uri).map(|uri| self.remotes(&uri, reached, 0));
         let all = all.into_iter();
-        let shown = |one: Remote| {
+        let shown = |one: ResolvedAddress| {
             let protocol = one.protocol.as_str().to_ascii_lowercase();
             format!("{}/{protocol}", one.address)
         };
@@ -203,7 +207,7 @@ impl DnsCache {
     fn found(&self, host: &Host, servers: Servers) {
         let mut known = self.known.write();
         if known.get(host) != Some(&servers) {
-            let (addresses, protocol) = (servers.in_turn(0), servers.protocol);
+            let (addresses, protocol) = (servers.ordered_addresses(0), servers.protocol);
             let name = &host.name;
             info!(name, ?addresses, ?protocol, "trunk host resolved");
             known.insert(host.clone(), servers);
@@ -319,13 +323,13 @@ async fn ask(
     servers: Arc<[SocketAddr]>,
     host: Host,
     before: Option<Servers>,
-) -> (Host, Result<Found, String>) {
+) -> (Host, Result<DnsAnswer, String>) {
     // Made anew each time, so that changes of this machine's settings are followed.
     let resolver = tokio::task::spawn_blocking(move || resolver::resolver(&servers)).await;
     let resolver = resolver.unwrap_or_else(|why| Err(why.to_string()));
     let found = match resolver {
         Ok(resolver) => {
-            let asking = resolver::look_up(&resolver, &host, before.as_ref());
+            let asking = resolver::resolve_servers(&resolver, &host, before.as_ref());
             let late = |_| Err("DNS query timed out".to_owned());
             timeout(PATIENCE, asking).await.unwrap_or_else(late)
         }
@@ -335,9 +339,12 @@ async fn ask(
 }
 
 /// Refuses a host that none of our service addresses can call.
-fn callable(found: Found, reached: Families) -> Result<Found, String> {
-    let addresses = found.servers.in_turn(0);
-    if addresses.iter().any(|address| reached.have(address.ip())) {
+fn callable(found: DnsAnswer, reached: IpFamilies) -> Result<DnsAnswer, String> {
+    let addresses = found.servers.ordered_addresses(0);
+    if addresses
+        .iter()
+        .any(|address| reached.contains(address.ip()))
+    {
         return Ok(found);
     }
     let family = if reached.four { "IPv6" } else { "IPv4" };
@@ -351,7 +358,7 @@ fn note(
     shared: &Shared,
     look_ups: &mut BTreeMap<Host, LookUps>,
     host: &Host,
-    found: Result<Found, String>,
+    found: Result<DnsAnswer, String>,
 ) {
     let Some(own) = look_ups.get_mut(host) else {
         // The site does not name it any more.
@@ -375,7 +382,7 @@ fn note(
 }
 
 /// Tells operators that a name cannot be found.
-fn tell(conditions: &Conditions, host: &Host, own: &LookUps, (is_known, why): (bool, &str)) {
+fn tell(conditions: &NodeAlarms, host: &Host, own: &LookUps, (is_known, why): (bool, &str)) {
     let (name, trunk) = (&host.name, &own.trunk);
     let mut what = format!("cannot resolve host {name} of trunk {trunk}: {why}");
     let (severity, patience) = if is_known {

@@ -17,16 +17,16 @@ use strowger_core::call::{AckProof, Caller};
 use strowger_core::ids::{LegId, TrunkName};
 use strowger_core::limits::ACK_LATE_MS;
 use strowger_core::site::Site;
-use strowger_core::state::{Of, State};
+use strowger_core::state::{State, TenantKey};
 use strowger_core::time::TimeMs;
-use strowger_platform::alarms::{Conditions, Severity, wall};
+use strowger_platform::alarms::{NodeAlarms, Severity, wall};
 use strowger_platform::fault::code;
 use strowger_sip::limits::ACK_HURRIED;
 use strowger_sip::transport::{Flow, Protocol};
 
 use super::carrier;
 use crate::Shared;
-use crate::audio::allowed_hosts::{Contact, FarEnd};
+use crate::audio::allowed_hosts::{FarEnd, ReturnRoutability};
 
 /// So many answers without ACK within [`WITHIN_MS`] are no chance.
 const ANSWERS_MIN: usize = 3;
@@ -41,11 +41,11 @@ const ROUND_TRIP: Duration = Duration::from_millis(200);
 
 /// The answers of this node to calls over each trunk, and which of them had no ACK.
 #[derive(Default)]
-pub struct Unacknowledged {
+pub struct MissingAckMonitor {
     /// When the last few answers without ACK were given up.
-    lost: Mutex<BTreeMap<Of<TrunkName>, Vec<TimeMs>>>,
+    lost: Mutex<BTreeMap<TenantKey<TrunkName>, Vec<TimeMs>>>,
     /// The answers that may still wait for their ACK, oldest first.
-    answers: Mutex<BTreeMap<Of<TrunkName>, VecDeque<Answer>>>,
+    answers: Mutex<BTreeMap<TenantKey<TrunkName>, VecDeque<Answer>>>,
 }
 
 /// Our answer to a call over a trunk.
@@ -65,9 +65,9 @@ fn are_many(lately: &[TimeMs], now: TimeMs) -> bool {
     recent.count() >= ANSWERS_MIN
 }
 
-impl Unacknowledged {
+impl MissingAckMonitor {
     /// A call over this trunk is answered now.
-    pub(crate) fn answered(&self, trunk: &Of<TrunkName>, leg: LegId, now: Instant) {
+    pub(crate) fn on_answered(&self, trunk: &TenantKey<TrunkName>, leg: LegId, now: Instant) {
         let mut all = self.answers.lock();
         let answers = all.entry(trunk.clone()).or_default();
         // These legs have their ACK, or have ended for want of it.
@@ -76,7 +76,7 @@ impl Unacknowledged {
     }
 
     /// An answer to a call over this trunk has had no ACK.
-    fn note(&self, conditions: &Conditions, trunk: Of<TrunkName>, now: TimeMs) {
+    fn note(&self, conditions: &NodeAlarms, trunk: TenantKey<TrunkName>, now: TimeMs) {
         let mut all = self.lost.lock();
         let name = trunk.1.clone();
         let lately = all.entry(trunk).or_default();
@@ -102,13 +102,13 @@ impl Unacknowledged {
     }
 
     /// True if several answers to calls over this trunk have lately had no ACK.
-    fn doubts(&self, trunk: &Of<TrunkName>, now: TimeMs) -> bool {
+    fn doubts(&self, trunk: &TenantKey<TrunkName>, now: TimeMs) -> bool {
         let all = self.lost.lock();
         all.get(trunk).is_some_and(|lately| are_many(lately, now))
     }
 
     /// Ends the alarms whose cause is over.
-    pub(crate) fn review(&self, conditions: &Conditions, now: TimeMs) {
+    pub(crate) fn update_alarms(&self, conditions: &NodeAlarms, now: TimeMs) {
         self.lost.lock().retain(|(_, name), lately| {
             let stays = lately
                 .last()
@@ -122,15 +122,16 @@ impl Unacknowledged {
 }
 
 /// Whether the ACK has to prove that a caller is there, who has been found to be `from` by an INVITE on this path.
-pub fn proof_of(shared: &Shared, site: &Site, from: &Caller, flow: &Flow) -> AckProof {
+pub fn required_ack_proof(shared: &Shared, site: &Site, from: &Caller, flow: &Flow) -> AckProof {
     let source = flow.remote.ip();
-    let is_by_address = from.is_proven() && FarEnd::caller(site, from, source).is_doubted();
+    let is_by_address =
+        from.is_authenticated() && FarEnd::for_caller(site, from, source).may_be_spoofed();
     if flow.protocol != Protocol::Udp || !is_by_address || shared.trusts(source) {
         return AckProof::Unneeded;
     }
     let trunk = from.trunk.clone();
     let trunk = trunk.map(|trunk| (site.tenant.clone(), trunk));
-    let doubts = |trunk: &Of<TrunkName>| shared.unacknowledged.doubts(trunk, wall());
+    let doubts = |trunk: &TenantKey<TrunkName>| shared.unacknowledged.doubts(trunk, wall());
     if trunk.as_ref().is_some_and(doubts) {
         AckProof::Doubted
     } else {
@@ -140,7 +141,7 @@ pub fn proof_of(shared: &Shared, site: &Site, from: &Caller, flow: &Flow) -> Ack
 
 /// The places for calls over a trunk run short, and another call comes: ends the one that has waited longest for its ACK.
 /// Only one ends, so that the others wait as long as the rate of new calls allows.
-pub(crate) fn make_room(shared: &Shared, trunk: &Of<TrunkName>) {
+pub(crate) fn evict_oldest(shared: &Shared, trunk: &TenantKey<TrunkName>) {
     let patience = if shared.unacknowledged.doubts(trunk, wall()) {
         ROUND_TRIP
     } else {
@@ -150,16 +151,18 @@ pub(crate) fn make_room(shared: &Shared, trunk: &Of<TrunkName>) {
         let mut all = shared.unacknowledged.answers.lock();
         take_oldest(all.get_mut(trunk)?, patience, Instant::now())
     };
-    if let Some(sip) = std::iter::from_fn(next_late).find_map(|leg| shared.legs.without_ack(leg)) {
-        sip.give_up_ack();
+    if let Some(sip) =
+        std::iter::from_fn(next_late).find_map(|leg| shared.legs.unacked_sip_leg(leg))
+    {
+        sip.expire_ack_timeout();
     }
 }
 
 /// Our answer to a caller has had no ACK. One to a change of the session says nothing about the caller.
-pub(crate) fn answer_lost(shared: &Shared, leg: LegId) {
-    let contact = shared.legs.with(leg, |entry| entry.far.contact);
+pub(crate) fn on_answer_ack_timeout(shared: &Shared, leg: LegId) {
+    let contact = shared.legs.with_entry(leg, |entry| entry.far.contact);
     let call = shared.legs.call_of(leg);
-    let Some(call) = call.filter(|_| contact == Some(Contact::Answered)) else {
+    let Some(call) = call.filter(|_| contact == Some(ReturnRoutability::Answered)) else {
         return;
     };
     let trunk = {
@@ -174,7 +177,7 @@ pub(crate) fn answer_lost(shared: &Shared, leg: LegId) {
 }
 
 /// Our refusal of a call from this address has had no ACK.
-pub(crate) fn refusal_lost(shared: &Shared, source: IpAddr) {
+pub(crate) fn on_rejection_ack_timeout(shared: &Shared, source: IpAddr) {
     let source = source.to_canonical();
     let trunk = {
         let state = shared.state.read();
@@ -197,7 +200,7 @@ mod tests {
 
     #[test]
     fn several_answers_without_ack_raise_an_alarm_for_a_while() {
-        let (unacknowledged, conditions) = (Unacknowledged::default(), Conditions::default());
+        let (unacknowledged, conditions) = (MissingAckMonitor::default(), NodeAlarms::default());
         let trunk = |name: &str| ("t".into(), TrunkName::from(name));
         let start = TimeMs(1_000_000_000);
         let lost = |after_ms: u64| {
@@ -212,7 +215,7 @@ mod tests {
         let last = start.plus(105_000);
         assert!(!unacknowledged.doubts(&trunk("carrier"), last.plus(WITHIN_MS)));
         let raised = |at: TimeMs| {
-            unacknowledged.review(&conditions, at);
+            unacknowledged.update_alarms(&conditions, at);
             conditions
                 .list()
                 .iter()

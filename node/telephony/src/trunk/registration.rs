@@ -16,8 +16,8 @@ use parking_lot::Mutex;
 use strowger_actors::trunk::Registration;
 use strowger_actors::wake::WakeHub;
 use strowger_core::ids::TrunkName;
-use strowger_core::state::Of;
-use strowger_core::state::command::{Command, RegistrarSeen};
+use strowger_core::state::TenantKey;
+use strowger_core::state::command::{Command, RegistrarReport};
 use strowger_platform::fault::printable;
 use strowger_sip::credentials::Credentials;
 use strowger_sip::message::{HeaderName, Request, Response, Scheme, Uri};
@@ -54,7 +54,7 @@ const NUMBERS_PER_EPOCH: u64 = 16;
 
 /// The last CSeq of each trunk. It outlives the actor, so that a restart within a second does not repeat one.
 #[derive(Default)]
-pub(crate) struct SequenceNumbers(Mutex<BTreeMap<Of<TrunkName>, Arc<AtomicU32>>>);
+pub(crate) struct SequenceNumbers(Mutex<BTreeMap<TenantKey<TrunkName>, Arc<AtomicU32>>>);
 
 /// The inputs of a registration that only this node can resolve. A change restarts it.
 #[derive(Clone, PartialEq, Eq)]
@@ -131,13 +131,16 @@ impl Line {
     /// `None` while the address is not bound yet, or a node without quorum expects no emergency callback.
     fn settings(&self) -> Option<Settings> {
         let (shared, (tenant, trunk)) = (&self.shared, &self.plan.trunk);
-        let is_bound = shared.endpoint()?.bound().contains(&self.plan.address);
+        let is_bound = shared
+            .endpoint()?
+            .bound_addresses()
+            .contains(&self.plan.address);
         let proxy = shared
             .state
             .read()
             .site(tenant)
             .and_then(|site| routing::outbound_proxy(site.trunks.get(trunk)?));
-        (is_bound && (!shared.is_local || shared.may_register())).then(|| Settings {
+        (is_bound && (!shared.is_local || shared.can_register())).then(|| Settings {
             password: shared
                 .vault
                 .account_password(&*shared.cluster.rows(), tenant, trunk),
@@ -146,7 +149,7 @@ impl Line {
                 .or(self.registrar.as_ref())
                 .map_or(Protocol::Udp, |hop| shared.names.protocol(hop)),
             proxy,
-            public: nat::in_force(&shared.state.read(), shared.ports),
+            public: nat::public_address(&shared.state.read(), shared.ports),
         })
     }
 
@@ -193,21 +196,21 @@ impl Line {
                 () = tokio::time::sleep_until(due.into()) => {}
                 () = &mut closed => {
                     closed = std::future::pending().boxed();
-                    registrant.flow_lost(Instant::now());
+                    registrant.on_flow_lost(Instant::now());
                 }
                 () = leave.cancelled(), if !is_leaving => {
                     is_leaving = true;
-                    registrant.leave(Instant::now());
+                    registrant.unregister(Instant::now());
                 }
             }
-            if !self.shared.may_register() {
+            if !self.shared.can_register() {
                 // Nothing would be sent, so that the silence would prove nothing.
                 tokio::time::sleep(LEASE_POLL).await;
                 continue;
             }
             // A registrar's name may have been found only now, or lead to another network.
-            registrant.reach_at(self.contact(settings, &registrar).await);
-            if let Some(request) = registrant.request(Instant::now(), self.next_number()) {
+            registrant.set_contact(self.contact(settings, &registrar).await);
+            if let Some(request) = registrant.next_request(Instant::now(), self.next_number()) {
                 let response = self.exchange(request, settings.proxy.as_ref()).await;
                 if let (Ok((response, flow)), Some(endpoint)) = (&response, self.shared.endpoint())
                     && response.is_success()
@@ -218,7 +221,7 @@ impl Line {
                 let response = response.map(|(response, _)| response);
                 let status = response.as_ref().map_or(408, |response| response.status);
                 if matches!(status, 408 | 503) && self.has_other_address() {
-                    registrant.elsewhere();
+                    registrant.fail_over();
                     continue;
                 }
                 // After a challenge, the answer goes to the same address.
@@ -226,7 +229,7 @@ impl Line {
                     self.tried.lock().clear();
                 }
                 let response = response.as_ref().map_err(String::as_str);
-                registrant.answered(Instant::now(), rand::random(), response);
+                registrant.on_response(Instant::now(), rand::random(), response);
             }
             told = self.tell(registrant.state()).await;
         }
@@ -250,7 +253,7 @@ impl Line {
     async fn contact(&self, settings: &Settings, registrar: &Uri) -> Uri {
         let shared = &self.shared;
         let hop = settings.proxy.as_ref().unwrap_or(registrar);
-        let port = shared.ports.of(settings.protocol);
+        let port = shared.ports.port(settings.protocol);
         let mut ours = SocketAddr::new(self.plan.address, port);
         if settings.public.is_some() || shared.families_at(self.plan.address).six {
             let flows = self.flows(hop).await;
@@ -258,15 +261,15 @@ impl Line {
             let host = host.unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
             ours.set_ip(
                 shared
-                    .face(self.plan.address, host)
+                    .local_address_for(self.plan.address, host)
                     .unwrap_or(self.plan.address),
             );
             let public = settings.public.as_ref();
-            ours = public.map_or(ours, |public| public.seen_from(host, ours));
+            ours = public.map_or(ours, |public| public.advertised_address(host, ours));
         }
         let (tenant, name) = &self.plan.trunk;
-        let user = carrier::line_user(shared, tenant, name);
-        let mut contact = Uri::of_address(Some(&user), ours);
+        let user = carrier::contact_user(shared, tenant, name);
+        let mut contact = Uri::from_address(Some(&user), ours);
         if registrar.scheme == Scheme::Sips {
             // It means TLS, and both sides have to write it (RFC 3261 §8.1.1.8).
             contact.scheme = Scheme::Sips;
@@ -307,7 +310,7 @@ impl Line {
             contact,
             call_id: shared
                 .vault
-                .alias(&format!("call {tenant} {name} {}", self.plan.address)),
+                .derive_name(&format!("call {tenant} {name} {}", self.plan.address)),
             expires_s: account.expires_s,
         };
         Registrant::new(account, is_up.then(|| now + lasts), now)
@@ -334,7 +337,7 @@ impl Line {
     /// still being looked up.
     async fn flows(&self, registrar: &Uri) -> Vec<Flow> {
         let until = Instant::now() + NAME_KNOWN;
-        let draw = carrier::line_draw(&self.shared, &self.plan.trunk);
+        let draw = carrier::registration_srv_seed(&self.shared, &self.plan.trunk);
         loop {
             let known = {
                 let server = *self.server.lock();
@@ -392,9 +395,9 @@ impl Line {
             .map(|why| format!("cannot connect to {}: {}", flow.remote, printable(why)));
         let response = response.filter(|_| error.is_none());
         if response.is_some() {
-            shared.names.answers(flow.remote);
+            shared.names.mark_responsive(flow.remote);
         } else {
-            shared.names.silent(flow.remote);
+            shared.names.mark_unresponsive(flow.remote);
         }
         if response.as_ref().is_some_and(Response::is_success) {
             *self.server.lock() = Some(flow.remote);
@@ -420,7 +423,7 @@ impl Line {
         }
         let known = {
             let state = shared.state.read();
-            if state.carrier_address(&self.plan.trunk) != Some(self.plan.address)
+            if state.registration_address(&self.plan.trunk) != Some(self.plan.address)
                 || self.plan.is_obsolete(&state)
             {
                 return true;
@@ -453,7 +456,7 @@ impl Line {
         } else {
             warn!(%trunk, answer, %address, "trunk registration failed");
         }
-        let command = Command::RegistrarSeen(RegistrarSeen {
+        let command = Command::RegistrarSeen(RegistrarReport {
             tenant,
             trunk,
             address,

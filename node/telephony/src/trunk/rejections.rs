@@ -15,11 +15,11 @@ use strowger_actors::placement::ActorId;
 use strowger_core::call::{CallRow, Caller, Cause, Transport};
 use strowger_core::ids::{Extension, LegId, TenantId, TrunkName};
 use strowger_core::limits::STRANGER_CALLS_PER_SOURCE;
-use strowger_core::site::Secure;
-use strowger_core::state::{Of, State};
+use strowger_core::site::EncryptionPolicy;
+use strowger_core::state::{State, TenantKey};
 use strowger_core::time::TimeMs;
-use strowger_core::trunk::is_refusal;
-use strowger_platform::alarms::{Conditions, Severity, wall};
+use strowger_core::trunk::is_carrier_rejection;
+use strowger_platform::alarms::{NodeAlarms, Severity, wall};
 use strowger_platform::fault::code;
 use strowger_sip::leg::LegEvent;
 use strowger_sip::transport::UNDELIVERED;
@@ -72,7 +72,7 @@ enum Way {
 }
 
 /// An extension, and the host of one of its phones.
-type Phone = (Of<Extension>, IpAddr);
+type Phone = (TenantKey<Extension>, IpAddr);
 
 fn name_of(((_, extension), host): &Phone) -> String {
     format!("{extension} at {host}")
@@ -91,7 +91,7 @@ fn key_of((trunk, address): &Server) -> String {
 
 impl Rejections {
     /// A stranger was refused a call to a public number because of too many others.
-    fn crowded(&self, conditions: &Conditions, source: IpAddr, now: TimeMs) {
+    fn crowded(&self, conditions: &NodeAlarms, source: IpAddr, now: TimeMs) {
         let mut noted = self.0.lock();
         let last = noted.stranger.map(|(_, at)| at);
         if last.is_some_and(|at| now.distance(at) < RENAMED_MS) {
@@ -109,9 +109,9 @@ impl Rejections {
     }
 
     /// A server of a trunk has shown a certificate that is not accepted, or its far end none.
-    pub(crate) fn unproved(
+    pub(crate) fn on_certificate_rejected(
         &self,
-        conditions: &Conditions,
+        conditions: &NodeAlarms,
         (server, now): (Server, TimeMs),
         what: String,
     ) {
@@ -127,14 +127,14 @@ impl Rejections {
     }
 
     /// A server of a trunk has proved who it is.
-    pub(crate) fn proved(&self, conditions: &Conditions, server: &Server) {
+    pub(crate) fn on_certificate_verified(&self, conditions: &NodeAlarms, server: &Server) {
         if self.0.lock().unproved.remove(server).is_some() {
             conditions.clear(code::TRUNK_CERTIFICATE, &key_of(server));
         }
     }
 
     /// A phone has refused sound in the clear, or has called and offered no other than encrypted sound.
-    fn clear_refused(&self, conditions: &Conditions, (phone, way): (Phone, Way), now: TimeMs) {
+    fn clear_refused(&self, conditions: &NodeAlarms, (phone, way): (Phone, Way), now: TimeMs) {
         let mut noted = self.0.lock();
         if noted.phones.len() >= PHONES_TOLD && !noted.phones.contains_key(&phone) {
             return;
@@ -154,7 +154,7 @@ impl Rejections {
     }
 
     /// A phone rings or has answered, or calls with sound in the clear.
-    fn phone_takes(&self, conditions: &Conditions, phone: &Phone, way: Way) {
+    fn phone_takes(&self, conditions: &NodeAlarms, phone: &Phone, way: Way) {
         let mut noted = self.0.lock();
         // Some phones take calls in the clear, and make none.
         let strict = noted.phones.get(phone);
@@ -165,7 +165,7 @@ impl Rejections {
     }
 
     /// Ends the alarms whose cause is over.
-    fn review(&self, conditions: &Conditions, state: &State) {
+    fn review(&self, conditions: &NodeAlarms, state: &State) {
         let now = state.meta.now;
         let is_old = |at: TimeMs| now.distance(at) >= limits::REFUSALS_STAND_MS;
         let mut noted = self.0.lock();
@@ -205,22 +205,22 @@ impl Rejections {
 fn phone_at(state: &State, call: &CallRow, leg: LegId) -> Option<Phone> {
     let flow = call.leg(leg)?.target.as_ref()?.flow.as_ref()?;
     let is_browser = matches!(flow.transport, Transport::Ws | Transport::Wss);
-    let phone = bindings::phone_in(state, call, leg).filter(|_| !is_browser)?;
+    let phone = bindings::leg_extension(state, call, leg).filter(|_| !is_browser)?;
     Some((phone, flow.remote.ip().to_canonical()))
 }
 
 /// True while the site wants no encrypted sound with this extension.
-fn has_no_encryption(state: &State, (tenant, extension): &Of<Extension>) -> bool {
+fn has_no_encryption(state: &State, (tenant, extension): &TenantKey<Extension>) -> bool {
     let site = state.site(tenant);
     let spec = site.and_then(|site| site.extensions.get(extension));
-    spec.is_some_and(|spec| spec.secure == Secure::Off)
+    spec.is_some_and(|spec| spec.secure == EncryptionPolicy::Off)
 }
 
 /// True while the phone of this extension at this host is offered sound in the clear alone.
 fn is_offered_clear(state: &State, (phone, host): &Phone) -> bool {
     let site = state.site(&phone.0);
     let spec = site.and_then(|site| site.extensions.get(&phone.1));
-    let is_off = spec.is_none_or(|spec| spec.secure == Secure::Off);
+    let is_off = spec.is_none_or(|spec| spec.secure == EncryptionPolicy::Off);
     let row = state.registrations.get(phone);
     let mut bindings = row.into_iter().flat_map(|row| &row.bindings);
     bindings.any(|binding| {
@@ -231,7 +231,7 @@ fn is_offered_clear(state: &State, (phone, host): &Phone) -> bool {
 
 /// Tells operators of a phone that has refused our offer of sound in the clear. False if the far end of the leg is
 /// no registered phone.
-pub fn refuses_clear(shared: &Shared, leg: LegId) -> bool {
+pub fn report_srtp_required(shared: &Shared, leg: LegId) -> bool {
     let Some(id) = shared.legs.call_of(leg) else {
         return false;
     };
@@ -252,7 +252,7 @@ pub fn refuses_clear(shared: &Shared, leg: LegId) -> bool {
 
 /// Notes the sound that a caller offers, and why the call is refused, if it is. Operators are told of a phone that
 /// offers encrypted sound alone where its line has none.
-pub fn offers(
+pub fn on_offer(
     shared: &Shared,
     (tenant, from, source): (&TenantId, &Caller, IpAddr),
     (offer, refused): (&Offer, Option<Cause>),
@@ -274,12 +274,12 @@ pub fn offers(
 }
 
 /// Notes what a carrier answers to a call of ours, and that a phone takes one after all.
-pub fn heard(shared: &Shared, leg: LegId, event: &LegEvent) {
+pub fn on_leg_event(shared: &Shared, leg: LegId, event: &LegEvent) {
     let refusal = match event {
         LegEvent::Failed { reason, .. } if reason == UNDELIVERED => {
             Some("the TCP or TLS connection failed".to_owned())
         }
-        LegEvent::Failed { status, reason, .. } if is_refusal(*status) => {
+        LegEvent::Failed { status, reason, .. } if is_carrier_rejection(*status) => {
             Some(format!("{status} {reason}"))
         }
         LegEvent::Ringing | LegEvent::Progress { status: 180, .. } | LegEvent::Answered { .. } => {
@@ -306,7 +306,7 @@ pub fn heard(shared: &Shared, leg: LegId, event: &LegEvent) {
     }
     if let Some(trunk) = trunk {
         let rejected = |response: String| Hint::CallRejected(id, response.trim_end().to_owned());
-        shared.hint(
+        shared.send_hint(
             ActorId::Trunk(trunk),
             refusal.map_or(Hint::CallAccepted, rejected),
         );
@@ -314,7 +314,7 @@ pub fn heard(shared: &Shared, leg: LegId, event: &LegEvent) {
 }
 
 /// Notes that a stranger was refused a call to a public number because of too many others.
-pub fn crowded(shared: &Shared, source: IpAddr) {
+pub fn on_guest_limit(shared: &Shared, source: IpAddr) {
     let now = shared.state.read().meta.now;
     let source = source.to_canonical();
     shared.refusals.crowded(&shared.conditions, source, now);
@@ -324,30 +324,30 @@ pub fn crowded(shared: &Shared, source: IpAddr) {
 pub async fn run(shared: Arc<Shared>) {
     loop {
         tokio::time::sleep(LOOK).await;
-        let (conditions, leads) = (&shared.conditions, shared.cluster.leads_up_to_date());
+        let (conditions, leads) = (&shared.conditions, shared.cluster.is_caught_up_leader());
         let state = shared.state.read();
         shared.refusals.review(conditions, &state);
-        shared.unacknowledged.review(conditions, wall());
-        shared.lost_callers.review(conditions, &state);
+        shared.unacknowledged.update_alarms(conditions, wall());
+        shared.lost_callers.update_alarms(conditions, &state);
         let phones_gone = &shared.phones_gone;
         let now = TimeMs(shared.cluster.clock_ms());
-        phones_gone.review(conditions, &state, (shared.ports, leads), now);
-        shared.no_account.review(conditions, &state, wall());
-        shared.pushed_out.review(conditions, &state, now);
-        unknown_extension::review(&shared, &state);
+        phones_gone.update_alarms(conditions, &state, (shared.ports, leads), now);
+        shared.no_account.update_alarms(conditions, &state, wall());
+        shared.pushed_out.update_alarms(conditions, &state, now);
+        unknown_extension::update_alarms(&shared, &state);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::operations::condition::Condition;
+    use strowger_core::operations::condition::NodeAlarm;
     use strowger_core::site::{ExtensionSpec, Site, TrunkSpec};
     use strowger_core::state::SiteRow;
 
     use super::*;
 
-    fn told(conditions: &Conditions) -> Vec<String> {
-        let words = |one: &Condition| format!("{} {}", one.code, one.what);
+    fn told(conditions: &NodeAlarms) -> Vec<String> {
+        let words = |one: &NodeAlarm| format!("{} {}", one.code, one.what);
         conditions.list().iter().map(words).collect()
     }
 
@@ -366,22 +366,22 @@ mod tests {
 
     #[test]
     fn one_server_that_proves_itself_ends_no_alarm_about_another() {
-        let (refusals, conditions) = (Rejections::default(), Conditions::default());
+        let (refusals, conditions) = (Rejections::default(), NodeAlarms::default());
         let server = |n: u8| {
             let address = IpAddr::from([192, 0, 2, n]);
             (TrunkName::from("telco"), Some(address))
         };
         let now = TimeMs(1_000);
-        refusals.unproved(&conditions, (server(1), now), "it is wrong".to_owned());
-        refusals.proved(&conditions, &server(2));
+        refusals.on_certificate_rejected(&conditions, (server(1), now), "it is wrong".to_owned());
+        refusals.on_certificate_verified(&conditions, &server(2));
         assert_eq!(told(&conditions), ["SW0638 it is wrong"]);
-        refusals.proved(&conditions, &server(1));
+        refusals.on_certificate_verified(&conditions, &server(1));
         assert!(told(&conditions).is_empty());
     }
 
     #[test]
     fn alarm_about_calls_ends_when_no_certificate_is_wanted() {
-        let (refusals, conditions) = (Rejections::default(), Conditions::default());
+        let (refusals, conditions) = (Rejections::default(), NodeAlarms::default());
         let state = |shows_certificate| {
             let spec = TrunkSpec {
                 shows_certificate,
@@ -393,7 +393,11 @@ mod tests {
             })
         };
         let calls = (TrunkName::from("telco"), None);
-        refusals.unproved(&conditions, (calls, TimeMs(0)), "it shows none".to_owned());
+        refusals.on_certificate_rejected(
+            &conditions,
+            (calls, TimeMs(0)),
+            "it shows none".to_owned(),
+        );
         refusals.review(&conditions, &state(true));
         assert_eq!(told(&conditions), ["SW0638 it shows none"]);
         refusals.review(&conditions, &state(false));
@@ -402,7 +406,7 @@ mod tests {
 
     #[test]
     fn phone_that_refuses_clear_sound_is_told_until_it_rings() {
-        let (refusals, conditions) = (Rejections::default(), Conditions::default());
+        let (refusals, conditions) = (Rejections::default(), NodeAlarms::default());
         let phone = |n: u8| -> Phone {
             let extension = ("t".into(), Extension::from("1005"));
             (extension, IpAddr::from([192, 0, 2, n]))
@@ -432,7 +436,7 @@ mod tests {
                 ..Site::default()
             })
         };
-        let (refusals, conditions) = (Rejections::default(), Conditions::default());
+        let (refusals, conditions) = (Rejections::default(), NodeAlarms::default());
         let phone: Phone = (("t".into(), "1005".into()), IpAddr::from([192, 0, 2, 1]));
         let refuse = || {
             let refused = (phone.clone(), Way::From);
@@ -440,11 +444,11 @@ mod tests {
         };
         refuse();
         refusals.phone_takes(&conditions, &phone, Way::To);
-        refusals.review(&conditions, &state(Secure::Off));
+        refusals.review(&conditions, &state(EncryptionPolicy::Off));
         let list = told(&conditions);
         let what = "SW0640 phone 1005 at 192.0.2.1 cannot make calls: ";
         assert!(list[0].starts_with(what), "although it rings: {list:?}");
-        refusals.review(&conditions, &state(Secure::Wanted));
+        refusals.review(&conditions, &state(EncryptionPolicy::Wanted));
         assert!(told(&conditions).is_empty(), "its line has encryption now");
         refuse();
         refusals.phone_takes(&conditions, &phone, Way::From);
@@ -453,7 +457,7 @@ mod tests {
 
     #[test]
     fn a_crowded_stranger_is_told_for_an_hour() {
-        let (refusals, conditions) = (Rejections::default(), Conditions::default());
+        let (refusals, conditions) = (Rejections::default(), NodeAlarms::default());
         let mut state = State::default();
         for n in 1..=3 {
             let source = IpAddr::from([192, 0, 2, n]);

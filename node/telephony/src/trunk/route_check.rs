@@ -46,11 +46,11 @@ impl Route {
 
 /// The routes that calls have needed lately, and those that are missing.
 #[derive(Default)]
-pub struct Routes(Mutex<BTreeSet<Route>>, tokio::sync::Notify);
+pub struct RouteMonitor(Mutex<BTreeSet<Route>>, tokio::sync::Notify);
 
-impl Routes {
+impl RouteMonitor {
     /// A call has come by this flow. Only those over trunks count.
-    pub(crate) fn note(&self, caller: &Caller, flow: &Flow) {
+    pub(crate) fn record_call(&self, caller: &Caller, flow: &Flow) {
         if caller.trunk.is_none() {
             return;
         }
@@ -69,7 +69,7 @@ pub async fn run(shared: Arc<Shared>) {
         if shared.routes.0.lock().is_empty() {
             shared.routes.1.notified().await;
         }
-        tokio::time::sleep_until(beat::within(EVERY)).await;
+        tokio::time::sleep_until(beat::aligned_deadline(EVERY)).await;
         let (routes, node) = (shared.routes.0.lock().clone(), shared.node);
         for route in routes {
             let Some(why) = route.fault() else {

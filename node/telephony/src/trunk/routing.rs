@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use strowger_core::ids::TrunkName;
 use strowger_core::site::TrunkSpec;
-use strowger_core::state::Of;
+use strowger_core::state::TenantKey;
 use strowger_sip::dialog::TrunkRouter;
 use strowger_sip::message::Uri;
 use strowger_sip::transport::{Flow, Protocol};
 
 use super::carrier::is_source;
 use super::dns::{DnsCache, domains, hosts, protocol_of};
-use crate::network::dual_stack::Families;
+use crate::network::dual_stack::IpFamilies;
 use crate::{Shared, SipPorts};
 
 /// The outbound proxy of a trunk.
@@ -30,7 +30,7 @@ pub fn loose_route(proxy: &Uri) -> String {
 }
 
 /// The router for a leg over this trunk. It keeps the current site, so it needs no state lock.
-pub fn router(shared: &Shared, trunk: Option<&Of<TrunkName>>) -> Option<TrunkRouter> {
+pub fn router(shared: &Shared, trunk: Option<&TenantKey<TrunkName>>) -> Option<TrunkRouter> {
     let (tenant, name) = trunk?.clone();
     let site = Arc::clone(shared.state.read().site(&tenant)?);
     let (dns, ports) = (Arc::clone(&shared.names), shared.ports);
@@ -62,7 +62,7 @@ fn flow_to(
     let (protocol, remote) = match literal {
         Some(remote) => (Protocol::Udp, remote),
         None => {
-            let families = Families {
+            let families = IpFamilies {
                 four: is_ipv4,
                 six: !is_ipv4,
             };
@@ -87,7 +87,7 @@ fn flow_to(
     is_usable.then(|| {
         Flow::new(
             protocol,
-            SocketAddr::new(current.local.ip(), ports.of(protocol)),
+            SocketAddr::new(current.local.ip(), ports.port(protocol)),
             remote,
         )
     })

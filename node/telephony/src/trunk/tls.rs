@@ -13,11 +13,11 @@ use rustls::client::ResolvesClientCert;
 use rustls_pki_types::CertificateDer;
 use strowger_core::ids::TrunkName;
 use strowger_core::site::{Site, TrunkSpec};
-use strowger_core::state::{Of, State};
+use strowger_core::state::{State, TenantKey};
 use strowger_platform::fault::printable;
-use strowger_platform::http_client::{authorities, system_roots};
+use strowger_platform::http_client::{parse_ca_certificates, system_roots};
 use strowger_sip::message::{NameAddr, Uri};
-use strowger_sip::transport::{Flow, Protocol, Server, TlsClient};
+use strowger_sip::transport::{Flow, Protocol, TlsClient, TlsServer};
 use tracing::warn;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
@@ -27,7 +27,7 @@ use crate::Shared;
 use crate::security::auth;
 
 /// The certificate shown to carriers that ask for one; `None` = none is shown.
-pub type Shown = Option<Arc<dyn ResolvesClientCert>>;
+pub type TrunkClientCert = Option<Arc<dyn ResolvesClientCert>>;
 
 /// The trunk whose far end is at an address, and the host that its certificate has to be for.
 struct Beyond {
@@ -38,7 +38,7 @@ struct Beyond {
 
 /// The addresses and host names under which phones know the exchange, separated by spaces: those that the
 /// certificate for SIP has to name. Phones may still have the first domain as their server.
-pub fn names(state: &State) -> String {
+pub fn certificate_names(state: &State) -> String {
     let sites = state.sites.values().map(|row| &row.site);
     let names = sites.flat_map(|site| {
         let public = site.public.as_ref().map(|public| public.address);
@@ -52,10 +52,10 @@ pub fn names(state: &State) -> String {
 }
 
 /// The server to which this node may connect over TLS at this address.
-pub fn server_at(shared: &Shared, remote: SocketAddr) -> Option<Server> {
+pub fn server_at(shared: &Shared, remote: SocketAddr) -> Option<TlsServer> {
     let beyond = beyond(shared, &shared.state.read(), remote.ip())?;
     let (roots, known) = trusted(beyond.authorities.as_deref());
-    let server = Server::new(&beyond.host, roots, known, shared.shown.clone());
+    let server = TlsServer::new(&beyond.host, roots, known, shared.shown.clone());
     server
         .inspect_err(|why| warn!(trunk = %beyond.trunk, why, "cannot set up TLS to the carrier"))
         .ok()
@@ -64,7 +64,7 @@ pub fn server_at(shared: &Shared, remote: SocketAddr) -> Option<Server> {
 /// The authorities that vouch for the far end of a trunk, and certificates that need nobody who does. `own` are
 /// those that the site names.
 fn trusted(own: Option<&str>) -> (RootCertStore, Vec<CertificateDer<'static>>) {
-    let own = own.map(authorities);
+    let own = own.map(parse_ca_certificates);
     let known = own.and_then(Result::ok).unwrap_or_default();
     let mut roots = RootCertStore::empty();
     if known.is_empty() {
@@ -103,7 +103,7 @@ pub fn clients_at(shared: &Shared, remote: SocketAddr) -> Vec<TlsClient> {
                 |why| warn!(trunk = %name, why, "cannot verify the trunk peer's certificate"),
             )
             .ok()
-            .map(|client| client.asked_for(authorities))
+            .map(|client| client.with_ca_hints(authorities))
     });
     clients.collect()
 }
@@ -127,7 +127,7 @@ fn names_in(certificates: &[CertificateDer<'_>]) -> Vec<Vec<u8>> {
 
 /// True if a call may come over this trunk by this way: the far end has shown its certificate on the connection, or
 /// need not. Those in the clear are refused elsewhere, with better words.
-pub fn is_proved(shared: &Shared, (site, trunk): (&Site, &TrunkName), flow: &Flow) -> bool {
+pub fn is_peer_verified(shared: &Shared, (site, trunk): (&Site, &TrunkName), flow: &Flow) -> bool {
     let spec = site.trunks.get(trunk);
     let Some(spec) = spec.filter(|spec| spec.shows_certificate) else {
         return true;
@@ -140,8 +140,10 @@ pub fn is_proved(shared: &Shared, (site, trunk): (&Site, &TrunkName), flow: &Flo
     let endpoint = shared.endpoint();
     let client = (trunk.clone(), None);
     let name = client_name(site, trunk);
-    if endpoint.is_some_and(|endpoint| endpoint.has_proved(flow, &name)) {
-        shared.refusals.proved(&shared.conditions, &client);
+    if endpoint.is_some_and(|endpoint| endpoint.is_peer_verified(flow, &name)) {
+        shared
+            .refusals
+            .on_certificate_verified(&shared.conditions, &client);
         return true;
     }
     let host = secure_hosts(spec, None).next();
@@ -151,32 +153,34 @@ pub fn is_proved(shared: &Shared, (site, trunk): (&Site, &TrunkName), flow: &Flo
     );
     let now = shared.state.read().meta.now;
     let refusals = &shared.refusals;
-    refusals.unproved(&shared.conditions, (client, now), what);
+    refusals.on_certificate_rejected(&shared.conditions, (client, now), what);
     false
 }
 
 /// The URIs of a trunk that are called over TLS. The registrar may have named a proxy.
 fn secure_hosts(spec: &TrunkSpec, proxy: Option<Uri>) -> impl Iterator<Item = Uri> {
     let all = hosts(spec).chain(proxy);
-    all.filter(|uri| Protocol::of(uri) == Some(Protocol::Tls))
+    all.filter(|uri| Protocol::from_uri(uri) == Some(Protocol::Tls))
 }
 
 /// The proxy that the registrar of a trunk has named.
-fn proxy_of(state: &State, trunk: &Of<TrunkName>) -> Option<Uri> {
+fn proxy_of(state: &State, trunk: &TenantKey<TrunkName>) -> Option<Uri> {
     let registration = state.trunks.get(trunk)?.registration.as_ref()?;
     let proxy = NameAddr::parse(registration.route.first()?)?;
     Some(proxy.uri)
 }
 
 /// Raises or ends the alarm about the certificate of a trunk's far end.
-pub fn server_proved(shared: &Shared, remote: SocketAddr, outcome: Result<(), String>) {
+pub fn on_tls_handshake(shared: &Shared, remote: SocketAddr, outcome: Result<(), String>) {
     let Some(beyond) = beyond(shared, &shared.state.read(), remote.ip()) else {
         return;
     };
     let (address, host) = (remote.ip(), &beyond.host);
     let server = (beyond.trunk, Some(address));
     let Err(why) = outcome else {
-        return shared.refusals.proved(&shared.conditions, &server);
+        return shared
+            .refusals
+            .on_certificate_verified(&shared.conditions, &server);
     };
     let (trunk, why) = (&server.0, printable(&why));
     let what = format!(
@@ -184,7 +188,7 @@ pub fn server_proved(shared: &Shared, remote: SocketAddr, outcome: Result<(), St
     );
     let now = shared.state.read().meta.now;
     let refusals = &shared.refusals;
-    refusals.unproved(&shared.conditions, (server, now), what);
+    refusals.on_certificate_rejected(&shared.conditions, (server, now), what);
 }
 
 fn beyond(shared: &Shared, state: &State, address: IpAddr) -> Option<Beyond> {
@@ -223,7 +227,7 @@ fn host_at(
 
 /// True if browsers may be phones on pages of this origin: those of the exchange, and of hosts that a site
 /// names.
-pub fn admits_origin(shared: &Shared, origin: &str) -> bool {
+pub fn allows_origin(shared: &Shared, origin: &str) -> bool {
     let Some(host) = host_of_origin(origin) else {
         return false;
     };
@@ -239,7 +243,7 @@ pub fn admits_origin(shared: &Shared, origin: &str) -> bool {
         let is_node = |address: IpAddr| state.nodes.values().any(|node| node.address == address);
         named.any(|one| one.eq_ignore_ascii_case(host)) || address.is_ok_and(is_node)
     };
-    is_named || auth::is_ours(shared, host)
+    is_named || auth::is_local_host(shared, host)
 }
 
 /// The host in an origin such as `https://crm.example:8443` (RFC 6454 §6.2).
@@ -254,7 +258,7 @@ fn host_of_origin(origin: &str) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::{Choice, Site};
+    use strowger_core::site::{Site, WeightedEntry};
     use strowger_core::state::SiteRow;
     use strowger_core::time::TimeMs;
 
@@ -267,7 +271,7 @@ mod tests {
             ..Site::default()
         };
         let mut corrected = site("new.example");
-        corrected.keep_realm(&site("first.example"));
+        corrected.inherit_realm(&site("first.example"));
         let mut state = State::default();
         state.sites.insert(Arc::new(SiteRow {
             tenures: Arc::default(),
@@ -277,7 +281,7 @@ mod tests {
             site: Arc::new(corrected),
             text: String::new(),
         }));
-        assert_eq!(names(&state), "first.example new.example");
+        assert_eq!(certificate_names(&state), "first.example new.example");
     }
 
     #[test]
@@ -295,7 +299,7 @@ mod tests {
 
     #[test]
     fn a_certificate_is_for_the_host_that_the_site_names() {
-        let to = |uri: &str| Choice::plain(uri.to_owned());
+        let to = |uri: &str| WeightedEntry::unweighted(uri.to_owned());
         let spec = TrunkSpec {
             destinations: vec![to("sip:old.example"), to("sips:sbc.example")],
             sources: vec!["198.51.100.0/24".parse().expect("a network")],

@@ -4,22 +4,22 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 use strowger_core::ids::TrunkName;
-use strowger_core::state::{Of, State};
+use strowger_core::state::{State, TenantKey};
 use strowger_core::time::TimeMs;
-use strowger_platform::alarms::{Conditions, Severity};
+use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::fault::{code, printable};
 
 use crate::limits;
 
 /// The lost callers that this node has noticed.
 #[derive(Default)]
-pub struct LostCallers {
+pub struct UnknownDids {
     /// Calls to numbers that the site lacks.
     lacking: Mutex<BTreeMap<Number, Lacking>>,
 }
 
 /// A number as a trunk has sent it.
-type Number = (Of<TrunkName>, String);
+type Number = (TenantKey<TrunkName>, String);
 
 struct Lacking {
     calls: u32,
@@ -38,9 +38,9 @@ fn version(state: &State, number: &Number) -> u64 {
     row.map_or(0, |row| row.version)
 }
 
-impl LostCallers {
+impl UnknownDids {
     /// A call over a trunk was refused, since nothing of the site has the number.
-    pub fn lacks(&self, conditions: &Conditions, state: &State, number: Number) {
+    pub fn record_call(&self, conditions: &NodeAlarms, state: &State, number: Number) {
         let mut lacking = self.lacking.lock();
         if lacking.len() >= limits::LACKING_MAX && !lacking.contains_key(&number) {
             return;
@@ -66,7 +66,7 @@ impl LostCallers {
     }
 
     /// Clears the alarms whose cause is over.
-    pub fn review(&self, conditions: &Conditions, state: &State) {
+    pub fn update_alarms(&self, conditions: &NodeAlarms, state: &State) {
         let now = state.meta.now;
         self.lacking.lock().retain(|number, known| {
             let is_old = now.distance(known.at) >= limits::REFUSALS_STAND_MS;
@@ -84,7 +84,7 @@ mod tests {
     use std::sync::Arc;
 
     use strowger_core::ids::TenantId;
-    use strowger_core::operations::condition::Condition;
+    use strowger_core::operations::condition::NodeAlarm;
     use strowger_core::state::SiteRow;
 
     use super::*;
@@ -105,21 +105,21 @@ mod tests {
         }));
     }
 
-    fn told(conditions: &Conditions) -> Vec<String> {
-        let words = |one: &Condition| format!("{} {}; {}", one.code, one.what, one.next);
+    fn told(conditions: &NodeAlarms) -> Vec<String> {
+        let words = |one: &NodeAlarm| format!("{} {}; {}", one.code, one.what, one.next);
         conditions.list().iter().map(words).collect()
     }
 
     #[test]
     fn number_that_the_site_lacks_is_named_until_the_site_changes() {
-        let (lost, conditions) = (LostCallers::default(), Conditions::default());
+        let (lost, conditions) = (UnknownDids::default(), NodeAlarms::default());
         let mut state = State::default();
         in_force(&mut state, 1);
         let trunk = (TenantId::from("t"), TrunkName::from("telco"));
         for calls in 1..=3 {
             assert!(told(&conditions).is_empty(), "{calls}");
             let number = (trunk.clone(), "+4930555019".to_owned());
-            lost.lacks(&conditions, &state, number);
+            lost.record_call(&conditions, &state, number);
         }
         let all = told(&conditions).join("\n");
         assert!(
@@ -127,10 +127,10 @@ mod tests {
             "{all}"
         );
         assert!(all.contains("number = \"+4930555019\""), "{all}");
-        lost.review(&conditions, &state);
+        lost.update_alarms(&conditions, &state);
         assert_eq!(told(&conditions).len(), 1);
         in_force(&mut state, 2);
-        lost.review(&conditions, &state);
+        lost.update_alarms(&conditions, &state);
         assert!(told(&conditions).is_empty());
     }
 }

@@ -12,7 +12,7 @@ use strowger_core::ids::Extension;
 use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
-use strowger_platform::alarms::{Conditions, Severity};
+use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::fault::{code, printable};
 
 use super::carrier;
@@ -25,9 +25,9 @@ const DIGITS_MIN: usize = 6;
 
 /// The callers of this node who gave no account, by their address.
 #[derive(Default)]
-pub struct NoAccount(Mutex<BTreeMap<IpAddr, Asked>>);
+pub struct UnknownSources(Mutex<BTreeMap<IpAddr, ChallengedSource>>);
 
-struct Asked {
+struct ChallengedSource {
     calls: u32,
     at: TimeMs,
     /// The number that was called last.
@@ -42,9 +42,9 @@ fn is_direct(site: &Site, to: &str) -> bool {
         && !site.extensions.contains_key(&Extension::from(to))
 }
 
-impl NoAccount {
+impl UnknownSources {
     /// A caller from this address was asked for a password.
-    pub(crate) fn asked(&self, site: &Site, (source, now): (IpAddr, TimeMs), to: &str) {
+    pub(crate) fn on_challenged(&self, site: &Site, (source, now): (IpAddr, TimeMs), to: &str) {
         if !is_direct(site, to) {
             return;
         }
@@ -58,7 +58,7 @@ impl NoAccount {
             }
         }
         let calls = sources.get(&source).map_or(0, |one| one.calls);
-        let asked = Asked {
+        let asked = ChallengedSource {
             calls: calls.saturating_add(1),
             at: now,
             number: to.to_owned(),
@@ -67,12 +67,12 @@ impl NoAccount {
     }
 
     /// Somebody there has given the right password: a phone, whose calls all begin without one.
-    pub(crate) fn proved(&self, source: IpAddr) {
+    pub(crate) fn on_authenticated(&self, source: IpAddr) {
         self.0.lock().remove(&source.to_canonical());
     }
 
     /// Raises the alarm, or ends it when trunks name the addresses or nobody has called for a while.
-    pub(crate) fn review(&self, conditions: &Conditions, state: &State, now: TimeMs) {
+    pub(crate) fn update_alarms(&self, conditions: &NodeAlarms, state: &State, now: TimeMs) {
         let mut sources = self.0.lock();
         sources.retain(|source, asked| {
             let sites = state.sites.values();
@@ -82,7 +82,7 @@ impl NoAccount {
         });
         let often = sources.iter();
         let often = often.filter(|(_, asked)| asked.calls >= limits::REFUSALS_TOLD);
-        let often: Vec<(&IpAddr, &Asked)> = often.collect();
+        let often: Vec<(&IpAddr, &ChallengedSource)> = often.collect();
         let Some((source, last)) = often.iter().max_by_key(|(_, asked)| asked.at) else {
             return conditions.clear(code::CALLER_NO_ACCOUNT, "");
         };
@@ -121,8 +121,8 @@ mod tests {
     }
 
     /// The alarm at this time while the trunk has these sources.
-    fn told(callers: &NoAccount, sources: &str, now: u64) -> Option<String> {
-        let (conditions, mut state) = (Conditions::default(), State::default());
+    fn told(callers: &UnknownSources, sources: &str, now: u64) -> Option<String> {
+        let (conditions, mut state) = (NodeAlarms::default(), State::default());
         state.sites.insert(Arc::new(SiteRow {
             tenures: Arc::default(),
             delegated_routes: [].into(),
@@ -131,17 +131,17 @@ mod tests {
             site: Arc::new(site(sources)),
             text: String::new(),
         }));
-        callers.review(&conditions, &state, TimeMs(now));
+        callers.update_alarms(&conditions, &state, TimeMs(now));
         conditions.list().pop().map(|one| one.what)
     }
 
     #[test]
     fn carrier_at_an_unnamed_address_is_told_until_it_is_named() {
-        let (callers, site) = (NoAccount::default(), site("192.0.2.50"));
+        let (callers, site) = (UnknownSources::default(), site("192.0.2.50"));
         let carrier = IpAddr::from([192, 0, 2, 51]);
         for call in 1..=15 {
             assert_eq!(told(&callers, "192.0.2.50", call).is_some(), call > 3);
-            callers.asked(&site, (carrier, TimeMs(call)), NUMBER);
+            callers.on_challenged(&site, (carrier, TimeMs(call)), NUMBER);
         }
         let what = told(&callers, "192.0.2.50", 20).expect("it is told");
         let begin = "15 calls to your DIDs were rejected with 401, most recently to +4930555010 from 192.0.2.51";
@@ -152,23 +152,23 @@ mod tests {
 
     #[test]
     fn phones_and_scanners_are_not_taken_for_carriers() {
-        let (callers, site) = (NoAccount::default(), site("192.0.2.50"));
+        let (callers, site) = (UnknownSources::default(), site("192.0.2.50"));
         let phone = IpAddr::from([192, 0, 2, 60]);
         for call in 1..=9 {
-            callers.asked(&site, (phone, TimeMs(call)), NUMBER);
-            callers.proved(phone);
+            callers.on_challenged(&site, (phone, TimeMs(call)), NUMBER);
+            callers.on_authenticated(phone);
             for number in ["4008", "1001", "0011972555019"] {
-                callers.asked(&site, (phone, TimeMs(call)), number);
+                callers.on_challenged(&site, (phone, TimeMs(call)), number);
             }
         }
         assert_eq!(told(&callers, "192.0.2.50", 10), None);
         let carrier = IpAddr::from([192, 0, 2, 51]);
         for call in 1..=3 {
-            callers.asked(&site, (carrier, TimeMs(call)), NUMBER);
+            callers.on_challenged(&site, (carrier, TimeMs(call)), NUMBER);
         }
         for forged in 0..=255 {
             let source = IpAddr::from([203, 0, 113, forged]);
-            callers.asked(&site, (source, TimeMs(9)), NUMBER);
+            callers.on_challenged(&site, (source, TimeMs(9)), NUMBER);
         }
         assert_eq!(callers.0.lock().len(), SOURCES_MAX);
         let what = told(&callers, "192.0.2.50", 10).expect("it is not crowded out");

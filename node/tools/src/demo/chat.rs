@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 use strowger_api::{Agent, Conversation, ops};
 
-use super::clerk::Clerk;
+use super::clerk::DemoDesk;
 
 /// The agents' reaction time.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -15,7 +15,7 @@ const REPLY: &str =
     "I have your message. Try reloading this page or killing a node: the chat continues.";
 
 /// Works the chats of the `simulated` agents for ever.
-pub(super) async fn answer(clerk: Clerk, simulated: Vec<String>) {
+pub(super) async fn run(clerk: DemoDesk, simulated: Vec<String>) {
     loop {
         tokio::time::sleep(INTERVAL).await;
         let chats: Vec<Conversation> = clerk
@@ -34,7 +34,7 @@ pub(super) async fn answer(clerk: Clerk, simulated: Vec<String>) {
     }
 }
 
-async fn work(clerk: &Clerk, chat: &Conversation, simulated: &[String]) {
+async fn work(clerk: &DemoDesk, chat: &Conversation, simulated: &[String]) {
     let agents: Vec<Agent> = clerk
         .get(ops::agent_list::OPERATION.path)
         .await

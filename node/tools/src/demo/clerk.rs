@@ -10,11 +10,11 @@ use std::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use strowger_api::{Action, Case, CasePage, CaseWish, Command, Desk, DeskTask, ops};
+use strowger_api::{Action, Case, CasePage, CaseRequest, Command, Desk, DeskTask, ops};
 use tokio::time::sleep;
 
 use super::company::{ANNA, Company};
-use super::http::{Api, AskError};
+use super::http::{DemoClient, DemoClientError};
 
 /// Open cases. With more, only Anna's complaint is taken, and the oldest ones but hers are closed. So are overdue ones.
 const OPEN_MAX: usize = 20;
@@ -44,7 +44,7 @@ const FIRST_CASES: [(&str, Option<&str>); 6] = [
 struct Words {
     outcome: &'static str,
     note: Option<&'static str>,
-    case: Option<CaseWish>,
+    case: Option<CaseRequest>,
 }
 
 impl Words {
@@ -61,11 +61,11 @@ impl Words {
         Self {
             outcome: "settled",
             note: Some(note),
-            case: Some(CaseWish {
+            case: Some(CaseRequest {
                 case: Some(case.to_owned()),
                 state: Some("closed".to_owned()),
                 note: Some(note.to_owned()),
-                ..CaseWish::default()
+                ..CaseRequest::default()
             }),
         }
     }
@@ -73,18 +73,18 @@ impl Words {
 
 /// Writes for all agents of the demonstration.
 #[derive(Clone, Debug)]
-pub(super) struct Clerk {
-    apis: Vec<Api>,
+pub(super) struct DemoDesk {
+    apis: Vec<DemoClient>,
     company: Arc<Company>,
 }
 
-impl Clerk {
-    pub(super) fn new(apis: Vec<Api>, company: Arc<Company>) -> Self {
+impl DemoDesk {
+    pub(super) fn new(apis: Vec<DemoClient>, company: Arc<Company>) -> Self {
         Self { apis, company }
     }
 
     /// Writes down how the last talk of an agent went, if there was one.
-    pub(super) async fn write_up(&self, agent: &str) {
+    pub(super) async fn wrap_up(&self, agent: &str) {
         for _ in 0..LOOKS {
             sleep(LOOK).await;
             let desk: Option<Desk> = self
@@ -172,7 +172,7 @@ impl Clerk {
             _ => format!("{} minutes", 2 + chance % 8),
         };
         Words {
-            case: Some(CaseWish {
+            case: Some(CaseRequest {
                 call_back: Some(call_back),
                 ..self.wish(kind, customer, chance)
             }),
@@ -181,7 +181,7 @@ impl Clerk {
     }
 
     /// A case about something that a customer has bought.
-    fn wish(&self, kind: &str, customer: &str, chance: u32) -> CaseWish {
+    fn wish(&self, kind: &str, customer: &str, chance: u32) -> CaseRequest {
         let product = self.company.product_of(customer);
         let faults = product.faults.iter().cycle();
         let fault = faults.copied().nth(usize::try_from(chance).unwrap_or(0));
@@ -189,16 +189,16 @@ impl Clerk {
         if kind != "appointment" {
             fields.insert("product".to_owned(), Some(product.id.to_owned()));
         }
-        CaseWish {
+        CaseRequest {
             kind: Some(kind.to_owned()),
             subject: fault.map(str::to_owned),
             fields,
-            ..CaseWish::default()
+            ..CaseRequest::default()
         }
     }
 
     /// Keeps the numbers of open and closed cases bounded, for ever. The first ones are opened here.
-    pub(super) async fn tidy(self) {
+    pub(super) async fn maintain_cases(self) {
         loop {
             if let Some((mut open, closed)) =
                 self.cases("").await.zip(self.cases("&state=closed").await)
@@ -223,10 +223,10 @@ impl Clerk {
     }
 
     async fn begin(&self) {
-        let customers = self.company.some(FIRST_CASES.len());
+        let customers = self.company.sample_customer_ids(FIRST_CASES.len());
         for (chance, ((kind, call_back), customer)) in (0..).zip(FIRST_CASES.iter().zip(customers))
         {
-            let wish = CaseWish {
+            let wish = CaseRequest {
                 customer: Some(customer.clone()),
                 call_back: call_back.map(str::to_owned),
                 ..self.wish(kind, &customer, chance)
@@ -256,7 +256,7 @@ impl Clerk {
             match api.get(path).await {
                 Ok(found) => return Some(found),
                 // The operator may have ended this node.
-                Err(AskError::Unreachable(..)) => {}
+                Err(DemoClientError::Unreachable(..)) => {}
                 Err(error) => {
                     tracing::debug!(%error, path, "API read failed");
                     return None;
@@ -270,7 +270,7 @@ impl Clerk {
         for api in &self.apis {
             match api.send::<Value>(method, path, body, PATIENCE).await {
                 Ok(_) => return,
-                Err(AskError::Unreachable(..)) => {}
+                Err(DemoClientError::Unreachable(..)) => {}
                 Err(error) => {
                     tracing::debug!(%error, path, "API write failed");
                     return;
@@ -307,8 +307,8 @@ mod tests {
 
     use super::*;
 
-    fn clerk() -> Clerk {
-        Clerk::new(Vec::new(), Arc::new(Company::now()))
+    fn clerk() -> DemoDesk {
+        DemoDesk::new(Vec::new(), Arc::new(Company::generate()))
     }
 
     fn customer(id: &str) -> Customer {
@@ -337,7 +337,7 @@ mod tests {
     }
 
     /// The outcome that an agent chooses, and the case that is written with it.
-    fn written(desk: &Desk, is_full: bool, chance: u32) -> (String, Option<CaseWish>) {
+    fn written(desk: &Desk, is_full: bool, chance: u32) -> (String, Option<CaseRequest>) {
         match clerk().end_of(desk, is_full, chance) {
             Some(Action::EndTalk { outcome, case, .. }) => (
                 outcome.expect("there always is one"),

@@ -16,7 +16,7 @@ use strowger_api::{
     CustomerImport, CustomerLine, CustomerUpload, Record, RecordLine, RecordUpload, ops,
 };
 
-use super::http::{Api, AskError};
+use super::http::{DemoClient, DemoClientError};
 use crate::limits;
 
 /// The id of the customer whose machine leaks in the story that the quickstart tells.
@@ -168,7 +168,7 @@ fn before(today: Date, days: i64) -> String {
 
 impl Company {
     /// The company as it is today.
-    pub(super) fn now() -> Self {
+    pub(super) fn generate() -> Self {
         Self::of(Timestamp::now().to_zoned(TimeZone::UTC).date())
     }
 
@@ -292,7 +292,7 @@ impl Company {
     }
 
     /// The ids of some customers, who are far apart in the list.
-    pub(super) fn some(&self, count: usize) -> Vec<String> {
+    pub(super) fn sample_customer_ids(&self, count: usize) -> Vec<String> {
         let every = (self.customers.len() / count.max(1)).max(1);
         let customers = self.customers.iter().skip(every - 1).step_by(every);
         customers.take(count).map(|one| one.id.clone()).collect()
@@ -363,7 +363,7 @@ impl Company {
 }
 
 /// True for an exchange with the sample site that has not got everything yet: the repairs come last.
-pub(super) async fn is_missing(api: &Api) -> bool {
+pub(super) async fn needs_seeding(api: &DemoClient) -> bool {
     let repairs = api
         .get::<Vec<Record>>(ops::record_list("repair").param("limit", 1).target())
         .await;
@@ -376,8 +376,8 @@ pub(super) async fn is_missing(api: &Api) -> bool {
 /// # Errors
 /// The exchange does not take all of them. A node that is behind may not know the customers yet when their purchases
 /// come.
-pub(super) async fn move_in(api: &Api) -> Result<(), AskError> {
-    let mut company = Company::now();
+pub(super) async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
+    let mut company = Company::generate();
     let mut rows = std::mem::take(&mut company.customers);
     for (line, row) in (1..).zip(&mut rows) {
         row.line = line;
@@ -406,11 +406,15 @@ pub(super) async fn move_in(api: &Api) -> Result<(), AskError> {
     Ok(())
 }
 
-async fn send(api: &Api, path: &str, upload: &impl Serialize) -> Result<(), AskError> {
+async fn send(
+    api: &DemoClient,
+    path: &str,
+    upload: &impl Serialize,
+) -> Result<(), DemoClientError> {
     let taken: CustomerImport = api.post(path, upload, limits::REQUEST_TIMEOUT).await?;
     match taken.rejected {
         0 => Ok(()),
-        rejected => Err(AskError::Incomplete(taken.id, rejected)),
+        rejected => Err(DemoClientError::Incomplete(taken.id, rejected)),
     }
 }
 
@@ -422,7 +426,7 @@ mod tests {
 
     use super::*;
     use crate::demo::site::DemoSite;
-    use strowger_service::crm::customers::line_profile;
+    use strowger_service::crm::customers::profile_from_line;
     use strowger_service::crm::fields;
 
     const TODAY: Date = Date::constant(2026, 11, 22);
@@ -434,7 +438,7 @@ mod tests {
         let company = Company::of(TODAY);
         let mut ids = BTreeSet::new();
         for row in company.customers.clone() {
-            let profile = line_profile(site, row).expect("a customer");
+            let profile = profile_from_line(site, row).expect("a customer");
             assert_eq!(profile.numbers.len(), 1, "{profile:?}");
             assert!(ids.insert(profile.id.to_string()), "{profile:?}");
         }
@@ -448,7 +452,8 @@ mod tests {
                 let unknown: Vec<_> = names.filter(|name| spec.field(name).is_none()).collect();
                 assert!(unknown.is_empty(), "{kind} {}: {unknown:?}", row.id);
                 assert!(row.customer.is_none_or(|customer| ids.contains(&customer)));
-                let kept = fields::kept(site, &spec.fields, &BTreeMap::new(), row.fields);
+                let kept =
+                    fields::normalise_fields(site, &spec.fields, &BTreeMap::new(), row.fields);
                 assert!(kept.is_ok(), "{kind} {}: {kept:?}", row.id);
             }
         }

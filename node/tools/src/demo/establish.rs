@@ -12,11 +12,11 @@ use strowger_api::{Invitation, Node, ops};
 use strowger_cluster::identity::{self, Identity};
 use strowger_cluster::{IdentityError, JoinError};
 use strowger_platform::bootstrap;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use tokio::time::Instant;
 
-use super::folder::{Folder, api_address, cluster_address, write};
-use super::http::{Api, AskError};
+use super::folder::{DemoDir, api_address, cluster_address, write_atomic};
+use super::http::{DemoClient, DemoClientError};
 use super::nodes::Nodes;
 use crate::limits;
 
@@ -30,7 +30,7 @@ const NAME: &str = "demo";
 /// The HTTP interfaces of the running nodes.
 #[derive(Debug)]
 pub(super) struct Exchange {
-    apis: Vec<Api>,
+    apis: Vec<DemoClient>,
 }
 
 impl Exchange {
@@ -39,20 +39,23 @@ impl Exchange {
     /// # Errors
     /// `SW0502` when a node does not come up or is not let in, `SW0107` when an address is
     /// taken.
-    pub(super) async fn establish(folder: &Folder, nodes: &mut Nodes) -> Result<Self, Fault> {
-        for number in folder.numbers() {
+    pub(super) async fn bootstrap(
+        folder: &DemoDir,
+        nodes: &mut Nodes,
+    ) -> Result<Self, OperatorError> {
+        for number in folder.node_numbers() {
             folder.write_node_file(number)?;
         }
         first_identity(folder)?;
         let api = |number| {
-            let token_file = bootstrap::token_file(&folder.data(number));
-            Api::new(api_address(number), &token_file)
+            let token_file = bootstrap::token_file(&folder.data_dir(number));
+            DemoClient::new(api_address(number), &token_file)
         };
-        let apis = folder.numbers().map(api).collect();
+        let apis = folder.node_numbers().map(api).collect();
         let exchange = Self { apis };
         let (members, newcomers): (Vec<u8>, Vec<u8>) = folder
-            .numbers()
-            .partition(|number| is_member(&folder.data(*number)));
+            .node_numbers()
+            .partition(|number| is_member(&folder.data_dir(*number)));
         for number in members {
             nodes.start(folder, number)?;
         }
@@ -62,38 +65,38 @@ impl Exchange {
             nodes.start(folder, number)?;
         }
         exchange.agree(folder, nodes).await?;
-        let token = bootstrap::read_token(&folder.data(1))?;
-        write(&folder.token_file(), format!("{token}\n").as_bytes(), 0o600)?;
+        let token = bootstrap::read_token(&folder.data_dir(1))?;
+        write_atomic(&folder.token_file(), format!("{token}\n").as_bytes(), 0o600)?;
         Ok(exchange)
     }
 
     /// The interface of the first node.
-    pub(super) fn first(&self) -> &Api {
+    pub(super) fn first_api(&self) -> &DemoClient {
         self.apis
             .first()
             .expect("a demonstration has at least one node")
     }
 
     /// The interfaces of all nodes.
-    pub(super) fn apis(&self) -> Vec<Api> {
+    pub(super) fn apis(&self) -> Vec<DemoClient> {
         self.apis.clone()
     }
 
     /// The URLs of all nodes.
     pub(super) fn urls(&self) -> Vec<String> {
-        self.apis.iter().map(Api::url).collect()
+        self.apis.iter().map(DemoClient::url).collect()
     }
 
     /// Waits until every node is ready and every service address is served.
     ///
     /// # Errors
     /// `SW0502` when that takes too long or a node ends.
-    pub(super) async fn serves(
+    pub(super) async fn wait_ready(
         &self,
-        folder: &Folder,
+        folder: &DemoDir,
         nodes: &mut Nodes,
         sip: &[SocketAddr],
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         let deadline = Instant::now() + limits::DEMO_START_TIMEOUT;
         loop {
             let missing = self.missing(sip).await;
@@ -107,12 +110,12 @@ impl Exchange {
     /// The first thing that is not ready yet; `None` when all is.
     async fn missing(&self, sip: &[SocketAddr]) -> Option<String> {
         for (number, api) in (1u8..).zip(&self.apis) {
-            if !api.says_yes(ops::health_ready::OPERATION.path).await {
+            if !api.responds_ok(ops::health_ready::OPERATION.path).await {
                 return Some(format!("node {number} is not ready"));
             }
         }
         let rows = match self
-            .first()
+            .first_api()
             .get::<Vec<Node>>(ops::node_list::OPERATION.path)
             .await
         {
@@ -131,11 +134,11 @@ impl Exchange {
     }
 
     /// Waits until every node is up and votes.
-    async fn agree(&self, folder: &Folder, nodes: &mut Nodes) -> Result<(), Fault> {
+    async fn agree(&self, folder: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError> {
         let deadline = Instant::now() + limits::DEMO_START_TIMEOUT;
         loop {
             let waiting_for = match self
-                .first()
+                .first_api()
                 .get::<Vec<Node>>(ops::node_list::OPERATION.path)
                 .await
             {
@@ -153,14 +156,14 @@ impl Exchange {
     async fn invitation(
         &self,
         number: u8,
-        folder: &Folder,
+        folder: &DemoDir,
         nodes: &mut Nodes,
-    ) -> Result<String, Fault> {
+    ) -> Result<String, OperatorError> {
         let deadline = Instant::now() + limits::DEMO_START_TIMEOUT;
         let body = serde_json::json!({ "ttl_s": INVITATION_S, "node": number });
         loop {
             let asked = self
-                .first()
+                .first_api()
                 .post::<Invitation>(
                     ops::node_invite::OPERATION.path,
                     &body,
@@ -170,12 +173,13 @@ impl Exchange {
             let waiting_for = match asked {
                 Ok(invitation) => return Ok(invitation.token),
                 // The answer is 503 until a leader is elected.
-                Err(error @ (AskError::Unreachable(..) | AskError::Refused(503 | 504, _))) => {
-                    error.to_string()
-                }
+                Err(
+                    error @ (DemoClientError::Unreachable(..)
+                    | DemoClientError::Refused(503 | 504, _)),
+                ) => error.to_string(),
                 Err(error) => {
                     let next = "check the log of node 1";
-                    return Err(Fault::of(code::DEMO_NODE, &error, next));
+                    return Err(OperatorError::from_error(code::DEMO_NODE, &error, next));
                 }
             };
             patience(deadline, &waiting_for, folder, nodes).await?;
@@ -187,16 +191,16 @@ impl Exchange {
 async fn patience(
     deadline: Instant,
     waiting_for: &str,
-    folder: &Folder,
+    folder: &DemoDir,
     nodes: &mut Nodes,
-) -> Result<(), Fault> {
-    nodes.all_alive(folder)?;
+) -> Result<(), OperatorError> {
+    nodes.check_alive(folder)?;
     if Instant::now() > deadline {
         let limit = limits::DEMO_START_TIMEOUT.as_secs();
         let what = format!("the nodes were not ready within {limit} s: {waiting_for}");
         let log = folder.root().join("n1/log/strowgerd.log");
         let next = format!("see {} and the other nodes' logs", log.display());
-        return Err(Fault::new(code::DEMO_NODE, what, next));
+        return Err(OperatorError::new(code::DEMO_NODE, what, next));
     }
     tokio::time::sleep(ASK).await;
     Ok(())
@@ -222,26 +226,27 @@ fn is_member(data: &Path) -> bool {
 }
 
 /// The identity of the first node. If it has none, it founds the cluster.
-fn first_identity(folder: &Folder) -> Result<Identity, Fault> {
-    let data = folder.data(1);
+fn first_identity(folder: &DemoDir) -> Result<Identity, OperatorError> {
+    let data = folder.data_dir(1);
     let known = match Identity::load(&data) {
         Err(IdentityError::Missing(_)) => identity::init(&data, NAME, 1, cluster_address(1)),
         known => known,
     };
     known.map_err(|error| {
         let next = "start over with --fresh";
-        Fault::of(code::DEMO_NODE, &error, next).at("node 1")
+        OperatorError::from_error(code::DEMO_NODE, &error, next).at("node 1")
     })
 }
 
 /// Lets a node join with a token.
-async fn join(folder: &Folder, number: u8, token: String) -> Result<(), Fault> {
+async fn join(folder: &DemoDir, number: u8, token: String) -> Result<(), OperatorError> {
     let place = format!("node {number}");
-    let data = folder.data(number);
+    let data = folder.data_dir(number);
     let joined =
         tokio::task::spawn_blocking(move || identity::join(&data, &token, cluster_address(number)));
     let refused = |error: &dyn std::fmt::Display| {
-        Fault::of(code::DEMO_NODE, error, "start over with --fresh").at(place.clone())
+        OperatorError::from_error(code::DEMO_NODE, error, "start over with --fresh")
+            .at(place.clone())
     };
     let joined: Result<Identity, JoinError> = joined.await.map_err(|error| refused(&error))?;
     let identity = joined.map_err(|error| refused(&error))?;
@@ -295,10 +300,10 @@ mod tests {
     #[test]
     fn the_first_node_founds_once() {
         let dir = tempfile::tempdir().expect("folder");
-        let folder = Folder::open(dir.path(), 3, false).expect("new");
+        let folder = DemoDir::open(dir.path(), 3, false).expect("new");
         let founded = first_identity(&folder).expect("founded");
         let again = first_identity(&folder).expect("known");
         assert_eq!((founded.node, founded.cluster), (1, again.cluster));
-        assert!(is_member(&folder.data(1)) && !is_member(&folder.data(2)));
+        assert!(is_member(&folder.data_dir(1)) && !is_member(&folder.data_dir(2)));
     }
 }

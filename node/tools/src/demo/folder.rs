@@ -12,7 +12,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::{Flock, FlockArg};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
 /// The marker and lock.
 pub(super) const MARKER: &str = "demo.lock";
@@ -36,21 +36,21 @@ pub(super) const SIP_PORT: u16 = 5060;
 
 /// A folder in use by this process.
 #[derive(Debug)]
-pub(super) struct Folder {
+pub(super) struct DemoDir {
     root: PathBuf,
     nodes: u8,
     /// Held until the demonstration ends.
     _lock: Flock<File>,
 }
 
-impl Folder {
-    /// Opens `dir` for `nodes` nodes and creates it if needed. With `fresh`, [`Folder::clear`] is
+impl DemoDir {
+    /// Opens `dir` for `nodes` nodes and creates it if needed. With `fresh`, [`DemoDir::clear`] is
     /// to remove the contents of an earlier demonstration.
     ///
     /// # Errors
     /// `SW0501` if it has foreign files, another demonstration uses it, or it was made for another
     /// number of nodes.
-    pub(super) fn open(dir: &Path, nodes: u8, fresh: bool) -> Result<Self, Fault> {
+    pub(super) fn open(dir: &Path, nodes: u8, fresh: bool) -> Result<Self, OperatorError> {
         fs::create_dir_all(dir).map_err(|error| trouble(dir, &error))?;
         // Absolute paths, since the console and the nodes run in other folders.
         let root = fs::canonicalize(dir).map_err(|error| trouble(dir, &error))?;
@@ -70,7 +70,7 @@ impl Folder {
             }
             let what = "another demo is using this directory";
             let next = "stop it, or specify another directory with --dir";
-            Fault::new(code::DEMO_FOLDER, what, next).at(root.display().to_string())
+            OperatorError::new(code::DEMO_FOLDER, what, next).at(root.display().to_string())
         })?;
         let folder = Self {
             root,
@@ -82,7 +82,7 @@ impl Folder {
         if present > nodes && !fresh {
             let what = format!("the demo was created with {present} nodes, not {nodes}");
             let next = format!("use --nodes {present}, or --fresh to start over");
-            let fault = Fault::new(code::DEMO_FOLDER, what, next);
+            let fault = OperatorError::new(code::DEMO_FOLDER, what, next);
             return Err(fault.at(folder.root.display().to_string()));
         }
         Ok(folder)
@@ -92,9 +92,9 @@ impl Folder {
     ///
     /// # Errors
     /// `SW0501` when something cannot be removed.
-    pub(super) fn clear(&self) -> Result<(), Fault> {
+    pub(super) fn clear(&self) -> Result<(), OperatorError> {
         for number in 1..=NODES_MAX {
-            let folder = self.node_folder(number);
+            let folder = self.node_dir(number);
             match fs::remove_dir_all(&folder) {
                 Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                     return Err(trouble(&folder, &error));
@@ -121,33 +121,33 @@ impl Folder {
     }
 
     /// Numbers of the nodes.
-    pub(super) fn numbers(&self) -> std::ops::RangeInclusive<u8> {
+    pub(super) fn node_numbers(&self) -> std::ops::RangeInclusive<u8> {
         1..=self.nodes
     }
 
     /// Folder of a node.
-    pub(super) fn node_folder(&self, number: u8) -> PathBuf {
+    pub(super) fn node_dir(&self, number: u8) -> PathBuf {
         self.root.join(format!("n{number}"))
     }
 
     /// Node file of a node.
     pub(super) fn node_file(&self, number: u8) -> PathBuf {
-        self.node_folder(number).join("node.toml")
+        self.node_dir(number).join("node.toml")
     }
 
     /// Data folder of a node.
-    pub(super) fn data(&self, number: u8) -> PathBuf {
-        self.node_folder(number).join("data")
+    pub(super) fn data_dir(&self, number: u8) -> PathBuf {
+        self.node_dir(number).join("data")
     }
 
     /// Pid file of a node.
     pub(super) fn pid_file(&self, number: u8) -> PathBuf {
-        self.node_folder(number).join("pid")
+        self.node_dir(number).join("pid")
     }
 
     /// The output of a node while it starts, before its log is open.
     pub(super) fn start_log(&self, number: u8) -> PathBuf {
-        self.node_folder(number).join("log/start.log")
+        self.node_dir(number).join("log/start.log")
     }
 
     /// The admin token.
@@ -169,21 +169,21 @@ impl Folder {
     ///
     /// # Errors
     /// `SW0501` when it cannot be written.
-    pub(super) fn write_node_file(&self, number: u8) -> Result<(), Fault> {
+    pub(super) fn write_node_file(&self, number: u8) -> Result<(), OperatorError> {
         let path = self.node_file(number);
         if path.is_file() {
             return Ok(());
         }
-        let log = self.node_folder(number).join("log");
+        let log = self.node_dir(number).join("log");
         fs::create_dir_all(&log).map_err(|error| trouble(&log, &error))?;
-        write(&path, node_file(number).as_bytes(), 0o644)
+        write_atomic(&path, node_file(number).as_bytes(), 0o644)
     }
 
     /// The passwords as written; empty when there is no file.
     ///
     /// # Errors
     /// `SW0501` when the file cannot be read or understood.
-    pub(super) fn phones(&self) -> Result<BTreeMap<String, String>, Fault> {
+    pub(super) fn read_passwords(&self) -> Result<BTreeMap<String, String>, OperatorError> {
         let path = self.phones_file();
         if !path.is_file() {
             return Ok(BTreeMap::new());
@@ -198,7 +198,10 @@ impl Folder {
     ///
     /// # Errors
     /// `SW0501` when the file cannot be written.
-    pub(super) fn write_phones(&self, phones: &BTreeMap<String, String>) -> Result<(), Fault> {
+    pub(super) fn write_passwords(
+        &self,
+        phones: &BTreeMap<String, String>,
+    ) -> Result<(), OperatorError> {
         let path = self.phones_file();
         let mut out = csv::Writer::from_writer(Vec::new());
         let rows = phones.iter().map(|(extension, word)| [extension, word]);
@@ -213,7 +216,7 @@ impl Folder {
         let text = out
             .into_inner()
             .map_err(|error| trouble(&path, error.error()))?;
-        write(&path, &text, 0o600)
+        write_atomic(&path, &text, 0o600)
     }
 }
 
@@ -236,7 +239,7 @@ pub(super) fn cluster_address(number: u8) -> SocketAddr {
 ///
 /// # Errors
 /// `SW0501` when it cannot be written.
-pub(super) fn write(path: &Path, bytes: &[u8], mode: u32) -> Result<(), Fault> {
+pub(super) fn write_atomic(path: &Path, bytes: &[u8], mode: u32) -> Result<(), OperatorError> {
     let draft = path.with_extension("new");
     let written = || -> std::io::Result<()> {
         if let Err(error) = fs::remove_file(&draft)
@@ -255,7 +258,7 @@ pub(super) fn write(path: &Path, bytes: &[u8], mode: u32) -> Result<(), Fault> {
 }
 
 /// Refuses a folder without our marker, unless it is empty.
-fn refuse_strangers(root: &Path) -> Result<(), Fault> {
+fn refuse_strangers(root: &Path) -> Result<(), OperatorError> {
     let mut entries = fs::read_dir(root).map_err(|error| trouble(root, &error))?;
     let Some(entry) = entries.next() else {
         return Ok(());
@@ -264,12 +267,12 @@ fn refuse_strangers(root: &Path) -> Result<(), Fault> {
     let name = entry.file_name();
     let what = format!("not a demo directory: it contains {}", name.display());
     let next = "specify an empty or new directory with --dir";
-    Err(Fault::new(code::DEMO_FOLDER, what, next).at(root.display().to_string()))
+    Err(OperatorError::new(code::DEMO_FOLDER, what, next).at(root.display().to_string()))
 }
 
-fn trouble(path: &Path, error: &dyn std::fmt::Display) -> Fault {
+fn trouble(path: &Path, error: &dyn std::fmt::Display) -> OperatorError {
     let next = "specify a writable directory with --dir";
-    Fault::new(code::DEMO_FOLDER, error.to_string(), next).at(path.display().to_string())
+    OperatorError::new(code::DEMO_FOLDER, error.to_string(), next).at(path.display().to_string())
 }
 
 fn node_file(number: u8) -> String {
@@ -311,7 +314,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("folder");
         fs::write(dir.path().join("thesis.txt"), "years of work").expect("write");
         for fresh in [false, true] {
-            let fault = Folder::open(dir.path(), 3, fresh).expect_err("not ours");
+            let fault = DemoDir::open(dir.path(), 3, fresh).expect_err("not ours");
             assert_eq!(fault.code, code::DEMO_FOLDER);
             assert!(fault.to_string().contains("thesis.txt"), "{fault}");
         }
@@ -322,23 +325,23 @@ mod tests {
     fn one_demonstration_at_a_time_uses_a_folder() {
         let dir = tempfile::tempdir().expect("folder");
         let path = dir.path().join("demo");
-        let first = Folder::open(&path, 3, false).expect("new");
-        let fault = Folder::open(&path, 3, false).expect_err("in use");
+        let first = DemoDir::open(&path, 3, false).expect("new");
+        let fault = DemoDir::open(&path, 3, false).expect_err("in use");
         assert!(fault.to_string().contains("another demo is"));
         drop(first);
-        Folder::open(&path, 3, false).expect("free again");
+        DemoDir::open(&path, 3, false).expect("free again");
     }
 
     #[test]
     fn starting_over_removes_our_names_only() {
         let dir = tempfile::tempdir().expect("folder");
-        let folder = Folder::open(dir.path(), 3, false).expect("new");
-        for number in folder.numbers() {
+        let folder = DemoDir::open(dir.path(), 3, false).expect("new");
+        for number in folder.node_numbers() {
             folder.write_node_file(number).expect("written");
         }
         let phones = BTreeMap::from([("1001".to_owned(), "a,\"b".to_owned())]);
-        folder.write_phones(&phones).expect("written");
-        assert_eq!(folder.phones().expect("read"), phones);
+        folder.write_passwords(&phones).expect("written");
+        assert_eq!(folder.read_passwords().expect("read"), phones);
         fs::write(dir.path().join("notes.txt"), "mine").expect("write");
         folder.clear().expect("cleared");
         let mut left: Vec<_> = fs::read_dir(dir.path())
@@ -353,20 +356,20 @@ mod tests {
     #[test]
     fn the_number_of_nodes_is_kept() {
         let dir = tempfile::tempdir().expect("folder");
-        let folder = Folder::open(dir.path(), 3, false).expect("new");
+        let folder = DemoDir::open(dir.path(), 3, false).expect("new");
         folder.write_node_file(3).expect("written");
         drop(folder);
-        let fault = Folder::open(dir.path(), 1, false).expect_err("made for three");
+        let fault = DemoDir::open(dir.path(), 1, false).expect_err("made for three");
         assert!(fault.to_string().contains("--nodes 3"), "{fault}");
-        Folder::open(dir.path(), 1, true).expect("starting over");
+        DemoDir::open(dir.path(), 1, true).expect("starting over");
     }
 
     #[test]
     fn passwords_are_for_the_owner_only() {
         let dir = tempfile::tempdir().expect("folder");
-        let folder = Folder::open(dir.path(), 3, false).expect("new");
+        let folder = DemoDir::open(dir.path(), 3, false).expect("new");
         fs::write(folder.phones_file(), "old").expect("write");
-        folder.write_phones(&BTreeMap::new()).expect("written");
+        folder.write_passwords(&BTreeMap::new()).expect("written");
         let mode = fs::metadata(folder.phones_file())
             .expect("there")
             .permissions();

@@ -19,7 +19,7 @@ use strowger_core::statistics::tally::QUARTER_MS;
 use strowger_core::time::TimeMs;
 
 use super::company::Company;
-use super::http::{Api, AskError};
+use super::http::{DemoClient, DemoClientError};
 use super::reviews::{self, Dialogue};
 use crate::limits::REQUEST_TIMEOUT;
 
@@ -49,16 +49,19 @@ struct Shift {
 ///
 /// # Errors
 /// The cluster's refusal.
-pub(super) async fn load(api: &Api, site: &Site) -> Result<(), AskError> {
+pub(super) async fn load(api: &DemoClient, site: &Site) -> Result<(), DemoClientError> {
     if api
-        .says_yes(ops::cdr_show(&CallId(1).to_string()).target())
+        .responds_ok(ops::cdr_show(&CallId(1).to_string()).target())
         .await
     {
         return Ok(());
     }
     let now = Timestamp::now().to_zoned(TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC));
-    let (callers, dialogue, mut number) =
-        (Company::now().numbers(), Dialogue::new(), NonZeroU16::MIN);
+    let (callers, dialogue, mut number) = (
+        Company::generate().numbers(),
+        Dialogue::new(),
+        NonZeroU16::MIN,
+    );
     for offset in -DAYS..0 {
         let Some((opens, volume)) = opening(&now, offset) else {
             continue;
@@ -112,14 +115,14 @@ pub(super) async fn load(api: &Api, site: &Site) -> Result<(), AskError> {
 }
 
 /// Retries while the new cluster settles. A conflict means that an earlier attempt was committed.
-async fn send(api: &Api, body: &Value) -> Result<(), AskError> {
+async fn send(api: &DemoClient, body: &Value) -> Result<(), DemoClientError> {
     let mut retries = 0;
     loop {
         match api
             .post::<Value>(ops::demo_history::OPERATION.path, body, REQUEST_TIMEOUT)
             .await
         {
-            Err(AskError::Refused(409, _)) if retries > 0 => return Ok(()),
+            Err(DemoClientError::Refused(409, _)) if retries > 0 => return Ok(()),
             Err(_) if retries < RETRIES => retries += 1,
             result => return result.map(drop),
         }

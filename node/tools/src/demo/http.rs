@@ -12,14 +12,14 @@ const ANSWER_BYTES_MAX: u64 = 16 << 20;
 
 /// One node's interface.
 #[derive(Clone, Debug)]
-pub(super) struct Api {
+pub(super) struct DemoClient {
     address: SocketAddr,
     token_file: PathBuf,
 }
 
 /// An answer.
 #[derive(Debug)]
-pub(super) struct Answer {
+pub(super) struct DemoResponse {
     /// Status code.
     pub status: u16,
     /// Body.
@@ -28,7 +28,7 @@ pub(super) struct Answer {
 
 /// Why there is no useful answer.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum AskError {
+pub(super) enum DemoClientError {
     /// The node cannot be reached or did not answer in time.
     #[error("{0} is unreachable: {1}")]
     Unreachable(SocketAddr, String),
@@ -43,7 +43,7 @@ pub(super) enum AskError {
     Strange(SocketAddr, String),
 }
 
-impl Api {
+impl DemoClient {
     /// The interface at `address`, used with the admin token in a file. The file is read for each
     /// request, because the node writes it anew when the token is renewed.
     pub(super) fn new(address: SocketAddr, token_file: &Path) -> Self {
@@ -59,13 +59,13 @@ impl Api {
     }
 
     /// GET, decoded.
-    pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, AskError> {
+    pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, DemoClientError> {
         let answer = self.ask("GET", path, None, Duration::from_secs(5)).await?;
         self.decode(&answer)
     }
 
     /// True if a GET is answered with 200.
-    pub(super) async fn says_yes(&self, path: &str) -> bool {
+    pub(super) async fn responds_ok(&self, path: &str) -> bool {
         let answer = self.ask("GET", path, None, Duration::from_secs(2)).await;
         answer.is_ok_and(|answer| answer.status == 200)
     }
@@ -76,7 +76,7 @@ impl Api {
         path: &str,
         body: &impl serde::Serialize,
         patience: Duration,
-    ) -> Result<T, AskError> {
+    ) -> Result<T, DemoClientError> {
         self.send("POST", path, body, patience).await
     }
 
@@ -87,9 +87,9 @@ impl Api {
         path: &str,
         body: &impl serde::Serialize,
         patience: Duration,
-    ) -> Result<T, AskError> {
+    ) -> Result<T, DemoClientError> {
         let body = serde_json::to_vec(body)
-            .map_err(|error| AskError::Strange(self.address, error.to_string()))?;
+            .map_err(|error| DemoClientError::Strange(self.address, error.to_string()))?;
         let answer = self.ask(method, path, Some(body), patience).await?;
         self.decode(&answer)
     }
@@ -100,13 +100,13 @@ impl Api {
         path: &str,
         body: Option<Vec<u8>>,
         patience: Duration,
-    ) -> Result<Answer, AskError> {
+    ) -> Result<DemoResponse, DemoClientError> {
         let body = body.unwrap_or_default();
         // A node creates the file during its first start, possibly after it has begun to listen.
         let token = std::fs::read_to_string(&self.token_file).unwrap_or_default();
         if token.trim().is_empty() && path.starts_with("/v1/") {
             let why = format!("{} has no token yet", self.token_file.display());
-            return Err(AskError::Unreachable(self.address, why));
+            return Err(DemoClientError::Unreachable(self.address, why));
         }
         let request = ureq::http::Request::builder()
             .method(method)
@@ -114,7 +114,7 @@ impl Api {
             .header("Authorization", format!("Bearer {}", token.trim()))
             .header("Content-Type", "application/json")
             .body(body);
-        let exchange = move || -> Result<Answer, ureq::Error> {
+        let exchange = move || -> Result<DemoResponse, ureq::Error> {
             let agent = strowger_platform::http_client::agent(&[]);
             let mut response = agent.run(
                 agent
@@ -127,23 +127,23 @@ impl Api {
                 .with_config()
                 .limit(ANSWER_BYTES_MAX)
                 .read_to_vec()?;
-            Ok(Answer {
+            Ok(DemoResponse {
                 status: response.status().as_u16(),
                 body,
             })
         };
         let response = strowger_supervisor::blocking(exchange).await;
-        response.map_err(|error| AskError::Unreachable(self.address, error.to_string()))
+        response.map_err(|error| DemoClientError::Unreachable(self.address, error.to_string()))
     }
 
-    fn decode<T: DeserializeOwned>(&self, answer: &Answer) -> Result<T, AskError> {
-        let strange = |why: String| AskError::Strange(self.address, why);
+    fn decode<T: DeserializeOwned>(&self, answer: &DemoResponse) -> Result<T, DemoClientError> {
+        let strange = |why: String| DemoClientError::Strange(self.address, why);
         if (200..300).contains(&answer.status) {
             return serde_json::from_slice(&answer.body)
                 .map_err(|error| strange(error.to_string()));
         }
         match serde_json::from_slice::<ErrorBody>(&answer.body) {
-            Ok(body) => Err(AskError::Refused(answer.status, body.error)),
+            Ok(body) => Err(DemoClientError::Refused(answer.status, body.error)),
             Err(_) => Err(strange(format!("status {}", answer.status))),
         }
     }
@@ -177,10 +177,10 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("admin.token");
         std::fs::write(&file, "secret\n").expect("written");
-        let api = Api::new(address, &file);
+        let api = DemoClient::new(address, &file);
         let refused = api.get::<serde_json::Value>("/v1/nodes").await;
         assert!(
-            matches!(refused, Err(AskError::Refused(409, problem)) if problem.code == "SW0604")
+            matches!(refused, Err(DemoClientError::Refused(409, problem)) if problem.code == "SW0604")
         );
         let asked = server.await.expect("served");
         assert!(asked.starts_with("GET /v1/nodes HTTP/1.1\r\n"), "{asked}");

@@ -16,7 +16,7 @@ use strowger_sip::transport::{BindError, Protocol};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
-use super::voice::Voice;
+use super::voice::ToneSender;
 
 /// Longest wait for the answer to a REGISTER before the next address is tried.
 const REGISTER_PATIENCE: Duration = Duration::from_secs(3);
@@ -65,7 +65,7 @@ pub(super) struct Line {
     server: usize,
     phone: Phone,
     invites: mpsc::Receiver<IncomingInvite>,
-    voice: Voice,
+    voice: ToneSender,
 }
 
 impl Line {
@@ -74,7 +74,7 @@ impl Line {
     /// # Errors
     /// [`PhoneError`] when an address is taken.
     pub(super) async fn open(spec: LineSpec) -> Result<Self, PhoneError> {
-        let voice = Voice::open(spec.ip, spec.hz).await.map_err(|source| {
+        let voice = ToneSender::open(spec.ip, spec.hz).await.map_err(|source| {
             let address = SocketAddr::new(spec.ip, 0);
             BindError::System {
                 protocol: "UDP",
@@ -82,7 +82,7 @@ impl Line {
                 source,
             }
         })?;
-        let (phone, invites) = phone(&spec, 0)?;
+        let (phone, invites) = open_phone(&spec, 0)?;
         Ok(Self {
             spec,
             server: 0,
@@ -96,8 +96,8 @@ impl Line {
     ///
     /// # Errors
     /// The system's error when there is no socket for the sound.
-    pub(super) async fn of(phone: &Phone, spec: LineSpec) -> std::io::Result<Self> {
-        let voice = Voice::open(spec.ip, spec.hz).await?;
+    pub(super) async fn from_phone(phone: &Phone, spec: LineSpec) -> std::io::Result<Self> {
+        let voice = ToneSender::open(spec.ip, spec.hz).await?;
         let server = spec.servers.first().copied();
         let server = server.unwrap_or_else(|| phone.flow().remote);
         // Calls to the phone arrive elsewhere.
@@ -132,7 +132,7 @@ impl Line {
     async fn move_on(&mut self) -> bool {
         self.server = (self.server + 1) % self.spec.servers.len().max(1);
         self.phone.stop().await;
-        match phone(&self.spec, self.server) {
+        match open_phone(&self.spec, self.server) {
             Ok((phone, invites)) => {
                 (self.phone, self.invites) = (phone, invites);
                 true
@@ -145,7 +145,7 @@ impl Line {
     }
 
     /// The next call to this phone, until `deadline`.
-    pub(super) async fn called(&mut self, deadline: Instant) -> Option<IncomingInvite> {
+    pub(super) async fn next_invite(&mut self, deadline: Instant) -> Option<IncomingInvite> {
         match timeout_at(deadline, self.invites.recv()).await {
             Ok(Some(invite)) => Some(invite),
             Ok(None) => {
@@ -201,14 +201,14 @@ impl Line {
         };
         let rings = leg.ring(180, None).is_ok();
         if !rings || self.gave_up(&mut events, Instant::now() + ringing).await {
-            leg.forget();
+            leg.detach();
             return Outcome::Unanswered(None);
         }
         if leg.answer(answer.sdp.clone()).is_err() {
-            leg.forget();
+            leg.detach();
             return Outcome::Unanswered(None);
         }
-        self.voice.speak(&answer);
+        self.voice.start(&answer);
         let media = LocalMedia {
             previous: Some(answer.sdp),
             ..media
@@ -224,7 +224,7 @@ impl Line {
                     Some((_, event)) if !is_over(&event) => {}
                     Some(_) | None => return true,
                 },
-                Some(invite) = self.invites.recv() => refuse(invite),
+                Some(invite) = self.invites.recv() => reject_busy(invite),
                 () = sleep_until(deadline) => return false,
             }
         }
@@ -256,7 +256,7 @@ impl Line {
                             let agreed = sdp
                                 .and_then(|answer| sdp::accept_answer(&answer, &media).ok());
                             if leg.ack(None).is_err() { break }
-                            if let Some(agreed) = agreed { self.voice.speak(&agreed); }
+                            if let Some(agreed) = agreed { self.voice.start(&agreed); }
                             outcome = Outcome::Talked;
                             deadline = Instant::now() + talk;
                         }
@@ -275,18 +275,18 @@ impl Line {
                         _ => {}
                     }
                 }
-                Some(invite) = self.invites.recv() => refuse(invite),
+                Some(invite) = self.invites.recv() => reject_busy(invite),
                 () = sleep_until(deadline) => {
                     if hung_up || leg.bye(None).is_err() { break }
                     hung_up = true;
-                    self.voice.hush();
+                    self.voice.stop();
                     deadline = Instant::now() + GOODBYE;
                 }
             }
         }
-        self.voice.hush();
+        self.voice.stop();
         // If the call is not over by now, the other end is gone.
-        leg.forget();
+        leg.detach();
         outcome
     }
 
@@ -302,7 +302,7 @@ impl Line {
         match sdp::answer(&offer, media) {
             Ok(agreed) => {
                 media.previous = Some(agreed.sdp.clone());
-                self.voice.speak(&agreed);
+                self.voice.start(&agreed);
                 let _ = leg.accept_reinvite(Some(agreed.sdp));
             }
             Err(_) => {
@@ -326,7 +326,7 @@ fn is_over(event: &LegEvent) -> bool {
 }
 
 /// Refuses a call as busy.
-pub(super) fn refuse(invite: IncomingInvite) {
+pub(super) fn reject_busy(invite: IncomingInvite) {
     let busy = invite.response(486);
     invite.reject(&busy);
 }
@@ -335,7 +335,7 @@ pub(super) fn refuse(invite: IncomingInvite) {
 ///
 /// # Errors
 /// [`PhoneError`] when an address is taken.
-pub(super) fn phone(
+pub(super) fn open_phone(
     spec: &LineSpec,
     server: usize,
 ) -> Result<(Phone, mpsc::Receiver<IncomingInvite>), PhoneError> {

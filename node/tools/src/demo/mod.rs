@@ -41,12 +41,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use establish::Exchange;
-use folder::Folder;
+use folder::DemoDir;
 use nodes::Nodes;
-pub use nodes::note_pid;
+pub use nodes::update_pid_file;
 use site::DemoSite;
 use strowger_core::conversation::Medium;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use traffic::Traffic;
@@ -88,28 +88,30 @@ pub struct DemoOptions {
 ///
 /// # Errors
 /// `SW05xx`, `SW0107` or `SW02xx`. Everything that was started has been ended by then.
-pub fn run(options: &DemoOptions) -> Result<(), Fault> {
+pub fn run(options: &DemoOptions) -> Result<(), OperatorError> {
     runtime::run(run_to_end(options))
 }
 
-async fn run_to_end(options: &DemoOptions) -> Result<(), Fault> {
+async fn run_to_end(options: &DemoOptions) -> Result<(), OperatorError> {
     let mut stop = Stop::listen()?;
     let dir = match &options.dir {
         Some(dir) => dir.clone(),
         None => usual_folder(std::env::var_os)?,
     };
-    let folder = Folder::open(&dir, options.nodes, options.fresh)?;
+    let folder = DemoDir::open(&dir, options.nodes, options.fresh)?;
     let mut nodes = Nodes::default();
     let outcome = tokio::select! {
         outcome = play(options, &folder, &mut nodes) => outcome,
         () = stop.told() => Ok(()),
     };
-    nodes.end(&folder).await;
+    nodes.stop_all(&folder).await;
     outcome
 }
 
 /// The folder of a demonstration for which nobody names one. `make demo` uses the same.
-fn usual_folder(variable: impl Fn(&'static str) -> Option<OsString>) -> Result<PathBuf, Fault> {
+fn usual_folder(
+    variable: impl Fn(&'static str) -> Option<OsString>,
+) -> Result<PathBuf, OperatorError> {
     let named = |name: &'static str| variable(name).map(PathBuf::from);
     // Other paths do not count (XDG Base Directory Specification).
     let state = named("XDG_STATE_HOME").filter(|folder| folder.is_absolute());
@@ -117,7 +119,7 @@ fn usual_folder(variable: impl Fn(&'static str) -> Option<OsString>) -> Result<P
     let state = state.or_else(|| Some(home?.join(".local/state")));
     let Some(state) = state else {
         let what = "this user has no home directory";
-        return Err(Fault::new(
+        return Err(OperatorError::new(
             code::USAGE,
             what,
             "specify a directory with --dir",
@@ -126,7 +128,11 @@ fn usual_folder(variable: impl Fn(&'static str) -> Option<OsString>) -> Result<P
     Ok(state.join("strowger/demo"))
 }
 
-async fn play(options: &DemoOptions, folder: &Folder, nodes: &mut Nodes) -> Result<(), Fault> {
+async fn play(
+    options: &DemoOptions,
+    folder: &DemoDir,
+    nodes: &mut Nodes,
+) -> Result<(), OperatorError> {
     // Mistakes in the operator's own site are reported before anything starts.
     let own = options.site.as_deref().map(DemoSite::load).transpose()?;
     let resumed = !options.fresh && folder.site_file().is_file();
@@ -137,37 +143,37 @@ async fn play(options: &DemoOptions, folder: &Folder, nodes: &mut Nodes) -> Resu
     };
     let sip = service_addresses(&site);
     if options.fresh {
-        nodes::end_old_nodes(folder).await;
+        nodes::stop_stale_nodes(folder).await;
     }
     if nodes::none_running(folder) {
         // Check this before anything is removed or written.
-        nodes::free_addresses(folder, &sip)?;
+        nodes::check_addresses_free(folder, &sip)?;
     }
     if options.fresh {
         folder.clear()?;
     }
-    let exchange = Exchange::establish(folder, nodes).await?;
+    let exchange = Exchange::bootstrap(folder, nodes).await?;
     let is_new = !(resumed && site.is_applied(folder));
     if is_new {
-        site.apply(exchange.first(), folder).await?;
+        site.apply(exchange.first_api(), folder).await?;
     }
     // The customers of the sample come while the nodes begin to serve.
     let adding = async {
-        let api = exchange.first();
+        let api = exchange.first_api();
         // An earlier start may have been ended before they were there.
-        let is_wanted = is_new || company::is_missing(api).await;
+        let is_wanted = is_new || company::needs_seeding(api).await;
         !is_wanted || site.add_customers(api).await.is_ok()
     };
-    let serving = exchange.serves(folder, nodes, &sip);
+    let serving = exchange.wait_ready(folder, nodes, &sip);
     let loading = load_history(options, &site, &exchange);
     let (served, is_added, history) = tokio::join!(serving, adding, loading);
     served?;
-    if !is_added && let Err(why) = site.add_customers(exchange.first()).await {
-        screen::note(&format!("cannot load the sample customers: {why}"));
+    if !is_added && let Err(why) = site.add_customers(exchange.first_api()).await {
+        screen::print_note(&format!("cannot load the sample customers: {why}"));
     }
     screen::print(&ready_line(folder, &exchange.urls(), &sip))?;
-    screen::note(&files_text(folder));
-    history.into_iter().for_each(screen::note);
+    screen::print_note(&files_text(folder));
+    history.into_iter().for_each(screen::print_note);
     for chat in site
         .read
         .site
@@ -175,25 +181,25 @@ async fn play(options: &DemoOptions, folder: &Folder, nodes: &mut Nodes) -> Resu
         .keys()
         .filter(|id| id.medium() == Medium::Chat)
     {
-        screen::note(&format!(
+        screen::print_note(&format!(
             "web chat     {}/chat?name={}",
-            exchange.first().url(),
+            exchange.first_api().url(),
             chat.name()
         ));
     }
-    let phones = folder.phones()?;
+    let phones = folder.read_passwords()?;
     let start = || Traffic::start(&site, &phones, &sip, exchange.apis());
     let traffic = (!options.no_traffic).then(start);
     let played = traffic
         .as_ref()
         .map(Traffic::extensions)
         .unwrap_or_default();
-    if screen::wanted(options.headless) {
+    if screen::should_open_console(options.headless) {
         let free = phones
             .keys()
             .filter(|extension| !played.contains(*extension));
-        screen::guide(folder, &sip, &site, free.map(String::as_str))?;
-        screen::console(folder, &exchange.urls()).await
+        screen::print_instructions(folder, &sip, &site, free.map(String::as_str))?;
+        screen::run_console(folder, &exchange.urls()).await
     } else {
         watch(folder, nodes).await
     }
@@ -211,10 +217,10 @@ async fn load_history(
     if options.no_traffic && !options.history {
         return Some("history      add --history for synthetic past calls, shifts and reviews");
     }
-    let (api, site) = (exchange.first().clone(), site.read.site.clone());
+    let (api, site) = (exchange.first_api().clone(), site.read.site.clone());
     let loading = tokio::spawn(async move {
         if let Err(why) = history::load(&api, &site).await {
-            screen::note(&format!(
+            screen::print_note(&format!(
                 "cannot load the synthetic history: {why}; start over with --fresh"
             ));
         }
@@ -231,11 +237,11 @@ async fn load_history(
 }
 
 /// Watches the nodes without a console. Reports when one has ended, and restarts none.
-async fn watch(folder: &Folder, nodes: &mut Nodes) -> Result<(), Fault> {
+async fn watch(folder: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError> {
     loop {
-        for number in nodes.departed() {
+        for number in nodes.take_exited() {
             let file = folder.node_file(number);
-            screen::note(&format!(
+            screen::print_note(&format!(
                 "node {number} exited; restart it with strowgerd run --config {}",
                 file.display()
             ));
@@ -252,7 +258,7 @@ fn service_addresses(site: &DemoSite) -> Vec<SocketAddr> {
 }
 
 /// The line on standard output that scripts wait for.
-fn ready_line(folder: &Folder, urls: &[String], sip: &[SocketAddr]) -> String {
+fn ready_line(folder: &DemoDir, urls: &[String], sip: &[SocketAddr]) -> String {
     let sip: Vec<String> = sip.iter().map(SocketAddr::to_string).collect();
     format!(
         "ready nodes={} dir={} api={} sip={}\n",
@@ -264,7 +270,7 @@ fn ready_line(folder: &Folder, urls: &[String], sip: &[SocketAddr]) -> String {
 }
 
 /// The files that people need first, each with its purpose.
-fn files_text(folder: &Folder) -> String {
+fn files_text(folder: &DemoDir) -> String {
     format!(
         "phones.csv   SIP passwords for your own phones: {}\n\
          admin.token  API token for the CLI: export STROWGER_TOKEN_FILE={}",
@@ -279,11 +285,11 @@ struct Stop {
 }
 
 impl Stop {
-    fn listen() -> Result<Self, Fault> {
+    fn listen() -> Result<Self, OperatorError> {
         let listen = |kind| {
             signal(kind).map_err(|error| {
                 let what = format!("cannot install signal handlers: {error}");
-                Fault::new(
+                OperatorError::new(
                     code::START,
                     what,
                     "fix the operating system error and retry",
@@ -322,7 +328,7 @@ mod tests {
     #[test]
     fn the_ready_line_is_the_promised_one() {
         let dir = tempfile::tempdir().expect("folder");
-        let folder = Folder::open(dir.path(), 2, false).expect("new");
+        let folder = DemoDir::open(dir.path(), 2, false).expect("new");
         let urls = [
             "http://127.0.0.1:8080".to_owned(),
             "http://127.0.0.2:8080".to_owned(),
@@ -342,7 +348,7 @@ mod tests {
     #[test]
     fn the_first_files_are_named_with_their_purpose() {
         let dir = tempfile::tempdir().expect("folder");
-        let folder = Folder::open(dir.path(), 3, false).expect("new");
+        let folder = DemoDir::open(dir.path(), 3, false).expect("new");
         let text = files_text(&folder);
         let lines: Vec<&str> = text.lines().collect();
         let [phones, token] = lines[..] else {

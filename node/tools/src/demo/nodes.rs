@@ -16,9 +16,9 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
-use super::folder::{Folder, api_address, cluster_address, write};
+use super::folder::{DemoDir, api_address, cluster_address, write_atomic};
 use crate::limits;
 
 /// How often a process that is to end is checked.
@@ -44,14 +44,15 @@ impl Nodes {
     ///
     /// # Errors
     /// `SW0107` when an address is taken, `SW0502` when the process cannot be started.
-    pub(super) fn start(&mut self, folder: &Folder, number: u8) -> Result<(), Fault> {
+    pub(super) fn start(&mut self, folder: &DemoDir, number: u8) -> Result<(), OperatorError> {
         if running(folder, number).is_some() {
             return Ok(());
         }
         free_node(number)?;
         let failed = |error: std::io::Error| {
             let next = "fix the operating system error and retry";
-            Fault::new(code::DEMO_NODE, error.to_string(), next).at(format!("node {number}"))
+            OperatorError::new(code::DEMO_NODE, error.to_string(), next)
+                .at(format!("node {number}"))
         };
         let words = private_file(&folder.start_log(number)).map_err(failed)?;
         let program = std::env::current_exe().map_err(failed)?;
@@ -67,21 +68,21 @@ impl Nodes {
             .map_err(failed)?;
         let pid = format!("{}\n", child.id());
         self.children.push((number, child));
-        write(&folder.pid_file(number), pid.as_bytes(), 0o644)
+        write_atomic(&folder.pid_file(number), pid.as_bytes(), 0o644)
     }
 
     /// Fails if a node that this demonstration started has ended, and quotes its last output.
     ///
     /// # Errors
     /// `SW0502`.
-    pub(super) fn all_alive(&mut self, folder: &Folder) -> Result<(), Fault> {
+    pub(super) fn check_alive(&mut self, folder: &DemoDir) -> Result<(), OperatorError> {
         for (number, child) in &mut self.children {
             if let Ok(Some(status)) = child.try_wait() {
                 let words = last_words(&folder.start_log(*number));
                 let what = format!("the node exited with {status}: {words}");
-                let log = folder.node_folder(*number).join("log/strowgerd.log");
+                let log = folder.node_dir(*number).join("log/strowgerd.log");
                 let next = format!("see {}", log.display());
-                let fault = Fault::new(code::DEMO_NODE, what, next);
+                let fault = OperatorError::new(code::DEMO_NODE, what, next);
                 return Err(fault.at(format!("node {number}")));
             }
         }
@@ -89,7 +90,7 @@ impl Nodes {
     }
 
     /// Numbers of the nodes that have ended since the last call.
-    pub(super) fn departed(&mut self) -> Vec<u8> {
+    pub(super) fn take_exited(&mut self) -> Vec<u8> {
         let mut gone = Vec::new();
         self.children.retain_mut(|(number, child)| {
             let ended = !matches!(child.try_wait(), Ok(None));
@@ -102,14 +103,14 @@ impl Nodes {
     }
 
     /// Ends every node named by a pid file: by SIGTERM, and after a while by SIGKILL.
-    pub(super) async fn end(&mut self, folder: &Folder) {
+    pub(super) async fn stop_all(&mut self, folder: &DemoDir) {
         let mut left = all_running(folder);
         signal(&left, Signal::SIGTERM);
         let deadline = Instant::now() + limits::DEMO_STOP_TIMEOUT;
         while !left.is_empty() {
             tokio::time::sleep(LOOK).await;
             // Child processes must be waited for, or they would seem to run for ever.
-            self.departed();
+            self.take_exited();
             left.retain(|(number, pid)| runs(folder, *number, *pid));
             if !left.is_empty() && Instant::now() > deadline {
                 signal(&left, Signal::SIGKILL);
@@ -126,12 +127,12 @@ impl Nodes {
 }
 
 /// Ends nodes that an earlier demonstration in this folder has left running.
-pub(super) async fn end_old_nodes(folder: &Folder) {
-    Nodes::default().end(folder).await;
+pub(super) async fn stop_stale_nodes(folder: &DemoDir) {
+    Nodes::default().stop_all(folder).await;
 }
 
 /// True if no node of this folder runs.
-pub(super) fn none_running(folder: &Folder) -> bool {
+pub(super) fn none_running(folder: &DemoDir) -> bool {
     all_running(folder).is_empty()
 }
 
@@ -139,39 +140,42 @@ pub(super) fn none_running(folder: &Folder) -> bool {
 ///
 /// # Errors
 /// `SW0107` naming the address.
-pub(super) fn free_addresses(folder: &Folder, sip: &[SocketAddr]) -> Result<(), Fault> {
-    folder.numbers().try_for_each(free_node)?;
+pub(super) fn check_addresses_free(
+    folder: &DemoDir,
+    sip: &[SocketAddr],
+) -> Result<(), OperatorError> {
+    folder.node_numbers().try_for_each(free_node)?;
     sip.iter().try_for_each(|address| {
         free_tcp(*address)?;
         free_udp(*address)
     })
 }
 
-fn free_node(number: u8) -> Result<(), Fault> {
+fn free_node(number: u8) -> Result<(), OperatorError> {
     free_tcp(api_address(number))?;
     free_tcp(cluster_address(number))?;
     free_udp(cluster_address(number))
 }
 
-fn free_tcp(address: SocketAddr) -> Result<(), Fault> {
+fn free_tcp(address: SocketAddr) -> Result<(), OperatorError> {
     TcpListener::bind(address)
         .map(drop)
         .map_err(|error| taken("TCP", address, &error))
 }
 
-fn free_udp(address: SocketAddr) -> Result<(), Fault> {
+fn free_udp(address: SocketAddr) -> Result<(), OperatorError> {
     UdpSocket::bind(address)
         .map(drop)
         .map_err(|error| taken("UDP", address, &error))
 }
 
-fn taken(protocol: &str, address: SocketAddr, error: &std::io::Error) -> Fault {
+fn taken(protocol: &str, address: SocketAddr, error: &std::io::Error) -> OperatorError {
     let what = format!("cannot bind {protocol} {address} for the demo: {error}");
     let next = "stop the process using it, possibly another demo on this host";
-    Fault::new(code::BIND, what, next)
+    OperatorError::new(code::BIND, what, next)
 }
 
-fn all_running(folder: &Folder) -> Vec<(u8, Pid)> {
+fn all_running(folder: &DemoDir) -> Vec<(u8, Pid)> {
     // Include the nodes of an earlier demonstration that had more of them.
     (1..=super::folder::NODES_MAX)
         .filter_map(|number| Some((number, running(folder, number)?)))
@@ -179,14 +183,14 @@ fn all_running(folder: &Folder) -> Vec<(u8, Pid)> {
 }
 
 /// The process of a node, if its pid file names one that runs.
-fn running(folder: &Folder, number: u8) -> Option<Pid> {
+fn running(folder: &DemoDir, number: u8) -> Option<Pid> {
     let text = fs::read_to_string(folder.pid_file(number)).ok()?;
     let pid = Pid::from_raw(text.trim().parse().ok().filter(|pid: &i32| *pid > 1)?);
     runs(folder, number, pid).then_some(pid)
 }
 
 /// True if the process runs the daemon with this node's file.
-fn runs(folder: &Folder, number: u8, pid: Pid) -> bool {
+fn runs(folder: &DemoDir, number: u8, pid: Pid) -> bool {
     let process = PathBuf::from(format!("/proc/{pid}"));
     let (Ok(line), Ok(place)) = (
         fs::read(process.join("cmdline")),
@@ -240,11 +244,11 @@ fn last_words(path: &Path) -> String {
 /// Writes the number of this process into the pid file beside a node file, if there is one, so
 /// that the demonstration finds a node that was restarted by hand. The daemon calls this after
 /// it has locked its data folder.
-pub fn note_pid(node_file: &Path) {
+pub fn update_pid_file(node_file: &Path) {
     let pid_file = node_file.with_file_name("pid");
     if pid_file.is_file() {
         let pid = format!("{}\n", std::process::id());
-        if let Err(fault) = write(&pid_file, pid.as_bytes(), 0o644) {
+        if let Err(fault) = write_atomic(&pid_file, pid.as_bytes(), 0o644) {
             tracing::warn!(%fault, "cannot update the PID file");
         }
     }
@@ -277,10 +281,10 @@ mod tests {
     #[test]
     fn a_number_used_again_by_another_program_is_not_a_node() {
         let dir = tempfile::tempdir().expect("folder");
-        let folder = Folder::open(dir.path(), 1, false).expect("new");
+        let folder = DemoDir::open(dir.path(), 1, false).expect("new");
         folder.write_node_file(1).expect("written");
         // The number of this test program, which runs but is not a node.
-        write(
+        write_atomic(
             &folder.pid_file(1),
             std::process::id().to_string().as_bytes(),
             0o644,
@@ -288,13 +292,13 @@ mod tests {
         .expect("written");
         assert!(none_running(&folder));
         for nonsense in ["", "0", "-1", "1", "x"] {
-            write(&folder.pid_file(1), nonsense.as_bytes(), 0o644).expect("written");
+            write_atomic(&folder.pid_file(1), nonsense.as_bytes(), 0o644).expect("written");
             assert!(none_running(&folder), "{nonsense:?}");
         }
     }
 
     /// A process that looks like a node: a shell whose command line names the file.
-    fn pretender(folder: &Folder, script: &str) -> Child {
+    fn pretender(folder: &DemoDir, script: &str) -> Child {
         let child = Command::new("sh")
             .args(["-c", script, "run", "--config"])
             .arg(folder.node_file(1))
@@ -307,21 +311,21 @@ mod tests {
             std::thread::yield_now();
         }
         let pid = child.id().to_string();
-        write(&folder.pid_file(1), pid.as_bytes(), 0o644).expect("written");
+        write_atomic(&folder.pid_file(1), pid.as_bytes(), 0o644).expect("written");
         child
     }
 
     #[tokio::test]
     async fn node_in_pid_file_is_ended_even_if_restarted_by_hand() {
         let dir = tempfile::tempdir().expect("folder");
-        let folder = Folder::open(dir.path(), 1, false).expect("new");
+        let folder = DemoDir::open(dir.path(), 1, false).expect("new");
         folder.write_node_file(1).expect("written");
         let mut child = pretender(&folder, "read forever");
         // Keep the input open until the end: otherwise the shell would end by itself.
         let _input = child.stdin.take();
         assert!(!none_running(&folder));
         let waiting = std::thread::spawn(move || child.wait().expect("a child"));
-        end_old_nodes(&folder).await;
+        stop_stale_nodes(&folder).await;
         assert!(none_running(&folder));
         use std::os::unix::process::ExitStatusExt;
         let status = waiting.join().expect("joined");
@@ -341,10 +345,10 @@ mod tests {
     fn a_pid_file_is_renewed_only_where_there_is_one() {
         let dir = tempfile::tempdir().expect("folder");
         let node_file = dir.path().join("node.toml");
-        note_pid(&node_file);
+        update_pid_file(&node_file);
         assert!(!dir.path().join("pid").exists());
         fs::write(dir.path().join("pid"), "1").expect("write");
-        note_pid(&node_file);
+        update_pid_file(&node_file);
         let text = fs::read_to_string(dir.path().join("pid")).expect("read");
         assert_eq!(text.trim(), std::process::id().to_string());
     }

@@ -6,10 +6,10 @@ use std::io::{IsTerminal, Write};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use tokio::process::Command;
 
-use super::folder::Folder;
+use super::folder::DemoDir;
 use super::site::DemoSite;
 
 /// The operators' program, which is installed beside the daemon.
@@ -19,24 +19,24 @@ const CONSOLE: &str = "strowger";
 ///
 /// # Errors
 /// `SW0109` if standard output is closed.
-pub(super) fn print(text: &str) -> Result<(), Fault> {
+pub(super) fn print(text: &str) -> Result<(), OperatorError> {
     let mut out = std::io::stdout().lock();
     out.write_all(text.as_bytes())
         .and_then(|()| out.flush())
         .map_err(|error| {
             let what = format!("cannot write to standard output: {error}");
-            Fault::new(code::START, what, "run the demo with a writable stdout")
+            OperatorError::new(code::START, what, "run the demo with a writable stdout")
         })
 }
 
 /// Prints a note for people.
-pub(super) fn note(text: &str) {
+pub(super) fn print_note(text: &str) {
     // If standard error is closed, nobody reads notes.
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
 /// True if a console is wanted and possible. If not, prints why.
-pub(super) fn wanted(headless: bool) -> bool {
+pub(super) fn should_open_console(headless: bool) -> bool {
     let terminal = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
     let reason = match (headless, terminal, console_program()) {
         (true, ..) => "as requested",
@@ -44,7 +44,7 @@ pub(super) fn wanted(headless: bool) -> bool {
         (_, _, None) => "strowger not found next to strowgerd",
         (false, true, Some(_)) => return true,
     };
-    note(&format!(
+    print_note(&format!(
         "headless: {reason}; SIGTERM or Ctrl-C stops the demo"
     ));
     false
@@ -54,17 +54,17 @@ pub(super) fn wanted(headless: bool) -> bool {
 ///
 /// # Errors
 /// As [`print`].
-pub(super) fn guide<'a>(
-    folder: &Folder,
+pub(super) fn print_instructions<'a>(
+    folder: &DemoDir,
     sip: &[SocketAddr],
     site: &DemoSite,
     free: impl Iterator<Item = &'a str>,
-) -> Result<(), Fault> {
+) -> Result<(), OperatorError> {
     print(&guide_text(folder, sip, site, free))
 }
 
 fn guide_text<'a>(
-    folder: &Folder,
+    folder: &DemoDir,
     sip: &[SocketAddr],
     site: &DemoSite,
     free: impl Iterator<Item = &'a str>,
@@ -97,10 +97,10 @@ fn guide_text<'a>(
 ///
 /// # Errors
 /// `SW0109` when it cannot be started.
-pub(super) async fn console(folder: &Folder, urls: &[String]) -> Result<(), Fault> {
+pub(super) async fn run_console(folder: &DemoDir, urls: &[String]) -> Result<(), OperatorError> {
     let failed = |error: &dyn std::fmt::Display| {
         let what = format!("cannot start the console: {error}");
-        Fault::new(code::START, what, "use --headless")
+        OperatorError::new(code::START, what, "use --headless")
     };
     let program = console_program().ok_or_else(|| failed(&"strowger not found"))?;
     let mut command = Command::new(program);
@@ -112,7 +112,7 @@ pub(super) async fn console(folder: &Folder, urls: &[String]) -> Result<(), Faul
     let mut running = Running(child);
     let status = running.0.wait().await.map_err(|error| failed(&error))?;
     if !status.success() {
-        note(&format!("the console exited with {status}"));
+        print_note(&format!("the console exited with {status}"));
     }
     Ok(())
 }
@@ -143,7 +143,7 @@ mod tests {
     #[test]
     fn guide_names_server_account_and_numbers() {
         let dir = tempfile::tempdir().expect("folder");
-        let folder = Folder::open(dir.path(), 3, false).expect("new");
+        let folder = DemoDir::open(dir.path(), 3, false).expect("new");
         let site = DemoSite::sample().expect("valid");
         let sip = ["127.0.0.1:5060".parse().expect("an address")];
         let text = guide_text(&folder, &sip, &site, ["1001", "1010"].into_iter());

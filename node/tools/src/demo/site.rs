@@ -13,11 +13,11 @@ use base64::engine::general_purpose::STANDARD;
 use strowger_api::{Problem, SiteChange, SiteUpload, ops};
 use strowger_core::ids::Extension;
 use strowger_core::site::{Script, Target};
-use strowger_platform::fault::{Exit, Fault, code};
-use strowger_site::{SiteRead, files, read};
+use strowger_platform::fault::{Exit, OperatorError, code};
+use strowger_site::{ParsedSite, files, read};
 
-use super::folder::{FILES, Folder, MARKER, write};
-use super::http::{Api, AskError};
+use super::folder::{DemoDir, FILES, MARKER, write_atomic};
+use super::http::{DemoClient, DemoClientError};
 use super::{company, reviews};
 use crate::limits;
 
@@ -58,7 +58,7 @@ pub(super) struct DemoSite {
     text: String,
     attachments: BTreeMap<String, Vec<u8>>,
     /// The site read from the text.
-    pub read: SiteRead,
+    pub read: ParsedSite,
 }
 
 impl DemoSite {
@@ -66,7 +66,7 @@ impl DemoSite {
     ///
     /// # Errors
     /// `SW02xx` if the built-in sample is wrong.
-    pub(super) fn sample() -> Result<Self, Fault> {
+    pub(super) fn sample() -> Result<Self, OperatorError> {
         let files = SAMPLE_SOUNDS.iter().chain([&SAMPLE_FAQ]);
         let attachments = files.map(|(name, bytes)| ((*name).to_owned(), bytes.to_vec()));
         Self::of("site.toml", SAMPLE.to_owned(), attachments.collect())
@@ -76,18 +76,22 @@ impl DemoSite {
     ///
     /// # Errors
     /// `SW02xx` with file and line.
-    pub(super) fn load(path: &Path) -> Result<Self, Fault> {
+    pub(super) fn load(path: &Path) -> Result<Self, OperatorError> {
         let file = path.display().to_string();
         let text = fs::read_to_string(path).map_err(|error| {
             let next = "specify a site file with --site";
-            Fault::new(code::SITE_ATTACHMENT, error.to_string(), next).at(file.clone())
+            OperatorError::new(code::SITE_ATTACHMENT, error.to_string(), next).at(file.clone())
         })?;
         let folder = path.parent().unwrap_or(Path::new(""));
-        let attachments = files::beside(folder, &text);
+        let attachments = files::read_referenced(folder, &text);
         Self::of(&file, text, attachments)
     }
 
-    fn of(file: &str, text: String, attachments: BTreeMap<String, Vec<u8>>) -> Result<Self, Fault> {
+    fn of(
+        file: &str,
+        text: String,
+        attachments: BTreeMap<String, Vec<u8>>,
+    ) -> Result<Self, OperatorError> {
         let read = read(file, &text, &attachments)?;
         Ok(Self {
             file: file.to_owned(),
@@ -98,7 +102,7 @@ impl DemoSite {
     }
 
     /// True if this site is the one that the folder says was applied.
-    pub(super) fn is_applied(&self, folder: &Folder) -> bool {
+    pub(super) fn is_applied(&self, folder: &DemoDir) -> bool {
         let same = |path: PathBuf, bytes: &[u8]| fs::read(path).is_ok_and(|kept| kept == bytes);
         same(folder.site_file(), self.text.as_bytes())
             && self
@@ -111,7 +115,11 @@ impl DemoSite {
     ///
     /// # Errors
     /// The exchange's refusal, or `SW0501` when the folder cannot be written.
-    pub(super) async fn apply(&self, api: &Api, folder: &Folder) -> Result<(), Fault> {
+    pub(super) async fn apply(
+        &self,
+        api: &DemoClient,
+        folder: &DemoDir,
+    ) -> Result<(), OperatorError> {
         let attachments = self.attachments.iter();
         let upload = SiteUpload {
             file: self.file.clone(),
@@ -127,36 +135,36 @@ impl DemoSite {
             .post(ops::site_apply::OPERATION.path, &upload, patience)
             .await
             .map_err(|error| self.refusal(error))?;
-        let mut phones = folder.phones()?;
+        let mut phones = folder.read_passwords()?;
         let generated = change.generated.into_iter();
         phones.extend(generated.map(|made| (made.extension, made.password)));
         let known = self.read.passwords.iter();
         phones.extend(known.map(|(extension, word)| (extension.to_string(), word.clone())));
         let extensions = &self.read.site.extensions;
         phones.retain(|extension, _| extensions.contains_key(&Extension::from(extension.as_str())));
-        folder.write_phones(&phones)?;
+        folder.write_passwords(&phones)?;
         for (name, bytes) in &self.attachments {
             if let Some(path) = kept_as(folder, name) {
                 if let Some(parent) = path.parent() {
                     // If this fails, the next line reports it.
                     let _ = fs::create_dir_all(parent);
                 }
-                write(&path, bytes, 0o600)?;
+                write_atomic(&path, bytes, 0o600)?;
             }
         }
         // Write this file last: it shows that everything above is done.
-        write(&folder.site_file(), self.text.as_bytes(), 0o644)
+        write_atomic(&folder.site_file(), self.text.as_bytes(), 0o644)
     }
 
     /// Adds the customers of the sample, with everything that belongs to them. A site of the operator's own gets none.
     ///
     /// # Errors
     /// The exchange does not take them.
-    pub(super) async fn add_customers(&self, api: &Api) -> Result<(), AskError> {
+    pub(super) async fn add_customers(&self, api: &DemoClient) -> Result<(), DemoClientError> {
         if !self.is_sample() {
             return Ok(());
         }
-        company::move_in(api).await
+        company::seed(api).await
     }
 
     /// True for the unchanged sample.
@@ -182,25 +190,27 @@ impl DemoSite {
             .collect()
     }
 
-    fn refusal(&self, error: AskError) -> Fault {
+    fn refusal(&self, error: DemoClientError) -> OperatorError {
         let fault = match error {
-            AskError::Refused(_, problem) => refused(&problem),
-            error => Fault::new(code::DEMO_SITE, error.to_string(), "check the nodes' logs"),
+            DemoClientError::Refused(_, problem) => refused(&problem),
+            error => {
+                OperatorError::new(code::DEMO_SITE, error.to_string(), "check the nodes' logs")
+            }
         };
         at_unless_placed(fault, &self.file)
     }
 }
 
-fn refused(problem: &Problem) -> Fault {
+fn refused(problem: &Problem) -> OperatorError {
     let next = problem.next.as_deref().unwrap_or("correct the site file");
     let message = format!("{}: {}", problem.code, problem.what);
-    let mut fault = Fault::of(code::DEMO_SITE, &message, next);
+    let mut fault = OperatorError::from_error(code::DEMO_SITE, &message, next);
     fault.place.clone_from(&problem.place);
     fault.exit = Exit::InvalidFile;
     fault
 }
 
-fn at_unless_placed(fault: Fault, place: &str) -> Fault {
+fn at_unless_placed(fault: OperatorError, place: &str) -> OperatorError {
     if fault.place.is_some() {
         return fault;
     }
@@ -209,7 +219,7 @@ fn at_unless_placed(fault: Fault, place: &str) -> Fault {
 
 /// The path in the folder for a file of the site. `None` if it would be outside the folder, or
 /// overwrite one of our own files.
-fn kept_as(folder: &Folder, name: &str) -> Option<PathBuf> {
+fn kept_as(folder: &DemoDir, name: &str) -> Option<PathBuf> {
     let path = Path::new(name);
     let inside = path
         .components()
@@ -285,7 +295,7 @@ mod tests {
     #[test]
     fn only_plain_paths_are_kept_in_the_folder() {
         let dir = tempfile::tempdir().expect("folder");
-        let folder = Folder::open(dir.path(), 3, false).expect("new");
+        let folder = DemoDir::open(dir.path(), 3, false).expect("new");
         let kept = |name| kept_as(&folder, name).is_some();
         assert!(kept("hello.wav") && kept("sounds/hello.wav"));
         for elsewhere in [

@@ -15,10 +15,10 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::company::{ANNA, Company};
-use super::line::{self, Line, LineSpec, refuse};
+use super::line::{self, Line, LineSpec, reject_busy};
 use super::screen;
 use super::site::DemoSite;
-use super::traffic::{PATIENCE, RINGING, one_of, some};
+use super::traffic::{PATIENCE, RINGING, pick_random, random_duration};
 
 /// The trunk of the sample site, and the address of its far end.
 const TRUNK: &str = "town";
@@ -36,7 +36,7 @@ const PAUSE: Range<u64> = 10_000..50_000;
 
 /// The people of a town.
 #[derive(Debug)]
-pub(super) struct Town {
+pub(super) struct SimulatedPstn {
     /// Their telephone numbers.
     numbers: Vec<String>,
     /// The one who calls first, and always picks up.
@@ -47,9 +47,13 @@ pub(super) struct Town {
     servers: Vec<SocketAddr>,
 }
 
-impl Town {
+impl SimulatedPstn {
     /// The town of a site; `None` if the site has no trunk there, or nowhere to call.
-    pub(super) fn of(site: &DemoSite, company: &Company, servers: &[SocketAddr]) -> Option<Self> {
+    pub(super) fn for_site(
+        site: &DemoSite,
+        company: &Company,
+        servers: &[SocketAddr],
+    ) -> Option<Self> {
         let trunk = site.read.site.trunks.get(&TrunkName::from(TRUNK))?;
         let mut sources = trunk.sources.iter();
         let is_there = sources.any(|network| network.contains(&ADDRESS));
@@ -63,11 +67,13 @@ impl Town {
     }
 
     /// Lets people call and be called, for ever.
-    pub(super) async fn live(self) {
-        let opened = line::phone(&self.spec(String::new()), 0);
+    pub(super) async fn run(self) {
+        let opened = line::open_phone(&self.spec(String::new()), 0);
         let (phone, mut invites) = match opened {
             Ok(opened) => opened,
-            Err(error) => return screen::note(&format!("cannot simulate customer calls: {error}")),
+            Err(error) => {
+                return screen::print_note(&format!("cannot simulate customer calls: {error}"));
+            }
         };
         let town = Arc::new(self);
         let mut talks = JoinSet::new();
@@ -79,7 +85,7 @@ impl Town {
             tokio::select! {
                 invite = invites.recv() => match invite {
                     None => return,
-                    Some(invite) if talks.len() >= most => refuse(invite),
+                    Some(invite) if talks.len() >= most => reject_busy(invite),
                     Some(invite) => {
                         talks.spawn(Arc::clone(&town).pick_up(phone.clone(), invite));
                     }
@@ -94,13 +100,13 @@ impl Town {
         sleep(FIRST_CALL * u32::from(place + 1)).await;
         let mut first = self.first.clone().filter(|_| place == 0);
         loop {
-            let number = first.take().or_else(|| one_of(&self.numbers).cloned());
-            if let Some((number, company)) = number.zip(one_of(&self.queues))
-                && let Ok(mut line) = Line::of(&phone, self.spec(number)).await
+            let number = first.take().or_else(|| pick_random(&self.numbers).cloned());
+            if let Some((number, company)) = number.zip(pick_random(&self.queues))
+                && let Ok(mut line) = Line::from_phone(&phone, self.spec(number)).await
             {
-                line.dial(company, some(PATIENCE)).await;
+                line.dial(company, random_duration(PATIENCE)).await;
             }
-            sleep(some(PAUSE)).await;
+            sleep(random_duration(PAUSE)).await;
         }
     }
 
@@ -115,11 +121,12 @@ impl Town {
             return;
         };
         if self.first.as_ref() != Some(&number) && rand::random_range(0..BUSY) == 0 {
-            return refuse(invite);
+            return reject_busy(invite);
         }
         // Without a line the call is refused when it is dropped.
-        if let Ok(mut line) = Line::of(&phone, self.spec(number)).await {
-            line.answer(invite, some(RINGING), some(PATIENCE)).await;
+        if let Ok(mut line) = Line::from_phone(&phone, self.spec(number)).await {
+            line.answer(invite, random_duration(RINGING), random_duration(PATIENCE))
+                .await;
         }
     }
 
@@ -145,9 +152,13 @@ mod tests {
 
     #[test]
     fn only_the_sample_site_has_a_town() {
-        let (company, servers) = (Company::now(), [SocketAddr::from(([127, 0, 0, 1], 5_060))]);
+        let (company, servers) = (
+            Company::generate(),
+            [SocketAddr::from(([127, 0, 0, 1], 5_060))],
+        );
         let sample = DemoSite::sample().expect("valid");
-        let town = Town::of(&sample, &company, &servers).expect("the trunk is there");
+        let town =
+            SimulatedPstn::for_site(&sample, &company, &servers).expect("the trunk is there");
         assert_eq!((town.queues.len(), town.numbers.len()), (1, 120));
         assert!(town.numbers.contains(town.first.as_ref().expect("Anna")));
         let spec = town.spec("+493023125100".to_owned());
@@ -155,6 +166,6 @@ mod tests {
 
         let mut other = DemoSite::sample().expect("valid");
         other.read.site.trunks.clear();
-        assert!(Town::of(&other, &company, &servers).is_none());
+        assert!(SimulatedPstn::for_site(&other, &company, &servers).is_none());
     }
 }

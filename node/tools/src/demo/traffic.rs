@@ -14,13 +14,13 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::clerk::Clerk;
+use super::clerk::DemoDesk;
 use super::company::Company;
-use super::http::Api;
+use super::http::DemoClient;
 use super::line::{Line, LineSpec, Outcome};
 use super::screen;
 use super::site::DemoSite;
-use super::town::Town;
+use super::town::SimulatedPstn;
 
 /// Extensions that the demonstration's phones use, if the site has them.
 const PLAYED: Range<u16> = 1011..1021;
@@ -73,14 +73,14 @@ impl Traffic {
         site: &DemoSite,
         phones: &BTreeMap<String, String>,
         servers: &[SocketAddr],
-        apis: Vec<Api>,
+        apis: Vec<DemoClient>,
     ) -> Self {
-        let company = Arc::new(Company::now());
-        let town = Town::of(site, &company, servers);
-        let clerk = town.as_ref().map(|_| Clerk::new(apis, company));
+        let company = Arc::new(Company::generate());
+        let town = SimulatedPstn::for_site(site, &company, servers);
+        let clerk = town.as_ref().map(|_| DemoDesk::new(apis, company));
         let cast = cast(site, phones, town.is_some());
         if cast.is_empty() || servers.is_empty() {
-            screen::note("no simulated calls: extensions 1011 to 1020 are not configured");
+            screen::print_note("no simulated calls: extensions 1011 to 1020 are not configured");
         }
         let mut lines = JoinSet::new();
         if let Some(clerk) = &clerk {
@@ -88,7 +88,7 @@ impl Traffic {
                 Role::Agent(id) => Some(id.clone()),
                 Role::Caller(..) => None,
             });
-            lines.spawn(super::chat::answer(clerk.clone(), agents.collect()));
+            lines.spawn(super::chat::run(clerk.clone(), agents.collect()));
         }
         for (at, (extension, role)) in cast.into_iter().enumerate() {
             let Some(spec) = spec(at, &extension, site, phones, servers) else {
@@ -102,8 +102,8 @@ impl Traffic {
             });
         }
         if let Some((town, clerk)) = town.zip(clerk) {
-            lines.spawn(town.live());
-            lines.spawn(clerk.tidy());
+            lines.spawn(town.run());
+            lines.spawn(clerk.maintain_cases());
         }
         Self {
             extensions: played(phones).collect(),
@@ -181,23 +181,25 @@ fn spec(
     })
 }
 
-async fn live(spec: LineSpec, role: Role, clerk: Option<Clerk>) {
+async fn live(spec: LineSpec, role: Role, clerk: Option<DemoDesk>) {
     let extension = spec.extension.clone();
     match Line::open(spec).await {
         Ok(line) => match role {
             Role::Agent(agent) => work(line, &agent, clerk).await,
             Role::Caller(numbers, colleagues) => call(line, &numbers, &colleagues).await,
         },
-        Err(error) => screen::note(&format!("cannot simulate extension {extension}: {error}")),
+        Err(error) => {
+            screen::print_note(&format!("cannot simulate extension {extension}: {error}"))
+        }
     }
 }
 
 /// An agent's phone: stays registered and signed in, and answers what is offered. With a clerk, the agent also writes
 /// down how the talks went, and calls customers from a list.
-async fn work(mut line: Line, agent: &str, clerk: Option<Clerk>) {
+async fn work(mut line: Line, agent: &str, clerk: Option<DemoDesk>) {
     let mut clock = Clock::new();
     let mut sign_in_at = Instant::now();
-    let mut call_at = Instant::now() + some(LEISURE);
+    let mut call_at = Instant::now() + random_duration(LEISURE);
     loop {
         clock.keep_registered(&mut line).await;
         if clock.registered && Instant::now() >= sign_in_at {
@@ -207,17 +209,19 @@ async fn work(mut line: Line, agent: &str, clerk: Option<Clerk>) {
         }
         if let Some(clerk) = clerk.as_ref().filter(|_| Instant::now() >= call_at) {
             clerk.call_next(agent).await;
-            call_at = Instant::now() + some(LEISURE);
+            call_at = Instant::now() + random_duration(LEISURE);
         }
         let until = clock.register_at.min(sign_in_at.max(clock.soon()));
         let until = clerk.as_ref().map_or(until, |_| until.min(call_at));
-        if let Some(invite) = line.called(until).await {
-            let outcome = line.answer(invite, some(RINGING), some(TALK)).await;
+        if let Some(invite) = line.next_invite(until).await {
+            let outcome = line
+                .answer(invite, random_duration(RINGING), random_duration(TALK))
+                .await;
             if let Some(clerk) = clerk.as_ref().filter(|_| outcome == Outcome::Talked) {
-                clerk.write_up(agent).await;
+                clerk.wrap_up(agent).await;
             }
             sign_in_at = Instant::now() + IDLE_MAX;
-            call_at = Instant::now() + some(LEISURE);
+            call_at = Instant::now() + random_duration(LEISURE);
         }
     }
 }
@@ -225,23 +229,24 @@ async fn work(mut line: Line, agent: &str, clerk: Option<Clerk>) {
 /// A caller's phone: calls the queue or a colleague, answers colleagues, pauses.
 async fn call(mut line: Line, numbers: &[String], colleagues: &[String]) {
     let mut clock = Clock::new();
-    let mut call_at = Instant::now() + some(PAUSE);
+    let mut call_at = Instant::now() + random_duration(PAUSE);
     loop {
         clock.keep_registered(&mut line).await;
         if clock.registered && Instant::now() >= call_at {
             let queue = rand::random_range(0..10) < 6 || colleagues.is_empty();
-            let outcome = match (queue, one_of(numbers), one_of(colleagues)) {
-                (true, Some(number), _) => line.dial(number, some(PATIENCE)).await,
-                (_, _, Some(colleague)) => line.dial(colleague, some(TALK)).await,
+            let outcome = match (queue, pick_random(numbers), pick_random(colleagues)) {
+                (true, Some(number), _) => line.dial(number, random_duration(PATIENCE)).await,
+                (_, _, Some(colleague)) => line.dial(colleague, random_duration(TALK)).await,
                 (_, _, None) => Outcome::Unanswered(None),
             };
             tracing::trace!(?outcome, "call ended");
-            call_at = Instant::now() + some(PAUSE);
+            call_at = Instant::now() + random_duration(PAUSE);
         }
         let until = clock.register_at.min(call_at.max(clock.soon()));
-        if let Some(invite) = line.called(until).await {
-            line.answer(invite, some(RINGING), some(PATIENCE)).await;
-            call_at = Instant::now() + some(PAUSE);
+        if let Some(invite) = line.next_invite(until).await {
+            line.answer(invite, random_duration(RINGING), random_duration(PATIENCE))
+                .await;
+            call_at = Instant::now() + random_duration(PAUSE);
         }
     }
 }
@@ -284,12 +289,12 @@ impl Clock {
 }
 
 /// A length of time, drawn from a range in milliseconds.
-pub(super) fn some(range: Range<u64>) -> Duration {
+pub(super) fn random_duration(range: Range<u64>) -> Duration {
     Duration::from_millis(rand::random_range(range))
 }
 
 /// One of some texts; `None` if there are none.
-pub(super) fn one_of(texts: &[String]) -> Option<&String> {
+pub(super) fn pick_random(texts: &[String]) -> Option<&String> {
     let at = rand::random_range(0..texts.len().max(1));
     texts.get(at)
 }

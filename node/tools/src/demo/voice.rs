@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use strowger_core::codec::Codec;
 use strowger_media::{Clip, Law, Tone};
-use strowger_sip::sdp::{Answered, Direction, LocalMedia, Protection};
+use strowger_sip::sdp::{Direction, LocalMedia, NegotiatedMedia, SrtpPolicy};
 use tokio::net::UdpSocket;
 use tokio::task::JoinHandle;
 use tokio::time::MissedTickBehavior;
@@ -23,14 +23,14 @@ const HEARD_MAX: usize = 8;
 
 /// The audio of a phone: its RTP socket and its tone.
 #[derive(Debug)]
-pub(super) struct Voice {
+pub(super) struct ToneSender {
     socket: Arc<UdpSocket>,
     address: SocketAddr,
     tone: Arc<Clip>,
     speaking: Option<JoinHandle<()>>,
 }
 
-impl Voice {
+impl ToneSender {
     /// Audio at any port of `ip`: a tone of `hz` with its third.
     ///
     /// # Errors
@@ -58,16 +58,16 @@ impl Voice {
             session: rand::random::<u32>().into(),
             previous: None,
             fax: None,
-            protection: Protection::Off,
+            protection: SrtpPolicy::Off,
             web: None,
         }
     }
 
     /// Sends audio as agreed, from now on.
-    pub(super) fn speak(&mut self, agreed: &Answered) {
-        self.hush();
+    pub(super) fn start(&mut self, agreed: &NegotiatedMedia) {
+        self.stop();
         let remote = agreed.remote.filter(|_| agreed.direction.sends());
-        let Some((remote, law)) = remote.zip(Law::of(agreed.codec)) else {
+        let Some((remote, law)) = remote.zip(Law::from_codec(agreed.codec)) else {
             return;
         };
         let (socket, tone) = (Arc::clone(&self.socket), Arc::clone(&self.tone));
@@ -78,16 +78,16 @@ impl Voice {
     }
 
     /// Stops sending.
-    pub(super) fn hush(&mut self) {
+    pub(super) fn stop(&mut self) {
         if let Some(speaking) = self.speaking.take() {
             speaking.abort();
         }
     }
 }
 
-impl Drop for Voice {
+impl Drop for ToneSender {
     fn drop(&mut self) {
-        self.hush();
+        self.stop();
     }
 }
 
@@ -142,13 +142,13 @@ mod tests {
     async fn a_voice_sends_its_tone_until_it_is_hushed() {
         let ip: IpAddr = "127.0.0.1".parse().expect("an address");
         let ear = UdpSocket::bind((ip, 0)).await.expect("bind");
-        let mut voice = Voice::open(ip, 400).await.expect("bind");
+        let mut voice = ToneSender::open(ip, 400).await.expect("bind");
         let there = LocalMedia {
             port: ear.local_addr().expect("bound").port(),
             ..voice.media()
         };
         let agreed = sdp::answer(&sdp::offer(&there), &voice.media()).expect("common codec");
-        voice.speak(&agreed);
+        voice.start(&agreed);
         let mut buffer = [0u8; 512];
         let mut sequences = Vec::new();
         for _ in 0..3 {
@@ -158,7 +158,7 @@ mod tests {
         }
         assert_eq!(sequences[1], sequences[0].wrapping_add(1));
         assert_eq!(sequences[2], sequences[1].wrapping_add(1));
-        voice.hush();
+        voice.stop();
         assert!(voice.speaking.is_none());
     }
 }

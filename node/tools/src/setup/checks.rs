@@ -9,10 +9,10 @@ use std::{fmt, io};
 
 use nix::sys::resource::{Resource, getrlimit};
 use strowger_cluster::limits::CLOCK_OFFSET_MAX_MS;
-use strowger_core::cluster::host::Disk;
+use strowger_core::cluster::host::DiskStatus;
 use strowger_platform::config::NodeConfig;
-use strowger_platform::disk::Room;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::disk::DiskSpace;
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_platform::{clock_offset, descriptors, networks};
 
@@ -59,7 +59,7 @@ impl fmt::Display for Check {
 ///
 /// # Errors
 /// [`code::BIND`] if the node's own address is not on this machine.
-pub fn tell(config: &NodeConfig, owner: Option<Owner>) -> Result<(), Fault> {
+pub fn run_all(config: &NodeConfig, owner: Option<Owner>) -> Result<(), OperatorError> {
     // The rights of a service are those of its unit, not those of this process.
     let unit = super::is_service(config)
         .then(|| std::fs::read_to_string(super::UNIT).ok())
@@ -83,20 +83,20 @@ pub fn tell(config: &NodeConfig, owner: Option<Owner>) -> Result<(), Fault> {
     }
     let what = format!("{own} is not assigned to any local interface, so the node cannot start");
     let next = "set a local address in [listen] address, or with --address for a new node file";
-    Err(Fault::new(code::BIND, what, next))
+    Err(OperatorError::new(code::BIND, what, next))
 }
 
 /// Prints how far this clock is off the cluster's, if that would raise an alarm.
-pub fn tell_clock(offset_ms: i64) {
+pub fn warn_clock_offset(offset_ms: i64) {
     if offset_ms.unsigned_abs() > CLOCK_OFFSET_MAX_MS.unsigned_abs() {
-        let off = clock_offset::off(offset_ms);
+        let off = clock_offset::describe_offset(offset_ms);
         let detail = format!("{off} the cluster's clock; correct it before starting the node");
         eprintln!("{}", Check::new("clock", Outcome::Wrong, detail));
     }
 }
 
 /// True if this machine has the address.
-pub fn is_here(own: IpAddr) -> bool {
+pub fn is_local_address(own: IpAddr) -> bool {
     address(own).outcome == Outcome::Fine
 }
 
@@ -194,7 +194,7 @@ fn rights(config: &NodeConfig, unit: Option<&str>, owner: Option<Owner>) -> Chec
          a service with AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW CAP_BPF";
         return Check::new(NAME, Outcome::Warning, detail);
     }
-    if is_loopback || networks::may_move_addresses() {
+    if is_loopback || networks::can_move_addresses() {
         return Check::new(NAME, Outcome::Fine, "service addresses can fail over");
     }
     let detail = "service addresses cannot fail over; run the daemon as root or as a service";
@@ -221,14 +221,14 @@ fn files(unit: Option<&str>) -> Check {
 fn disk(data: &Path) -> Check {
     const NAME: &str = "disk";
     let there = data.ancestors().find(|folder| folder.exists());
-    let Some(Ok(room)) = there.map(Room::of) else {
+    let Some(Ok(room)) = there.map(DiskSpace::measure) else {
         return Check::new(NAME, Outcome::Warning, "cannot determine free space");
     };
     let detail = format!("{} MB free for {}", room.free >> 20, data.display());
-    let outcome = match room.judge(Disk::Fine) {
-        Disk::Fine => Outcome::Fine,
-        Disk::Low => Outcome::Warning,
-        Disk::Full => Outcome::Wrong,
+    let outcome = match room.classify(DiskStatus::Fine) {
+        DiskStatus::Fine => Outcome::Fine,
+        DiskStatus::Low => Outcome::Warning,
+        DiskStatus::Full => Outcome::Wrong,
     };
     Check::new(NAME, outcome, detail)
 }
@@ -252,7 +252,7 @@ mod tests {
         let text = "[node]\nid = 1\n[listen]\naddress = \"192.0.2.11\"\n";
         let config = NodeConfig::parse(Path::new("node.toml"), text, std::iter::empty());
         let config = config.expect("valid");
-        let nobody = Owner::named("65534:65534").expect("numbers");
+        let nobody = Owner::from_name("65534:65534").expect("numbers");
         let check = rights(&config, None, Some(nobody));
         assert_eq!(check.outcome, Outcome::Warning, "{check}");
         let unit = "[Service]\nAmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW\n";

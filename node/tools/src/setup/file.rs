@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 use std::path::{Path, PathBuf};
 
 use strowger_platform::config::NodeConfig;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::networks;
 
 use super::SetupOptions;
@@ -36,21 +36,23 @@ impl NodeFile {
     ///
     /// # Errors
     /// The file cannot be read or written, or the machine's address is not known.
-    pub fn open(options: &SetupOptions) -> Result<Self, Fault> {
+    pub fn open(options: &SetupOptions) -> Result<Self, OperatorError> {
         let path = &options.config;
         if path.exists() {
             if options.address.is_some() || options.data.is_some() {
                 let what =
                     "the node file already exists; --address and --data apply only to a new one";
                 let next = "edit [listen] address and [node] data in the file";
-                return Err(Fault::new(code::USAGE, what, next).at(path.display().to_string()));
+                return Err(
+                    OperatorError::new(code::USAGE, what, next).at(path.display().to_string())
+                );
             }
             let config = NodeConfig::load(path)?;
             let is_new = false;
             return Ok(Self { config, is_new });
         }
         // Made first, because nobody should be asked for an address that cannot be written down.
-        let mut file = make(path).map_err(|error| unwritable(path, &error))?;
+        let mut file = make(path).map_err(|error| write_error(path, &error))?;
         let config = fill(&mut file, options);
         if config.is_err() {
             let _ = std::fs::remove_file(path);
@@ -63,7 +65,7 @@ impl NodeFile {
     ///
     /// # Errors
     /// That of `done`.
-    pub fn keep_if<T>(&self, done: Result<T, Fault>) -> Result<T, Fault> {
+    pub fn remove_on_error<T>(&self, done: Result<T, OperatorError>) -> Result<T, OperatorError> {
         if done.is_err() && self.is_new {
             let _ = std::fs::remove_file(&self.config.file);
         }
@@ -74,19 +76,20 @@ impl NodeFile {
     ///
     /// # Errors
     /// The file existed before without that setting, or cannot be written.
-    pub fn set_witness(&self) -> Result<(), Fault> {
+    pub fn set_witness(&self) -> Result<(), OperatorError> {
         let file = &self.config.file;
         if self.is_new {
             let text = std::fs::read_to_string(file);
-            let written = text.and_then(|text| std::fs::write(file, set(&text, "witness", "true")));
-            return written.map_err(|error| unwritable(file, &error));
+            let written =
+                text.and_then(|text| std::fs::write(file, set_key(&text, "witness", "true")));
+            return written.map_err(|error| write_error(file, &error));
         }
         if self.config.witness {
             return Ok(());
         }
         let what = "the node file already exists; --witness applies only to a new one";
         Err(
-            Fault::new(code::USAGE, what, "set witness = true in [node]")
+            OperatorError::new(code::USAGE, what, "set witness = true in [node]")
                 .at(file.display().to_string()),
         )
     }
@@ -95,16 +98,16 @@ impl NodeFile {
     ///
     /// # Errors
     /// The file cannot be written.
-    pub fn set_number(&mut self, number: u64) -> Result<(), Fault> {
+    pub fn set_number(&mut self, number: u64) -> Result<(), OperatorError> {
         if !self.is_new || self.config.id == number {
             return Ok(());
         }
         let file = &self.config.file;
         let written = std::fs::read_to_string(file)
-            .and_then(|text| std::fs::write(file, set(&text, "id", &number.to_string())));
+            .and_then(|text| std::fs::write(file, set_key(&text, "id", &number.to_string())));
         written.map_err(|error| {
             let next = format!("the node has joined; set id = {number} in [node] manually");
-            Fault::new(code::NODE_FILE_UNREADABLE, error.to_string(), next)
+            OperatorError::new(code::NODE_FILE_UNREADABLE, error.to_string(), next)
                 .at(file.display().to_string())
         })?;
         self.config.id = number;
@@ -112,10 +115,10 @@ impl NodeFile {
     }
 }
 
-pub(super) fn unwritable(path: &Path, error: &io::Error) -> Fault {
+pub(super) fn write_error(path: &Path, error: &io::Error) -> OperatorError {
     let next = "run this command as root, or specify a writable file with --config";
     let what = format!("cannot write the node file: {error}");
-    Fault::new(code::NODE_FILE_UNREADABLE, what, next).at(path.display().to_string())
+    OperatorError::new(code::NODE_FILE_UNREADABLE, what, next).at(path.display().to_string())
 }
 
 fn make(path: &Path) -> io::Result<File> {
@@ -128,17 +131,19 @@ fn make(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-fn fill(file: &mut File, options: &SetupOptions) -> Result<NodeConfig, Fault> {
+fn fill(file: &mut File, options: &SetupOptions) -> Result<NodeConfig, OperatorError> {
     let path = &options.config;
     let address = options.address.map_or_else(own_address, Ok)?;
     let data = options.data.as_deref().map(std::path::absolute);
-    let data = data.transpose().map_err(|error| unwritable(path, &error))?;
+    let data = data
+        .transpose()
+        .map_err(|error| write_error(path, &error))?;
     // Everything in it will belong to the daemon's user.
     if let Some(folder) = &data {
         let mut files = std::fs::read_dir(folder).into_iter().flatten().flatten();
         if files.any(|file| file.file_name() != "lost+found") {
             let next = "specify an empty or new directory";
-            let fault = Fault::new(
+            let fault = OperatorError::new(
                 code::DATA_FOLDER,
                 "the data directory contains unrelated files",
                 next,
@@ -151,7 +156,7 @@ fn fill(file: &mut File, options: &SetupOptions) -> Result<NodeConfig, Fault> {
     let written = file
         .write_all(text.as_bytes())
         .and_then(|()| file.sync_all());
-    written.map_err(|error| unwritable(path, &error))?;
+    written.map_err(|error| write_error(path, &error))?;
     Ok(config)
 }
 
@@ -165,13 +170,13 @@ fn text(path: &Path, address: IpAddr, data: Option<PathBuf>) -> String {
     };
     let data = data.unwrap_or_else(|| usual.into());
     let quoted = |text: &str| toml::Value::from(text).to_string();
-    let text = set(TEMPLATE, "address", &quoted(&address.to_string()));
-    let text = set(&text, "data", &quoted(&data.to_string_lossy()));
-    format!("{HEAD}{}", set(&text, "file", &quoted(log)))
+    let text = set_key(TEMPLATE, "address", &quoted(&address.to_string()));
+    let text = set_key(&text, "data", &quoted(&data.to_string_lossy()));
+    format!("{HEAD}{}", set_key(&text, "file", &quoted(log)))
 }
 
 /// The text with another value for `key`. The comment behind it stays.
-pub(super) fn set(text: &str, key: &str, value: &str) -> String {
+pub(super) fn set_key(text: &str, key: &str, value: &str) -> String {
     let lines = text.lines().map(|line| {
         let rest = line
             .strip_prefix(key)
@@ -193,7 +198,7 @@ pub(super) fn set(text: &str, key: &str, value: &str) -> String {
 
 /// The address at which the other nodes reach this machine, if there is only one to choose.
 /// Otherwise somebody at the terminal is asked.
-fn own_address() -> Result<IpAddr, Fault> {
+fn own_address() -> Result<IpAddr, OperatorError> {
     let networks = networks::networks().into_iter();
     let own: Vec<IpAddr> = networks
         .map(|network| network.addr())
@@ -207,13 +212,13 @@ fn own_address() -> Result<IpAddr, Fault> {
             let what = "this host has no non-loopback IPv4 address";
             let next =
                 "assign one, or specify an address with --address; 127.0.0.1 works for testing";
-            Err(Fault::new(code::USAGE, what, next))
+            Err(OperatorError::new(code::USAGE, what, next))
         }
         [first, ..] if io::stdin().is_terminal() => ask(&list, usual_address().unwrap_or(first)),
         _ => {
             let what = format!("this host has several addresses: {list}");
             let next = "use --address to select the one that other nodes can reach";
-            Err(Fault::new(code::USAGE, what, next))
+            Err(OperatorError::new(code::USAGE, what, next))
         }
     }
 }
@@ -226,7 +231,7 @@ fn usual_address() -> Option<IpAddr> {
     socket.local_addr().ok().map(|address| address.ip())
 }
 
-fn ask(list: &str, usual: IpAddr) -> Result<IpAddr, Fault> {
+fn ask(list: &str, usual: IpAddr) -> Result<IpAddr, OperatorError> {
     eprintln!("This host has the addresses {list}.");
     eprint!("Which one should other nodes connect to? [{usual}] ");
     let mut answer = String::new();
@@ -236,7 +241,7 @@ fn ask(list: &str, usual: IpAddr) -> Result<IpAddr, Fault> {
         "" => Ok(usual),
         answer => answer.parse().map_err(|_| {
             let what = format!("invalid IP address \"{answer}\"");
-            Fault::new(code::USAGE, what, "retry, or use --address")
+            OperatorError::new(code::USAGE, what, "retry, or use --address")
         }),
     }
 }
@@ -256,7 +261,7 @@ mod tests {
     #[test]
     fn file_of_the_service_has_data_and_log_under_var() {
         let config = parse(NodeConfig::OF_SERVICE, None);
-        assert!(config.is_of_service());
+        assert!(config.is_packaged_service());
         assert_eq!((config.id, config.listen.address), (1, OWN));
         assert_eq!(config.data, Path::new(NodeConfig::SERVICE_DATA));
         assert_eq!(config.log.file.as_deref(), Some(Path::new(SERVICE_LOG)));
@@ -284,10 +289,10 @@ mod tests {
     #[test]
     fn values_change_and_comments_stay_in_their_column() {
         let text = "[node]\nid = 1                       # a number\nkeep = 4\n";
-        let changed = set(&set(text, "id", "12"), "keep", "5");
+        let changed = set_key(&set_key(text, "id", "12"), "keep", "5");
         let wanted = "[node]\nid = 12                      # a number\nkeep = 5\n";
         assert_eq!(changed, wanted);
-        let long = set(text, "id", "\"a value that is longer than most\"");
+        let long = set_key(text, "id", "\"a value that is longer than most\"");
         assert!(long.contains("most\"  # a number\n"), "{long}");
     }
 }

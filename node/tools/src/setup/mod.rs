@@ -16,7 +16,7 @@ pub use moving::{MoveOptions, relocate};
 use strowger_cluster::identity::Identity;
 use strowger_platform::bootstrap;
 use strowger_platform::config::NodeConfig;
-use strowger_platform::fault::Fault;
+use strowger_platform::fault::OperatorError;
 use strowger_platform::ownership::Owner;
 
 /// The unit of the package.
@@ -46,14 +46,14 @@ pub struct SetupOptions {
 /// # Errors
 /// The node file, the data folder or the user cannot be used, or the machine does not have the
 /// node's own address.
-pub fn init(options: &SetupOptions, name: &str) -> Result<(), Fault> {
+pub fn init(options: &SetupOptions, name: &str) -> Result<(), OperatorError> {
     let file = NodeFile::open(options)?;
-    let founded = Owner::of_daemon(&file.config, options.user.as_deref()).and_then(|owner| {
-        checks::tell(&file.config, owner)?;
+    let founded = Owner::for_daemon(&file.config, options.user.as_deref()).and_then(|owner| {
+        checks::run_all(&file.config, owner)?;
         Ok((bootstrap::init(&file.config, name)?, owner))
     });
-    let (identity, owner) = file.keep_if(founded)?;
-    owner.map_or(Ok(()), |owner| owner.give(&file.config))?;
+    let (identity, owner) = file.remove_on_error(founded)?;
+    owner.map_or(Ok(()), |owner| owner.chown_files(&file.config))?;
     println!(
         "initialised cluster={} node={} token={}",
         identity.cluster,
@@ -68,21 +68,21 @@ pub fn init(options: &SetupOptions, name: &str) -> Result<(), Fault> {
 ///
 /// # Errors
 /// As [`init`]; or the token is refused, or nobody answers.
-pub fn join(options: &SetupOptions, token: &str, witness: bool) -> Result<(), Fault> {
+pub fn join(options: &SetupOptions, token: &str, witness: bool) -> Result<(), OperatorError> {
     let mut file = NodeFile::open(options)?;
     if witness {
-        file.keep_if(file.set_witness())?;
+        file.remove_on_error(file.set_witness())?;
     }
     let number = (!file.is_new).then_some(file.config.id);
-    let joined = Owner::of_daemon(&file.config, options.user.as_deref()).and_then(|owner| {
-        checks::tell(&file.config, owner)?;
+    let joined = Owner::for_daemon(&file.config, options.user.as_deref()).and_then(|owner| {
+        checks::run_all(&file.config, owner)?;
         Ok((bootstrap::join(&file.config, token, number)?, owner))
     });
-    let (joined, owner) = file.keep_if(joined)?;
-    checks::tell_clock(joined.clock_offset_ms);
+    let (joined, owner) = file.remove_on_error(joined)?;
+    checks::warn_clock_offset(joined.clock_offset_ms);
     let identity = joined.identity;
     file.set_number(identity.node)?;
-    owner.map_or(Ok(()), |owner| owner.give(&file.config))?;
+    owner.map_or(Ok(()), |owner| owner.chown_files(&file.config))?;
     println!("joined cluster={} node={}", identity.cluster, identity.node);
     tell_next(&file.config, &identity);
     Ok(())
@@ -90,14 +90,14 @@ pub fn join(options: &SetupOptions, token: &str, witness: bool) -> Result<(), Fa
 
 /// Prints the fingerprint that `strowger login` shows, and the next command.
 fn tell_next(config: &NodeConfig, identity: &Identity) {
-    let fingerprint = bootstrap::fingerprint(identity.authority_certificate());
+    let fingerprint = bootstrap::fingerprint(identity.ca_certificate());
     eprintln!("fingerprint   {fingerprint}");
     eprintln!("next: {}", next_command(config, is_service(config)));
 }
 
 /// True if the node file is that of the package's service, and systemd runs here.
 fn is_service(config: &NodeConfig) -> bool {
-    config.is_of_service() && [UNIT, SYSTEMD].iter().all(|path| Path::new(path).exists())
+    config.is_packaged_service() && [UNIT, SYSTEMD].iter().all(|path| Path::new(path).exists())
 }
 
 fn next_command(config: &NodeConfig, is_service: bool) -> String {

@@ -7,9 +7,9 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use strowger_platform::config::{self, NodeConfig};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 
-use super::file::{set, unwritable};
+use super::file::{set_key, write_error};
 use super::{checks, is_service, next_command};
 
 /// The options of `strowgerd move`.
@@ -24,19 +24,19 @@ pub struct MoveOptions {
 }
 
 fn pair(text: &str) -> Result<(IpAddr, IpAddr), String> {
-    let pair = config::moved_pair(text);
+    let pair = config::parse_address_move(text);
     pair.ok_or_else(|| "expected OLD=NEW, such as 192.0.2.11=198.51.100.11".to_owned())
 }
 
 /// The new addresses by the old ones. No address stands in two pairs: nodes look for a machine at the
 /// new address of the one that had its address before.
-fn by_old(pairs: &[(IpAddr, IpAddr)]) -> Result<BTreeMap<IpAddr, IpAddr>, Fault> {
+fn by_old(pairs: &[(IpAddr, IpAddr)]) -> Result<BTreeMap<IpAddr, IpAddr>, OperatorError> {
     for (place, (old, new)) in pairs.iter().enumerate() {
         let mut earlier = pairs.iter().take(place).flat_map(|(old, new)| [old, new]);
         if let Some(twice) = earlier.find(|one| [old, new].contains(one)) {
             let what = format!("{twice} appears in two pairs");
             let next = "specify one pair per node, and do not reuse another node's old address";
-            return Err(Fault::new(code::USAGE, what, next));
+            return Err(OperatorError::new(code::USAGE, what, next));
         }
     }
     Ok(pairs.iter().copied().collect())
@@ -72,7 +72,7 @@ fn absence(own: IpAddr) -> Option<String> {
         "warning: {own} is not a local address, and the node cannot start without it; if it is \
          wrong, rerun with the correct address"
     );
-    (!checks::is_here(own)).then_some(warning)
+    (!checks::is_local_address(own)).then_some(warning)
 }
 
 /// Writes this node's new address into its node file, and those of all machines.
@@ -80,7 +80,7 @@ fn absence(own: IpAddr) -> Option<String> {
 /// # Errors
 /// The node file cannot be read or written, its address is none of the old ones, or an address stands
 /// in two pairs.
-pub fn relocate(options: &MoveOptions) -> Result<(), Fault> {
+pub fn relocate(options: &MoveOptions) -> Result<(), OperatorError> {
     let path = &options.config;
     let before = NodeConfig::load(path)?;
     let place = path.display().to_string();
@@ -89,12 +89,12 @@ pub fn relocate(options: &MoveOptions) -> Result<(), Fault> {
         let known = before.listen.address;
         let what = format!("this node's address, {known}, is not among the old addresses");
         let next = "specify OLD=NEW for every node, including those whose address is unchanged";
-        return Err(Fault::new(code::USAGE, what, next).at(place));
+        return Err(OperatorError::new(code::USAGE, what, next).at(place));
     };
     let moved = with_earlier(&before, &moved);
     let pairs = moved.iter().map(|(old, new)| format!("{old}={new}"));
     let pairs = toml::Value::from(pairs.collect::<Vec<String>>()).to_string();
-    let text = std::fs::read_to_string(path).map_err(|error| unwritable(path, &error))?;
+    let text = std::fs::read_to_string(path).map_err(|error| write_error(path, &error))?;
     let text = changed(&text, own, &pairs);
     let after = NodeConfig::parse(path, &text, std::env::vars()).ok();
     let after = after.filter(|after| (&after.moved, after.listen.address) == (&moved, own));
@@ -102,9 +102,9 @@ pub fn relocate(options: &MoveOptions) -> Result<(), Fault> {
         let address = format!("address = \"{own}\" in [listen]");
         let next = format!("set {address}, and moved = {pairs} in [node]");
         let what = "cannot edit the node file automatically";
-        return Err(Fault::new(code::NODE_FILE_VALUE, what, next).at(place));
+        return Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(place));
     };
-    std::fs::write(path, text).map_err(|error| unwritable(path, &error))?;
+    std::fs::write(path, text).map_err(|error| write_error(path, &error))?;
     println!("moved node={} address={own}", after.id);
     if let Some(warning) = absence(own) {
         eprintln!("{warning}");
@@ -115,9 +115,9 @@ pub fn relocate(options: &MoveOptions) -> Result<(), Fault> {
 
 /// The text of a node file with another own address and these pairs.
 fn changed(text: &str, own: IpAddr, pairs: &str) -> String {
-    let text = set(text, "address", &format!("\"{own}\""));
+    let text = set_key(text, "address", &format!("\"{own}\""));
     if text.lines().any(|line| line.starts_with("moved = ")) {
-        return set(&text, "moved", pairs);
+        return set_key(&text, "moved", pairs);
     }
     text.replacen("[node]\n", &format!("[node]\nmoved = {pairs}\n"), 1)
 }

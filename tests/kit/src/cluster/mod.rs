@@ -9,7 +9,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use strowger_cluster::{Cluster, ClusterConfig, OpenError, Role, identity};
-use strowger_core::ports::{Machine, Meta, Outcome, Proposal, Proposer, Rows, RowsRead, Table};
+use strowger_core::ports::{
+    EntryMeta, Machine, Outcome, Proposal, Proposer, Rows, RowsRead, Table,
+};
 
 /// Counts commands per key and keeps the last reply of each proposer, as the real
 /// machine does. A command is `key` or `key=value`, or `wipe key`; the reply is the count and index.
@@ -42,13 +44,13 @@ const TOTAL: &[u8] = b"total";
 const LEVEL: &[u8] = b"level";
 
 impl Machine for Counter {
-    fn beyond(&self, batch: &[Proposal]) -> Option<u32> {
+    fn unsupported_level(&self, batch: &[Proposal]) -> Option<u32> {
         let raised = batch.iter().filter_map(|one| raised_to(&one.command));
         let level = raised.chain([self.level]).max();
         level.filter(|level| self.reads > 0 && *level > self.reads)
     }
 
-    fn apply(&mut self, rows: &mut dyn Rows, meta: Meta, batch: &[Proposal]) -> Vec<Vec<u8>> {
+    fn apply(&mut self, rows: &mut dyn Rows, meta: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>> {
         batch
             .iter()
             .map(|proposal| self.one(rows, meta, proposal))
@@ -66,7 +68,7 @@ impl Machine for Counter {
         self.level = String::from_utf8_lossy(&level).parse().unwrap_or(0);
     }
 
-    fn published(&mut self, _: u64) {}
+    fn on_published(&mut self, _: u64) {}
 
     fn state_hash(&self) -> [u8; 16] {
         let mut hash = [0; 16];
@@ -76,7 +78,7 @@ impl Machine for Counter {
 }
 
 impl Counter {
-    fn one(&mut self, rows: &mut dyn Rows, meta: Meta, proposal: &Proposal) -> Vec<u8> {
+    fn one(&mut self, rows: &mut dyn Rows, meta: EntryMeta, proposal: &Proposal) -> Vec<u8> {
         let id = format!(
             "{}/{}/{}",
             proposal.request.node, proposal.request.incarnation, proposal.request.sequence

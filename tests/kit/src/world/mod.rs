@@ -14,23 +14,25 @@ use std::sync::Arc;
 use serde::de::DeserializeOwned;
 use strowger_core::acd::agent::AgentState;
 use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::reconcile::{Audio, CallObserved, Effect, Phase, reconcile_plan};
+use strowger_core::call::reconcile::{Audio, CallObserved, Effect, LegPhase, reconcile_plan};
 use strowger_core::call::rules::join::OtherLeg;
-use strowger_core::call::{CallRow, Caller, Cause, FlowRef, LegRole, LegRow, Observed, Transport};
-use strowger_core::cluster::host::Bar;
+use strowger_core::call::{
+    CallRow, Caller, Cause, FlowRef, LegRole, LegRow, ObservedLegState, Transport,
+};
+use strowger_core::cluster::host::AddressBarReason;
 use strowger_core::ids::{AgentId, CallId, Extension, LegId, NodeId, TrunkName};
 use strowger_core::ivr::speech::Announcement;
 use strowger_core::operations::event::EventRow;
-use strowger_core::pbx::registration::{ContactWish, Register};
-use strowger_core::ports::{Meta, Proposal, RequestId, RowsRead, Table};
+use strowger_core::pbx::registration::{ContactRequest, Register};
+use strowger_core::ports::{EntryMeta, Proposal, RequestId, RowsRead, Table};
 use strowger_core::site::Site;
 use strowger_core::state::command::{
-    Action, CallArrived, Command, CrmChange, Observation, Refusal, Reply, SiteApply, TaskChange,
+    Action, CallArrived, Command, CrmChange, Observation, Rejection, Reply, SiteApply, TaskChange,
 };
 use strowger_core::state::engine::machine::{decode_command, decode_reply, encode_command};
 use strowger_core::state::{State, Wake, decode_row};
-use strowger_core::statistics::counted::OutcomeTally;
-use strowger_core::statistics::tally::{Subject, Tally, figure_key, interval_quarter};
+use strowger_core::statistics::counted::OutcomeCounters;
+use strowger_core::statistics::tally::{StatsCounters, Subject, interval_quarter, stats_key};
 
 pub use self::observed::*;
 use self::reference::Before;
@@ -89,7 +91,7 @@ pub struct World {
     pub index: u64,
     sequence: u64,
     /// Every entry, to replay.
-    pub log: Vec<(Meta, Vec<Proposal>)>,
+    pub log: Vec<(EntryMeta, Vec<Proposal>)>,
     /// The legs as the owner of each call sees them.
     pub seen: BTreeMap<CallId, CallObserved>,
     /// Reactions of phones, by contact URI; all others ring.
@@ -122,7 +124,7 @@ impl World {
         let check_every = std::mem::replace(&mut self.check_every, 0);
         work(self);
         self.check_every = check_every;
-        assert_eq!(self.state(State::check), Vec::<String>::new());
+        assert_eq!(self.state(State::check_invariants), Vec::<String>::new());
     }
 
     /// Nothing yet.
@@ -210,7 +212,7 @@ impl World {
     /// Commits these proposals as one entry.
     pub fn commit(&mut self, batch: Vec<Proposal>) -> Vec<Reply> {
         self.index += 1;
-        let meta = Meta {
+        let meta = EntryMeta {
             index: self.index,
             stamp_ms: self.state(|state| {
                 state
@@ -229,7 +231,7 @@ impl World {
         crate::log_text::capture(meta, &batch);
         self.log.push((meta, batch));
         if self.check_every > 0 && self.index.is_multiple_of(self.check_every) {
-            let broken = self.state(State::check);
+            let broken = self.state(State::check_invariants);
             assert_eq!(broken, Vec::<String>::new(), "after entry {}", self.index);
         }
         let replies = replies.iter().map(|reply| decode_reply(reply));
@@ -276,7 +278,7 @@ impl World {
                 node,
                 incarnation,
                 address,
-                why: Bar::NotHere,
+                why: AddressBarReason::NotHere,
             });
         }
     }
@@ -312,11 +314,11 @@ impl World {
             flow: flow(1, 5062),
             call_id: format!("reg-{extension}-{name}"),
             cseq,
-            contacts: vec![ContactWish {
+            contacts: vec![ContactRequest {
                 contact: format!("sip:{extension}@{name}"),
                 expires_s,
                 q: 1_000,
-                ..ContactWish::default()
+                ..ContactRequest::default()
             }],
             remove_all: false,
         }))
@@ -368,7 +370,7 @@ impl World {
         match &reply {
             Reply::Call { call, .. } => self.arrived.push(*call),
             Reply::CallRefused(Cause::NOT_HERE) => {}
-            Reply::CallRefused(_) if caller(from).is_proven() => self.refused += 1,
+            Reply::CallRefused(_) if caller(from).is_authenticated() => self.refused += 1,
             _ => {}
         }
         reply
@@ -408,7 +410,7 @@ impl World {
     pub fn word(&self, call: CallId) -> String {
         self.state(|state| {
             let row = state.calls.get(&call);
-            row.map_or("over", |row| row.state().word()).to_string()
+            row.map_or("over", |row| row.state().as_str()).to_string()
         })
     }
 
@@ -431,30 +433,30 @@ impl World {
         offers.map(|offer| offer.agent.to_string()).collect()
     }
 
-    pub fn figure(&self, queue: &str) -> Tally {
+    pub fn figure(&self, queue: &str) -> StatsCounters {
         let key = (tenant(), Subject::Queue(queue_key(queue).1));
         let row = self.state(|state| state.figures.get(&key).cloned());
         row.expect("the queue is in the site").tally
     }
 
-    pub fn agent_figure(&self, agent: &str) -> Tally {
+    pub fn agent_figure(&self, agent: &str) -> StatsCounters {
         let key = (tenant(), Subject::Agent(agent_key(agent).1));
         let row = self.state(|state| state.figures.get(&key).cloned());
         row.map(|row| row.tally).unwrap_or_default()
     }
 
     /// Tallies of a subject by the beginning of their quarters.
-    pub fn quarters(&self, subject: &Subject) -> Vec<(u64, Tally)> {
+    pub fn quarters(&self, subject: &Subject) -> Vec<(u64, StatsCounters)> {
         self.by_quarter(Table::Interval, subject)
     }
 
     /// The same with the outcomes of calls.
-    pub fn outcomes(&self, subject: &Subject) -> Vec<(u64, OutcomeTally)> {
+    pub fn outcomes(&self, subject: &Subject) -> Vec<(u64, OutcomeCounters)> {
         self.by_quarter(Table::IntervalOutcome, subject)
     }
 
     fn by_quarter<T: DeserializeOwned>(&self, table: Table, subject: &Subject) -> Vec<(u64, T)> {
-        let prefix = figure_key(&tenant(), subject);
+        let prefix = stats_key(&tenant(), subject);
         let rows = self.copy.rows.scan(table, &prefix, None, usize::MAX);
         let read = |(key, value): (Vec<u8>, Vec<u8>)| {
             Some((interval_quarter(&key)?.0, decode_row(&value)?))
@@ -533,14 +535,14 @@ impl World {
 
     /// A rung phone answers, and the owner carries on.
     pub fn answers(&mut self, call: CallId, leg: LegId) {
-        self.set_phase(call, leg, Phase::Proposed);
+        self.set_phase(call, leg, LegPhase::Proposed);
         self.observe(call, vec![answered(leg)]);
         self.run();
     }
 
     /// A far end ends its leg, and the owner carries on.
     pub fn ends(&mut self, call: CallId, leg: LegId, cause: Cause) {
-        self.set_phase(call, leg, Phase::Gone);
+        self.set_phase(call, leg, LegPhase::Gone);
         self.observe(call, vec![ended(leg, cause)]);
         self.run();
     }
@@ -562,7 +564,7 @@ impl World {
         self.answers(call, leg);
     }
 
-    pub fn set_phase(&mut self, call: CallId, leg: LegId, phase: Phase) {
+    pub fn set_phase(&mut self, call: CallId, leg: LegId, phase: LegPhase) {
         let seen = self.seen.entry(call).or_default();
         seen.legs.entry(leg).or_default().phase = phase;
     }
@@ -615,7 +617,7 @@ impl World {
             let state = self.copy.state.read();
             let seen = self.seen.entry(call).or_default();
             // The call that a leg has joined looks after it.
-            let is_here = |leg: &LegId| state.joined_by(*leg).is_none_or(|other| other == call);
+            let is_here = |leg: &LegId| state.joined_call(*leg).is_none_or(|other| other == call);
             seen.legs.retain(|leg, _| is_here(leg));
             drop(state);
             let effects = reconcile_plan(row.as_ref(), seen);
@@ -649,7 +651,7 @@ impl World {
     ) {
         let phones = &self.phones;
         let seen = self.seen.entry(call).or_default();
-        let mut phase = |leg: LegId, phase: Phase| {
+        let mut phase = |leg: LegId, phase: LegPhase| {
             seen.legs.entry(leg).or_default().phase = phase;
         };
         match effect.clone() {
@@ -657,47 +659,47 @@ impl World {
                 let target = row.and_then(|row| row.leg(leg)?.target.clone());
                 let uri = target.expect("an outgoing leg has a target").uri;
                 match phones.get(&uri).copied().unwrap_or(Phone::Rings) {
-                    Phone::Rings | Phone::Crosses => phase(leg, Phase::Alerting),
-                    Phone::Silent => phase(leg, Phase::Calling),
+                    Phone::Rings | Phone::Crosses => phase(leg, LegPhase::Alerting),
+                    Phone::Silent => phase(leg, LegPhase::Calling),
                     Phone::Answers => {
-                        phase(leg, Phase::Proposed);
+                        phase(leg, LegPhase::Proposed);
                         reports.push(answered(leg));
                     }
                     Phone::Refuses(status) => {
-                        phase(leg, Phase::Gone);
+                        phase(leg, LegPhase::Gone);
                         reports.push(ended(leg, Cause::from_status(status)));
                     }
                 }
             }
             Effect::Resume(leg) => {
-                let notices = row.map_or(0, CallRow::notices);
+                let notices = row.map_or(0, CallRow::join_leave_tones);
                 let row = row.and_then(|row| row.leg(leg));
-                let stands = row.is_some_and(|leg| leg.seen == Observed::Answered);
+                let stands = row.is_some_and(|leg| leg.seen == ObservedLegState::Answered);
                 let seen = seen.legs.entry(leg).or_default();
                 (seen.known, seen.noticed) = (true, notices);
                 if stands {
-                    seen.phase = Phase::Up;
+                    seen.phase = LegPhase::Up;
                     seen.announced = true;
                     reports.push(Observation::Introduced { leg });
                 }
             }
-            Effect::Alert(leg) => phase(leg, Phase::Alerting),
+            Effect::Alert(leg) => phase(leg, LegPhase::Alerting),
             Effect::BuildAnswer(leg) => {
-                phase(leg, Phase::Proposed);
+                phase(leg, LegPhase::Proposed);
                 reports.push(answered(leg));
             }
-            Effect::Answer(leg) | Effect::Confirm(leg) => phase(leg, Phase::Up),
+            Effect::Answer(leg) | Effect::Confirm(leg) => phase(leg, LegPhase::Up),
             Effect::End(leg, cause) => {
                 let own = row.and_then(|row| row.leg(leg));
                 let uri = own.and_then(|own| own.target.as_ref().map(|target| &target.uri));
                 let crosses = own.is_some_and(|own| {
-                    matches!(own.role, LegRole::Agent(_)) && own.seen == Observed::Fresh
+                    matches!(own.role, LegRole::Agent(_)) && own.seen == ObservedLegState::Fresh
                 }) && uri.and_then(|uri| phones.get(uri)) == Some(&Phone::Crosses);
                 if crosses && matches!(cause, Cause::NORMAL | Cause::ELSEWHERE) {
-                    phase(leg, Phase::Ending);
+                    phase(leg, LegPhase::Ending);
                     reports.push(answered(leg));
                 } else {
-                    phase(leg, Phase::Gone);
+                    phase(leg, LegPhase::Gone);
                     reports.push(ended(leg, cause));
                 }
             }
@@ -715,7 +717,7 @@ impl World {
                         seen.legs.entry(leg).or_default().announced = true;
                         reports.push(Observation::Introduced { leg });
                     }
-                    Audio::Say(_, said) if said.asks_for_pin() => {}
+                    Audio::Say(_, said) if said.is_pin_prompt() => {}
                     Audio::Tone(_) | Audio::Report(_) | Audio::Say(..) => {
                         reports.push(Observation::Confirmed { leg });
                     }
@@ -772,7 +774,7 @@ fn freed_by(command: &Command) -> Option<AgentId> {
     }
 }
 
-pub fn refusal(reply: &Reply) -> &Refusal {
+pub fn refusal(reply: &Reply) -> &Rejection {
     match reply {
         Reply::Refused(refusal) => refusal,
         other => panic!("not refused: {other:?}"),

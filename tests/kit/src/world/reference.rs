@@ -7,14 +7,14 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use strowger_core::acd::agent::{Activity, AgentRow, AgentState};
+use strowger_core::acd::agent::{AgentActivity, AgentRow, AgentState};
 use strowger_core::acd::callback::{CallbackRow, CallbackState};
 use strowger_core::acd::skill::SkillRule;
 use strowger_core::call::stage::{Bridged, Stage};
-use strowger_core::call::{CallRow, LegRole, PassedOver};
+use strowger_core::call::{CallRow, LegRole, SkippedAgent};
 use strowger_core::ids::{AgentId, CallId, LegId, QueueName, TenantId};
 use strowger_core::pbx::business_hours::WEEK_MS;
-use strowger_core::site::{AgentSpec, QueueSpec, RungFirst, Site, Strategy};
+use strowger_core::site::{AgentSpec, CallbackOrder, QueueSpec, Site, Strategy};
 use strowger_core::state::State;
 
 type Key = (TenantId, AgentId);
@@ -46,7 +46,7 @@ struct Wants<'s> {
     priority: i64,
     step: usize,
     skill: &'s SkillRule,
-    passed_over: &'s [PassedOver],
+    passed_over: &'s [SkippedAgent],
     preferred: Option<&'s AgentId>,
     /// True while only the preferred agent will do.
     waits_for_him: bool,
@@ -108,7 +108,7 @@ impl Before {
         });
         let agents = state.agents.iter();
         let wrapping = agents.clone().filter_map(|(key, row)| match row.activity {
-            Activity::WrapUp(until) => Some((key.clone(), until.0)),
+            AgentActivity::WrapUp(until) => Some((key.clone(), until.0)),
             _ => None,
         });
         let late = state.calls.values();
@@ -249,7 +249,10 @@ impl Before {
             let mut legs = state.calls.values().flat_map(|call| &call.legs);
             if !legs.any(|one| one.id == *leg && one.is_live()) {
                 assert!(
-                    matches!(row.activity, Activity::Idle | Activity::Offered(_)),
+                    matches!(
+                        row.activity,
+                        AgentActivity::Idle | AgentActivity::Offered(_)
+                    ),
                     "{} answered too late and is at {:?}",
                     agent.1,
                     row.activity
@@ -292,7 +295,7 @@ impl Before {
             );
             let site = site_of(state, &row.tenant);
             let rule = site.queues[&row.queue].treatment.callback.as_ref();
-            if rule.is_some_and(|rule| rule.first == RungFirst::Agent) {
+            if rule.is_some_and(|rule| rule.first == CallbackOrder::Agent) {
                 let asked =
                     before.is_some_and(|(state, _)| matches!(state, CallbackState::Offered { .. }));
                 assert!(asked, "{} was dialled before the agent's answer", row.id);
@@ -310,7 +313,7 @@ impl Before {
             for offer in &visit.offers {
                 let agent = (call.tenant.clone(), offer.agent.clone());
                 let at = &state.agents[&agent].activity;
-                assert_eq!(*at, Activity::Offered(call.id), "{}", offer.agent);
+                assert_eq!(*at, AgentActivity::Offered(call.id), "{}", offer.agent);
                 if before.is_some_and(|before| before.contains(&offer.agent)) {
                     continue;
                 }
@@ -345,7 +348,7 @@ impl Before {
             }
             let who = Wants::callback(row);
             let agent = (row.tenant.clone(), agent.clone());
-            assert_eq!(state.agents[&agent].activity, Activity::Offered(call));
+            assert_eq!(state.agents[&agent].activity, AgentActivity::Offered(call));
             let at = call.0;
             made.push(Made { at, who, agent });
         }
@@ -390,7 +393,7 @@ fn late_agents(state: &State, call: &CallRow) -> Vec<(Key, LegId)> {
             let key = (call.tenant.clone(), agent.clone());
             // An agent who was rung before the customer of a callback is talking, not late.
             let row = state.agents.get(&key);
-            if row.is_some_and(|row| row.activity == Activity::Offered(call.id)) {
+            if row.is_some_and(|row| row.activity == AgentActivity::Offered(call.id)) {
                 late.push((key, leg.id));
             }
         }
@@ -411,8 +414,7 @@ fn one_call_each(state: &State) {
             };
             let row = state.agents.get(&(call.tenant.clone(), agent.clone()));
             let at = row.map(|row| row.activity.clone());
-            let here =
-                matches!(at, Some(Activity::Offered(at) | Activity::Talking(at)) if at == call.id);
+            let here = matches!(at, Some(AgentActivity::Offered(at) | AgentActivity::Talking(at)) if at == call.id);
             assert!(here, "{agent} has a leg of {} and is at {at:?}", call.id);
         }
     }
@@ -426,16 +428,22 @@ fn places(state: &State) {
             (other.tenant, other.queue) == (own.tenant, own.queue)
                 && comes_first(state, other, &own, state.meta.now.0)
         };
-        let before = |other: &&CallRow| other.has_place() && goes_first(&Wants::caller(other));
+        let before =
+            |other: &&CallRow| other.has_queue_position() && goes_first(&Wants::caller(other));
         let callers = state.calls.values().filter(before).count();
         let stands = |row: &&CallbackRow| {
             calls_back(state, (&row.tenant, &row.queue))
-                && !row.is_resting()
+                && !row.is_dormant()
                 && goes_first(&Wants::callback(row))
         };
         let callbacks = state.callbacks.values().filter(stands).count();
         let place = u64::try_from(1 + callers + callbacks).ok();
-        assert_eq!(state.position(call), place, "the place of {}", call.id);
+        assert_eq!(
+            state.queue_position(call),
+            place,
+            "the place of {}",
+            call.id
+        );
     }
 }
 
@@ -469,7 +477,7 @@ fn site_of<'s>(state: &'s State, tenant: &TenantId) -> &'s Site {
 /// A caller who wants an agent.
 fn seeks(call: &CallRow) -> bool {
     let visit = call.visit.as_ref();
-    let is_heard = call.unheard().is_none();
+    let is_heard = call.silent_guest_leg().is_none();
     call.is_waiting() && is_heard && visit.is_some_and(|visit| visit.offers.is_empty())
 }
 
@@ -488,7 +496,7 @@ fn serves(site: &Site, who: &Wants<'_>, spec: &QueueSpec, agent: &AgentSpec) -> 
             .is_some_and(|team| step.teams.contains(team));
     }
     assert!(site.queues.contains_key(who.queue));
-    belongs && rule.fits(&agent.skills)
+    belongs && rule.matches(&agent.skills)
 }
 
 /// Signed in, not paused and with a phone.
@@ -513,12 +521,12 @@ fn may_serve(state: &State, agent: &Key, who: &Wants<'_>) -> bool {
         && who.step == 0
         && site.agents.iter().any(|(id, other)| {
             let row = state.agents.get(&(who.tenant.clone(), id.clone()));
-            who.skill.fits(&other.skills)
+            who.skill.matches(&other.skills)
                 && is_member(id, other)
                 && row.is_some_and(|row| at_work(state, row))
         });
     let qualifies = |id: &AgentId, one: &AgentSpec| {
-        is_member(id, one) && (!skill_counts || who.skill.fits(&one.skills))
+        is_member(id, one) && (!skill_counts || who.skill.matches(&one.skills))
     };
     if !qualifies(&agent.1, own) {
         return false;

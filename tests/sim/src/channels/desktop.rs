@@ -1,8 +1,8 @@
 //! What agents and supervisors do with conversations. They see one node's rows, which may be stale.
 
 use strowger_core::conversation::{
-    Attachment, Content, ConversationAction as Action, ConversationChange as Change,
-    ConversationRow, Medium, Outbound, Sender, read,
+    Attachment, ConversationAction as Action, ConversationChange as Change, ConversationRow,
+    Medium, MessageContent, MessageSender, OutboundMessage, read,
 };
 use strowger_core::state::State;
 use strowger_core::state::command::{self, Command};
@@ -28,7 +28,7 @@ pub(super) fn choose(world: &mut World, node: u64, state: &State) -> Option<Comm
         4..10 if !world.calm => Some(notify_customer(world)),
         _ => {
             let open = state.conversations.values();
-            let held: Vec<_> = open.filter(|row| row.holder().is_some()).collect();
+            let held: Vec<_> = open.filter(|row| row.assignee().is_some()).collect();
             let row = *world.chance.pick(&held)?;
             handle(world, row)
         }
@@ -37,7 +37,7 @@ pub(super) fn choose(world: &mut World, node: u64, state: &State) -> Option<Comm
 }
 
 fn handle(world: &mut World, row: &ConversationRow) -> Option<Change> {
-    let agent = row.holder()?.clone();
+    let agent = row.assignee()?.clone();
     let text = world.providers.text(site::marked_in(&row.subject)?);
     let draw = if world.calm {
         99
@@ -48,12 +48,12 @@ fn handle(world: &mut World, row: &ConversationRow) -> Option<Change> {
         0..10 if !row.is_active() => Action::Decline,
         _ if !row.is_active() => Action::Accept,
         0..5 => Action::ToQueue("all".into()),
-        5..25 => Action::Draft(Content::text(text)),
+        5..25 => Action::Draft(MessageContent::text(text)),
         25..35 => return Some(upload(row, text)),
         // Some are closed unanswered: the DNC list may refuse every reply.
-        _ if row.awaits_reply().is_some() && world.chance.once_in(900) => Action::Send {
-            sender: Sender::Agent(agent.to_string()),
-            content: Content::text(text.as_str()),
+        _ if row.awaiting_reply_since().is_some() && world.chance.once_in(900) => Action::Send {
+            sender: MessageSender::Agent(agent.to_string()),
+            content: MessageContent::text(text.as_str()),
             dedup: Some(text),
         },
         _ => Action::Close {
@@ -93,11 +93,11 @@ fn retry_problem(world: &mut World, node: u64) -> Option<Change> {
 
 fn notify_customer(world: &mut World) -> Change {
     let customer = world.any_customer();
-    Change::Start(Outbound {
+    Change::Start(OutboundMessage {
         account: super::account(Medium::Sms),
         to: party(customer, Medium::Sms),
         subject: format!("{} {}", site::SUBJECT, site::id(customer)),
-        content: Content::text(world.providers.text(customer)),
-        ..Outbound::default()
+        content: MessageContent::text(world.providers.text(customer)),
+        ..OutboundMessage::default()
     })
 }

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
 
 use strowger_core::conversation::{
-    Content, ConversationChange, Inbound, Medium, MessageId, Party, Routing, SendResult,
+    ConversationChange, ConversationParty, InboundMessage, InboundRouting, Medium, MessageContent,
+    MessageId, SendResult,
 };
 use strowger_core::ids::AccountId;
 
@@ -16,7 +17,7 @@ use crate::world::World;
 #[derive(Default)]
 pub struct Providers {
     /// Inbound messages with their customers. They are redelivered until a connector acknowledges them.
-    pub backlog: Vec<(u64, Inbound)>,
+    pub backlog: Vec<(u64, InboundMessage)>,
     /// For each outbound message, the provider ids of the copies that reached the recipient.
     pub delivered: BTreeMap<MessageId, BTreeSet<String>>,
     /// Connections by account and node. Each lasts as long as its driver.
@@ -44,13 +45,13 @@ impl World {
     pub(super) fn customer_writes(&mut self) -> Option<ConversationChange> {
         let (customer, medium) = (self.any_customer(), *self.chance.pick(&MEDIA)?);
         let text = self.providers.text(customer);
-        let mut inbound = Inbound {
+        let mut inbound = InboundMessage {
             account: account(medium),
             from: party(customer, medium),
             subject: format!("{} {}", site::SUBJECT, site::id(customer)),
-            content: Content::text(text.as_str()),
+            content: MessageContent::text(text.as_str()),
             dedup: Some(text),
-            ..Inbound::default()
+            ..InboundMessage::default()
         };
         if medium == Medium::Chat {
             return Some(ConversationChange::Receive(inbound));
@@ -60,7 +61,7 @@ impl World {
                 .thread
                 .push(format!("thread of {}", site::id(customer)));
             if self.chance.once_in(200) {
-                inbound.routing = Routing::SetAside("malformed MIME".to_owned());
+                inbound.routing = InboundRouting::SetAside("malformed MIME".to_owned());
             }
         }
         self.providers.backlog.push((customer, inbound));
@@ -97,7 +98,7 @@ impl World {
 }
 
 /// A customer's identity on a channel.
-pub(super) fn party(customer: u64, medium: Medium) -> Party {
+pub(super) fn party(customer: u64, medium: Medium) -> ConversationParty {
     let (address, claimed) = match medium {
         Medium::Chat => (
             format!("visitor-{}", site::id(customer)),
@@ -108,7 +109,7 @@ pub(super) fn party(customer: u64, medium: Medium) -> Party {
             (site::number(customer).to_string(), String::new())
         }
     };
-    Party {
+    ConversationParty {
         address,
         name: site::profile(customer).name,
         claimed,

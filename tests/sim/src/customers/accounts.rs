@@ -6,15 +6,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::de::DeserializeOwned;
 use strowger_core::call::Cause;
 use strowger_core::call::cdr::CdrRow;
-use strowger_core::crm::case::{CaseList, Search, find_cases};
+use strowger_core::crm::case::{CaseList, CaseSearch, find_cases};
 use strowger_core::crm::case_sum::CaseSumRow;
 use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::segmentation::{Rules, StandingCounts, counts_of_all, read_sorting};
+use strowger_core::crm::segmentation::{
+    ProfileCounts, SegmentationRules, read_segmentation, total_counts,
+};
 use strowger_core::crm::{Case, Channel, Customer, Interaction};
 use strowger_core::ids::{CallId, CampaignName, InteractionId, KindName, QueueName};
 use strowger_core::number::E164;
 use strowger_core::outbound::campaign::TaskCounts;
-use strowger_core::outbound::task::{Attempt, Task, keys, read_opt_out, tasks_at};
+use strowger_core::outbound::task::{Attempt, Task, keys, read_opt_out, tasks_by_index};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::{Deadline, State, decode_row};
 
@@ -171,7 +173,7 @@ impl<'w> Accounts<'w> {
         for contact in &contacts {
             let record = contact.call.and_then(|call| self.records.get(&call));
             let wanted = record.and_then(|record| {
-                let mut wanted = Interaction::of_call(contact.id, record)?;
+                let mut wanted = Interaction::from_cdr(contact.id, record)?;
                 // A requeued call has two waits. Level 1 stores the last, and later levels the first.
                 if self.first_level > 1 || wanted.wait_ms != contact.wait_ms {
                     wanted.wait_ms = record.first_wait().map_or(0, |wait| wait.ms);
@@ -184,7 +186,7 @@ impl<'w> Accounts<'w> {
         }
         let known = self.records.values();
         let is_contact =
-            |record: &&CdrRow| Interaction::of_call(InteractionId(0), record).is_some();
+            |record: &&CdrRow| Interaction::from_cdr(InteractionId(0), record).is_some();
         let known = known.filter(is_contact).count();
         if known != contacts.len() {
             let contacts = contacts.len();
@@ -285,11 +287,11 @@ impl<'w> Accounts<'w> {
                 return Err(format!("nobody calls back for {id}: {call_back:?}"));
             }
         }
-        let search = Search {
+        let search = CaseSearch {
             lists: vec![CaseList::All],
             most: usize::MAX,
             look_at: usize::MAX,
-            ..Search::default()
+            ..CaseSearch::default()
         };
         let listed = find_cases(self.disk, &tenant(), &search, |_| true);
         let (listed, cases) = (listed.cases.len(), self.cases.len());
@@ -313,8 +315,8 @@ impl<'w> Accounts<'w> {
             // Only the owner of the case remembers it.
             return true;
         }
-        let list = keys::of_case(&tenant, case.id);
-        let tasks = tasks_at(self.disk, &tenant, (&list, None), usize::MAX);
+        let list = keys::by_case(&tenant, case.id);
+        let tasks = tasks_by_index(self.disk, &tenant, (&list, None), usize::MAX);
         if at <= self.state.meta.now {
             return !tasks.is_empty();
         }
@@ -350,9 +352,9 @@ impl<'w> Accounts<'w> {
     /// the customer now.
     fn standings(&self) -> Result<(), String> {
         let customers: Vec<Customer> = all(self.disk, Table::Customer);
-        let mut wanted = StandingCounts::default();
+        let mut wanted = ProfileCounts::default();
         for customer in &customers {
-            wanted.add(&StandingCounts::of(customer), 1);
+            wanted.add(&ProfileCounts::for_customer(customer), 1);
         }
         for record in self
             .records
@@ -361,10 +363,10 @@ impl<'w> Accounts<'w> {
         {
             let offer = record.summary.strategy.as_ref();
             if let Some((segment, answer)) = offer.zip(record.summary.answer.as_ref()) {
-                wanted.add(&StandingCounts::answer(segment, answer.result), 1);
+                wanted.add(&ProfileCounts::for_offer_result(segment, answer.result), 1);
             }
         }
-        let found = counts_of_all(self.disk, &tenant());
+        let found = total_counts(self.disk, &tenant());
         if found != wanted {
             return Err(format!("{found:?} instead of {wanted:?}"));
         }
@@ -381,15 +383,15 @@ impl<'w> Accounts<'w> {
                 "{listed} rows lead to {members} members of segments"
             ));
         }
-        let row = read_sorting(self.disk, &tenant());
+        let row = read_segmentation(self.disk, &tenant());
         let row = row.filter(|_| sorting::is_sorted(self.disk, self.state));
         let Some((row, site)) = row.zip(self.state.sites.get(&tenant())) else {
             return Ok(());
         };
-        let rules = Rules::of(&site.site, &row.thresholds);
+        let rules = SegmentationRules::new(&site.site, &row.thresholds);
         for customer in customers {
             let (id, found) = (customer.profile.id.clone(), customer.standing.clone());
-            let wanted = rules.standing(self.disk, customer, self.state.meta.now);
+            let wanted = rules.derive_profile(self.disk, customer, self.state.meta.now);
             if found != wanted {
                 return Err(format!("{id} has {found:?} instead of {wanted:?}"));
             }

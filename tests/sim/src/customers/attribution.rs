@@ -12,7 +12,7 @@ use crate::world::World;
 /// Transfers a connected call to any agent, or sets its outcome without naming an agent.
 pub fn act_on_call(world: &mut World, state: &State) -> Option<Command> {
     let is_connected = |call: &&CallRow| {
-        call.talking().count() == 2
+        call.connected_legs().count() == 2
             && call.transfers.is_empty()
             && call.attribution().agents().next().is_some()
     };

@@ -7,11 +7,13 @@ use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{CallRow, LegRole, LegRow};
 use strowger_core::ids::{CallId, CustomerId, TaskId};
 use strowger_core::number::E164;
-use strowger_core::outbound::compliance::Fate;
+use strowger_core::outbound::compliance::PredictiveCallStatus;
 use strowger_core::outbound::task::CallTask;
 use strowger_core::ports::Proposal;
 use strowger_core::state::State;
-use strowger_core::state::command::{Command, CrmChange, Reply, TalkEnd, TaskChange, TaskReply};
+use strowger_core::state::command::{
+    Command, CrmChange, Reply, TaskChange, TaskReply, WrapUpSubmission,
+};
 use strowger_core::state::engine::machine::{decode_command, decode_reply};
 use strowger_core::time::TimeMs;
 
@@ -84,9 +86,9 @@ impl World {
         }
         for call in state.calls.values() {
             // The pacer's calls appear in no reply.
-            if let Some(fate) = call.fate()
+            if let Some(fate) = call.pacing_result()
                 && self.arrived.insert(call.id, call.id.index()).is_none()
-                && fate != Fate::Reserved
+                && fate != PredictiveCallStatus::Reserved
             {
                 self.count("surplus calls");
             }
@@ -240,7 +242,7 @@ pub fn is_outside(leg: &LegRow) -> bool {
 }
 
 /// The number that an agent had called for a campaign in the talk that is ended here.
-fn number_of(end: &TalkEnd, state: &State) -> Option<E164> {
+fn number_of(end: &WrapUpSubmission, state: &State) -> Option<E164> {
     let agent = (tenant(), end.agent.clone()?);
     let last = state.agents.get(&agent)?.workplace.last.as_ref()?;
     let task = last.task.as_ref().filter(|_| last.call == end.call)?;

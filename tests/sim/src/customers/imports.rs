@@ -1,9 +1,11 @@
 //! Mistaken imports and their undo. Each import tags its rows with its id, by which the checks recognise them.
 
 use strowger_core::crm::history::versions;
-use strowger_core::crm::journal::{ImportRun, JournalEntry, SpareReason};
+use strowger_core::crm::journal::{ImportRun, JournalEntry, UndoSkipReason};
 use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{Customer, HistoryOf, Profile, Version, Versioned, WrittenBy, keys};
+use strowger_core::crm::{
+    Customer, HistorySubject, Profile, Version, VersionContent, WrittenBy, keys,
+};
 use strowger_core::outbound::task::OptOut;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::command::CrmChange;
@@ -92,7 +94,8 @@ pub fn check(disk: &Disk, books: &Books, real_customers: u64) -> Result<(), Stri
                 .iter()
                 .find(|entry| entry.change.customer() == Some(&row.profile.id));
             let reason = entry.and_then(|entry| entry.spared);
-            if reason.is_none_or(|reason| reason == SpareReason::Edited && row.written_by == by) {
+            if reason.is_none_or(|reason| reason == UndoSkipReason::Edited && row.written_by == by)
+            {
                 return Err(format!(
                     "{} left {} with {reason:?}",
                     run.id, row.profile.id
@@ -108,7 +111,7 @@ pub fn check(disk: &Disk, books: &Books, real_customers: u64) -> Result<(), Stri
         .filter(|id| books.are_known && !books.erased.contains(id))
     {
         read_customer(disk, &tenant(), &id).ok_or_else(|| format!("{id} is gone"))?;
-        check_history(&versions(disk, &tenant(), &HistoryOf::Customer(id)))?;
+        check_history(&versions(disk, &tenant(), &HistorySubject::Customer(id)))?;
     }
     Ok(())
 }
@@ -116,7 +119,7 @@ pub fn check(disk: &Disk, books: &Books, real_customers: u64) -> Result<(), Stri
 /// Each version that an undo wrote replaces the import's content with what preceded the import. Newest first.
 fn check_history(history: &[Version]) -> Result<(), String> {
     for pair in history.windows(2) {
-        let (WrittenBy::Import(by), Versioned::Customer(replaced)) =
+        let (WrittenBy::Import(by), VersionContent::Customer(replaced)) =
             (&pair[0].by, &pair[1].content)
         else {
             continue;

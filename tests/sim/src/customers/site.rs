@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::crm::Profile;
-use strowger_core::crm::case::{CaseOwner, CaseSpec, CaseStep, Term};
+use strowger_core::crm::case::{CaseOwner, CaseSpec, CaseStep, SlaDuration};
 use strowger_core::crm::formula::Formula;
 use strowger_core::ids::{CustomerId, Extension, KindName, QueueName, TrunkName};
 use strowger_core::number::E164;
@@ -184,16 +184,19 @@ fn cases() -> BTreeMap<KindName, CaseSpec> {
     };
     let complaint = CaseSpec {
         title: "Complaint".to_owned(),
-        due: Term::read("5 minutes"),
-        remind: Term::read("1 minute"),
-        steps: vec![step("ask", None), step("answer", Term::read("2 minutes"))],
+        due: SlaDuration::parse("5 minutes"),
+        remind: SlaDuration::parse("1 minute"),
+        steps: vec![
+            step("ask", None),
+            step("answer", SlaDuration::parse("2 minutes")),
+        ],
         campaign: Some(CALL_BACKS.into()),
         priority: 20,
         ..CaseSpec::default()
     };
     let repair = CaseSpec {
         title: "Repair".to_owned(),
-        due: Term::read("10 minutes"),
+        due: SlaDuration::parse("10 minutes"),
         owner: Some(CaseOwner::Queue(FORCED.into())),
         campaign: Some(CALL_BACKS.into()),
         ..CaseSpec::default()

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use strowger_actors::command_client::CommandClient;
 use strowger_core::crm::segmentation::{
-    Portion, Rules, SortStep, SortingRound, Weighing, applied, read_sorting,
+    SegmentationBatch, SegmentationRound, SegmentationRules, SegmentationStep, ThresholdScan,
+    applied_index, read_segmentation,
 };
 use strowger_core::crm::{keys, last_import};
 use strowger_core::ports::{RowsRead, Table};
@@ -59,17 +60,17 @@ fn next(lived: &Lived) -> Option<(CommandClient, Command)> {
 }
 
 /// The next step of sorting everybody; `None` if all are sorted, or nobody is there.
-fn step(rows: &Disk, site: &Site, now: TimeMs) -> Option<SortStep> {
-    let wanted = SortingRound::of(site, now, last_import(rows, &site.tenant));
-    let known = read_sorting(rows, &site.tenant);
+fn step(rows: &Disk, site: &Site, now: TimeMs) -> Option<SegmentationStep> {
+    let wanted = SegmentationRound::for_site(site, now, last_import(rows, &site.tenant));
+    let known = read_segmentation(rows, &site.tenant);
     if let Some(row) = &known
         && row.ended_at.is_none()
         && row.round.rules == wanted.rules
     {
-        let rules = Rules::of(site, &row.thresholds);
-        let mut portion = Portion::behind(row, applied(rows));
-        portion.go_on(rows, &rules, now, PAGE);
-        return Some(SortStep::Portion(portion));
+        let rules = SegmentationRules::new(site, &row.thresholds);
+        let mut portion = SegmentationBatch::resume_from(row, applied_index(rows));
+        portion.advance(rows, &rules, now, PAGE);
+        return Some(SegmentationStep::Portion(portion));
     }
     let all = keys::customers(&site.tenant);
     let is_empty = rows.scan(Table::Customer, &all, None, 1).is_empty();
@@ -77,10 +78,10 @@ fn step(rows: &Disk, site: &Site, now: TimeMs) -> Option<SortStep> {
         return None;
     }
     let before = known.map(|row| row.thresholds).unwrap_or_default();
-    let rules = Rules::of(site, &before);
-    let mut weighing = Weighing::default();
-    while !weighing.go_on(rows, &rules, now, 1_000) {}
-    Some(SortStep::Begin {
+    let rules = SegmentationRules::new(site, &before);
+    let mut weighing = ThresholdScan::default();
+    while !weighing.advance(rows, &rules, now, 1_000) {}
+    Some(SegmentationStep::Begin {
         round: wanted,
         thresholds: weighing.thresholds(&rules, &before),
     })
@@ -89,8 +90,9 @@ fn step(rows: &Disk, site: &Site, now: TimeMs) -> Option<SortStep> {
 /// True once everybody is sorted by the rules of the site in force.
 pub fn is_sorted(rows: &Disk, state: &State) -> bool {
     let wanted = state.sites.get(&tenant());
-    let wanted = wanted.map(|row| SortingRound::of(&row.site, state.meta.now, None).rules);
-    let known = read_sorting(rows, &tenant());
+    let wanted =
+        wanted.map(|row| SegmentationRound::for_site(&row.site, state.meta.now, None).rules);
+    let known = read_segmentation(rows, &tenant());
     let known = known.filter(|row| row.ended_at.is_some());
     known.is_some_and(|row| Some(row.round.rules) == wanted)
 }

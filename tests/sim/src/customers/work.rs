@@ -6,16 +6,17 @@ use std::time::Duration;
 
 use strowger_core::acd::agent::{AgentRow, AgentState};
 use strowger_core::crm::case::{
-    CaseChange, CaseEdit, CaseList, CaseOwner, CaseState, NewCase, Search, StepTo, find_cases,
+    CaseChange, CaseEdit, CaseList, CaseOwner, CaseSearch, CaseState, CaseStepTarget, NewCase,
+    find_cases,
 };
-use strowger_core::crm::lead::TalkLead;
+use strowger_core::crm::lead::LeadInput;
 use strowger_core::crm::{OfferResult, Profile};
-use strowger_core::desktop::rules::outcomes::record_of;
+use strowger_core::desktop::rules::outcomes::read_cdr;
 use strowger_core::ids::{AgentId, CallId};
-use strowger_core::outbound::task::{NewTask, keys, tasks_at};
+use strowger_core::outbound::task::{NewTask, keys, tasks_by_index};
 use strowger_core::state::State;
 use strowger_core::state::command::{
-    Command, CrmChange, ImportBatch, NewOptOut, Reply, TalkEnd, TaskChange,
+    Command, CrmChange, ImportBatch, NewOptOut, Reply, TaskChange, WrapUpSubmission,
 };
 use strowger_core::time::TimeMs;
 
@@ -170,7 +171,7 @@ fn end_talk(world: &mut World, node: u64, state: &State, agent: &AgentRow) -> Op
     } else {
         *chance.pick(&site::OUTCOMES)?
     };
-    let mut end = TalkEnd {
+    let mut end = WrapUpSubmission {
         call: last.call,
         agent: Some(agent.id.clone()),
         outcome: Some(outcome.to_owned()),
@@ -193,7 +194,7 @@ fn end_talk(world: &mut World, node: u64, state: &State, agent: &AgentRow) -> Op
         end.offer = chance.pick(&answers).copied();
     }
     if chance.once_in(150) {
-        let mut new = NewCase::of("complaint".into());
+        let mut new = NewCase::new("complaint".into());
         new.subject = format!("matter {} {marker}", chance.within(1, 99));
         if chance.once_in(700) {
             new.call_back = Some(soon(chance, now));
@@ -221,7 +222,7 @@ fn has_offer(world: &World, node: u64, state: &State, call: CallId) -> bool {
         return row.summary.strategy.is_some();
     }
     let disk = world.nodes.get(&node).map(|node| &node.disk);
-    let record = disk.and_then(|disk| record_of(disk, call));
+    let record = disk.and_then(|disk| read_cdr(disk, call));
     record.is_some_and(|record| record.summary.strategy.is_some())
 }
 
@@ -231,7 +232,7 @@ fn take_next(world: &mut World, state: &State) -> Option<CrmChange> {
         let shown = state.agent_state(agent);
         let is_idle = matches!(shown, AgentState::Ready | AgentState::WrapUp);
         let key = (agent.tenant.clone(), agent.id.clone());
-        is_idle && !agent.awaits_outcome() && state.callers_for(&key) == 0
+        is_idle && !agent.awaits_outcome() && state.waiting_callers_for(&key) == 0
     };
     let free: Vec<&AgentRow> = state.agents.values().filter(is_free).collect();
     let agent = world.chance.pick(&free)?.id.clone();
@@ -269,7 +270,7 @@ fn save_lead(world: &mut World, state: &State) -> Option<CrmChange> {
             .insert(customer)
             .then_some((agent, last.call, customer))
     })?;
-    Some(CrmChange::Lead(Box::new(TalkLead {
+    Some(CrmChange::Lead(Box::new(LeadInput {
         call,
         agent: Some(agent.id.clone()),
         fields: [("note".to_owned(), world.providers.text(customer))].into(),
@@ -279,8 +280,8 @@ fn save_lead(world: &mut World, state: &State) -> Option<CrmChange> {
 /// A task is taken off the list, or its customer has agreed on a time.
 fn change_task(world: &mut World, node: u64, state: &State) -> Option<CrmChange> {
     let disk = &world.nodes.get(&node)?.disk;
-    let list = keys::of_campaign(&tenant(), &site::CHECK.into());
-    let tasks = tasks_at(disk, &tenant(), (&list, None), LISTED);
+    let list = keys::by_campaign(&tenant(), &site::CHECK.into());
+    let tasks = tasks_by_index(disk, &tenant(), (&list, None), LISTED);
     let task = world.chance.pick(&tasks)?.id;
     let change = if world.chance.once_in(500) {
         let why = "sold".to_owned();
@@ -298,11 +299,11 @@ fn change_task(world: &mut World, node: u64, state: &State) -> Option<CrmChange>
 
 fn change_case(world: &mut World, node: u64, state: &State) -> Option<CrmChange> {
     let disk = &world.nodes.get(&node)?.disk;
-    let search = Search {
+    let search = CaseSearch {
         lists: vec![CaseList::All],
         most: LISTED,
         look_at: LISTED,
-        ..Search::default()
+        ..CaseSearch::default()
     };
     let cases = find_cases(disk, &tenant(), &search, |_| true).cases;
     let mut edit = CaseEdit {
@@ -316,7 +317,7 @@ fn change_case(world: &mut World, node: u64, state: &State) -> Option<CrmChange>
         5..=6 => edit.call_back = Some(soon(&mut world.chance, state.meta.now)),
         // The promise is withdrawn.
         7 => edit.call_back = Some(TimeMs(0)),
-        8 => edit.step = Some(StepTo::Next),
+        8 => edit.step = Some(CaseStepTarget::Next),
         _ => {
             let agents: Vec<&AgentId> = state.agents.values().map(|agent| &agent.id).collect();
             let agent = (*world.chance.pick(&agents)?).clone();

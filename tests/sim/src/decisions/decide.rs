@@ -8,15 +8,15 @@ use serde_json::{Value, json};
 use strowger_core::call::CallRow;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::reconcile::{
-    Audio, CallObserved, Effect, LegObserved, Phase, reconcile_plan,
+    Audio, CallObserved, Effect, LegObserved, LegPhase, reconcile_plan,
 };
 use strowger_core::crm::Interaction;
 use strowger_core::ids::LegId;
 use strowger_core::operations::event::EventRow;
-use strowger_core::ports::{Machine, Meta, Proposal, RowsRead, Table};
+use strowger_core::ports::{EntryMeta, Machine, Proposal, RowsRead, Table};
 use strowger_core::state::engine::machine::decode_reply;
 use strowger_core::state::{ExchangeMachine, SharedState, Wake, WakeSink, decode_row};
-use strowger_core::statistics::tally::{FigureRow, Tally};
+use strowger_core::statistics::tally::{StatsCounters, StatsRow};
 
 use super::names::Names;
 use crate::disk::Disk;
@@ -48,7 +48,7 @@ impl Default for Core {
 
 impl Core {
     /// Applies an entry; what was decided.
-    pub fn decide(&mut self, meta: Meta, batch: &[Proposal]) -> Value {
+    pub fn decide(&mut self, meta: EntryMeta, batch: &[Proposal]) -> Value {
         let mut overlay = self.disk.overlay();
         let replies = self.machine.apply(&mut overlay, meta, batch);
         let writes = overlay.writes;
@@ -60,8 +60,8 @@ impl Core {
                 Table::Call => call(value.as_deref(), before.as_deref()),
                 Table::Cdr => value.as_deref().and_then(json_of::<CdrRow>),
                 Table::Interaction => value.as_deref().and_then(json_of::<Interaction>),
-                Table::Figure => counted::<FigureRow>(value.as_deref(), before.as_deref()),
-                Table::Interval => counted::<Tally>(value.as_deref(), before.as_deref()),
+                Table::Figure => counted::<StatsRow>(value.as_deref(), before.as_deref()),
+                Table::Interval => counted::<StatsCounters>(value.as_deref(), before.as_deref()),
                 _ => None,
             };
             if let Some(told) = told {
@@ -174,7 +174,7 @@ fn call(value: Option<&[u8]>, before: Option<&[u8]>) -> Option<Value> {
 fn desired(row: &CallRow) -> Value {
     let up = LegObserved {
         known: true,
-        phase: Phase::Up,
+        phase: LegPhase::Up,
         ..LegObserved::default()
     };
     let live = row.legs.iter().filter(|leg| leg.is_live());

@@ -16,7 +16,7 @@ mod names;
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
-use strowger_core::ports::{Meta, Proposal, RequestId};
+use strowger_core::ports::{EntryMeta, Proposal, RequestId};
 use strowger_core::state::command::Command;
 use strowger_core::state::engine::machine::{decode_command, encode_command};
 
@@ -28,7 +28,7 @@ const BEFORE: usize = 5;
 const TOLD: usize = 12;
 
 /// A log: entries in order, each with its proposals.
-pub type Log = Vec<(Meta, Vec<Proposal>)>;
+pub type Log = Vec<(EntryMeta, Vec<Proposal>)>;
 
 /// The log that the core's own tests keep.
 const GOLDEN: &str = include_str!("../../../../actors/core/tests/centre/golden-1.log");
@@ -45,12 +45,12 @@ pub fn golden_log() -> Log {
 }
 
 /// Reads `entry INDEX STAMP [NODE/INCARNATION/SEQUENCE COMMAND]...`.
-fn read_entry(line: &str) -> Option<(Meta, Vec<Proposal>)> {
+fn read_entry(line: &str) -> Option<(EntryMeta, Vec<Proposal>)> {
     let words: Vec<&str> = line.split(' ').collect();
     let [_, index, stamp, rest @ ..] = words.as_slice() else {
         return None;
     };
-    let meta = Meta {
+    let meta = EntryMeta {
         index: index.parse().ok()?,
         stamp_ms: stamp.parse().ok()?,
     };
@@ -142,9 +142,9 @@ pub fn compare(record: &str) -> Result<(), String> {
 }
 
 /// The log entry that a line of a record describes, with today's ids.
-fn proposals(entry: &Value, core: &Core) -> Result<(Meta, Vec<Proposal>), String> {
+fn proposals(entry: &Value, core: &Core) -> Result<(EntryMeta, Vec<Proposal>), String> {
     let number = |name: &str| entry[name].as_u64().ok_or(format!("no number `{name}`"));
-    let meta = Meta {
+    let meta = EntryMeta {
         index: number("entry")?,
         stamp_ms: number("stamp")?,
     };

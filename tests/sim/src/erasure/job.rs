@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use strowger_core::crm::personal_data::{Trace, Traces, searched};
-use strowger_core::crm::{ErasePortion, ErasureRow, FoundRow};
+use strowger_core::crm::personal_data::{ErasureAction, SubjectScanner, searched_tables};
+use strowger_core::crm::{EraseBatch, ErasureMatch, ErasureRow};
 use strowger_core::ids::NodeId;
 use strowger_core::limits::ERASED_AT_ONCE;
 use strowger_core::ports::{RowsRead, Table};
@@ -42,7 +42,7 @@ fn next(lived: &Lived) -> Option<Command> {
             .get(&lived.node)
             .filter(|_| world.leads(lived.node))?;
         let open = state.erasures.values();
-        let ready = open.filter(|row| row.person.is_some() && !state.is_busy_with(row));
+        let ready = open.filter(|row| row.person.is_some() && !state.is_erasure_blocked(row));
         let portion = search(
             &node.disk,
             &state,
@@ -72,27 +72,27 @@ fn confirm(world: &mut World, lived: &Lived, state: &State) -> Option<Command> {
 }
 
 /// Searches from the committed position to the end of the first table with a match.
-fn search(disk: &Disk, state: &State, row: &ErasureRow) -> Option<ErasePortion> {
-    let mut portion = ErasePortion {
+fn search(disk: &Disk, state: &State, row: &ErasureRow) -> Option<EraseBatch> {
+    let mut portion = EraseBatch {
         erasure: row.id,
         found: Vec::new(),
-        next: Some(FoundRow::new(Table::Cdr, b"")),
+        next: Some(ErasureMatch::new(Table::Cdr, b"")),
     };
     if !row.is_card_gone {
         return Some(portion);
     }
-    let traces = Traces::new(&row.tenant, state.site(&row.tenant)?, row.person.as_ref()?);
+    let traces = SubjectScanner::new(&row.tenant, state.site(&row.tenant)?, row.person.as_ref()?);
     let mut position = row.searched.as_ref();
-    for table in searched() {
+    for table in searched_tables() {
         if position.is_some_and(|last| last.table != table as u8) {
             continue;
         }
         let after = position.take().map(|last| last.key.as_slice());
         for (key, value) in disk.scan(table, &[], after, usize::MAX) {
-            if traces.of(disk, table, &key, &value) != Trace::Stays {
-                portion.found.push(FoundRow::new(table, key.clone()));
+            if traces.action_for(disk, table, &key, &value) != ErasureAction::Stays {
+                portion.found.push(ErasureMatch::new(table, key.clone()));
             }
-            portion.next = Some(FoundRow::new(table, key));
+            portion.next = Some(ErasureMatch::new(table, key));
             if portion.found.len() == ERASED_AT_ONCE {
                 break;
             }

@@ -5,10 +5,10 @@
 pub mod job;
 mod markers;
 
-use strowger_core::crm::EraseWish;
+use strowger_core::crm::EraseRequest;
 use strowger_core::ids::ErasureId;
 use strowger_core::security::access::Author;
-use strowger_core::state::command::{Command, CrmChange, Given, Reply};
+use strowger_core::state::command::{AuthoredCommand, Command, CrmChange, Reply};
 use strowger_core::state::{FEATURE_LEVEL, State};
 
 use self::markers::Markers;
@@ -43,15 +43,15 @@ pub fn request(sim: &Sim) {
         let failed = failed.map(|(customer, _)| *customer);
         let customer = site::id(failed.or_else(|| world.choose_data_subject(state))?);
         let has_key = world.erasures.values().any(|erasure| erasure.id.is_some());
-        Some(Command::Given(Given {
+        Some(Command::Given(AuthoredCommand {
             author: Author::Admin { renewals: 0 },
             what: "customer erase".to_owned(),
             on: customer.to_string(),
-            command: Box::new(of_crm(CrmChange::Erase(EraseWish {
+            command: Box::new(of_crm(CrmChange::Erase(EraseRequest {
                 customer: Some(customer),
                 marks: vec![[0; 16]],
                 key: if has_key { Vec::new() } else { vec![1] },
-                ..EraseWish::default()
+                ..EraseRequest::default()
             }))),
         }))
     });

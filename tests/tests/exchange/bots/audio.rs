@@ -5,13 +5,13 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
 use strowger_media::stream::{Duplex, Input, Output, PlayoutQueue};
-use strowger_media::{Codec, EngineConfig, LegKey, LegMedia, Simulated};
+use strowger_media::{Codec, EngineConfig, LegKey, LegMedia, SimulatedEngine};
 use strowger_tests::{g711, tone};
 
 const SILENCE: u8 = 0xff;
 
 struct Line {
-    media: Simulated,
+    media: SimulatedEngine,
     phone: UdpSocket,
     playout: PlayoutQueue,
     outputs: Receiver<Output>,
@@ -21,7 +21,7 @@ struct Line {
 impl Line {
     fn new(codec: Codec) -> Self {
         let (now, leg, host) = (Instant::now(), LegKey(1), [127, 0, 0, 96].into());
-        let media = Simulated::new(EngineConfig::default(), now).expect("an engine");
+        let media = SimulatedEngine::new(EngineConfig::default(), now).expect("an engine");
         let port = media.engine.open(leg, host).expect("free ports").rtp_port;
         let phone = UdpSocket::bind((host, 0)).expect("a free port");
         phone.connect((host, port)).expect("loopback");

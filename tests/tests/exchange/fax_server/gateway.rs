@@ -96,7 +96,9 @@ impl Gateway {
     }
 
     fn run(&mut self, tiff: Option<&[u8]>) -> Modem {
-        let (modem, link) = program().modem(Settings::default(), tiff).expect("started");
+        let (modem, link) = program()
+            .spawn_modem(Settings::default(), tiff)
+            .expect("started");
         self.sip.set_nonblocking(true).expect("a socket");
         let start = Instant::now();
         for frame in 0..FRAMES_MAX {

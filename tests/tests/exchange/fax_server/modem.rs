@@ -27,7 +27,9 @@ impl Line {
             ..Settings::default()
         };
         Self([Some(&tiff[..]), None].map(|tiff| {
-            let (modem, link) = program().modem(settings.clone(), tiff).expect("started");
+            let (modem, link) = program()
+                .spawn_modem(settings.clone(), tiff)
+                .expect("started");
             link.set_nonblocking(false).expect("a socket");
             link.set_read_timeout(Some(Duration::from_millis(50)))
                 .expect("a socket");

@@ -5,7 +5,7 @@
 //! customer gave up; the row goes with the record of the first talk, on whichever side that began; strangers,
 //! who may claim any number, neither push out nor change anybody who has proved one.
 
-use crate::acd::abandoned::UnreachedRow;
+use crate::acd::abandoned::AbandonedCallerRow;
 use crate::acd::callback::{CallbackRow, CallbackState};
 use crate::call::cdr::CdrRow;
 use crate::call::{CallRow, Caller, Cause, Disposition, LegRole};
@@ -13,11 +13,11 @@ use crate::ids::{CallId, CustomerId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::state::State;
-use crate::state::command::Refusal;
+use crate::state::command::Rejection;
 
 impl State {
     /// Takes in the record of a call: its caller gave up, or somebody has talked with a customer.
-    pub(crate) fn note_reached(&mut self, call: &CallRow, cdr: &CdrRow) {
+    pub(crate) fn track_abandoned(&mut self, call: &CallRow, cdr: &CdrRow) {
         if cdr.answered_at.is_some() {
             self.was_reached(call, cdr);
         } else if cdr.disposition == Disposition::Abandoned
@@ -36,14 +36,15 @@ impl State {
         let claimed = numbers_of(&call.from);
         let answered = call.legs.iter().filter(|leg| leg.answered_at.is_some());
         let answered = answered.filter(|leg| leg.role != LegRole::Caller);
-        let answered = answered.map(|leg| self.party(call, leg).number);
+        let answered = answered.map(|leg| self.party_at(call, leg).number);
         let numbers: Vec<String> = answered.chain([call.to.clone()]).collect();
         let customer = cdr.customer.as_ref();
-        let is_reached = |row: &&UnreachedRow| {
-            let is_told = call.from.is_proven() || !row.from.is_proven();
+        let is_reached = |row: &&AbandonedCallerRow| {
+            let is_told = call.from.is_authenticated() || !row.from.is_authenticated();
             row.tenant == call.tenant
-                && row.is_reached_for(cdr.client.as_ref(), cdr.queue.as_ref())
-                && (row.is_with(customer, &numbers) || is_told && row.is_with(None, &claimed))
+                && row.is_resolved_by(cdr.client.as_ref(), cdr.queue.as_ref())
+                && (row.matches_caller(customer, &numbers)
+                    || is_told && row.matches_caller(None, &claimed))
         };
         let reached = self.unreached.values().filter(is_reached);
         let reached: Vec<CallId> = reached.map(|row| row.id).collect();
@@ -53,7 +54,7 @@ impl State {
     }
 
     fn gave_up(&mut self, call: &CallRow, cdr: &CdrRow) {
-        let from = self.served(call);
+        let from = self.served_party(call);
         let is_number = from.number.bytes().any(|byte| byte.is_ascii_digit());
         let Some(queue) = cdr.queue.clone().filter(|_| is_number && !from.hidden) else {
             return;
@@ -61,17 +62,18 @@ impl State {
         let (now, customer) = (self.meta.now, cdr.customer.clone());
         let waited_ms = cdr.wait_ms().unwrap_or(0);
         let numbers = numbers_of(&from);
-        let is_known = |row: &&UnreachedRow| {
+        let is_known = |row: &&AbandonedCallerRow| {
             row.tenant == call.tenant
                 && row.client == cdr.client
-                && row.is_with(customer.as_ref(), &numbers)
+                && row.matches_caller(customer.as_ref(), &numbers)
         };
         let known = self.unreached.values().find(is_known);
         let known = known.map(|row| row.id);
         if let Some(id) = known {
             // Somebody who only claims the number changes nothing about its owner.
             let row = self.unreached.get(&id);
-            let is_claim = row.is_some_and(|row| row.from.is_proven() && !from.is_proven());
+            let is_claim =
+                row.is_some_and(|row| row.from.is_authenticated() && !from.is_authenticated());
             if !is_claim && let Some(row) = self.unreached.get_mut(&id) {
                 row.times = row.times.saturating_add(1);
                 row.waited_ms = row.waited_ms.saturating_add(waited_ms);
@@ -80,7 +82,7 @@ impl State {
                 (row.queue, row.from, row.to) = (queue, from, call.to.clone());
             }
         } else if self.has_room_for(&from) {
-            self.unreached.insert(UnreachedRow {
+            self.unreached.insert(AbandonedCallerRow {
                 id: call.id,
                 tenant: call.tenant.clone(),
                 queue,
@@ -99,7 +101,7 @@ impl State {
     /// Makes room for another caller: the one goes who gave up longest ago. Strangers get only the half,
     /// and push out nobody.
     fn has_room_for(&mut self, from: &Caller) -> bool {
-        if !from.is_proven() {
+        if !from.is_authenticated() {
             return self.unreached.len() < limits::UNREACHED / 2;
         }
         if self.unreached.len() >= limits::UNREACHED {
@@ -115,7 +117,7 @@ impl State {
     }
 
     /// Forgets a customer who is deleted.
-    pub(crate) fn forget_unreached(&mut self, tenant: &TenantId, customer: &CustomerId) {
+    pub(crate) fn remove_abandoned(&mut self, tenant: &TenantId, customer: &CustomerId) {
         let own = self.unreached.values();
         let own =
             own.filter(|row| row.tenant == *tenant && row.customer.as_ref() == Some(customer));
@@ -126,60 +128,65 @@ impl State {
     }
 
     /// The number that a phone of the house dials to call this caller; `None` if no route leads there.
-    pub fn way_to_unreached(&self, row: &UnreachedRow) -> Option<String> {
+    pub fn abandoned_dial_string(&self, row: &AbandonedCallerRow) -> Option<String> {
         match &row.from.extension {
             Some(extension) => Some(extension.to_string()),
-            None => self.dialled_back(&row.tenant, &row.from),
+            None => self.callback_dial_string(&row.tenant, &row.from),
         }
     }
 
     /// The callback that this caller has in the queue.
-    pub fn callback_of_unreached(&self, row: &UnreachedRow) -> Option<CallId> {
-        self.own_callback(&row.tenant, &row.queue, &row.from)
+    pub fn callback_of_abandoned(&self, row: &AbandonedCallerRow) -> Option<CallId> {
+        self.callback_of_caller(&row.tenant, &row.queue, &row.from)
     }
 
     /// Why a caller who gave up cannot be put among the callbacks: the `queue` has none, or no `route` leads there.
-    pub fn no_callback_for(&self, row: &UnreachedRow) -> Option<&'static str> {
+    pub fn callback_blocker(&self, row: &AbandonedCallerRow) -> Option<&'static str> {
         let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()));
         let Some(rule) = spec.and_then(|spec| spec.treatment.callback.as_ref()) else {
             return Some("queue");
         };
-        let is_possible = self.can_be_dialled(&row.tenant, &row.from, rule);
+        let is_possible = self.is_caller_dialable(&row.tenant, &row.from, rule);
         (!is_possible).then_some("route")
     }
 
     /// Puts a caller who gave up among the callbacks of the queue, behind those who wait there.
-    pub(crate) fn call_back_unreached(
+    pub(crate) fn call_back_abandoned(
         &mut self,
         tenant: &TenantId,
         id: CallId,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let row = self.unreached.get(&id).filter(|row| row.tenant == *tenant);
         let row = row.cloned();
-        let row = row.ok_or_else(|| Refusal::NotFound(UnreachedRow::missing(id)))?;
+        let row =
+            row.ok_or_else(|| Rejection::NotFound(AbandonedCallerRow::not_found_message(id)))?;
         let (queue, number) = (&row.queue, &row.from.number);
         let spec = self.queue_spec(&(tenant.clone(), queue.clone()));
         let rule = spec.and_then(|spec| spec.treatment.callback.as_ref());
         let Some(rule) = rule else {
             let what = format!("queue {queue} has no callbacks in the site");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         };
-        if !self.can_be_dialled(tenant, &row.from, rule) {
+        if !self.is_caller_dialable(tenant, &row.from, rule) {
             let what = format!("no route for callbacks leads to {number}, or it is not proved");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
-        if self.callback_of_unreached(&row).is_some() || self.callbacks.contains_key(&id) {
-            return Err(Refusal::Conflict(format!("{number} is called back anyway")));
+        if self.callback_of_abandoned(&row).is_some() || self.callbacks.contains_key(&id) {
+            return Err(Rejection::Conflict(format!(
+                "{number} is called back anyway"
+            )));
         }
         if self.callbacks.len() >= limits::CALLBACKS {
-            return Err(Refusal::Conflict("there are too many callbacks".to_owned()));
+            return Err(Rejection::Conflict(
+                "there are too many callbacks".to_owned(),
+            ));
         }
         let fields = [
             ("queue", Value::from(queue.as_str())),
             ("number", number.as_str().into()),
         ];
         self.event("callback.taken", id, fields);
-        let (now, order) = (self.meta.now, self.mint());
+        let (now, order) = (self.meta.now, self.mint_id());
         self.callbacks.insert(CallbackRow {
             id,
             tenant: row.tenant,

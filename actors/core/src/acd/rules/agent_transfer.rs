@@ -4,14 +4,14 @@
 //! The caller has left the queue with the first answer, and does not come to it again. But the agent serves
 //! the caller like any other of that queue: the talk and the answer count for the agent, and wrap-up follows.
 
-use crate::acd::agent::Activity;
+use crate::acd::agent::AgentActivity;
 use crate::call::{CallRow, LegRole};
 use crate::ids::{AgentId, CallId, LegId, QueueName};
-use crate::state::{Of, State};
+use crate::state::{State, TenantKey};
 
 impl CallRow {
     /// The queue whose agent was the last to pass the caller on.
-    pub(crate) fn passed_on_from(&self) -> Option<&QueueName> {
+    pub(crate) fn transferred_from_queue(&self) -> Option<&QueueName> {
         let talks = self.transfers.iter().rev();
         let mut talks = talks.filter_map(|one| one.talk.as_ref());
         talks.find_map(|talk| talk.queue.as_ref())
@@ -21,13 +21,15 @@ impl CallRow {
 impl State {
     /// The caller talks with the party at this leg. If that is a signed-in agent, the agent serves the caller from
     /// now on.
-    pub(crate) fn serve_passed_on(&mut self, id: CallId, far: LegId) {
+    pub(crate) fn assign_transferred_call(&mut self, id: CallId, far: LegId) {
         let Some((key, queue)) = self.takes_over(id, far) else {
             return;
         };
         let activity = self.agents.get(&key).map(|agent| &agent.activity);
-        if !matches!(activity, Some(Activity::Idle | Activity::WrapUp(_)))
-            || self.has_level(3) && self.has_other_campaign_call(&key, id)
+        if !matches!(
+            activity,
+            Some(AgentActivity::Idle | AgentActivity::WrapUp(_))
+        ) || self.has_level(3) && self.has_other_campaign_call(&key, id)
         {
             self.add_receiver(id, far);
             return;
@@ -42,14 +44,14 @@ impl State {
         };
         let before = std::mem::replace(&mut leg.role, LegRole::Agent(key.1.clone()));
         self.vacate_leg(id, &before);
-        self.count_time(&key);
+        self.count_agent_time(&key);
         if let Some(agent) = self.agents.get_mut(&key) {
-            agent.activity = Activity::Talking(id);
+            agent.activity = AgentActivity::Talking(id);
             agent.serving = queue;
             // The agent has the own caller back, and is asked for the outcome when that talk is over.
             agent.workplace.last.take_if(|last| last.call == id);
         }
-        self.outcome_missing(&key);
+        self.record_missing_outcome(&key);
         // The answer of an agent who was in the conference is counted already.
         let receiver = self.remove_receiver(id, far, talks_since);
         if receiver.is_none_or(|receiver| receiver.agent != key.1) {
@@ -58,14 +60,18 @@ impl State {
     }
 
     /// The agent who receives the caller at this leg, and the queue from which the caller came.
-    fn takes_over(&self, id: CallId, far: LegId) -> Option<(Of<AgentId>, Option<QueueName>)> {
+    fn takes_over(
+        &self,
+        id: CallId,
+        far: LegId,
+    ) -> Option<(TenantKey<AgentId>, Option<QueueName>)> {
         let call = self.calls.get(&id)?;
         let is_served = call.visit.is_some() || call.agent.is_some();
         // Of several, the caller may have left, and colleagues talk on.
         if is_served || !call.is_acd_customer(call.caller()?) {
             return None;
         }
-        let queue = call.passed_on_from();
+        let queue = call.transferred_from_queue();
         let leg = call.leg(far).filter(|leg| leg.is_live())?;
         if !matches!(leg.role, LegRole::Extension(_)) {
             return None;

@@ -1,33 +1,33 @@
 //! Agents: sign-in and sign-out, pauses, wrap-up, and the events that report their state.
 
-use crate::acd::agent::{Activity, AgentState, MISSED, PhoneState};
+use crate::acd::agent::{AgentActivity, AgentState, MISSED, PhoneState};
 use crate::call::{CallRow, Cause, LegTarget};
-use crate::conversation::Topic;
+use crate::conversation::WakeTopic;
 use crate::ids::{AgentId, CallId, Extension, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::pbx::rules::station::no_agent;
+use crate::pbx::rules::station::unknown_agent;
 use crate::security::access::Role;
-use crate::state::command::Refusal;
-use crate::state::{Deadline, Of, State, Wake};
+use crate::state::command::Rejection;
+use crate::state::{Deadline, State, TenantKey, Wake};
 
 impl State {
     /// Signs an agent in at the given extension, else at the site's.
     pub(crate) fn sign_in(
         &mut self,
-        key: &Of<AgentId>,
+        key: &TenantKey<AgentId>,
         extension: Option<Extension>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let site = self.site(&key.0).cloned();
         let spec = site.as_ref().and_then(|site| site.agents.get(&key.1));
-        let spec = spec.ok_or_else(|| Refusal::NotFound(format!("agent {}", key.1)))?;
+        let spec = spec.ok_or_else(|| Rejection::NotFound(format!("agent {}", key.1)))?;
         let station = extension.or_else(|| spec.extension.clone());
         if let (Some(wanted), Some(site)) = (&station, &site) {
             if !site.extensions.contains_key(wanted) {
-                return Err(Refusal::NotFound(format!("extension {wanted}")));
+                return Err(Rejection::NotFound(format!("extension {wanted}")));
             }
             if let Some(other) = self.other_at(&(key.0.clone(), wanted.clone()), &key.1) {
-                return Err(Refusal::Conflict(format!(
+                return Err(Rejection::Conflict(format!(
                     "agent {other} is signed in at extension {wanted}"
                 )));
             }
@@ -55,12 +55,12 @@ impl State {
             agent.answers_promptly = false;
             agent.inbox.mark_present();
         }
-        self.take_station(key);
+        self.claim_agent_station(key);
         Ok(())
     }
 
     /// Another agent who is signed in at this extension.
-    fn other_at(&self, station: &Of<Extension>, agent: &AgentId) -> Option<&AgentId> {
+    fn other_at(&self, station: &TenantKey<Extension>, agent: &AgentId) -> Option<&AgentId> {
         self.stations
             .get(station)
             .into_iter()
@@ -76,14 +76,14 @@ impl State {
 
     /// Signs an agent out and back to the site's extension, where the next sign-in by
     /// feature code is expected; a live call goes on.
-    pub(crate) fn sign_out(&mut self, key: &Of<AgentId>) -> Result<(), Refusal> {
+    pub(crate) fn sign_out(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         let site = self.site(&key.0);
         let home = site
             .and_then(|site| site.agents.get(&key.1))
             .and_then(|spec| spec.extension.clone());
         self.leave_station(key);
         let agent = self.agents.get_mut(key);
-        let agent = agent.ok_or_else(|| no_agent(key))?;
+        let agent = agent.ok_or_else(|| unknown_agent(key))?;
         // Otherwise `*11` would sign the agent in at the hot desk again without a PIN.
         let was_hot_desk = agent.hot_desk.take().is_some();
         agent.extension = home.or_else(|| agent.extension.take().filter(|_| !was_hot_desk));
@@ -92,17 +92,21 @@ impl State {
         agent.missed = 0;
         agent.workplace.help = None;
         agent.workplace.messages.clear();
-        if matches!(agent.activity, Activity::WrapUp(_)) {
-            agent.activity = Activity::Idle;
+        if matches!(agent.activity, AgentActivity::WrapUp(_)) {
+            agent.activity = AgentActivity::Idle;
         }
-        self.take_station(key);
-        self.outcome_missing(key);
+        self.claim_agent_station(key);
+        self.record_missing_outcome(key);
         Ok(())
     }
 
     /// Pauses an agent; takes effect after a live call. If the site lists reasons, it must be one
     /// of them.
-    pub(crate) fn pause(&mut self, key: &Of<AgentId>, reason: String) -> Result<(), Refusal> {
+    pub(crate) fn pause(
+        &mut self,
+        key: &TenantKey<AgentId>,
+        reason: String,
+    ) -> Result<(), Rejection> {
         let listed = self.site(&key.0).map(|site| site.pauses.as_slice());
         let listed = listed.unwrap_or_default();
         // No reason given means the first one listed, as with the feature code.
@@ -118,14 +122,14 @@ impl State {
             let words: Vec<&str> = listed.iter().map(|pause| pause.reason.as_str()).collect();
             let words = words.join(", ");
             let what = format!("\"{reason}\" is no reason for a pause; there are {words}");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         let agent = self.agents.get_mut(key);
-        let agent = agent.ok_or_else(|| no_agent(key))?;
+        let agent = agent.ok_or_else(|| unknown_agent(key))?;
         agent.paused = Some(reason.clone());
         if agent.shown == AgentState::Paused {
             // A pause for another reason is timed separately.
-            agent.close_stretch(now);
+            agent.close_interval(now);
             let fields = [("state", "paused".into()), ("reason", reason.into())];
             self.event("agent.state", &key.1, fields);
             self.begin_pause(key);
@@ -144,8 +148,8 @@ impl State {
     }
 
     /// If the state shown is now a pause, its limit runs from here.
-    fn begin_pause(&mut self, key: &Of<AgentId>) {
-        self.count_time(key);
+    fn begin_pause(&mut self, key: &TenantKey<AgentId>) {
+        self.count_agent_time(key);
         let now = self.meta.now;
         let Some(agent) = self.agents.get(key) else {
             return;
@@ -161,7 +165,7 @@ impl State {
             .and_then(|pause| pause.limit_ms)
             .map(|limit| now.plus(limit));
         if let Some(until) = until {
-            self.at(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+            self.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
         }
         if let Some(agent) = self.agents.get_mut(key) {
             agent.pause_until = until;
@@ -172,23 +176,27 @@ impl State {
     }
 
     /// Lengthens the wrap-up under way.
-    pub(crate) fn extend_wrap_up(&mut self, key: &Of<AgentId>, by_ms: u64) -> Result<(), Refusal> {
+    pub(crate) fn extend_wrap_up(
+        &mut self,
+        key: &TenantKey<AgentId>,
+        by_ms: u64,
+    ) -> Result<(), Rejection> {
         let latest = self.meta.now.plus(limits::WRAP_MAX_MS);
-        let agent = self.agents.get(key).ok_or_else(|| no_agent(key))?;
-        let Activity::WrapUp(until) = agent.activity else {
+        let agent = self.agents.get(key).ok_or_else(|| unknown_agent(key))?;
+        let AgentActivity::WrapUp(until) = agent.activity else {
             let what = format!("agent {} is not in wrap-up", key.1);
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         };
         let until = until.max(until.plus(by_ms).min(latest));
         let now = self.meta.now;
         if let Some(agent) = self.agents.get_mut(key) {
-            agent.activity = Activity::WrapUp(until);
+            agent.activity = AgentActivity::WrapUp(until);
             if let Some(last) = &mut agent.workplace.last {
                 let wraps_until = last.wraps_until.max(now).plus(by_ms);
                 last.wraps_until = wraps_until.min(latest);
             }
         }
-        self.at(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+        self.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
         Ok(())
     }
 
@@ -198,9 +206,9 @@ impl State {
         tenant: &TenantId,
         call: CallId,
         weight: i64,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         self.check_waits(tenant, call)?;
-        self.rank(call, weight);
+        self.set_queue_priority(call, weight);
         let visit = self.calls.get(&call).and_then(|row| row.visit.as_ref());
         let shown = visit.map_or(0, |visit| visit.priority).to_string();
         self.event("call.prioritized", call, [("weight", shown.into())]);
@@ -208,7 +216,7 @@ impl State {
     }
 
     /// Places a waiting caller anew among the others of the queue, by this priority.
-    pub(crate) fn rank(&mut self, call: CallId, weight: i64) {
+    pub(crate) fn set_queue_priority(&mut self, call: CallId, weight: i64) {
         let Some(row) = self.calls.get_mut(&call) else {
             return;
         };
@@ -228,18 +236,18 @@ impl State {
     }
 
     /// Keeps a waiting caller for an agent, for as long as the queue grants.
-    pub(crate) fn prefer(
+    pub(crate) fn set_preferred_agent(
         &mut self,
         tenant: &TenantId,
         call: CallId,
         agent: AgentId,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         self.check_waits(tenant, call)?;
-        if !self.keep_for(call, &agent) {
+        if !self.reserve_for_agent(call, &agent) {
             let what = format!("agent {agent} cannot be waited for in this queue now");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
-        if let Some(visit) = self.visit_mut(call) {
+        if let Some(visit) = self.queue_entry_mut(call) {
             visit.preferred = Some(agent.clone());
         }
         self.event(
@@ -251,56 +259,61 @@ impl State {
     }
 
     /// Refuses an action on a call that does not wait in a queue.
-    fn check_waits(&self, tenant: &TenantId, call: CallId) -> Result<(), Refusal> {
+    fn check_waits(&self, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
         let row = self.calls.get(&call).filter(|row| row.tenant == *tenant);
-        let row = row.ok_or_else(|| Refusal::NotFound(call.to_string()))?;
+        let row = row.ok_or_else(|| Rejection::NotFound(call.to_string()))?;
         if row.visit.is_none() || !row.is_waiting() {
-            return Err(Refusal::Conflict(format!("{call} does not wait")));
+            return Err(Rejection::Conflict(format!("{call} does not wait")));
         }
         Ok(())
     }
 
     /// Refuses an action of an agent who is not signed in.
-    pub(crate) fn check_signed_in(&self, key: &Of<AgentId>) -> Result<(), Refusal> {
-        let agent = self.agents.get(key).ok_or_else(|| no_agent(key))?;
+    pub(crate) fn check_signed_in(&self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
+        let agent = self.agents.get(key).ok_or_else(|| unknown_agent(key))?;
         if !agent.signed_in {
-            return Err(Refusal::Conflict(format!("agent {} is signed out", key.1)));
+            return Err(Rejection::Conflict(format!(
+                "agent {} is signed out",
+                key.1
+            )));
         }
         Ok(())
     }
 
     /// Ends a pause, wrap-up, and the time for which a failed phone is not rung.
-    pub(crate) fn ready(&mut self, key: &Of<AgentId>) -> Result<(), Refusal> {
+    pub(crate) fn set_ready(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         self.check_signed_in(key)?;
-        self.may_end_wrap_up(key)?;
+        self.check_can_end_wrap_up(key)?;
         let agent = self.agents.get_mut(key);
-        let agent = agent.ok_or_else(|| no_agent(key))?;
+        let agent = agent.ok_or_else(|| unknown_agent(key))?;
         if agent.inbox.away {
             self.batch
                 .wakes
-                .push(Wake::Conversation(Topic::Inbox(key.1.clone())));
+                .push(Wake::Conversation(WakeTopic::Inbox(key.1.clone())));
         }
         agent.inbox.mark_present();
         agent.paused = None;
         agent.unreachable_until = None;
         agent.missed = 0;
-        if matches!(agent.activity, Activity::WrapUp(_)) {
-            agent.activity = Activity::Idle;
+        if matches!(agent.activity, AgentActivity::WrapUp(_)) {
+            agent.activity = AgentActivity::Idle;
             agent.idle_since = self.meta.now;
         }
-        self.outcome_missing(key);
+        self.record_missing_outcome(key);
         Ok(())
     }
 
     /// A deadline of an agent may have passed: for wrap-up, for a pause, or for a failed phone.
-    pub(crate) fn agent_due(&mut self, key: &Of<AgentId>) {
+    pub(crate) fn agent_due(&mut self, key: &TenantKey<AgentId>) {
         let now = self.meta.now;
         let Some(agent) = self.agents.get_mut(key) else {
             return;
         };
-        if agent.activity == Activity::Idle || matches!(agent.activity, Activity::WrapUp(_)) {
-            if matches!(agent.activity, Activity::WrapUp(until) if until <= now) {
-                agent.activity = Activity::Idle;
+        if agent.activity == AgentActivity::Idle
+            || matches!(agent.activity, AgentActivity::WrapUp(_))
+        {
+            if matches!(agent.activity, AgentActivity::WrapUp(until) if until <= now) {
+                agent.activity = AgentActivity::Idle;
                 agent.idle_since = now;
             }
             if agent.unreachable_until.is_some_and(|until| until <= now) {
@@ -312,51 +325,54 @@ impl State {
             let reason = Value::from(agent.paused.clone());
             self.event("agent.pause_overdue", &key.1, [("reason", reason)]);
         }
-        self.outcome_missing(key);
+        self.record_missing_outcome(key);
     }
 
     /// Frees the agent of `call`: to wrap-up after a talk, else to idle.
-    pub(crate) fn release_agent(&mut self, key: &Of<AgentId>, call: &CallRow) {
+    pub(crate) fn release_agent(&mut self, key: &TenantKey<AgentId>, call: &CallRow) {
         let now = self.meta.now;
         let talk = call.talk_of(&key.1, now);
         // An agent who took the caller over from a colleague wraps up for the same queue.
-        let queue = talk.queue.as_ref().or_else(|| call.passed_on_from());
+        let queue = talk
+            .queue
+            .as_ref()
+            .or_else(|| call.transferred_from_queue());
         let wrap_ms = self.wrap_up_ms(key, call, queue);
-        let last = self.last_talk(key, call, (queue, wrap_ms));
+        let last = self.build_last_talk(key, call, (queue, wrap_ms));
         let Some(agent) = self.agents.get_mut(key) else {
             return;
         };
-        if agent.activity == Activity::Talking(call.id) {
+        if agent.activity == AgentActivity::Talking(call.id) {
             agent.talk_ms += talk.talk_ms;
         }
         match agent.activity {
             // The customer of a callback never answered, or the caller had hung up before the two could
             // hear each other: there is nothing to wrap up, and the agent's turn for the next caller
             // stays as it was.
-            Activity::Talking(at)
+            AgentActivity::Talking(at)
                 if at == call.id && (talk.answered_at.is_none() || left_unheard(call)) =>
             {
-                agent.activity = Activity::Idle;
+                agent.activity = AgentActivity::Idle;
             }
-            Activity::Talking(at) if at == call.id => {
-                let until = last.ends_at();
+            AgentActivity::Talking(at) if at == call.id => {
+                let until = last.wrap_up_ends_at();
                 agent.workplace.last = Some(last);
                 if until > now && agent.signed_in {
-                    agent.activity = Activity::WrapUp(until);
-                    self.at(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+                    agent.activity = AgentActivity::WrapUp(until);
+                    self.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
                 } else {
-                    agent.activity = Activity::Idle;
+                    agent.activity = AgentActivity::Idle;
                     agent.idle_since = now;
-                    self.outcome_missing(key);
+                    self.record_missing_outcome(key);
                 }
             }
-            Activity::Offered(at) if at == call.id => agent.activity = Activity::Idle,
+            AgentActivity::Offered(at) if at == call.id => agent.activity = AgentActivity::Idle,
             _ => {}
         }
     }
 
     /// An offer was not taken: count it and pause the agent when that is too often.
-    pub(crate) fn count_missed(&mut self, key: &Of<AgentId>, max: u32) {
+    pub(crate) fn count_missed(&mut self, key: &TenantKey<AgentId>, max: u32) {
         let Some(agent) = self.agents.get_mut(key) else {
             return;
         };
@@ -373,7 +389,7 @@ impl State {
         }
     }
 
-    pub(crate) fn take_station(&mut self, key: &Of<AgentId>) {
+    pub(crate) fn claim_agent_station(&mut self, key: &TenantKey<AgentId>) {
         let Some(extension) = self
             .agents
             .get(key)
@@ -387,7 +403,7 @@ impl State {
             .insert(key.1.clone());
     }
 
-    pub(crate) fn leave_station(&mut self, key: &Of<AgentId>) {
+    pub(crate) fn leave_station(&mut self, key: &TenantKey<AgentId>) {
         let Some(extension) = self
             .agents
             .get(key)
@@ -406,7 +422,7 @@ impl State {
     }
 
     /// Says in an event, once, when the state shown of a touched agent has changed.
-    pub(crate) fn note_agents(&mut self) {
+    pub(crate) fn emit_agent_states(&mut self) {
         for key in std::mem::take(&mut self.batch.noted) {
             let Some(agent) = self.agents.get(&key) else {
                 continue;
@@ -433,23 +449,23 @@ impl State {
             self.event("agent.state", &key.1, fields);
         }
         // A state that is shown changes nothing for the rules.
-        self.agents.take_fresh();
+        self.agents.take_pending();
     }
 
     /// Counts the time of the state shown so far and shows another one.
-    fn turn_agent(&mut self, key: &Of<AgentId>, state: AgentState) {
+    fn turn_agent(&mut self, key: &TenantKey<AgentId>, state: AgentState) {
         let now = self.meta.now;
-        self.count_time(key);
+        self.count_agent_time(key);
         let Some(agent) = self.agents.get_mut(key) else {
             return;
         };
-        agent.close_stretch(now);
-        agent.turn_to(state, now);
+        agent.close_interval(now);
+        agent.transition_to(state, now);
         self.begin_pause(key);
     }
 
     /// Where an extension is rung: its bindings, best first, or its fixed contact.
-    pub(crate) fn extension_targets(&self, key: &Of<Extension>) -> Vec<LegTarget> {
+    pub(crate) fn extension_targets(&self, key: &TenantKey<Extension>) -> Vec<LegTarget> {
         let fixed = self
             .site(&key.0)
             .and_then(|site| site.extensions.get(&key.1))
@@ -470,7 +486,7 @@ impl State {
     }
 
     /// The phone state of an agent by key; unreachable when there is no such agent.
-    pub fn phone_of(&self, key: &Of<AgentId>) -> PhoneState {
+    pub fn agent_phone_state(&self, key: &TenantKey<AgentId>) -> PhoneState {
         self.agents
             .get(key)
             .map_or(PhoneState::Unreachable, |agent| self.phone_state(agent))

@@ -8,17 +8,17 @@
 use std::collections::BTreeMap;
 
 use crate::acd::agent::{AgentRow, AgentState};
-use crate::acd::assignment::{Precedence, TurnFactors};
-use crate::acd::dispatch::{Cursor, Dispatch, Presence, Search, Seeker};
+use crate::acd::assignment::{AgentRankFactors, Precedence};
+use crate::acd::dispatch::{AgentSearch, Dispatch, PoolCursor, PoolPresence, RoutingRequest};
 use crate::call::CallRow;
 use crate::ids::{AgentId, CallId, QueueName};
 use crate::limits;
 use crate::site::Strategy;
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, State, TenantKey};
 
 impl State {
     /// Offers waiting calls to ready agents as far as either has changed.
-    pub(crate) fn assign(&mut self) {
+    pub(crate) fn assign_calls(&mut self) {
         self.assign_within(limits::ASSIGN_ROUNDS);
     }
 
@@ -26,7 +26,7 @@ impl State {
     fn assign_within(&mut self, rounds: usize) {
         for round in 0.. {
             self.place_changed();
-            let searches = self.dispatch.take_stirred();
+            let searches = self.dispatch.take_dirty();
             if searches.is_empty() {
                 return;
             }
@@ -39,17 +39,17 @@ impl State {
 
     /// Leaves these searches to a tick. Their deadlines are rows, so that a node which starts anew
     /// meanwhile decides like the others.
-    fn search_later(&mut self, searches: &[Search]) {
+    fn search_later(&mut self, searches: &[AgentSearch]) {
         let now = self.meta.now;
         for search in searches {
-            let next = self.dispatch.next_caller(search, Cursor::Start, now);
+            let next = self.dispatch.next_caller(search, PoolCursor::Start, now);
             let Some((_, caller, _)) = next else { continue };
-            let deadline = if self.callback_in_turn(caller).is_some() {
+            let deadline = if self.queued_callback(caller).is_some() {
                 Deadline::Callback(caller)
             } else {
                 Deadline::Call(caller)
             };
-            self.at(now.plus(limits::ASSIGN_AGAIN_MS), deadline);
+            self.set_deadline(now.plus(limits::ASSIGN_AGAIN_MS), deadline);
         }
     }
 
@@ -57,34 +57,34 @@ impl State {
     fn place_changed(&mut self) {
         // Agents first: an agent who has left work frees the callers kept for this agent for
         // others.
-        for key in self.agents.take_fresh() {
+        for key in self.agents.take_pending() {
             self.place_agent(&key);
             self.batch.noted.insert(key);
         }
-        let mut seekers = self.calls.take_fresh();
+        let mut seekers = self.calls.take_pending();
         for call in &seekers {
-            self.note_segments(*call);
-            self.note_recording(*call);
-            self.note_listeners(*call);
+            self.update_segments(*call);
+            self.update_recording(*call);
+            self.update_monitors(*call);
         }
-        seekers.extend(self.callbacks.take_fresh());
+        seekers.extend(self.callbacks.take_pending());
         for seeker in seekers {
             self.place_call(seeker);
         }
     }
 
-    fn place_agent(&mut self, key: &Of<AgentId>) {
+    fn place_agent(&mut self, key: &TenantKey<AgentId>) {
         let presence = self.presence_of(key);
         let working = presence.as_ref().is_some_and(|one| one.working);
-        self.dispatch.place_agent(key, presence);
-        self.place_in_lanes(key);
+        self.dispatch.update_agent(key, presence);
+        self.update_agent_lanes(key);
         if working {
             return;
         }
         // Callers kept for this agent would wait in vain, so anybody suitable may serve them now.
-        let meant: Vec<CallId> = self.dispatch.meant_for(key).collect();
+        let meant: Vec<CallId> = self.dispatch.reserved_for(key).collect();
         for call in meant {
-            if let Some(visit) = self.visit_mut(call) {
+            if let Some(visit) = self.queue_entry_mut(call) {
                 visit.meant_until = None;
             }
         }
@@ -92,11 +92,11 @@ impl State {
 
     fn place_call(&mut self, call: CallId) {
         let callback = self.callbacks.get(&call);
-        let seeker = callback.and_then(|row| self.callback_seeker(row, &self.dispatch));
+        let seeker = callback.and_then(|row| self.callback_routing_request(row, &self.dispatch));
         let caller = || self.calls.get(&call).and_then(|row| self.seeker_of(row));
         // A caller who took a callback has left the queue; the id then stands for the callback.
         let seeker = seeker.or_else(caller);
-        self.dispatch.place_call(call, seeker);
+        self.dispatch.update_request(call, seeker);
     }
 
     /// The pools, worked out from the rows.
@@ -104,27 +104,27 @@ impl State {
         let mut dispatch = Dispatch::new(self.sites.values().map(|row| &*row.site), &self.agents);
         // Pools are searched by number, so calls must be placed in the new ones.
         for key in self.agents.keys() {
-            dispatch.place_agent(key, self.presence_of(key));
+            dispatch.update_agent(key, self.presence_of(key));
         }
         for (queue, places) in &self.waiting {
             for call in places.values() {
                 let row = self.calls.get(call);
                 let seeker = row.and_then(|row| self.seeker_in(row, queue, &dispatch));
-                dispatch.place_call(*call, seeker);
+                dispatch.update_request(*call, seeker);
             }
         }
         for row in self.callbacks.values() {
-            let seeker = self.callback_seeker(row, &dispatch);
+            let seeker = self.callback_routing_request(row, &dispatch);
             if seeker.is_some() {
-                dispatch.place_call(row.id, seeker);
+                dispatch.update_request(row.id, seeker);
             }
         }
-        dispatch.take_stirred();
+        dispatch.take_dirty();
         dispatch
     }
 
     /// A site has been put in force: pools are made anew, and everybody is looked at.
-    pub(crate) fn site_dispatch(&mut self) {
+    pub(crate) fn rebuild_dispatch(&mut self) {
         let waiting: Vec<CallId> = self
             .waiting
             .values()
@@ -132,30 +132,30 @@ impl State {
             .copied()
             .collect();
         for call in &waiting {
-            self.take_steps(*call);
+            self.advance_rule_steps(*call);
         }
         self.dispatch = self.derived_dispatch();
         for call in waiting {
-            self.keep_only_for_who_may_serve(call);
+            self.drop_ineligible_preference(call);
         }
-        self.dispatch.stir_all();
+        self.dispatch.mark_all_dirty();
         self.rebuild_lanes();
     }
 
     /// How the pools see an agent; `None` when the site does not know the agent.
-    fn presence_of(&self, key: &Of<AgentId>) -> Option<Presence> {
+    fn presence_of(&self, key: &TenantKey<AgentId>) -> Option<PoolPresence> {
         let agent = self.agents.get(key)?;
         let spec = self.site(&key.0)?.agents.get(&key.1)?;
-        let state = agent.voice_state(self.phone_state_by_rows(agent));
+        let state = agent.voice_state(self.stored_phone_state(agent));
         let at_work = agent.signed_in && agent.paused.is_none();
-        Some(Presence {
+        Some(PoolPresence {
             working: at_work && state != AgentState::NoPhone,
             ready: (state == AgentState::Ready && !agent.inbox.blocks_calls())
                 .then(|| turn_factors(agent, spec.place)),
         })
     }
 
-    fn seeker_of(&self, row: &CallRow) -> Option<Seeker> {
+    fn seeker_of(&self, row: &CallRow) -> Option<RoutingRequest> {
         let visit = row.visit.as_ref()?;
         let queue = (row.tenant.clone(), visit.queue.clone());
         self.seeker_in(row, &queue, &self.dispatch)
@@ -165,38 +165,38 @@ impl State {
     fn seeker_in(
         &self,
         row: &CallRow,
-        queue: &Of<QueueName>,
+        queue: &TenantKey<QueueName>,
         dispatch: &Dispatch,
-    ) -> Option<Seeker> {
+    ) -> Option<RoutingRequest> {
         let visit = row.visit.as_ref()?;
         let seeks = row.is_waiting()
-            && !row.awaits_card()
-            && row.unheard().is_none()
+            && !row.awaits_screen_pop()
+            && row.silent_guest_leg().is_none()
             && visit.offers.is_empty()
             && row.caller().is_some_and(|leg| leg.is_live());
         seeks
-            .then(|| self.seeker_for(visit, queue, dispatch))
+            .then(|| self.routing_request_for(visit, queue, dispatch))
             .flatten()
     }
 
     /// Serves callers in the order of their turns over all these searches.
-    fn pair(&mut self, searches: Vec<Search>) {
-        let mut heads: BTreeMap<(Precedence, CallId), (Search, Cursor)> = BTreeMap::new();
+    fn pair(&mut self, searches: Vec<AgentSearch>) {
+        let mut heads: BTreeMap<(Precedence, CallId), (AgentSearch, PoolCursor)> = BTreeMap::new();
         for search in searches {
-            self.push_head(&mut heads, search, Cursor::Start);
+            self.push_head(&mut heads, search, PoolCursor::Start);
         }
         while let Some(((_, call), (search, cursor))) = heads.pop_last() {
-            let agents = self.choose(&search, call);
+            let agents = self.select_agents(&search, call);
             if let Some(first) = agents.first() {
-                let callback = self.callback_in_turn(call).map(|row| row.tenant.clone());
+                let callback = self.queued_callback(call).map(|row| row.tenant.clone());
                 let tenant = callback.clone().or_else(|| {
                     let row = self.calls.get(&call);
                     row.map(|row| row.tenant.clone())
                 });
                 if callback.is_some() {
-                    self.call_back(call, &search, first);
+                    self.start_callback(call, &search, first);
                 } else {
-                    self.offer(call, &search, &agents);
+                    self.offer_call(call, &search, &agents);
                 }
                 for agent in agents {
                     if let Some(tenant) = tenant.clone() {
@@ -206,13 +206,13 @@ impl State {
                 self.place_call(call);
             }
             let more = match &search {
-                Search::Pool(id) => self
+                AgentSearch::Pool(id) => self
                     .dispatch
                     .pool(*id)
                     .is_some_and(|pool| !pool.ready.is_empty()),
                 // The agent is busy now or cannot be reached: the other callers kept for
                 // this agent go on waiting.
-                Search::Agent(_) => false,
+                AgentSearch::Agent(_) => false,
             };
             if more {
                 self.push_head(&mut heads, search, cursor);
@@ -222,9 +222,9 @@ impl State {
 
     fn push_head(
         &self,
-        heads: &mut BTreeMap<(Precedence, CallId), (Search, Cursor)>,
-        search: Search,
-        cursor: Cursor,
+        heads: &mut BTreeMap<(Precedence, CallId), (AgentSearch, PoolCursor)>,
+        search: AgentSearch,
+        cursor: PoolCursor,
     ) {
         let next = self.dispatch.next_caller(&search, cursor, self.meta.now);
         if let Some((precedence, call, cursor)) = next {
@@ -233,13 +233,13 @@ impl State {
     }
 
     /// The agents who are offered this caller: none, one, or several by ring-all.
-    pub(crate) fn choose(&self, search: &Search, call: CallId) -> Vec<AgentId> {
-        let callback = self.callback_in_turn(call).is_some();
+    pub(crate) fn select_agents(&self, search: &AgentSearch, call: CallId) -> Vec<AgentId> {
+        let callback = self.queued_callback(call).is_some();
         if !callback && !self.calls.contains_key(&call) {
             return Vec::new();
         }
         match search {
-            Search::Agent(key) => {
+            AgentSearch::Agent(key) => {
                 let ready = self
                     .dispatch
                     .presence(key)
@@ -247,7 +247,7 @@ impl State {
                 let fits = ready && self.is_ready_now(key);
                 fits.then(|| key.1.clone()).into_iter().collect()
             }
-            Search::Pool(id) => {
+            AgentSearch::Pool(id) => {
                 let Some(pool) = self.dispatch.pool(*id) else {
                     return Vec::new();
                 };
@@ -255,15 +255,20 @@ impl State {
                     Strategy::RingAll if !callback => limits::RING_ALL_AGENTS,
                     _ => 1,
                 };
-                self.suitable(pool, call).take(most).cloned().collect()
+                self.eligible_agents(pool, call)
+                    .take(most)
+                    .cloned()
+                    .collect()
             }
         }
     }
 
     /// How many agents could take a caller of this queue now, after as many steps of its rule as
     /// the callers who wait have passed.
-    pub fn free_agents(&self, queue: &Of<QueueName>) -> usize {
-        let steps = self.waiting(queue).filter_map(|call| call.visit.as_ref());
+    pub fn free_agents(&self, queue: &TenantKey<QueueName>) -> usize {
+        let steps = self
+            .waiting_calls(queue)
+            .filter_map(|call| call.visit.as_ref());
         let steps = steps.map(|visit| visit.step).max();
         let pool = self.dispatch.pool_of(queue, steps.unwrap_or(0));
         let ready = pool.and_then(|id| self.dispatch.pool(id));
@@ -273,8 +278,8 @@ impl State {
     }
 }
 
-fn turn_factors(agent: &AgentRow, place: u32) -> TurnFactors {
-    TurnFactors {
+fn turn_factors(agent: &AgentRow, place: u32) -> AgentRankFactors {
+    AgentRankFactors {
         idle_since: agent.idle_since,
         last_offer: agent.last_offer,
         calls: agent.calls,
@@ -321,7 +326,7 @@ mod tests {
     /// Carries out a command without the rules that follow from it.
     fn carry_out(state: &mut State, command: Command) -> Reply {
         state.meta.index += 1;
-        state.carry_out(&mut Forgetful, command)
+        state.execute(&mut Forgetful, command)
     }
 
     /// A queue with one agent, who is ready as soon as the site is in force.
@@ -341,7 +346,7 @@ mod tests {
             hours: None,
             record: None,
         };
-        let spec = QueueSpec::plain(Strategy::LongestIdle, 15_000, 0, 0);
+        let spec = QueueSpec::basic(Strategy::LongestIdle, 15_000, 0, 0);
         let caller = (Extension::from("1001"), ExtensionSpec::default());
         Site {
             tenant: TenantId::from("acme"),
@@ -374,7 +379,7 @@ mod tests {
             times: Vec::new(),
         });
         assert_eq!(carry_out(&mut state, site), Reply::Site { version: 1 });
-        state.assign();
+        state.assign_calls();
         state
     }
 
@@ -427,7 +432,7 @@ mod tests {
         state.flush(&mut Forgetful);
         state.meta.now = state.meta.now.plus(limits::ASSIGN_AGAIN_MS);
         assert_eq!(carry_out(&mut state, Command::Tick), Reply::Done);
-        state.assign();
+        state.assign_calls();
         assert_eq!(offers(&state), 1);
     }
 }

@@ -5,28 +5,28 @@
 //! the attempt is over; a callback ends when the customer answers, after the last attempt,
 //! when it is taken back, or with its queue.
 
-use crate::acd::agent::Activity;
-use crate::acd::assignment::Claim;
-use crate::acd::callback::{CallbackRow, CallbackState, owner_of};
-use crate::acd::dispatch::{Dispatch, Search, Seeker};
+use crate::acd::agent::AgentActivity;
+use crate::acd::assignment::PriorityFactors;
+use crate::acd::callback::{CallbackRow, CallbackState, owner_key};
+use crate::acd::dispatch::{AgentSearch, Dispatch, RoutingRequest};
 use crate::acd::outage;
-use crate::acd::saved_position::known_by;
+use crate::acd::saved_position::redial_number;
 use crate::acd::stages::callback_dial::Anchor;
-use crate::call::{CallRow, Caller, Disposition, PassedOver};
+use crate::call::{CallRow, Caller, Disposition, SkippedAgent};
 use crate::ids::{AgentId, CallId, MailboxName, QueueName, RecordingId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::operations::restore_hold::HeldWork;
-use crate::pbx::dial_plan::{beyond, emergency_service};
+use crate::pbx::dial_plan::{emergency_service, outbound_route};
 use crate::site::{Callback, Numbering, QueueSpec, Site};
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, State, TenantKey};
 use crate::time::TimeMs;
-use crate::trunk::mix;
+use crate::trunk::splitmix64;
 
 impl State {
     /// The number dialled for a call that goes out: the one to which the site sends the caller, the
     /// one that the caller dialled, or that of the customer to be called back.
-    pub(crate) fn dialled(&self, site: &Site, call: &CallRow) -> String {
+    pub(crate) fn dialled_number(&self, site: &Site, call: &CallRow) -> String {
         if let Some(outside) = &call.outside {
             return outside.clone();
         }
@@ -37,7 +37,7 @@ impl State {
         let rule = site.queues.get(&row.queue);
         let rule = rule.and_then(|spec| spec.treatment.callback.as_ref());
         let is_found = rule.map_or(row.from_outage, |rule| rule.prefix.is_empty());
-        let found = is_found.then(|| self.dialled_back(&call.tenant, &call.from));
+        let found = is_found.then(|| self.callback_dial_string(&call.tenant, &call.from));
         if let Some(found) = found.flatten() {
             return found;
         }
@@ -48,20 +48,25 @@ impl State {
     /// True when a caller can be called back: the caller has proved an extension, or came over a
     /// trunk and has a number that a route leads to. Anybody may claim any number, and the exchange
     /// pays for the call.
-    pub(crate) fn can_be_dialled(&self, tenant: &TenantId, from: &Caller, rule: &Callback) -> bool {
+    pub(crate) fn is_caller_dialable(
+        &self,
+        tenant: &TenantId,
+        from: &Caller,
+        rule: &Callback,
+    ) -> bool {
         if from.extension.is_some() {
             return true;
         }
-        if from.trunk.is_none() || known_by(from).is_none() {
+        if from.trunk.is_none() || redial_number(from).is_none() {
             return false;
         }
         if rule.prefix.is_empty() {
-            return self.dialled_back(tenant, from).is_some();
+            return self.callback_dial_string(tenant, from).is_some();
         }
         let to = format!("{}{}", rule.prefix, from.number);
         let site = self.site(tenant);
-        let way = site.and_then(|site| Some((site, beyond(site, &to)?)));
-        way.is_some_and(|(site, (_, number))| Self::may_call_back(site, &number))
+        let way = site.and_then(|site| Some((site, outbound_route(site, &to)?)));
+        way.is_some_and(|(site, (_, number))| Self::can_call_back(site, &number))
     }
 
     /// The callback rule of the queue in which a caller waits, if this caller may take a callback.
@@ -70,29 +75,29 @@ impl State {
         let spec = self.site(&call.tenant)?.queues.get(&visit.queue)?;
         let rule = spec.treatment.callback.as_ref();
         let rule = rule.filter(|rule| !rule.messages_only)?;
-        self.can_be_dialled(&call.tenant, &self.served(call), rule)
+        self.is_caller_dialable(&call.tenant, &self.served_party(call), rule)
             .then_some(rule)
     }
 
     /// The callback that a customer has in a queue.
-    pub(crate) fn own_callback(
+    pub(crate) fn callback_of_caller(
         &self,
         tenant: &TenantId,
         queue: &QueueName,
         from: &Caller,
     ) -> Option<CallId> {
-        let owner = owner_of(tenant, queue, from)?;
-        self.callback_index.owned(&owner)
+        let owner = owner_key(tenant, queue, from)?;
+        self.callback_index.by_owner(&owner)
     }
 
     /// Turn and priority of the callback that a caller has in a queue.
-    pub(crate) fn kept_by_callback(
+    pub(crate) fn callback_position(
         &self,
         id: CallId,
         queue: &QueueName,
     ) -> Option<(u64, TimeMs, i64)> {
         let call = self.calls.get(&id)?;
-        let origin = self.own_callback(&call.tenant, queue, &self.served(call))?;
+        let origin = self.callback_of_caller(&call.tenant, queue, &self.served_party(call))?;
         let row = self.callbacks.get(&origin)?;
         Some((row.order, row.since, row.priority))
     }
@@ -100,22 +105,22 @@ impl State {
     /// Brings the index up to date with a callback that has changed.
     pub(crate) fn index_callback(&mut self, id: CallId) {
         if let Some(row) = self.callbacks.get(&id) {
-            self.callback_index.note(row);
+            self.callback_index.upsert(row);
         }
     }
 
     /// Removes a callback.
     pub(crate) fn drop_callback(&mut self, id: CallId) -> Option<CallbackRow> {
         let row = self.callbacks.remove(&id)?;
-        self.callback_index.forget(&row);
+        self.callback_index.remove(&row);
         // The place is free at once, since a caller may take it within the same log entry.
-        self.dispatch.place_call(id, None);
+        self.dispatch.update_request(id, None);
         Some(row)
     }
 
     /// When callbacks of a queue that may not be dialled now can be again, as far as that
     /// is known.
-    pub fn calls_back_at(&self, queue: &Of<QueueName>) -> Option<TimeMs> {
+    pub fn callbacks_resume_at(&self, queue: &TenantKey<QueueName>) -> Option<TimeMs> {
         let rule = self.queue_spec(queue)?.treatment.callback.as_ref()?;
         let key = (queue.0.clone(), rule.hours.clone()?);
         let row = self.hours.get(&key).filter(|row| !row.noted)?;
@@ -123,25 +128,29 @@ impl State {
     }
 
     /// Where a callback seeks an agent, if it does.
-    pub(crate) fn callback_seeker(&self, row: &CallbackRow, dispatch: &Dispatch) -> Option<Seeker> {
+    pub(crate) fn callback_routing_request(
+        &self,
+        row: &CallbackRow,
+        dispatch: &Dispatch,
+    ) -> Option<RoutingRequest> {
         let queue = (row.tenant.clone(), row.queue.clone());
         let waits = row.state == CallbackState::Waiting;
         let spec = self.queue_spec(&queue).filter(|_| waits)?;
-        self.calls_back_now(&queue).then_some(())?;
-        Some(Seeker {
-            search: Search::Pool(dispatch.pool_of(&queue, row.step)?),
-            claim: callback_claim(row, spec),
+        self.is_callback_window_open(&queue).then_some(())?;
+        Some(RoutingRequest {
+            search: AgentSearch::Pool(dispatch.pool_of(&queue, row.step)?),
+            claim: callback_priority_factors(row, spec),
         })
     }
 
     /// Where a call of our own begins: one of the service addresses held, `None` when no node can
     /// dial now. Each has the same chance, also when calls come at regular intervals of the log.
-    pub(crate) fn anchor(&self) -> Option<Anchor> {
-        self.anchor_where(|_| true)
+    pub(crate) fn pick_anchor(&self) -> Option<Anchor> {
+        self.pick_anchor_where(|_| true)
     }
 
     /// The same among the nodes that `admits` accepts.
-    pub(crate) fn anchor_where(
+    pub(crate) fn pick_anchor_where(
         &self,
         admits: impl Fn(crate::ids::NodeId) -> bool,
     ) -> Option<Anchor> {
@@ -155,7 +164,7 @@ impl State {
             held.retain(|anchor| !drains(anchor));
         }
         held.retain(|(.., node)| admits(*node));
-        let turn = usize::try_from(mix(self.meta.index)).unwrap_or(0);
+        let turn = usize::try_from(splitmix64(self.meta.index)).unwrap_or(0);
         held.get(turn.checked_rem(held.len())?).copied()
     }
 
@@ -168,29 +177,29 @@ impl State {
         let state = CallbackState::Suspended { until };
         self.callbacks.insert(CallbackRow { state, ..row });
         self.index_callback(id);
-        self.at(until, Deadline::Callback(id));
+        self.set_deadline(until, Deadline::Callback(id));
         self.event("callback.suspended", id, []);
     }
 
     /// Nothing can be done for a callback now: it is looked at again soon.
-    pub(crate) fn rest_callback(&mut self, origin: CallId) {
+    pub(crate) fn back_off_callback(&mut self, origin: CallId) {
         let until = self.meta.now.plus(limits::UNREACHABLE_MS);
         if let Some(row) = self.callbacks.get_mut(&origin) {
             row.state = CallbackState::Resting { until };
-            self.at(until, Deadline::Callback(origin));
+            self.set_deadline(until, Deadline::Callback(origin));
             self.index_callback(origin);
         }
     }
 
     /// The oldest message in the mailbox of the queue that this customer has left and nobody has heard.
-    pub(crate) fn unheard_message(&self, callback: &CallbackRow) -> Option<RecordingId> {
+    pub(crate) fn unheard_voicemail(&self, callback: &CallbackRow) -> Option<RecordingId> {
         let (tenant, queue) = (&callback.tenant, &callback.queue);
-        let owner = owner_of(tenant, queue, &callback.from)?;
+        let owner = owner_key(tenant, queue, &callback.from)?;
         let mailbox = MailboxName::from(queue.as_str());
         let at = |id| (tenant.clone(), mailbox.clone(), RecordingId(id));
         let mut rows = self.messages.range(at(0)..=at(u64::MAX));
         let found = rows.find(|(_, row)| {
-            let is_own = owner_of(tenant, queue, &row.from).as_ref() == Some(&owner);
+            let is_own = owner_key(tenant, queue, &row.from).as_ref() == Some(&owner);
             is_own
                 && row.removal.is_none()
                 && row.is_message()
@@ -206,19 +215,19 @@ impl State {
         let call = self.calls.get(&came_in);
         let has_talked = call.is_some_and(|call| call.agent.is_some());
         let row = self.callbacks.get(&id);
-        let message = row.and_then(|row| self.unheard_message(row));
+        let message = row.and_then(|row| self.unheard_voicemail(row));
         if let Some(row) = self.callbacks.get_mut(&id) {
             (row.came_in, row.has_talked) = (Some(came_in), has_talked);
             row.message = message.or(row.message);
         }
-        self.rest_callback(id);
+        self.back_off_callback(id);
         // The caller has the place now.
-        self.dispatch.place_call(id, None);
+        self.dispatch.update_request(id, None);
     }
 
     /// Frees the agent kept for an attempt. An agent who was rung is free when the agent's leg has
     /// ended.
-    pub(crate) fn let_go(&mut self, row: &CallbackRow, call: CallId) {
+    pub(crate) fn release_reserved_agent(&mut self, row: &CallbackRow, call: CallId) {
         let Some(agent) = row.state.agent() else {
             return;
         };
@@ -226,18 +235,23 @@ impl State {
         if attempt.is_some_and(|attempt| Self::has_live_agent_leg(attempt, agent)) {
             return;
         }
-        let key: Of<AgentId> = (row.tenant.clone(), agent.clone());
-        self.count_time(&key);
+        let key: TenantKey<AgentId> = (row.tenant.clone(), agent.clone());
+        self.count_agent_time(&key);
         if let Some(agent) = self.agents.get_mut(&key)
-            && agent.activity == Activity::Offered(call)
+            && agent.activity == AgentActivity::Offered(call)
         {
-            agent.activity = Activity::Idle;
+            agent.activity = AgentActivity::Idle;
         }
     }
 
     /// A call for a callback is over: an attempt without an answer, which another one
     /// follows unless it was the last, or an offer to an agent that was broken off.
-    pub(crate) fn attempt_over(&mut self, id: CallId, origin: Option<CallId>, how: Disposition) {
+    pub(crate) fn finish_callback_attempt(
+        &mut self,
+        id: CallId,
+        origin: Option<CallId>,
+        how: Disposition,
+    ) {
         let Some(row) = origin
             .and_then(|origin| self.callbacks.get(&origin))
             .filter(|row| row.state.call() == Some(id))
@@ -251,16 +265,16 @@ impl State {
             }
             if how != Disposition::NodeLost {
                 // The offer was hung up by hand, so the same agent is not rung again at once.
-                self.pass_over(row.id, agent);
+                self.skip_agent_for_callback(row.id, agent);
             }
             return self.index_callback(row.id);
         }
-        self.let_go(&row, id);
+        self.release_reserved_agent(&row, id);
         let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()));
         let fallback = row.from_outage.then(outage::default_callback);
         let rule = spec.and_then(|spec| spec.treatment.callback.as_ref().or(fallback.as_ref()));
         // If the customer has left another message meanwhile, the attempts begin anew for that.
-        let has_message = self.unheard_message(&row).is_some();
+        let has_message = self.unheard_voicemail(&row).is_some();
         let attempts = if has_message { 0 } else { row.attempts };
         let next = rule.filter(|rule| attempts < rule.attempts);
         let next = next.map(|rule| self.meta.now.plus(rule.pause_ms));
@@ -275,7 +289,7 @@ impl State {
                     kept.state = CallbackState::Resting { until };
                     kept.attempts = attempts;
                 }
-                self.at(until, Deadline::Callback(row.id));
+                self.set_deadline(until, Deadline::Callback(row.id));
                 self.index_callback(row.id);
             }
             None if rule.is_none() && self.has_level(2) => self.suspend_callback(row.id),
@@ -304,7 +318,7 @@ impl State {
         }
         if is_here && row.message.is_some() && row.state.call().is_none() {
             // The caller has left the message in a flow, and is still in that call, or has called again.
-            return self.rest_callback(id);
+            return self.back_off_callback(id);
         }
         let is_held = self
             .meta
@@ -321,13 +335,13 @@ impl State {
 
     /// The number with which a phone of the house calls this caller outside, as a route takes it: as it came,
     /// as it is dialled in the country, or behind the digit for an outside line. No emergency number.
-    pub(crate) fn dialled_back(&self, tenant: &TenantId, from: &Caller) -> Option<String> {
+    pub(crate) fn callback_dial_string(&self, tenant: &TenantId, from: &Caller) -> Option<String> {
         let site = self.site(tenant)?;
         let number = &from.number;
         let is_number = number.bytes().any(|byte| byte.is_ascii_digit());
         let takes_whole = |way: &String| {
-            let route = beyond(site, way).map(|(route, _)| route);
-            route.is_some_and(|route| !route.gets_line())
+            let route = outbound_route(site, way).map(|(route, _)| route);
+            route.is_some_and(|route| !route.strips_access_code())
         };
         let as_it_came = is_routed_as_it_came(site, from).then(|| number.clone());
         let way = as_it_came
@@ -337,36 +351,39 @@ impl State {
                     .find(takes_whole)
             })
             .or_else(|| {
-                let line = site.routes.iter().find(|route| route.gets_line())?;
+                let line = site
+                    .routes
+                    .iter()
+                    .find(|route| route.strips_access_code())?;
                 Some(format!("{}{number}", line.prefix))
             });
         way.filter(|way| {
-            let beyond = beyond(site, way);
-            let is_open = beyond.is_none_or(|(_, number)| Self::may_call_back(site, &number));
+            let beyond = outbound_route(site, way);
+            let is_open = beyond.is_none_or(|(_, number)| Self::can_call_back(site, &number));
             is_number && is_open && emergency_service(site, way).is_none()
         })
     }
 
     /// An agent is not asked to take a callback again for a while, and then only when every other
     /// agent has been asked.
-    pub(crate) fn pass_over(&mut self, origin: CallId, agent: &AgentId) {
+    pub(crate) fn skip_agent_for_callback(&mut self, origin: CallId, agent: &AgentId) {
         let until = self.meta.now.plus(limits::MISSED_SKIP_MS);
         let Some(row) = self.callbacks.get_mut(&origin) else {
             return;
         };
         row.passed_over.retain(|passed| passed.agent != *agent);
-        row.passed_over.push(PassedOver {
+        row.passed_over.push(SkippedAgent {
             agent: agent.clone(),
             until: Some(until),
         });
-        self.at(until, Deadline::Callback(origin));
+        self.set_deadline(until, Deadline::Callback(origin));
         self.index_callback(origin);
     }
 }
 
 /// The facts that decide a callback's turn in a queue.
-pub(crate) fn callback_claim(row: &CallbackRow, spec: &QueueSpec) -> Claim {
-    Claim {
+pub(crate) fn callback_priority_factors(row: &CallbackRow, spec: &QueueSpec) -> PriorityFactors {
+    PriorityFactors {
         order: row.order,
         entered_at: row.since,
         weight: spec.weight.saturating_add(row.priority),
@@ -378,14 +395,14 @@ pub(crate) fn callback_claim(row: &CallbackRow, spec: &QueueSpec) -> Claim {
 /// True if a route takes the number of a caller as it came. A number may begin by chance with the digit for an
 /// outside line, as 917 555 0123 does: without that digit it would be the number of somebody else.
 fn is_routed_as_it_came(site: &Site, from: &Caller) -> bool {
-    let Some((route, rest)) = beyond(site, &from.number) else {
+    let Some((route, rest)) = outbound_route(site, &from.number) else {
         return false;
     };
     let is_abroad = ["+", site.numbering.international_prefix.as_str()].contains(&&*route.prefix);
-    let loses_digit = route.gets_line() && route.strip > 0 && !is_abroad;
+    let loses_digit = route.strips_access_code() && route.strip > 0 && !is_abroad;
     let is_another = from
         .e164
-        .is_some_and(|own| own.to_string() != site.whole_number(&rest));
+        .is_some_and(|own| own.to_string() != site.normalize_number(&rest));
     !(loses_digit && is_another)
 }
 

@@ -10,33 +10,37 @@ use crate::call::{Cause, Disposition};
 use crate::ids::{CallId, QueueName, TenantId};
 use crate::operations::event::Value;
 use crate::state::State;
-use crate::state::command::Refusal;
+use crate::state::command::Rejection;
 
 impl State {
     /// An operator takes a callback back.
-    pub(crate) fn withdraw(&mut self, tenant: &TenantId, id: CallId) -> Result<(), Refusal> {
+    pub(crate) fn cancel_callback_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+    ) -> Result<(), Rejection> {
         // The answer is the same as for a callback that never existed.
         let row = self.callbacks.get(&id);
         if row.is_none_or(|row| row.tenant != *tenant) {
-            return Err(Refusal::NotFound(format!("callback {id}")));
+            return Err(Rejection::NotFound(format!("callback {id}")));
         }
-        self.take_callback_back(id, None);
+        self.cancel_callback(id, None);
         Ok(())
     }
 
     /// The customer waits in the queue as the caller of `call`, or is served there, and so is not
     /// called back. If nobody has heard the customer's message, that waits until the call is over.
-    pub(crate) fn came_himself(&mut self, call: CallId) {
+    pub(crate) fn supersede_callback(&mut self, call: CallId) {
         let Some(row) = self.calls.get(&call) else {
             return;
         };
         let Some(visit) = &row.visit else { return };
-        let origin = self.own_callback(&row.tenant, &visit.queue, &self.served(row));
+        let origin = self.callback_of_caller(&row.tenant, &visit.queue, &self.served_party(row));
         let Some(row) = origin.and_then(|origin| self.callbacks.get(&origin)) else {
             return;
         };
-        if self.unheard_message(row).is_none() {
-            return self.take_callback_back(row.id, Some(call));
+        if self.unheard_voicemail(row).is_none() {
+            return self.cancel_callback(row.id, Some(call));
         }
         let row = row.clone();
         self.postpone_callback(row.id, call);
@@ -44,14 +48,14 @@ impl State {
     }
 
     /// True while a call waits in this queue.
-    pub(crate) fn waits_in(&self, call: CallId, queue: &QueueName) -> bool {
+    pub(crate) fn is_waiting_in(&self, call: CallId, queue: &QueueName) -> bool {
         let row = self.calls.get(&call).filter(|row| row.is_waiting());
         let visit = row.and_then(|row| row.visit.as_ref());
         visit.is_some_and(|visit| visit.queue == *queue)
     }
 
     /// Takes a callback back, with the attempt under way.
-    pub(crate) fn take_callback_back(&mut self, id: CallId, by: Option<CallId>) {
+    pub(crate) fn cancel_callback(&mut self, id: CallId, by: Option<CallId>) {
         let Some(row) = self.drop_callback(id) else {
             return;
         };
@@ -68,7 +72,7 @@ impl State {
     /// Ends the attempt that was under way for a callback.
     fn end_attempt(&mut self, row: &CallbackRow) {
         if let Some(call) = row.state.call() {
-            self.let_go(row, call);
+            self.release_reserved_agent(row, call);
             self.clear_call(call, (Disposition::Abandoned, Cause::CANCELLED));
         }
     }

@@ -2,19 +2,19 @@
 //! rows and their order are kept by [`callback`](super::callback).
 
 use crate::acd::callback::{CallbackRow, CallbackState};
-use crate::acd::dispatch::Search;
+use crate::acd::dispatch::AgentSearch;
 use crate::call::{Cause, Disposition, LegRole, LegRow};
 use crate::ids::{AgentId, CallId, HoursName, QueueName};
 use crate::ivr::speech::Announcement;
 use crate::limits;
 use crate::operations::event::Value;
 use crate::security::tenure::NameKind;
-use crate::site::{RungFirst, Site};
-use crate::state::{Of, State};
+use crate::site::{CallbackOrder, Site};
+use crate::state::{State, TenantKey};
 
 impl State {
     /// A waiting caller takes a callback; false when the caller may not, or not yet.
-    pub(crate) fn take_callback(&mut self, id: CallId) -> bool {
+    pub(crate) fn request_callback(&mut self, id: CallId) -> bool {
         let now = self.meta.now;
         let Some(call) = self.calls.get(&id) else {
             return false;
@@ -37,7 +37,7 @@ impl State {
             id,
             tenant: call.tenant.clone(),
             queue: visit.queue.clone(),
-            from: self.served(call),
+            from: self.served_party(call),
             to: known.clone(),
             order: visit.order,
             since: visit.since,
@@ -55,7 +55,7 @@ impl State {
             from_outage: false,
         };
         // A caller who asks twice is called once, at the place of the first request.
-        let stands = self.own_callback(&row.tenant, &row.queue, &row.from);
+        let stands = self.callback_of_caller(&row.tenant, &row.queue, &row.from);
         let stands = stands.is_some();
         if !stands && self.callbacks.len() >= limits::CALLBACKS {
             return false;
@@ -64,10 +64,10 @@ impl State {
             .queue_spec(&(row.tenant.clone(), row.queue.clone()))
             .map(|spec| spec.treatment.language)
             .unwrap_or_default();
-        self.take_offers_back(id);
-        self.depart(id, Disposition::CallbackTaken);
+        self.cancel_offers(id);
+        self.dequeue_call(id, Disposition::CallbackTaken);
         let ending = (Disposition::CallbackTaken, Cause::NORMAL);
-        self.tell(id, (language, Announcement::CallbackKept), ending);
+        self.announce_and_hang_up(id, (language, Announcement::CallbackKept), ending);
         let fields = [
             ("queue", Value::from(row.queue.as_str())),
             ("number", row.from.number.as_str().into()),
@@ -84,7 +84,7 @@ impl State {
     }
 
     /// Hours have opened or closed: callbacks that go by them take part again, or no more.
-    pub(crate) fn turn_callbacks(&mut self, hours: &Of<HoursName>) {
+    pub(crate) fn apply_callback_hours(&mut self, hours: &TenantKey<HoursName>) {
         let Some(site) = self.site(&hours.0).cloned() else {
             return;
         };
@@ -92,8 +92,8 @@ impl State {
             let rule = spec.treatment.callback.as_ref();
             if rule.and_then(|rule| rule.hours.as_ref()) == Some(&hours.1) {
                 let queue = (hours.0.clone(), name.clone());
-                for callback in self.callback_index.in_turn(&queue) {
-                    self.callbacks.look_again(&callback);
+                for callback in self.callback_index.queued(&queue) {
+                    self.callbacks.mark_pending(&callback);
                 }
                 self.stop_asking(&queue);
             }
@@ -102,7 +102,7 @@ impl State {
 
     /// An agent is free for a callback. Either the customer is dialled while the agent is kept for
     /// the answer, or the agent is rung first.
-    pub(crate) fn call_back(&mut self, origin: CallId, search: &Search, agent: &AgentId) {
+    pub(crate) fn start_callback(&mut self, origin: CallId, search: &AgentSearch, agent: &AgentId) {
         let row = self.callbacks.get(&origin);
         // The agent hears the message before the customer is dialled.
         let has_message = row.is_some_and(|row| row.message.is_some());
@@ -111,14 +111,14 @@ impl State {
         let rule = spec.and_then(|spec| spec.treatment.callback.as_ref());
         match rule.map(|rule| rule.first) {
             _ if has_message => self.offer_callback(origin, search, agent),
-            Some(RungFirst::Agent) => self.offer_callback(origin, search, agent),
-            Some(RungFirst::Customer) | None => self.begin_attempt(origin, agent),
+            Some(CallbackOrder::Agent) => self.offer_callback(origin, search, agent),
+            Some(CallbackOrder::Customer) | None => self.begin_callback_attempt(origin, agent),
         }
     }
 
     /// A site has been put in force: callbacks of queues that offer none any more are suspended,
     /// and those of queues that offer them again resume. An attempt in progress goes on.
-    pub(crate) fn site_callbacks(&mut self, site: &Site) {
+    pub(crate) fn reconcile_callbacks(&mut self, site: &Site) {
         let tenures = self.tenures(&site.tenant);
         let stands = |row: &CallbackRow| {
             let is_own = tenures.has_custody_of(NameKind::Queue, row.queue.as_str(), row.id.0);
@@ -137,7 +137,7 @@ impl State {
             .collect();
         for (id, resumes, offer) in changed {
             if resumes {
-                self.rest_callback(id);
+                self.back_off_callback(id);
             } else {
                 self.suspend_callback(id);
             }
@@ -151,16 +151,16 @@ impl State {
     }
 
     /// Takes back the offers of callbacks of a queue that may not be dialled now.
-    fn stop_asking(&mut self, queue: &Of<QueueName>) {
-        if self.calls_back_now(queue) {
+    fn stop_asking(&mut self, queue: &TenantKey<QueueName>) {
+        if self.is_callback_window_open(queue) {
             return;
         }
-        let turns = self.callback_index.in_turn(queue);
+        let turns = self.callback_index.queued(queue);
         let rows = turns.filter_map(|id| self.callbacks.get(&id));
         let asked = rows.filter(|row| matches!(row.state, CallbackState::Offered { .. }));
         let asked: Vec<CallId> = asked.filter_map(|row| row.state.call()).collect();
         for call in asked {
-            self.offer_callback_anew(call);
+            self.requeue_callback(call);
         }
     }
 }

@@ -2,27 +2,27 @@
 
 use crate::ids::{AgentId, QueueName};
 use crate::operations::event::Value;
-use crate::state::command::{Refusal, Reply};
-use crate::state::{Deadline, Of, State};
+use crate::state::command::{Rejection, Reply};
+use crate::state::{Deadline, State, TenantKey};
 
 impl State {
     /// Starts or renews a loan, or ends it if `for_ms` is `None`.
     pub(crate) fn lend_agent(
         &mut self,
-        key: &Of<AgentId>,
+        key: &TenantKey<AgentId>,
         queue: QueueName,
         for_ms: Option<u64>,
     ) -> Reply {
         let result = match for_ms {
             Some(for_ms) => self.start_loan(key, queue, for_ms),
             None => self.end_loan(key, &queue).ok_or_else(|| {
-                Refusal::NotFound(format!("loan of agent {} to queue {queue}", key.1))
+                Rejection::NotFound(format!("loan of agent {} to queue {queue}", key.1))
             }),
         };
         if let Err(refusal) = result {
             return Reply::Refused(refusal);
         }
-        self.site_dispatch();
+        self.rebuild_dispatch();
         Reply::Done
     }
 
@@ -44,24 +44,24 @@ impl State {
             self.end_loan(key, queue);
         }
         if !expired.is_empty() {
-            self.site_dispatch();
+            self.rebuild_dispatch();
         }
     }
 
     fn start_loan(
         &mut self,
-        key: &Of<AgentId>,
+        key: &TenantKey<AgentId>,
         queue: QueueName,
         for_ms: u64,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let id = &key.1;
         let site = self.site(&key.0);
         let agent = site.and_then(|site| site.agents.get(id));
-        let agent = agent.ok_or_else(|| Refusal::NotFound(format!("agent {id}")))?;
+        let agent = agent.ok_or_else(|| Rejection::NotFound(format!("agent {id}")))?;
         let spec = site.and_then(|site| site.queues.get(&queue));
-        let spec = spec.ok_or_else(|| Refusal::NotFound(format!("queue {queue}")))?;
-        if agent.queues.contains(&queue) && spec.skills.fits(&agent.skills) {
-            return Err(Refusal::Conflict(format!(
+        let spec = spec.ok_or_else(|| Rejection::NotFound(format!("queue {queue}")))?;
+        if agent.queues.contains(&queue) && spec.skills.matches(&agent.skills) {
+            return Err(Rejection::Conflict(format!(
                 "agent {id} is already a permanent member of queue {queue}"
             )));
         }
@@ -74,11 +74,11 @@ impl State {
         if let Some(agent) = self.agents.get_mut(key) {
             agent.loans.insert(queue, until);
         }
-        self.at(until, Deadline::Loans);
+        self.set_deadline(until, Deadline::Loans);
         Ok(())
     }
 
-    fn end_loan(&mut self, key: &Of<AgentId>, queue: &QueueName) -> Option<()> {
+    fn end_loan(&mut self, key: &TenantKey<AgentId>, queue: &QueueName) -> Option<()> {
         self.agents.get_mut(key)?.loans.remove(queue)?;
         self.event(
             "agent.loan_ended",

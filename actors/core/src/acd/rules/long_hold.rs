@@ -12,18 +12,18 @@ use crate::state::{Deadline, State};
 use crate::time::TimeMs;
 
 /// An agent holds the caller of a queue.
-pub(crate) struct Holding<'c> {
+pub(crate) struct AgentHold<'c> {
     pub(crate) leg: LegId,
     pub(crate) agent: &'c AgentId,
     since: TimeMs,
 }
 
 impl CallRow {
-    pub(crate) fn holding(&self) -> Option<Holding<'_>> {
-        let since = self.held_since.filter(|_| self.introducing().is_none())?;
-        let mut held = self.talking().filter(|leg| leg.held);
+    pub(crate) fn agent_hold(&self) -> Option<AgentHold<'_>> {
+        let since = self.held_since.filter(|_| self.whisper_leg().is_none())?;
+        let mut held = self.connected_legs().filter(|leg| leg.held);
         held.find_map(|leg| match &leg.role {
-            LegRole::Agent(agent) => Some(Holding {
+            LegRole::Agent(agent) => Some(AgentHold {
                 leg: leg.id,
                 agent,
                 since,
@@ -44,12 +44,12 @@ impl State {
     }
 
     /// The agent who holds the caller of a queue for longer than the queue allows, and since when.
-    pub fn held_too_long<'c>(
+    pub fn overdue_hold<'c>(
         &self,
         call: &'c CallRow,
         now: TimeMs,
     ) -> Option<(&'c AgentId, TimeMs)> {
-        let held = call.holding()?;
+        let held = call.agent_hold()?;
         let max_ms = self.rules_of_queue(call)?.hold_max_ms;
         let max_ms = max_ms.unwrap_or(limits::HOLD_MAX_MS);
         let is_late = max_ms > 0 && now.since(held.since) >= max_ms;
@@ -57,17 +57,17 @@ impl State {
     }
 
     /// When a caller on hold goes back to the queue.
-    pub(crate) fn held_until(&self, call: &CallRow) -> Option<TimeMs> {
-        let since = call.holding()?.since;
+    pub(crate) fn hold_deadline(&self, call: &CallRow) -> Option<TimeMs> {
+        let since = call.agent_hold()?.since;
         let return_ms = self.rules_of_queue(call)?.hold_return_ms;
         (return_ms > 0).then(|| since.plus(return_ms))
     }
 
     /// A party has begun or ended a hold.
-    pub(crate) fn limit_hold(&mut self, id: CallId) {
+    pub(crate) fn arm_hold_timeout(&mut self, id: CallId) {
         let call = self.calls.get(&id);
-        if let Some(until) = call.and_then(|call| self.held_until(call)) {
-            self.at(until, Deadline::Call(id));
+        if let Some(until) = call.and_then(|call| self.hold_deadline(call)) {
+            self.set_deadline(until, Deadline::Call(id));
         }
     }
 }

@@ -10,19 +10,21 @@
 
 use std::collections::BTreeSet;
 
-use crate::acd::monitoring::{Listener, Listens};
+use crate::acd::monitoring::{CallMonitor, MonitorMode};
 use crate::call::reconcile::{Audio, CallObserved};
-use crate::call::{CallRow, Cause, Confirmation, Desired, LegRole, LegRow, LegTarget, Observed};
+use crate::call::{
+    CallRow, Cause, ConfirmationTone, DesiredLegState, LegRole, LegRow, LegTarget, ObservedLegState,
+};
 use crate::ids::{CallId, Extension, LegId, QueueName, TenantId, TokenId};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::pbx::rules::forward::rings;
+use crate::pbx::rules::forward::is_ringing_leg;
 use crate::security::access::{Role, TokenRow};
-use crate::site::Listening;
-use crate::state::command::Refusal;
+use crate::site::MonitoringVisibility;
+use crate::state::command::Rejection;
 use crate::state::{Deadline, State};
 
-impl Listens {
+impl MonitorMode {
     /// All, in the order documents list them.
     pub const ALL: [Self; 4] = [Self::Hears, Self::Whispers, Self::Joins, Self::TakesOver];
 
@@ -37,7 +39,7 @@ impl Listens {
     }
 
     /// The one with this word.
-    pub fn from_word(word: &str) -> Option<Self> {
+    pub fn from_name(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|one| one.as_str() == word)
     }
 
@@ -50,18 +52,20 @@ impl Listens {
 impl LegRow {
     /// True for a supervisor who hears the call now.
     fn listens(&self) -> bool {
-        self.is_supervisors() && self.seen == Observed::Answered && self.want == Desired::Answer
+        self.is_monitor()
+            && self.seen == ObservedLegState::Answered
+            && self.want == DesiredLegState::Answer
     }
 }
 
 impl CallRow {
     /// The supervisor at this extension.
-    fn listener(&self, at: &Extension) -> Option<&Listener> {
+    fn listener(&self, at: &Extension) -> Option<&CallMonitor> {
         self.listeners.iter().find(|one| one.at == *at)
     }
 
     /// The supervisor at the far end of a leg, if this is one who is no party of the talk.
-    pub fn listener_at(&self, leg: &LegRow) -> Option<&Listener> {
+    pub fn monitor_at(&self, leg: &LegRow) -> Option<&CallMonitor> {
         match &leg.role {
             LegRole::Supervisor(at) => self.listener(at),
             LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Trunk(..) => {
@@ -80,7 +84,7 @@ impl CallRow {
         let own = self.visit.as_ref().map(|visit| &visit.queue).or(fallback);
         let is_seen = queues.is_empty() || own.is_some_and(|own| queues.contains(own));
         let id = self.id;
-        match self.way_in() {
+        match self.dial_in_instructions() {
             Some(room) => Some(format!("{id} is in {room}")),
             None if is_seen => None,
             None => Some(format!("{id} is in none of the queues of this token now")),
@@ -95,16 +99,16 @@ impl CallRow {
             LegRole::Supervisor(_) => return Audio::Silence,
             LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Trunk(..) => {}
         }
-        let own = self.stage.step().audio(self, leg, observed);
-        if let Some(notice) = self.informs(leg, &own, observed) {
+        let own = self.stage.handler().audio(self, leg, observed);
+        if let Some(notice) = self.recording_notice_for(leg, &own, observed) {
             return Audio::Informs(notice);
         }
-        if self.tells_last_minute(&own) {
-            return Audio::Tone(Confirmation::Refused);
+        if self.plays_last_minute_tone(&own) {
+            return Audio::Tone(ConfirmationTone::Refused);
         }
         let whispers = |leg: &&LegRow| {
-            let listener = self.listener_at(leg).filter(|_| leg.listens());
-            listener.is_some_and(|one| one.mode == Listens::Whispers)
+            let listener = self.monitor_at(leg).filter(|_| leg.listens());
+            listener.is_some_and(|one| one.mode == MonitorMode::Whispers)
         };
         let whispering = self.legs.iter().filter(whispers).map(|leg| leg.id);
         let whispering: BTreeSet<LegId> = whispering.collect();
@@ -126,8 +130,9 @@ impl CallRow {
     /// The legs whose far ends hear another party now. No supervisor who listens is among them.
     fn in_talk(&self, observed: &CallObserved) -> Vec<&LegRow> {
         let talks = |leg: &&LegRow| {
-            let is_up = leg.is_live() && leg.seen == Observed::Answered && !leg.is_supervisors();
-            let hears = || self.stage.step().audio(self, leg, observed);
+            let is_up =
+                leg.is_live() && leg.seen == ObservedLegState::Answered && !leg.is_monitor();
+            let hears = || self.stage.handler().audio(self, leg, observed);
             is_up
                 && matches!(
                     hears(),
@@ -144,14 +149,14 @@ impl CallRow {
             return Audio::Mix(talk);
         }
         let first = self.caller();
-        match first.map(|first| self.stage.step().audio(self, first, observed)) {
+        match first.map(|first| self.stage.handler().audio(self, first, observed)) {
             Some(audio @ (Audio::Music(_) | Audio::Ringing)) => audio,
             _ => Audio::Silence,
         }
     }
 
     /// True for a party that has called a queue, in this call or in one in which it was before.
-    pub(crate) fn was_served(&self, leg: &LegRow) -> bool {
+    pub(crate) fn is_queue_caller(&self, leg: &LegRow) -> bool {
         let mut talks = self.transfers.iter().filter_map(|one| one.talk.as_ref());
         let has_queued = self.visit.is_some()
             || !self.exits.is_empty()
@@ -164,8 +169,8 @@ impl CallRow {
     fn may_be_coached(&self, leg: &LegRow) -> bool {
         match leg.role {
             LegRole::Agent(_) => true,
-            LegRole::Extension(_) => self.agent.is_none() && !self.was_served(leg),
-            LegRole::Caller => self.from.extension.is_some() && !self.was_served(leg),
+            LegRole::Extension(_) => self.agent.is_none() && !self.is_queue_caller(leg),
+            LegRole::Caller => self.from.extension.is_some() && !self.is_queue_caller(leg),
             LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
         }
     }
@@ -175,7 +180,7 @@ impl CallRow {
     fn coached(&self, observed: &CallObserved) -> Option<LegId> {
         let rank = |leg: &LegRow| match leg.role {
             LegRole::Agent(_) => 0,
-            _ if self.asking() == Some(leg.id) => 1,
+            _ if self.consulting_leg() == Some(leg.id) => 1,
             LegRole::Extension(_) => 2,
             LegRole::Caller | LegRole::Trunk(..) | LegRole::Supervisor(_) => 3,
         };
@@ -186,9 +191,9 @@ impl CallRow {
 
     /// True if the phone of a leg may say that somebody listens: the agent's, or without an agent those
     /// of the house.
-    pub(crate) fn is_told_of_listeners(&self, leg: &LegRow) -> bool {
+    pub(crate) fn shows_monitoring(&self, leg: &LegRow) -> bool {
         let listens = |leg: &LegRow| {
-            let listener = self.listener_at(leg).filter(|_| leg.listens());
+            let listener = self.monitor_at(leg).filter(|_| leg.listens());
             listener.is_some_and(|one| one.is_shown)
         };
         let is_listened_to = !self.listeners.is_empty() && self.legs.iter().any(listens);
@@ -198,48 +203,48 @@ impl CallRow {
 
 impl State {
     /// Lets a supervisor listen to a call at this extension, or take part in another way than before.
-    pub(crate) fn listen(
+    pub(crate) fn start_monitoring(
         &mut self,
         tenant: &TenantId,
         id: CallId,
         at: Extension,
-        mode: Listens,
-    ) -> Result<(), Refusal> {
+        mode: MonitorMode,
+    ) -> Result<(), Rejection> {
         let call = self.calls.get(&id).filter(|call| call.tenant == *tenant);
-        let call = call.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let token = self.author_token();
         let queues = token.map(|row| row.spec.queues.clone()).unwrap_or_default();
         let token = token.map(|row| row.id);
         if let Some(why) = call.closed_to(&queues, self.monitoring_queue(call)) {
-            return Err(Refusal::Conflict(why));
+            return Err(Rejection::Conflict(why));
         }
         let by = self.batch.author.clone().unwrap_or_default();
         if call.listener(&at).is_some() {
             let changed = self.change_listening(id, &at, mode);
-            changed.map_err(Refusal::Conflict)?;
+            changed.map_err(Rejection::Conflict)?;
             self.note_token(id, &at, (by, token, queues));
             return Ok(());
         }
         let site = self.site(tenant);
         if !site.is_some_and(|site| site.extensions.contains_key(&at)) {
-            return Err(Refusal::NotFound(format!("extension {at}")));
+            return Err(Rejection::NotFound(format!("extension {at}")));
         }
-        let is_shown = site.is_some_and(|site| site.listening == Listening::Shown);
-        let talk = call.talking().count() > 1 || call.asking().is_some();
-        let why = if !talk || call.emergency.is_some() || call.introducing().is_some() {
+        let is_shown = site.is_some_and(|site| site.listening == MonitoringVisibility::Shown);
+        let talk = call.connected_legs().count() > 1 || call.consulting_leg().is_some();
+        let why = if !talk || call.emergency.is_some() || call.whisper_leg().is_some() {
             Some(format!("there is no talk in {id} to listen to now"))
         } else {
             self.has_no_place(call, &at)
         };
         if let Some(why) = why {
-            return Err(Refusal::Conflict(why));
+            return Err(Rejection::Conflict(why));
         }
         let targets = self.extension_targets(&(tenant.clone(), at.clone()));
         if targets.is_empty() {
             let why = format!("no phone is registered at {at}");
-            return Err(Refusal::Conflict(why));
+            return Err(Rejection::Conflict(why));
         }
-        let listener = Listener {
+        let listener = CallMonitor {
             at,
             mode,
             is_shown,
@@ -258,7 +263,7 @@ impl State {
     fn has_no_place(&self, call: &CallRow, at: &Extension) -> Option<String> {
         let (id, count) = (call.id, call.listeners.len());
         let is_there =
-            |leg: &LegRow| leg.is_live() && self.party(call, leg).extension.as_ref() == Some(at);
+            |leg: &LegRow| leg.is_live() && self.party_at(call, leg).extension.as_ref() == Some(at);
         if call.legs.iter().any(is_there) {
             Some(format!("{at} takes part in {id} already"))
         } else if count >= limits::LISTENERS_PER_CALL {
@@ -269,11 +274,11 @@ impl State {
     }
 
     /// Rings the phones of a supervisor who is to listen to a call.
-    fn ring_listener(&mut self, id: CallId, listener: Listener, targets: Vec<LegTarget>) {
+    fn ring_listener(&mut self, id: CallId, listener: CallMonitor, targets: Vec<LegTarget>) {
         let (at, mode) = (listener.at.clone(), listener.mode);
         if let Some(call) = self.calls.get_mut(&id) {
             if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
-                call.forget_vain_legs();
+                call.prune_unanswered_legs();
             }
             call.listeners.push(listener);
         }
@@ -281,7 +286,7 @@ impl State {
             self.add_leg(id, LegRole::Supervisor(at.clone()), target);
         }
         let until = self.meta.now.plus(limits::LISTENER_RING_MS);
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
         self.tell_listening(id, &at, mode);
     }
 
@@ -292,12 +297,12 @@ impl State {
 
     /// A call ends because its parties talk on in another one: supervisors who listen go on there, unless it is
     /// closed to them. A phone that still rings is called anew.
-    pub(crate) fn listeners_follow(&mut self, from: CallId, to: CallId) {
+    pub(crate) fn move_monitors(&mut self, from: CallId, to: CallId) {
         let call = self.calls.get(&from);
         let listeners = call.map(|call| call.listeners.clone());
         for one in listeners.into_iter().flatten() {
             if self.may_follow(&one, to) && self.follow((from, &one), to) {
-                self.end_listening(from, &one, Some(to));
+                self.end_monitoring(from, &one, Some(to));
             }
         }
     }
@@ -308,7 +313,7 @@ impl State {
         current.or(self.live_attribution(call).campaign_queue)
     }
 
-    fn may_follow(&self, one: &Listener, to: CallId) -> bool {
+    fn may_follow(&self, one: &CallMonitor, to: CallId) -> bool {
         let call = self.calls.get(&to);
         call.is_some_and(|call| {
             let is_open = call.emergency.is_none()
@@ -321,7 +326,7 @@ impl State {
     }
 
     /// A supervisor goes on in another call. False for one who has joined the talk, or does not listen any more.
-    fn follow(&mut self, (from, one): (CallId, &Listener), to: CallId) -> bool {
+    fn follow(&mut self, (from, one): (CallId, &CallMonitor), to: CallId) -> bool {
         let role = LegRole::Supervisor(one.at.clone());
         let Some(call) = self.calls.get(&from) else {
             return false;
@@ -329,9 +334,9 @@ impl State {
         let own = call.legs.iter().filter(|leg| leg.role == role);
         let own: Vec<&LegRow> = own.collect();
         let up = own.iter().find(|leg| leg.listens()).map(|leg| leg.id);
-        let is_rung = own.iter().any(|leg| rings(leg));
+        let is_rung = own.iter().any(|leg| is_ringing_leg(leg));
         let tenant = call.tenant.clone();
-        let mut listener = Listener {
+        let mut listener = CallMonitor {
             since: None,
             heard: BTreeSet::new(),
             ..one.clone()
@@ -357,7 +362,7 @@ impl State {
 
     /// Notes whom supervisors can hear, and lets those go who only listen and may not hear the call any more,
     /// because it has gone on elsewhere.
-    pub(crate) fn note_listeners(&mut self, id: CallId) {
+    pub(crate) fn update_monitors(&mut self, id: CallId) {
         self.note_heard(id);
         let fallback = self
             .calls
@@ -371,8 +376,8 @@ impl State {
 
     /// Lets supervisors go who only listen with this token, `None` for the admin token: it is not valid any
     /// more.
-    pub(crate) fn end_listening_with(&mut self, token: Option<TokenId>) {
-        let is_own = |one: &Listener| one.token == token && !one.by.is_empty();
+    pub(crate) fn revoke_monitoring(&mut self, token: Option<TokenId>) {
+        let is_own = |one: &CallMonitor| one.token == token && !one.by.is_empty();
         let calls = self.calls.values();
         let calls = calls.filter(|call| call.listeners.iter().any(is_own));
         let calls: Vec<CallId> = calls.map(|call| call.id).collect();
@@ -383,10 +388,10 @@ impl State {
 
     /// The people of the house who can be heard in a call now by a supervisor at this extension: agents by their
     /// ids, others by their extensions.
-    pub fn heard_in(&self, call: &CallRow, at: &Extension) -> BTreeSet<String> {
+    pub fn monitored_parties(&self, call: &CallRow, at: &Extension) -> BTreeSet<String> {
         let talk = call.in_talk(&CallObserved::default()).into_iter();
         let names = talk.filter_map(|leg| {
-            let extension = self.party(call, leg).extension;
+            let extension = self.party_at(call, leg).extension;
             let agent = self.agent_of_leg(call, leg);
             let name = agent.map(|agent| agent.to_string());
             let is_other = extension.as_ref() != Some(at);
@@ -405,7 +410,7 @@ impl State {
             let has_room = one.heard.len() < limits::HEARD_NAMED;
             has_room && one.since.is_some()
         });
-        let heard = hears.map(|one| (one.at.clone(), self.heard_in(call, &one.at)));
+        let heard = hears.map(|one| (one.at.clone(), self.monitored_parties(call, &one.at)));
         let is_new = |(at, heard): &(Extension, BTreeSet<String>)| {
             let known = call.listener(at).map(|one| &one.heard);
             known.is_some_and(|known| !heard.is_subset(known))
@@ -421,7 +426,7 @@ impl State {
         }
     }
 
-    fn let_listeners_go(&mut self, id: CallId, is_over: impl Fn(&CallRow, &Listener) -> bool) {
+    fn let_listeners_go(&mut self, id: CallId, is_over: impl Fn(&CallRow, &CallMonitor) -> bool) {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
@@ -429,7 +434,7 @@ impl State {
         let gone = gone.map(|one| LegRole::Supervisor(one.at.clone()));
         let gone: Vec<LegRole> = gone.collect();
         let is_gone = |leg: &LegRow| {
-            let stays = leg.is_live() && !matches!(leg.want, Desired::End(_));
+            let stays = leg.is_live() && !matches!(leg.want, DesiredLegState::End(_));
             stays && gone.contains(&leg.role)
         };
         if !call.legs.iter().any(is_gone) {
@@ -438,12 +443,12 @@ impl State {
         let call = self.calls.get_mut_quietly(&id);
         let legs = call.into_iter().flat_map(|call| &mut call.legs);
         for leg in legs.filter(|leg| is_gone(leg)) {
-            leg.want = Desired::End(Cause::NORMAL);
+            leg.want = DesiredLegState::End(Cause::NORMAL);
         }
     }
 
     /// Says in an event who listens to whom, and how.
-    fn tell_listening(&mut self, id: CallId, at: &Extension, mode: Listens) {
+    fn tell_listening(&mut self, id: CallId, at: &Extension, mode: MonitorMode) {
         let agent = self.calls.get(&id).and_then(|call| call.agent.as_ref());
         let fields = [
             ("at", Value::from(at.as_str())),
@@ -458,7 +463,7 @@ impl State {
         &mut self,
         id: CallId,
         at: &Extension,
-        mode: Listens,
+        mode: MonitorMode,
     ) -> Result<(), String> {
         let Some(call) = self.calls.get(&id) else {
             return Ok(());
@@ -468,13 +473,13 @@ impl State {
             *role == LegRole::Supervisor(at.clone()) || *role == LegRole::Extension(at.clone())
         };
         let mut up = call.legs.iter().filter(is_own);
-        let up = up.find(|leg| leg.is_live() && leg.seen == Observed::Answered);
-        let up = up.map(|leg| (leg.id, leg.is_supervisors()));
+        let up = up.find(|leg| leg.is_live() && leg.seen == ObservedLegState::Answered);
+        let up = up.map(|leg| (leg.id, leg.is_monitor()));
         let changed = match (up, mode.is_party()) {
             // It counts when the phone answers.
             (None, _) | (Some((_, true)), false) => true,
             (Some((leg, true)), true) => self.joins_talk(id, leg, at, mode),
-            (Some((leg, false)), false) => self.only_listens(id, leg, at),
+            (Some((leg, false)), false) => self.return_to_monitoring(id, leg, at),
             (Some((leg, false)), true) => {
                 self.let_agent_go(id, leg, mode);
                 true
@@ -488,7 +493,7 @@ impl State {
         Ok(())
     }
 
-    fn note_mode(&mut self, id: CallId, at: &Extension, mode: Listens) {
+    fn note_mode(&mut self, id: CallId, at: &Extension, mode: MonitorMode) {
         let call = self.calls.get_mut(&id);
         let listeners = call.into_iter().flat_map(|call| &mut call.listeners);
         for one in listeners.filter(|one| one.at == *at) {
@@ -512,8 +517,8 @@ impl State {
     }
 
     /// A supervisor who listens becomes a party of the talk, alone or in the place of the agent.
-    fn joins_talk(&mut self, id: CallId, leg: LegId, at: &Extension, mode: Listens) -> bool {
-        let joins = self.bring_in(id, leg, at);
+    fn joins_talk(&mut self, id: CallId, leg: LegId, at: &Extension, mode: MonitorMode) -> bool {
+        let joins = self.barge_in(id, leg, at);
         if joins {
             self.let_agent_go(id, leg, mode);
         }
@@ -521,17 +526,20 @@ impl State {
     }
 
     /// If a supervisor takes over, the agent's phone is let go.
-    fn let_agent_go(&mut self, id: CallId, by: LegId, mode: Listens) {
-        let call = self.calls.get(&id).filter(|_| mode == Listens::TakesOver);
+    fn let_agent_go(&mut self, id: CallId, by: LegId, mode: MonitorMode) {
+        let call = self
+            .calls
+            .get(&id)
+            .filter(|_| mode == MonitorMode::TakesOver);
         let Some(call) = call else {
             return;
         };
-        let others = || call.talking().filter(move |leg| leg.id != by);
+        let others = || call.connected_legs().filter(move |leg| leg.id != by);
         let is_agent = |leg: &&LegRow| matches!(leg.role, LegRole::Agent(_));
         let agent = others().find(is_agent).or_else(|| {
             // Of two without an agent, the extension that was called rather than the one that calls.
             let is_called = |leg: &&LegRow| matches!(leg.role, LegRole::Extension(_));
-            let is_ours = |leg: &&LegRow| self.party(call, leg).extension.is_some();
+            let is_ours = |leg: &&LegRow| self.party_at(call, leg).extension.is_some();
             let called = others().filter(is_called).last();
             let ours = called.or_else(|| others().find(is_ours));
             ours.filter(|_| others().count() == 2)
@@ -542,7 +550,7 @@ impl State {
     }
 
     /// The phone of a supervisor has answered.
-    pub(crate) fn listener_up(&mut self, id: CallId, leg: &LegRow) {
+    pub(crate) fn monitor_answered(&mut self, id: CallId, leg: &LegRow) {
         let LegRole::Supervisor(at) = &leg.role else {
             return;
         };
@@ -556,24 +564,24 @@ impl State {
         }
         for one in call.legs.iter_mut().filter(|one| one.role == leg.role) {
             if one.id == leg.id && mode.is_some() {
-                one.want = Desired::Answer;
+                one.want = DesiredLegState::Answer;
             } else if one.is_live() {
-                one.want = Desired::End(Cause::ELSEWHERE);
+                one.want = DesiredLegState::End(Cause::ELSEWHERE);
             }
         }
         let mode = mode.unwrap_or_default();
         if mode.is_party() && !self.joins_talk(id, leg.id, at, mode) {
             // The talk has changed meanwhile, so that it can only be heard.
-            self.note_mode(id, at, Listens::Hears);
+            self.note_mode(id, at, MonitorMode::Hears);
         }
     }
 
     /// Phones of supervisors that have rung long enough stop.
-    pub(crate) fn listeners_due(&mut self, id: CallId) {
+    pub(crate) fn monitors_due(&mut self, id: CallId) {
         let now = self.meta.now;
         let is_late = |leg: &LegRow| {
             let until = leg.started_at.plus(limits::LISTENER_RING_MS);
-            leg.is_supervisors() && rings(leg) && until <= now
+            leg.is_monitor() && is_ringing_leg(leg) && until <= now
         };
         let call = self.calls.get(&id);
         let late = call.into_iter().flat_map(|call| &call.legs);

@@ -3,30 +3,31 @@
 //! Invariants: an offer and the agent who is offered it name each other; a caller has
 //! several offers only by ring-all; the explanation is written with the offer.
 
-use crate::acd::agent::Activity;
-use crate::acd::assignment::Claim;
+use crate::acd::agent::AgentActivity;
+use crate::acd::assignment::PriorityFactors;
 use crate::acd::callback::CallbackRow;
-use crate::acd::dispatch::{Pool, Search};
-use crate::acd::explanation::{Considered, Counts, Exclusion, Explanation};
-use crate::acd::rules::callback::callback_claim;
-use crate::acd::rules::queues::claim;
+use crate::acd::dispatch::{AgentPool, AgentSearch};
+use crate::acd::explanation::{CandidateAgent, CandidateCounts, Exclusion, RoutingExplanation};
+use crate::acd::rules::callback::callback_priority_factors;
+use crate::acd::rules::queues::priority_factors;
 use crate::call::{
-    CallRow, Cause, Desired, Disposition, LegRole, LegRow, LegTarget, Observed, Offer, PassedOver,
+    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, LegTarget, ObservedLegState,
+    Offer, SkippedAgent,
 };
 use crate::ids::{AgentId, CallId, LegId, QueueName};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, State, TenantKey};
 use crate::statistics::tally::Fact;
 
 /// Candidates an explanation begins with; it keeps those that fit.
 const CANDIDATES: usize = 32;
 
 /// A call, callback or conversation that seeks an agent, as the explanation of the choice needs it.
-pub(crate) struct Wish {
+pub(crate) struct OfferSubject {
     pub(crate) seeker: CallId,
-    pub(crate) queue: Of<QueueName>,
-    pub(crate) claim: Claim,
+    pub(crate) queue: TenantKey<QueueName>,
+    pub(crate) claim: PriorityFactors,
     /// Steps of the queue's rule passed.
     pub(crate) step: usize,
     pub(crate) priority: i64,
@@ -34,7 +35,7 @@ pub(crate) struct Wish {
 
 impl State {
     /// Commits the choice of `agents` for `call`: rings every phone of each.
-    pub(crate) fn offer(&mut self, call: CallId, search: &Search, agents: &[AgentId]) {
+    pub(crate) fn offer_call(&mut self, call: CallId, search: &AgentSearch, agents: &[AgentId]) {
         let Some(mut explanation) = self.explain_call(call, search, agents) else {
             return;
         };
@@ -51,7 +52,7 @@ impl State {
                 break;
             };
             first.get_or_insert(leg);
-            if let Some(visit) = self.visit_mut(call) {
+            if let Some(visit) = self.queue_entry_mut(call) {
                 let agent = agent.clone();
                 visit.offers.push(Offer { agent, until });
             }
@@ -63,17 +64,17 @@ impl State {
             self.clear_call(call, (Disposition::Failed, Cause::CONGESTION));
             return;
         };
-        if let Some(visit) = self.visit_mut(call) {
+        if let Some(visit) = self.queue_entry_mut(call) {
             visit.meant_until = None;
         }
-        self.at(until, Deadline::Call(call));
+        self.set_deadline(until, Deadline::Call(call));
         explanation.leg = first;
         self.batch.explanations.push(explanation);
     }
 
     /// Adds a leg for each phone of an agent; the first one's id, or `None` when the row
     /// has no room for them.
-    fn ring_agent(&mut self, call: CallId, key: &Of<AgentId>) -> Option<LegId> {
+    fn ring_agent(&mut self, call: CallId, key: &TenantKey<AgentId>) -> Option<LegId> {
         let targets = self.agent_targets(key);
         if targets.is_empty() || !self.make_leg_room(call, targets.len()) {
             return None;
@@ -86,23 +87,23 @@ impl State {
         }
         let first = first?;
         let queue = self.calls.get(&call)?.visit.as_ref()?.queue.clone();
-        self.engage(call, key, &queue, first);
+        self.record_offer(call, key, &queue, first);
         Some(first)
     }
 
     /// Notes and counts that a call rings at an agent, by this leg first.
-    pub(crate) fn engage(
+    pub(crate) fn record_offer(
         &mut self,
         call: CallId,
-        key: &Of<AgentId>,
+        key: &TenantKey<AgentId>,
         queue: &QueueName,
         first: LegId,
     ) {
-        self.count_time(key);
+        self.count_agent_time(key);
         self.count_queue(&key.0, queue, Fact::Offered);
         self.count_agent(key, Fact::Offered);
         if let Some(agent) = self.agents.get_mut(key) {
-            agent.activity = Activity::Offered(call);
+            agent.activity = AgentActivity::Offered(call);
             agent.serving = Some(queue.clone());
             agent.last_offer = first.0;
         }
@@ -118,7 +119,7 @@ impl State {
         row.legs.retain(|leg| {
             let in_vain = excess > 0
                 && matches!(leg.role, LegRole::Agent(_))
-                && leg.seen == Observed::Ended
+                && leg.seen == ObservedLegState::Ended
                 && !leg.late;
             excess -= usize::from(in_vain);
             !in_vain
@@ -128,13 +129,13 @@ impl State {
 
     /// Where an agent is rung: the phones of the station or else the fixed device, and the further
     /// devices.
-    pub(crate) fn agent_targets(&self, key: &Of<AgentId>) -> Vec<LegTarget> {
+    pub(crate) fn agent_targets(&self, key: &TenantKey<AgentId>) -> Vec<LegTarget> {
         let station = self
             .agents
             .get(key)
             .and_then(|agent| agent.extension.clone());
         let station = station.map(|extension| (key.0.clone(), extension));
-        let station = station.filter(|station| !self.is_station_failing(station));
+        let station = station.filter(|station| !self.is_station_unreachable(station));
         let seated = station.map(|station| self.extension_targets(&station));
         let mut targets = seated.unwrap_or_default();
         let spec = self.site(&key.0).and_then(|site| site.agents.get(&key.1));
@@ -153,15 +154,15 @@ impl State {
     fn explain_call(
         &self,
         call: CallId,
-        search: &Search,
+        search: &AgentSearch,
         agents: &[AgentId],
-    ) -> Option<Explanation> {
+    ) -> Option<RoutingExplanation> {
         let row = self.calls.get(&call)?;
         let visit = row.visit.as_ref()?;
         let queue = (row.tenant.clone(), visit.queue.clone());
-        let wish = Wish {
+        let wish = OfferSubject {
             seeker: call,
-            claim: claim(visit, self.queue_spec(&queue)?),
+            claim: priority_factors(visit, self.queue_spec(&queue)?),
             queue,
             step: visit.step,
             priority: visit.priority,
@@ -174,13 +175,13 @@ impl State {
         &self,
         row: &CallbackRow,
         call: CallId,
-        search: &Search,
+        search: &AgentSearch,
         agent: &AgentId,
-    ) -> Option<Explanation> {
+    ) -> Option<RoutingExplanation> {
         let queue = (row.tenant.clone(), row.queue.clone());
-        let wish = Wish {
+        let wish = OfferSubject {
             seeker: row.id,
-            claim: callback_claim(row, self.queue_spec(&queue)?),
+            claim: callback_priority_factors(row, self.queue_spec(&queue)?),
             queue,
             step: row.step,
             priority: row.priority,
@@ -191,35 +192,37 @@ impl State {
     fn explain(
         &self,
         call: CallId,
-        wish: &Wish,
-        search: &Search,
+        wish: &OfferSubject,
+        search: &AgentSearch,
         agents: &[AgentId],
-    ) -> Option<Explanation> {
+    ) -> Option<RoutingExplanation> {
         let pool = self.dispatch.pool_of(&wish.queue, wish.step);
         let pool = pool.and_then(|pool| self.dispatch.pool(pool))?;
-        self.explain_in(pool, call, wish, search, agents)
+        self.explain_assignment(pool, call, wish, search, agents)
     }
 
-    pub(crate) fn explain_in(
+    pub(crate) fn explain_assignment(
         &self,
-        pool: &Pool,
+        pool: &AgentPool,
         call: CallId,
-        wish: &Wish,
-        search: &Search,
+        wish: &OfferSubject,
+        search: &AgentSearch,
         agents: &[AgentId],
-    ) -> Option<Explanation> {
+    ) -> Option<RoutingExplanation> {
         let spec = self.queue_spec(&wish.queue)?;
         let now = self.meta.now;
         let claim = &wish.claim;
-        let meant = matches!(search, Search::Agent(_));
+        let meant = matches!(search, AgentSearch::Agent(_));
         let suitable: Vec<&AgentId> = if meant || self.batch.is_dry_run {
             agents.iter().collect()
         } else {
-            self.suitable(pool, wish.seeker).take(CANDIDATES).collect()
+            self.eligible_agents(pool, wish.seeker)
+                .take(CANDIDATES)
+                .collect()
         };
         let considered = suitable.iter().filter_map(|id| {
             let agent = self.agents.get(&(wish.queue.0.clone(), (*id).clone()))?;
-            Some(Considered {
+            Some(CandidateAgent {
                 agent: (*id).clone(),
                 idle_ms: now.since(agent.idle_since),
                 calls: agent.calls,
@@ -227,7 +230,7 @@ impl State {
                 last_offer: agent.last_offer,
             })
         });
-        let passed_over = self.passed_over(wish.seeker);
+        let passed_over = self.skipped_agents(wish.seeker);
         let missed = |agent: &AgentId| passed_over.iter().any(|one| one.agent == *agent);
         let ready = pool.ready.iter().map(|(_, agent)| agent);
         let passed = ready
@@ -240,7 +243,7 @@ impl State {
             passed
         };
         let candidates = if meant { 1 } else { pool.ready.len() - passed };
-        let mut explanation = Explanation {
+        let mut explanation = RoutingExplanation {
             index: self.meta.index,
             at: now,
             call,
@@ -258,14 +261,14 @@ impl State {
             winners: agents.to_vec(),
             candidates: considered.collect(),
             excluded: self.excluded(passed_over, pool, &suitable, meant),
-            counts: Counts {
+            counts: CandidateCounts {
                 candidates: count(candidates),
                 members: count(pool.members.len()),
                 working: count(pool.working.len()),
                 unfit: count(pool.unfit.len()),
             },
         };
-        explanation.bound();
+        explanation.truncate();
         Some(explanation)
     }
 
@@ -273,8 +276,8 @@ impl State {
     /// as far as it is looked at.
     fn excluded(
         &self,
-        passed_over: &[PassedOver],
-        pool: &Pool,
+        passed_over: &[SkippedAgent],
+        pool: &AgentPool,
         suitable: &[&AgentId],
         meant: bool,
     ) -> Vec<(AgentId, Exclusion)> {
@@ -307,7 +310,7 @@ impl State {
     }
 
     /// A leg to a phone of an agent has ended. The agent is free when it was the last one.
-    pub(crate) fn leave_agent(&mut self, id: CallId, agent: &AgentId) {
+    pub(crate) fn agent_leg_ended(&mut self, id: CallId, agent: &AgentId) {
         let call = self.calls.get(&id);
         let left = call.filter(|call| !Self::has_live_agent_leg(call, agent));
         if let Some(call) = left.cloned() {
@@ -316,16 +319,21 @@ impl State {
     }
 
     /// True while a phone of the agent rings for `call`, or is about to.
-    pub(crate) fn rings_at(call: &CallRow, agent: &AgentId) -> bool {
+    pub(crate) fn is_ringing_agent(call: &CallRow, agent: &AgentId) -> bool {
         let role = LegRole::Agent(agent.clone());
         let mut legs = call.legs.iter().filter(|leg| leg.is_live());
-        legs.any(|leg| leg.want == Desired::Alert && leg.role == role)
+        legs.any(|leg| leg.want == DesiredLegState::Alert && leg.role == role)
     }
 
     /// No phone of an agent takes the caller: either the phones failed, or the agent did not
     /// want to.
-    pub(crate) fn offer_refused(&mut self, call: &CallRow, key: &Of<AgentId>, cause: Cause) {
-        if is_failure(cause) {
+    pub(crate) fn offer_rejected(
+        &mut self,
+        call: &CallRow,
+        key: &TenantKey<AgentId>,
+        cause: Cause,
+    ) {
+        if is_device_failure(cause) {
             self.phone_failed(key, cause);
         } else {
             self.miss(call, key);
@@ -357,24 +365,25 @@ impl State {
         };
         visit.offers.retain(|offer| offer.agent != *agent);
         let role = LegRole::Agent(agent.clone());
-        let rings =
-            |leg: &&mut LegRow| leg.role == role && leg.is_live() && leg.want == Desired::Alert;
+        let rings = |leg: &&mut LegRow| {
+            leg.role == role && leg.is_live() && leg.want == DesiredLegState::Alert
+        };
         for leg in call.legs.iter_mut().filter(rings) {
-            leg.want = Desired::End(Cause::NO_ANSWER);
+            leg.want = DesiredLegState::End(Cause::NO_ANSWER);
         }
     }
 
     /// Counts a missed offer and passes the agent over for this caller.
-    fn miss(&mut self, call: &CallRow, key: &Of<AgentId>) {
+    fn miss(&mut self, call: &CallRow, key: &TenantKey<AgentId>) {
         let until = self.meta.now.plus(limits::MISSED_SKIP_MS);
-        if let Some(visit) = self.visit_mut(call.id) {
+        if let Some(visit) = self.queue_entry_mut(call.id) {
             visit.passed_over.retain(|passed| passed.agent != key.1);
-            visit.passed_over.push(PassedOver {
+            visit.passed_over.push(SkippedAgent {
                 agent: key.1.clone(),
                 until: Some(until),
             });
         }
-        self.at(until, Deadline::Call(call.id));
+        self.set_deadline(until, Deadline::Call(call.id));
         let queue = call
             .visit
             .as_ref()
@@ -387,7 +396,7 @@ impl State {
         }
         self.count_agent(key, Fact::Missed);
         let queue = call.visit.as_ref().map(|visit| &visit.queue);
-        self.note_counted(call.id, queue, Some(&key.1), Fact::Missed);
+        self.attach_fact(call.id, queue, Some(&key.1), Fact::Missed);
         let fields = [("agent", Value::from(key.1.as_str()))];
         self.event("call.missed", call.id, fields);
         self.count_missed(key, max);
@@ -395,21 +404,24 @@ impl State {
 }
 
 /// True when a phone could not be rung; any other answer is a person's, or a phone's for a person.
-pub(crate) fn is_failure(cause: Cause) -> bool {
+pub(crate) fn is_device_failure(cause: Cause) -> bool {
     matches!(cause.status, 404 | 408 | 410 | 500..=599)
 }
 
 /// Why none of an agent's phones took the call. One that was refused by hand says so for the agent,
 /// whichever of the phones was the last to end.
-pub(crate) fn refusal(call: &CallRow, agent: &AgentId, last: Cause) -> Cause {
+pub(crate) fn rejection_cause(call: &CallRow, agent: &AgentId, last: Cause) -> Cause {
     let role = LegRole::Agent(agent.clone());
     let is_own = |leg: &&LegRow| leg.role == role;
     let legs = || call.legs.iter().filter(is_own);
     // The phones of one offer are rung in one commit.
     let began = legs().map(|leg| leg.started_at).max();
-    let own = legs().filter(|leg| Some(leg.started_at) == began && leg.want == Desired::Alert);
+    let own =
+        legs().filter(|leg| Some(leg.started_at) == began && leg.want == DesiredLegState::Alert);
     let mut causes = own.filter_map(|leg| leg.cause);
-    causes.find(|cause| !is_failure(*cause)).unwrap_or(last)
+    causes
+        .find(|cause| !is_device_failure(*cause))
+        .unwrap_or(last)
 }
 
 fn count(number: usize) -> u32 {

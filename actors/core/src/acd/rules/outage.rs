@@ -3,9 +3,9 @@
 //! A call is matched on arrival, and again before its first queue if an IVR lay between. It hears each notice once,
 //! and gets one callback offer as soon as its queue is known.
 
-use crate::acd::outage::{OutageHeard, OutageRow, default_callback};
-use crate::call::stage::{Arriving, OutageNotice};
-use crate::call::{Caller, Desired};
+use crate::acd::outage::{OutageEncounter, OutageRow, default_callback};
+use crate::call::stage::{AwaitingAck, OutageNotice};
+use crate::call::{Caller, DesiredLegState};
 use crate::ids::{CallId, QueueName};
 use crate::ivr::speech::Language;
 use crate::limits;
@@ -13,7 +13,7 @@ use crate::operations::event::Value;
 use crate::pbx::blocklist::patterns_of;
 use crate::pbx::dial_plan::{Destination, emergency_service};
 use crate::site::{Site, Target};
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::state::{Deadline, State};
 use crate::time::TimeMs;
 
@@ -22,12 +22,12 @@ impl State {
         if let Some(old) = self.outages.get(&row.id) {
             (row.started_at, row.calls, row.callbacks) = (old.started_at, old.calls, old.callbacks);
             let until = old.until;
-            self.not_at(until, Deadline::Outage(row.id.clone()));
+            self.cancel_deadline(until, Deadline::Outage(row.id.clone()));
         } else if self.outages.len() >= limits::OUTAGES {
             let why = format!("{} outages are active; end one first", limits::OUTAGES);
-            return Reply::Refused(Refusal::Conflict(why));
+            return Reply::Refused(Rejection::Conflict(why));
         }
-        self.at(row.until, Deadline::Outage(row.id.clone()));
+        self.set_deadline(row.until, Deadline::Outage(row.id.clone()));
         self.event(
             "outage.started",
             &row.id,
@@ -39,9 +39,9 @@ impl State {
 
     pub(crate) fn end_outage(&mut self, id: &str) -> Reply {
         let Some(row) = self.outages.remove(&id.to_owned()) else {
-            return Reply::Refused(Refusal::NotFound(format!("outage {id}")));
+            return Reply::Refused(Rejection::NotFound(format!("outage {id}")));
         };
-        self.not_at(row.until, Deadline::Outage(row.id));
+        self.cancel_deadline(row.until, Deadline::Outage(row.id));
         self.event("outage.ended", id, []);
         Reply::Done
     }
@@ -59,7 +59,7 @@ impl State {
         {
             return None;
         }
-        if matches!(destination, Destination::Extension(extension) if self.awaits_help(&(site.tenant.clone(), extension.clone())))
+        if matches!(destination, Destination::Extension(extension) if self.awaits_emergency_callback(&(site.tenant.clone(), extension.clone())))
         {
             return None;
         }
@@ -102,16 +102,16 @@ impl State {
     }
 
     /// The language in which a caller is offered a callback; `None` if none can be offered.
-    pub fn outage_offer(
+    pub fn outage_callback_language(
         &self,
         row: &OutageRow,
         from: &Caller,
         queue: &QueueName,
     ) -> Option<Language> {
-        let treatment = self.treatment(&(row.tenant.clone(), queue.clone()))?;
+        let treatment = self.queue_treatment(&(row.tenant.clone(), queue.clone()))?;
         let rule = treatment.callback.clone().unwrap_or_else(default_callback);
         let is_possible = self.callbacks.len() < limits::CALLBACKS
-            && self.can_be_dialled(&row.tenant, from, &rule);
+            && self.is_caller_dialable(&row.tenant, from, &rule);
         (row.callback && is_possible).then_some(treatment.language)
     }
 
@@ -124,7 +124,7 @@ impl State {
                 destination,
                 self.meta.now,
             )?;
-            Some(OutageHeard {
+            Some(OutageEncounter {
                 id: row.id.clone(),
                 queue,
             })
@@ -135,7 +135,7 @@ impl State {
     }
 
     /// True if a call hears a notice or an offer before it enters a queue.
-    pub(crate) fn outage_before_queue(&mut self, id: CallId, next: &Arriving) -> bool {
+    pub(crate) fn outage_before_queue(&mut self, id: CallId, next: &AwaitingAck) -> bool {
         let call = self.calls.get(&id).filter(|call| {
             call.transfers.is_empty()
                 && call.callback.is_none()
@@ -151,7 +151,7 @@ impl State {
                 (Some(&next.queue), true),
                 self.meta.now,
             )?;
-            Some(OutageHeard {
+            Some(OutageEncounter {
                 id: row.id.clone(),
                 queue: Some(next.queue.clone()),
             })
@@ -165,8 +165,8 @@ impl State {
     fn play_outage(
         &mut self,
         id: CallId,
-        heard: OutageHeard,
-        next: Option<Arriving>,
+        heard: OutageEncounter,
+        next: Option<AwaitingAck>,
     ) -> Option<()> {
         let (call, row) = (self.calls.get(&id)?, self.outages.get(&heard.id)?);
         let is_new = call
@@ -175,7 +175,7 @@ impl State {
             .is_none_or(|before| before.id != heard.id);
         let notice = is_new.then_some(row.notice);
         let queue = heard.queue.as_ref();
-        let offer = queue.and_then(|queue| self.outage_offer(row, &call.from, queue));
+        let offer = queue.and_then(|queue| self.outage_callback_language(row, &call.from, queue));
         let client = queue
             .and_then(|queue| self.site(&call.tenant)?.client_of_queue(queue))
             .cloned();
@@ -193,7 +193,7 @@ impl State {
         };
         let until = self.meta.now.plus(timeout_ms);
         let call = self.calls.get_mut(&id)?;
-        call.legs.first_mut()?.want = Desired::Answer;
+        call.legs.first_mut()?.want = DesiredLegState::Answer;
         call.client = call.client.take().or(client);
         call.outage = Some(heard);
         call.enter_outage(OutageNotice {
@@ -202,7 +202,7 @@ impl State {
             until,
             next,
         });
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
         Some(())
     }
 }

@@ -4,16 +4,16 @@
 //! Nothing is decided here: both follow from the facts by which `assign` decides.
 
 use crate::acd::agent::AgentState;
-use crate::acd::dispatch::{Pool, PoolId};
-use crate::acd::rules::queues::claim;
+use crate::acd::dispatch::{AgentPool, PoolId};
+use crate::acd::rules::queues::priority_factors;
 use crate::call::CallRow;
 use crate::ids::{AgentId, QueueName};
 use crate::limits;
-use crate::state::{Of, State};
+use crate::state::{State, TenantKey};
 
 /// Why a caller still waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Delay<'s> {
+pub enum LiveWaitReason<'s> {
     /// The call rings at this agent.
     Rings(&'s AgentId),
     /// The caller waits for this agent, who is in this state.
@@ -32,7 +32,7 @@ pub enum Delay<'s> {
     Unheard,
 }
 
-impl Delay<'_> {
+impl LiveWaitReason<'_> {
     /// The word in the interface.
     pub fn as_str(&self) -> &'static str {
         match self {
@@ -51,12 +51,12 @@ impl Delay<'_> {
 impl State {
     /// The callers who wait in a queue, in the order in which they are served if nobody comes who goes
     /// first.
-    pub fn next_served(&self, queue: &Of<QueueName>) -> Vec<&CallRow> {
+    pub fn callers_in_order(&self, queue: &TenantKey<QueueName>) -> Vec<&CallRow> {
         let Some(spec) = self.queue_spec(queue) else {
             return Vec::new();
         };
-        let waiting = self.waiting(queue).filter_map(|call| {
-            let claim = claim(call.visit.as_ref()?, spec);
+        let waiting = self.waiting_calls(queue).filter_map(|call| {
+            let claim = priority_factors(call.visit.as_ref()?, spec);
             Some((claim.precedence(self.meta.now), call))
         });
         let mut waiting: Vec<_> = waiting.collect();
@@ -66,48 +66,48 @@ impl State {
     }
 
     /// Why the caller of a call still waits; `None` if the call does not wait in a queue.
-    pub fn delay_of<'s>(&'s self, call: &'s CallRow) -> Option<Delay<'s>> {
+    pub fn live_wait_reason<'s>(&'s self, call: &'s CallRow) -> Option<LiveWaitReason<'s>> {
         let visit = call.visit.as_ref().filter(|_| call.is_waiting())?;
         if let Some(offer) = visit.offers.first() {
-            return Some(Delay::Rings(&offer.agent));
+            return Some(LiveWaitReason::Rings(&offer.agent));
         }
-        if call.unheard().is_some() {
-            return Some(Delay::Unheard);
+        if call.silent_guest_leg().is_some() {
+            return Some(LiveWaitReason::Unheard);
         }
         if let (Some(agent), Some(_)) = (&visit.preferred, visit.meant_until) {
             let row = self.agents.get(&(call.tenant.clone(), agent.clone()));
             let state = row.map_or(AgentState::SignedOut, |row| self.agent_state(row));
-            return Some(Delay::Kept(agent, state));
+            return Some(LiveWaitReason::Kept(agent, state));
         }
         let queue = (call.tenant.clone(), visit.queue.clone());
         let pool = self.dispatch.pool_of(&queue, visit.step);
         let pool = pool.and_then(|id: PoolId| self.dispatch.pool(id));
         let Some(pool) = pool else {
-            return Some(Delay::NobodyAtWork);
+            return Some(LiveWaitReason::NobodyAtWork);
         };
-        if self.suitable(pool, call.id).next().is_some() {
-            return Some(Delay::Turn);
+        if self.eligible_agents(pool, call.id).next().is_some() {
+            return Some(LiveWaitReason::Turn);
         }
         if !pool.ready.is_empty() {
             let is_skilled = self.skill_filter(pool, call.id);
             let has_skilled = pool.ready.iter().any(|(_, agent)| is_skilled(agent));
             return Some(if has_skilled {
-                Delay::Missed
+                LiveWaitReason::Missed
             } else {
-                Delay::Skills
+                LiveWaitReason::Skills
             });
         }
         Some(if self.has_free_unfit(pool) {
-            Delay::Skills
+            LiveWaitReason::Skills
         } else if pool.working.is_empty() {
-            Delay::NobodyAtWork
+            LiveWaitReason::NobodyAtWork
         } else {
-            Delay::NobodyFree
+            LiveWaitReason::NobodyFree
         })
     }
 
     /// True if an agent is free who serves the queue and lacks the skills.
-    fn has_free_unfit(&self, pool: &Pool) -> bool {
+    fn has_free_unfit(&self, pool: &AgentPool) -> bool {
         let mut unfit = pool.unfit.iter().take(limits::EXPLAINED_AGENTS);
         unfit.any(|agent| {
             let key = (pool.queue.0.clone(), agent.clone());

@@ -7,7 +7,7 @@
 use crate::call::{CallRow, Cause};
 use crate::ids::{CallId, Extension};
 use crate::limits;
-use crate::state::{Of, State};
+use crate::state::{State, TenantKey};
 
 impl Cause {
     /// The extension has as many calls in queues as it may (Q.850: service or option not available).
@@ -19,10 +19,14 @@ impl Cause {
 
 impl State {
     /// True if an extension has as many calls in queues as it may, `but` for one.
-    pub(crate) fn has_queued_enough(&self, key: &Of<Extension>, but: Option<CallId>) -> bool {
+    pub(crate) fn is_at_queued_call_limit(
+        &self,
+        key: &TenantKey<Extension>,
+        but: Option<CallId>,
+    ) -> bool {
         let is_own = |call: &&CallRow| {
             let is_served = call.visit.is_some() && !call.is_over() && Some(call.id) != but;
-            is_served && self.served(call).extension.as_ref() == Some(&key.1)
+            is_served && self.served_party(call).extension.as_ref() == Some(&key.1)
         };
         let calls = self.occupied.get(key).into_iter().flatten();
         let calls = calls.filter_map(|call| self.calls.get(call));
@@ -30,12 +34,12 @@ impl State {
     }
 
     /// The same for the party of a call that is led to a queue.
-    pub(crate) fn queues_too_often(&self, id: CallId) -> bool {
+    pub(crate) fn exceeds_queued_call_limit(&self, id: CallId) -> bool {
         let call = self.calls.get(&id);
         let party = call.and_then(|call| {
-            let extension = self.served(call).extension?;
+            let extension = self.served_party(call).extension?;
             Some((call.tenant.clone(), extension))
         });
-        party.is_some_and(|key| self.has_queued_enough(&key, Some(id)))
+        party.is_some_and(|key| self.is_at_queued_call_limit(&key, Some(id)))
     }
 }

@@ -3,15 +3,15 @@
 //! They seek an agent as soon as something has come from them: the owner of the call says so. From a *silent* stranger
 //! nothing has come yet.
 
-use crate::call::{CallRow, Stranger};
+use crate::call::{CallRow, GuestState};
 use crate::ids::{CallId, LegId, QueueName};
 use crate::limits;
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, State, TenantKey};
 
 impl State {
     /// By how much the priority of a caller is lowered in a queue. It is as much as callers gain there until they
     /// are overtaken by nobody: until then, all others of the same priority are served before a stranger.
-    pub(crate) fn put_back(&self, id: CallId, queue: &QueueName) -> i64 {
+    pub(crate) fn guest_priority_penalty(&self, id: CallId, queue: &QueueName) -> i64 {
         let call = self.calls.get(&id).filter(|call| call.stranger.is_some());
         let spec = call.and_then(|call| self.queue_spec(&(call.tenant.clone(), queue.clone())));
         spec.map_or(0, |spec| {
@@ -22,7 +22,7 @@ impl State {
     }
 
     /// False for a stranger who is one too many of these in a queue.
-    pub(crate) fn has_room_for_stranger(&self, id: CallId, queue: &Of<QueueName>) -> bool {
+    pub(crate) fn has_guest_capacity(&self, id: CallId, queue: &TenantKey<QueueName>) -> bool {
         let call = self.calls.get(&id);
         if call.is_none_or(|call| call.stranger.is_none()) {
             return true;
@@ -33,27 +33,34 @@ impl State {
             let most = usize::try_from(*most).unwrap_or(usize::MAX);
             most.div_ceil(2).min(limits::STRANGERS_PER_QUEUE)
         });
-        let strangers = self.waiting(queue).filter(|call| call.stranger.is_some());
+        let strangers = self
+            .waiting_calls(queue)
+            .filter(|call| call.stranger.is_some());
         strangers.count() <= part
     }
 
     /// A caller waits in a queue: sets when it is looked whether anything has come, if that is a silent stranger.
-    pub(crate) fn await_sound(&mut self, id: CallId) {
-        if self.calls.get(&id).and_then(CallRow::unheard).is_some() {
+    pub(crate) fn arm_guest_media_timer(&mut self, id: CallId) {
+        if self
+            .calls
+            .get(&id)
+            .and_then(CallRow::silent_guest_leg)
+            .is_some()
+        {
             for wait_ms in [limits::SILENT_LOOK_MS, limits::UNHEARD_MS] {
-                self.at(self.meta.now.plus(wait_ms), Deadline::Call(id));
+                self.set_deadline(self.meta.now.plus(wait_ms), Deadline::Call(id));
             }
         }
     }
 
     /// Something has come from the far end of a leg: if that is a stranger, agents may be rung now.
-    pub(crate) fn leg_heard(&mut self, id: CallId, leg: LegId) {
+    pub(crate) fn leg_media_received(&mut self, id: CallId, leg: LegId) {
         let call = self.calls.get(&id);
-        if call.and_then(CallRow::unheard) != Some(leg) {
+        if call.and_then(CallRow::silent_guest_leg) != Some(leg) {
             return;
         }
         if let Some(call) = self.calls.get_mut(&id) {
-            call.stranger = Some(Stranger::Heard);
+            call.stranger = Some(GuestState::Heard);
         }
         self.batch.own_crm.released.push(id);
     }

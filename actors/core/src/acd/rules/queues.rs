@@ -2,30 +2,30 @@
 //! agents who may serve them.
 
 use crate::acd::agent::AgentState;
-use crate::acd::assignment::{Claim, Turn, beginning};
+use crate::acd::assignment::{AgentRank, PriorityFactors, random_start};
 use crate::acd::callback::CallbackRow;
-use crate::acd::dispatch::{Dispatch, Pool, Search, Seeker};
+use crate::acd::dispatch::{AgentPool, AgentSearch, Dispatch, RoutingRequest};
 use crate::acd::skill::SkillRule;
-use crate::acd::waiting_line::Line;
-use crate::call::{CallRow, PassedOver, Visit};
+use crate::acd::waiting_line::WaitingLine;
+use crate::call::{CallRow, QueueEntry, SkippedAgent};
 use crate::ids::{AgentId, CallId, InteractionId, QueueName};
 use crate::operations::event::Value;
 use crate::site::{QueueSpec, Strategy};
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, State, TenantKey};
 
 impl State {
     /// Place of a waiting call in its queue, from 1: behind the callers and the callbacks
     /// that are served before it, if nobody comes who goes first.
-    pub fn position(&self, call: &CallRow) -> Option<u64> {
+    pub fn queue_position(&self, call: &CallRow) -> Option<u64> {
         let visit = call.visit.as_ref().filter(|_| call.is_waiting())?;
         let queue = (call.tenant.clone(), visit.queue.clone());
-        let claim = claim(visit, self.queue_spec(&queue)?);
-        let ahead = |line: &Line| line.ahead(visit.priority, &claim, self.meta.now);
+        let claim = priority_factors(visit, self.queue_spec(&queue)?);
+        let ahead = |line: &WaitingLine| line.count_ahead(visit.priority, &claim, self.meta.now);
         let callers = ahead(self.lines.get(&queue)?);
         // Outside their hours callbacks take no turn.
-        let line = self.callback_index.line(&queue);
+        let line = self.callback_index.waiting_line(&queue);
         let callbacks = line
-            .filter(|_| self.calls_back_now(&queue))
+            .filter(|_| self.is_callback_window_open(&queue))
             .map_or(0, ahead);
         u64::try_from(callers + callbacks)
             .ok()
@@ -33,44 +33,48 @@ impl State {
     }
 
     /// A queue's part of the site.
-    pub(crate) fn queue_spec(&self, queue: &Of<QueueName>) -> Option<&QueueSpec> {
+    pub(crate) fn queue_spec(&self, queue: &TenantKey<QueueName>) -> Option<&QueueSpec> {
         self.site(&queue.0)?.queues.get(&queue.1)
     }
 
     /// Where a queued call or conversation seeks an agent.
-    pub(crate) fn seeker_for(
+    pub(crate) fn routing_request_for(
         &self,
-        visit: &Visit,
-        queue: &Of<QueueName>,
+        visit: &QueueEntry,
+        queue: &TenantKey<QueueName>,
         dispatch: &Dispatch,
-    ) -> Option<Seeker> {
+    ) -> Option<RoutingRequest> {
         let spec = self.queue_spec(queue)?;
         let search = match (&visit.preferred, visit.meant_until) {
-            (Some(agent), Some(_)) => Search::Agent((queue.0.clone(), agent.clone())),
-            _ => Search::Pool(dispatch.pool_of(queue, visit.step)?),
+            (Some(agent), Some(_)) => AgentSearch::Agent((queue.0.clone(), agent.clone())),
+            _ => AgentSearch::Pool(dispatch.pool_of(queue, visit.step)?),
         };
-        Some(Seeker {
+        Some(RoutingRequest {
             search,
-            claim: claim(visit, spec),
+            claim: priority_factors(visit, spec),
         })
     }
 
-    pub(crate) fn visit_mut(&mut self, call: CallId) -> Option<&mut Visit> {
+    pub(crate) fn queue_entry_mut(&mut self, call: CallId) -> Option<&mut QueueEntry> {
         self.calls.get_mut(&call)?.visit.as_mut()
     }
 
     /// The callback that seeks an agent under this id; `None` if that is a caller.
-    pub(crate) fn callback_in_turn(&self, seeker: CallId) -> Option<&CallbackRow> {
-        self.callbacks.get(&seeker).filter(|row| !row.is_resting())
+    pub(crate) fn queued_callback(&self, seeker: CallId) -> Option<&CallbackRow> {
+        self.callbacks.get(&seeker).filter(|row| !row.is_dormant())
     }
 
     /// Agents who missed a caller, or did not take a callback.
-    pub(crate) fn passed_over(&self, seeker: CallId) -> &[PassedOver] {
-        if let Some(row) = self.callback_in_turn(seeker) {
+    pub(crate) fn skipped_agents(&self, seeker: CallId) -> &[SkippedAgent] {
+        if let Some(row) = self.queued_callback(seeker) {
             return &row.passed_over;
         }
         let visit = self.calls.get(&seeker).and_then(|row| row.visit.as_ref());
-        let visit = visit.or_else(|| self.conversations.get(&InteractionId(seeker.0))?.visit());
+        let visit = visit.or_else(|| {
+            self.conversations
+                .get(&InteractionId(seeker.0))?
+                .queue_entry()
+        });
         visit.map_or(&[], |visit| &visit.passed_over)
     }
 
@@ -78,16 +82,16 @@ impl State {
     /// rule relaxes, and while nobody at work has it, so that it never strands a caller.
     pub(crate) fn skill_filter<'s>(
         &'s self,
-        pool: &'s Pool,
+        pool: &'s AgentPool,
         seeker: CallId,
     ) -> impl Fn(&AgentId) -> bool + 's {
-        let callback = self.callback_in_turn(seeker).map(|row| &row.data);
+        let callback = self.queued_callback(seeker).map(|row| &row.data);
         let data = callback.or_else(|| Some(&self.calls.get(&seeker)?.data));
         let fits = move |rule: &SkillRule, agent: &AgentId| {
             let spec = self
                 .site(&pool.queue.0)
                 .and_then(|site| site.agents.get(agent));
-            spec.is_some_and(|spec| rule.fits(&spec.skills))
+            spec.is_some_and(|spec| rule.matches(&spec.skills))
         };
         let rule = data.map(|data| &data.skill).filter(|rule| {
             **rule != SkillRule::Anyone
@@ -99,17 +103,17 @@ impl State {
 
     /// Ready members of a pool who may be offered this caller or callback, in the order of
     /// asking.
-    pub(crate) fn suitable<'s>(
+    pub(crate) fn eligible_agents<'s>(
         &'s self,
-        pool: &'s Pool,
+        pool: &'s AgentPool,
         seeker: CallId,
     ) -> impl Iterator<Item = &'s AgentId> {
         let begin = match pool.strategy {
-            Strategy::Random => beginning(self.meta.index, seeker.0),
-            _ => Turn(0, 0),
+            Strategy::Random => random_start(self.meta.index, seeker.0),
+            _ => AgentRank(0, 0),
         };
         let from = (begin, AgentId::from(""));
-        let passed_over = self.passed_over(seeker);
+        let passed_over = self.skipped_agents(seeker);
         let missed_by = move |agent: &AgentId| passed_over.iter().find(|one| one.agent == *agent);
         let is_skilled = self.skill_filter(pool, seeker);
         // Agents who missed the caller are asked again only when every agent at work has done so.
@@ -132,7 +136,7 @@ impl State {
     }
 
     /// True when an agent is ready at this very time: bindings may have ended since.
-    pub(crate) fn is_ready_now(&self, key: &Of<AgentId>) -> bool {
+    pub(crate) fn is_ready_now(&self, key: &TenantKey<AgentId>) -> bool {
         self.agents
             .get(key)
             .is_some_and(|agent| self.agent_state(agent) == AgentState::Ready)
@@ -140,7 +144,7 @@ impl State {
 
     /// Stops keeping a caller for a preferred agent who may no longer serve the caller: a step of
     /// the queue's rule or another site may ask for other skills.
-    pub(crate) fn keep_only_for_who_may_serve(&mut self, call: CallId) {
+    pub(crate) fn drop_ineligible_preference(&mut self, call: CallId) {
         let Some(row) = self.calls.get(&call) else {
             return;
         };
@@ -161,14 +165,14 @@ impl State {
         if serves {
             return;
         }
-        if let Some(visit) = self.visit_mut(call) {
+        if let Some(visit) = self.queue_entry_mut(call) {
             visit.meant_until = None;
         }
     }
 
     /// Takes the steps of the queue's rule that the wait has reached, and sets the
     /// deadline of the next one.
-    pub(crate) fn take_steps(&mut self, call: CallId) {
+    pub(crate) fn advance_rule_steps(&mut self, call: CallId) {
         let now = self.meta.now;
         let Some(row) = self.calls.get(&call).filter(|row| row.is_waiting()) else {
             return;
@@ -185,22 +189,22 @@ impl State {
         let rule = spec.skills_at(step).to_string();
         let changed = step != visit.step;
         if let Some(due) = next {
-            self.at(due, Deadline::Call(call));
+            self.set_deadline(due, Deadline::Call(call));
         }
         if !changed {
             return;
         }
-        if let Some(visit) = self.visit_mut(call) {
+        if let Some(visit) = self.queue_entry_mut(call) {
             visit.step = step;
         }
-        self.keep_only_for_who_may_serve(call);
+        self.drop_ineligible_preference(call);
         let step = u64::try_from(step).unwrap_or(u64::MAX);
         let fields = [("step", Value::from(step)), ("skills", rule.into())];
         self.event("call.relaxed", call, fields);
     }
 
     /// True when customers of a queue may be called back now, as far as that was noted.
-    pub fn calls_back_now(&self, queue: &Of<QueueName>) -> bool {
+    pub fn is_callback_window_open(&self, queue: &TenantKey<QueueName>) -> bool {
         let rule = self.queue_spec(queue);
         if rule.is_some_and(|spec| spec.treatment.callback.is_none()) {
             // Callbacks from outage mode need no settings. All others of this queue are suspended.
@@ -218,8 +222,8 @@ impl State {
 }
 
 /// The facts that decide a caller's turn in a queue.
-pub(crate) fn claim(visit: &Visit, spec: &QueueSpec) -> Claim {
-    Claim {
+pub(crate) fn priority_factors(visit: &QueueEntry, spec: &QueueSpec) -> PriorityFactors {
+    PriorityFactors {
         order: visit.order,
         entered_at: visit.since,
         weight: spec.weight.saturating_add(visit.priority),

@@ -1,11 +1,11 @@
 //! Agents who receive a queue or campaign call without becoming its agent, because they join a conference or are busy
 //! with another call. They get an answer, talk time and wrap-up like an agent who takes it over (`agent_transfer`).
 
-use crate::acd::agent::Activity;
+use crate::acd::agent::AgentActivity;
 use crate::call::{CallRow, LegRole, LegRow};
 use crate::ids::{AgentId, CallId, LegId};
 use crate::pbx::transfer::ReceivingAgent;
-use crate::state::{Of, State};
+use crate::state::{State, TenantKey};
 use crate::statistics::tally::Fact;
 use crate::time::TimeMs;
 
@@ -13,7 +13,7 @@ impl CallRow {
     /// True for the customer's leg in a queue or campaign call.
     pub(crate) fn is_acd_customer(&self, leg: &LegRow) -> bool {
         let is_acd = self.task.is_some() || self.attribution().queue().is_some();
-        is_acd && (self.was_served(leg) || matches!(leg.role, LegRole::Trunk(..)))
+        is_acd && (self.is_queue_caller(leg) || matches!(leg.role, LegRole::Trunk(..)))
     }
 }
 
@@ -21,7 +21,7 @@ impl State {
     /// Attributes a call to the agent who is signed in at this leg, if the leg now talks with the customer.
     pub(crate) fn add_receiver(&mut self, id: CallId, leg: LegId) -> Option<()> {
         let call = self.calls.get(&id).filter(|_| self.has_level(3))?;
-        let row = call.leg(leg).filter(|row| !call.was_served(row))?;
+        let row = call.leg(leg).filter(|row| !call.is_queue_caller(row))?;
         let is_new = call.receivers.iter().all(|receiver| receiver.leg != leg);
         if !is_new
             || !call.peers(leg).any(|peer| call.is_acd_customer(peer))
@@ -42,7 +42,7 @@ impl State {
     }
 
     /// Counts an answer for the agent only: the queue has counted the first one.
-    pub(crate) fn count_received(&mut self, id: CallId, key: &Of<AgentId>) {
+    pub(crate) fn count_received(&mut self, id: CallId, key: &TenantKey<AgentId>) {
         if let Some(agent) = self.agents.get_mut(key) {
             agent.calls += 1;
             agent.missed = 0;
@@ -52,7 +52,7 @@ impl State {
             in_target: true,
         };
         self.count_agent(key, fact);
-        self.note_counted(id, None, Some(&key.1), fact);
+        self.attach_fact(id, None, Some(&key.1), fact);
     }
 
     /// Removes the receiver at this leg, if there is one, and counts the talk time up to `until`.
@@ -84,7 +84,7 @@ impl State {
             hold_ms: 0,
         };
         self.count_agent(&key, fact);
-        self.note_counted(id, None, Some(&key.1), fact);
+        self.attach_fact(id, None, Some(&key.1), fact);
         Some(receiver)
     }
 
@@ -104,13 +104,13 @@ impl State {
                 if let Some(key) = key {
                     self.interrupt_wrap_up(&key, id);
                 }
-                self.direct_talk_over(id, leg);
+                self.direct_call_ended(id, leg);
             }
         }
     }
 
     /// True if an agent is on a campaign call other than `id`, which leaves the agent's activity idle.
-    pub(crate) fn has_other_campaign_call(&self, key: &Of<AgentId>, id: CallId) -> bool {
+    pub(crate) fn has_other_campaign_call(&self, key: &TenantKey<AgentId>, id: CallId) -> bool {
         let extension = self
             .agents
             .get(key)
@@ -123,17 +123,17 @@ impl State {
     }
 
     /// Ends an agent's wrap-up, if there is one, because that of the call `id` begins.
-    fn interrupt_wrap_up(&mut self, key: &Of<AgentId>, id: CallId) -> Option<()> {
-        if !matches!(self.agents.get(key)?.activity, Activity::WrapUp(_)) {
+    fn interrupt_wrap_up(&mut self, key: &TenantKey<AgentId>, id: CallId) -> Option<()> {
+        if !matches!(self.agents.get(key)?.activity, AgentActivity::WrapUp(_)) {
             return None;
         }
-        self.count_time(key);
+        self.count_agent_time(key);
         let agent = self.agents.get_mut(key)?;
-        agent.activity = Activity::Idle;
+        agent.activity = AgentActivity::Idle;
         agent.workplace.last.take_if(|previous| previous.call == id);
         let previous = agent.workplace.last.as_ref().map(|previous| previous.call);
         self.batch.own_crm.wrapped_up.extend(previous);
-        self.outcome_missing(key);
+        self.record_missing_outcome(key);
         Some(())
     }
 
@@ -143,16 +143,17 @@ impl State {
             (call.tenant.clone(), receiver.agent.clone()),
             receiver.queue.as_ref(),
         );
-        let mut last = self.last_talk(&key, call, (queue, self.wrap_up_ms(&key, call, queue)));
+        let mut last =
+            self.build_last_talk(&key, call, (queue, self.wrap_up_ms(&key, call, queue)));
         self.interrupt_wrap_up(&key, id);
         let agent = self.agents.get_mut(&key)?;
-        if agent.activity == Activity::Idle {
+        if agent.activity == AgentActivity::Idle {
             self.begin_wrap_up(&key, last);
         } else {
             // The other call goes on, so the outcome is optional.
             last.awaits_outcome = false;
             agent.workplace.last = Some(last);
-            self.look_at_draft(&key);
+            self.mark_draft_pending(&key);
         }
         Some(())
     }

@@ -5,7 +5,7 @@
 //! kept for somebody else. The kept place decides about turn and score only: figures and records count
 //! each call from its own entry.
 
-use crate::acd::saved_position::{PlaceKey, PlaceRow, known_by};
+use crate::acd::saved_position::{SavedPositionKey, SavedPositionRow, redial_number};
 use crate::ids::{CallId, QueueName};
 use crate::limits;
 use crate::operations::event::Value;
@@ -15,11 +15,12 @@ use crate::time::TimeMs;
 impl State {
     /// A caller has left the queue without an answer: the place is kept for a while. Of two calls
     /// from one number the better place is kept.
-    pub(crate) fn keep_place(&mut self, id: CallId) {
+    pub(crate) fn save_position(&mut self, id: CallId) {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
-        let (Some(visit), Some(number)) = (&call.visit, known_by(&self.served(call))) else {
+        let (Some(visit), Some(number)) = (&call.visit, redial_number(&self.served_party(call)))
+        else {
             return;
         };
         let spec = self.queue_spec(&(call.tenant.clone(), visit.queue.clone()));
@@ -29,7 +30,7 @@ impl State {
         else {
             return;
         };
-        let mut row = PlaceRow {
+        let mut row = SavedPositionRow {
             tenant: call.tenant.clone(),
             queue: visit.queue.clone(),
             number,
@@ -47,17 +48,21 @@ impl State {
             None => {}
         }
         let deadline = Deadline::Place(key.0.clone(), key.1.clone(), key.2.clone());
-        self.at(row.until, deadline);
+        self.set_deadline(row.until, deadline);
         self.places.insert(row);
     }
 
     /// Removes the place kept for this call and returns it, with the time from which the wait counts.
-    pub(crate) fn take_place(&mut self, id: CallId, queue: &QueueName) -> Option<(u64, TimeMs)> {
+    pub(crate) fn take_saved_position(
+        &mut self,
+        id: CallId,
+        queue: &QueueName,
+    ) -> Option<(u64, TimeMs)> {
         let call = self.calls.get(&id)?;
         let key = (
             call.tenant.clone(),
             queue.clone(),
-            known_by(&self.served(call))?,
+            redial_number(&self.served_party(call))?,
         );
         let row = self.places.remove(&key)?;
         if row.until <= self.meta.now {
@@ -72,15 +77,15 @@ impl State {
     }
 
     /// A place may have been kept long enough.
-    pub(crate) fn place_due(&mut self, key: PlaceKey) {
-        let over = |row: &PlaceRow| row.until <= self.meta.now;
+    pub(crate) fn saved_position_due(&mut self, key: SavedPositionKey) {
+        let over = |row: &SavedPositionRow| row.until <= self.meta.now;
         if self.places.get(&key).is_some_and(over) {
             self.places.remove(&key);
         }
     }
 
     /// Says what is broken about kept places.
-    pub(crate) fn check_places(&self, broken: &mut Vec<String>) {
+    pub(crate) fn check_saved_positions(&self, broken: &mut Vec<String>) {
         for row in self.places.values() {
             let queue = (row.tenant.clone(), row.queue.clone());
             let places = self.waiting.get(&queue);

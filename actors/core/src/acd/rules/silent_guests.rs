@@ -1,11 +1,11 @@
 //! Strangers in queues from whom nothing has come get only what the other callers leave over.
 
-use crate::acd::agent::Activity;
-use crate::acd::dispatch::Search;
-use crate::call::{CallRow, Cause, Disposition, Visit};
+use crate::acd::agent::AgentActivity;
+use crate::acd::dispatch::AgentSearch;
+use crate::call::{CallRow, Cause, Disposition, QueueEntry};
 use crate::ids::{AgentId, CallId, QueueName};
 use crate::limits;
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, State, TenantKey};
 use crate::time::TimeMs;
 
 impl State {
@@ -15,7 +15,7 @@ impl State {
     ///
     /// This runs when all other callers have been served, so an agent who is free then is left over. True if
     /// anything has changed.
-    pub(crate) fn serve_silent(&mut self) -> bool {
+    pub(crate) fn assign_silent_guests(&mut self) -> bool {
         let mut has_changed = false;
         for id in std::mem::take(&mut self.batch.silent) {
             has_changed |= self.look_at_silent(id);
@@ -26,7 +26,7 @@ impl State {
     fn look_at_silent(&mut self, id: CallId) -> bool {
         let now = self.meta.now;
         let call = self.calls.get(&id).filter(|call| call.is_waiting());
-        let Some(call) = call.filter(|call| call.unheard().is_some()) else {
+        let Some(call) = call.filter(|call| call.silent_guest_leg().is_some()) else {
             return false;
         };
         let Some(visit) = &call.visit else {
@@ -46,12 +46,12 @@ impl State {
         // All are looked at together, so that many of them cost no more entries of the log than one.
         let pause_ms = limits::SILENT_LOOK_MS;
         let next = TimeMs(now.0 - now.0 % pause_ms + pause_ms);
-        self.at(next, Deadline::Call(id));
+        self.set_deadline(next, Deadline::Call(id));
         let free = left_over.filter(|_| !self.serves_silent(&queue));
         let Some((search, agents)) = free else {
             return false;
         };
-        self.offer(id, &search, &agents);
+        self.offer_call(id, &search, &agents);
         true
     }
 
@@ -59,28 +59,31 @@ impl State {
     fn left_over_for(
         &self,
         call: &CallRow,
-        visit: &Visit,
-        queue: &Of<QueueName>,
-    ) -> Option<(Search, Vec<AgentId>)> {
-        let silent = self.waiting(queue).filter(|call| call.unheard().is_some());
+        visit: &QueueEntry,
+        queue: &TenantKey<QueueName>,
+    ) -> Option<(AgentSearch, Vec<AgentId>)> {
+        let silent = self
+            .waiting_calls(queue)
+            .filter(|call| call.silent_guest_leg().is_some());
         let mut unrung = silent.filter(|call| {
             let visit = call.visit.as_ref();
             visit.is_some_and(|visit| visit.offers.is_empty())
         });
         unrung.next().filter(|next| next.id == call.id)?;
-        let search = Search::Pool(self.dispatch.pool_of(queue, visit.step)?);
-        let agents = self.choose(&search, call.id);
+        let search = AgentSearch::Pool(self.dispatch.pool_of(queue, visit.step)?);
+        let agents = self.select_agents(&search, call.id);
         (!agents.is_empty()).then_some((search, agents))
     }
 
     /// True while a silent stranger of a queue rings at an agent or talks with one.
-    fn serves_silent(&self, queue: &Of<QueueName>) -> bool {
+    fn serves_silent(&self, queue: &TenantKey<QueueName>) -> bool {
         self.agents.values().any(|agent| {
-            let (Activity::Offered(call) | Activity::Talking(call)) = &agent.activity else {
+            let (AgentActivity::Offered(call) | AgentActivity::Talking(call)) = &agent.activity
+            else {
                 return false;
             };
             let call = self.calls.get(call).filter(|call| call.tenant == queue.0);
-            let silent = call.filter(|call| call.unheard().is_some());
+            let silent = call.filter(|call| call.silent_guest_leg().is_some());
             let visit = silent.and_then(|call| call.visit.as_ref());
             visit.is_some_and(|visit| visit.queue == queue.1)
         })

@@ -7,14 +7,14 @@
 use crate::acd::survey::Survey;
 use crate::call::{CallRow, Cause, LegRole, LegRow};
 use crate::ids::{CallId, LegId, QueueName};
-use crate::pbx::transfer::{Progress, Transfer};
+use crate::pbx::transfer::{Transfer, TransferProgress};
 use crate::site::Script;
 use crate::state::State;
 
 impl State {
     /// The queue whose caller is asked about the talk when this leg of an agent ends with `cause`, and the flow
     /// with the questions. `None` if no questions follow.
-    pub fn asks_after(
+    pub fn survey_after(
         &self,
         call: &CallRow,
         leg: LegId,
@@ -24,7 +24,7 @@ impl State {
         if call.survey.is_some() || !has_hung_up {
             return None;
         }
-        let queue = call.queue_behind(leg)?;
+        let queue = call.origin_queue(leg)?;
         let site = self.site(&call.tenant)?;
         let flow = site.queues.get(queue)?.survey.as_ref()?;
         let is_there = site.flows.contains_key(flow);
@@ -33,10 +33,10 @@ impl State {
 
     /// The leg of a party that talked has ended. True if it was an agent's who has hung up, and the caller
     /// now hears the questions of the queue.
-    pub(crate) fn begins_survey(&mut self, id: CallId, leg: &LegRow) -> bool {
+    pub(crate) fn try_start_survey(&mut self, id: CallId, leg: &LegRow) -> bool {
         let now = self.meta.now;
         let call = self.calls.get(&id).zip(leg.cause);
-        let asked = call.and_then(|(call, cause)| self.asks_after(call, leg.id, cause));
+        let asked = call.and_then(|(call, cause)| self.survey_after(call, leg.id, cause));
         let (Some((queue, script)), LegRole::Agent(agent)) = (asked, &leg.role) else {
             return false;
         };
@@ -55,14 +55,14 @@ impl State {
             by: agent.to_string(),
             to: script.to_string(),
             at: now,
-            progress: Progress::Rings,
+            progress: TransferProgress::Rings,
             since: now,
             talk: None,
             consult: None,
             asks_first: false,
         });
-        self.let_transferrer_go(id);
-        if let Some(ending) = self.come_to_script(id, script) {
+        self.release_transferor(id);
+        if let Some(ending) = self.enter_ivr(id, script) {
             self.clear_call(id, ending);
         }
         true

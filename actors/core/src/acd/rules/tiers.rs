@@ -2,7 +2,7 @@
 //!
 //! No tier keeps others waiting for ever: a caller who has waited as long as the queue lets others go first
 //! (`QueueSpec::age_max_ms`) is served before everybody who came later, whatever the tier
-//! ([`Claim`](crate::acd::assignment::Claim)).
+//! ([`Claim`](crate::acd::assignment::PriorityFactors)).
 
 use crate::call::CallRow;
 use crate::ids::{AgentId, BlobId, CallId, QueueName};
@@ -34,7 +34,7 @@ impl State {
     }
 
     /// So long a customer waits for the own agent before others may serve, ms, if the tier says so.
-    pub(crate) fn own_agent_ms(&self, call: &CallRow) -> Option<u64> {
+    pub(crate) fn preferred_agent_wait_ms(&self, call: &CallRow) -> Option<u64> {
         self.tier_of(call)?.own_agent_ms
     }
 
@@ -62,7 +62,7 @@ impl State {
 
     /// Keeps a caller for an agent for a while, if the queue grants that and the agent is at work
     /// and may serve; false if not.
-    pub(crate) fn keep_for(&mut self, call: CallId, agent: &AgentId) -> bool {
+    pub(crate) fn reserve_for_agent(&mut self, call: CallId, agent: &AgentId) -> bool {
         let now = self.meta.now;
         let Some(row) = self.calls.get(&call) else {
             return false;
@@ -72,7 +72,7 @@ impl State {
         };
         let queue = (row.tenant.clone(), visit.queue.clone());
         let of_queue = || self.queue_spec(&queue).map_or(0, |spec| spec.sticky_ms);
-        let sticky_ms = self.own_agent_ms(row).unwrap_or_else(of_queue);
+        let sticky_ms = self.preferred_agent_wait_ms(row).unwrap_or_else(of_queue);
         let pool = self.dispatch.pool_of(&queue, visit.step);
         let serves = pool
             .and_then(|pool| self.dispatch.pool(pool))
@@ -83,10 +83,10 @@ impl State {
             return false;
         }
         let until = now.plus(sticky_ms);
-        if let Some(visit) = self.visit_mut(call) {
+        if let Some(visit) = self.queue_entry_mut(call) {
             visit.meant_until = Some(until);
         }
-        self.at(until, Deadline::Call(call));
+        self.set_deadline(until, Deadline::Call(call));
         true
     }
 }

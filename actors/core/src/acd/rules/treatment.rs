@@ -1,18 +1,18 @@
 //! Waiting callers: the announcements they hear, the keys that mean something to them, and their estimated wait.
 
-use crate::acd::estimator::{Ahead, WaitEstimator};
-use crate::acd::saved_position::ahead as count_ahead;
+use crate::acd::estimator::{WaitEstimator, WaitInputs};
+use crate::acd::saved_position::count_ahead;
 use crate::call::CallRow;
 use crate::ids::{AgentId, BlobId, CallId, GroupName, QueueName};
-use crate::ivr::speech::{Announcement, Key, Language, QueueAnnouncement};
+use crate::ivr::speech::{Announcement, DtmfDigit, Language, QueueAnnouncement};
 use crate::limits;
 use crate::site::{Site, Target, Treatment};
-use crate::state::{Of, State};
+use crate::state::{State, TenantKey};
 use crate::statistics::tally::Subject;
 
 impl State {
     /// How a queue treats the callers who wait in it.
-    pub(crate) fn treatment(&self, key: &Of<QueueName>) -> Option<&Treatment> {
+    pub(crate) fn queue_treatment(&self, key: &TenantKey<QueueName>) -> Option<&Treatment> {
         let spec = self.site(&key.0)?.queues.get(&key.1)?;
         Some(&spec.treatment)
     }
@@ -24,12 +24,12 @@ impl State {
     }
 
     /// The announcement that agents hear before they hear a caller of the queue.
-    pub(crate) fn announcement_of(&self, queue: &Of<QueueName>) -> Option<BlobId> {
+    pub(crate) fn whisper_announcement(&self, queue: &TenantKey<QueueName>) -> Option<BlobId> {
         self.queue_spec(queue)?.agent_announcement
     }
 
     /// Pause between two announcements to this waiting caller, ms; `None` = none are made.
-    pub fn announce_every(&self, call: &CallRow) -> Option<u64> {
+    pub fn announcement_interval_ms(&self, call: &CallRow) -> Option<u64> {
         let pause = self.treatment_of(call)?.announce_ms;
         (pause > 0).then_some(pause)
     }
@@ -39,10 +39,10 @@ impl State {
         let treatment = self.treatment_of(call)?;
         let visit = call.visit.as_ref()?;
         let queue = (call.tenant.clone(), visit.queue.clone());
-        let place = self.position(call)?;
+        let place = self.queue_position(call)?;
         let wait_ms = treatment
             .expected_wait
-            .then(|| self.expected_ms(&queue, visit.order, place))
+            .then(|| self.estimated_wait_ms(&queue, visit.order, place))
             .flatten();
         let minutes = wait_ms.map(|ms| (ms + 30_000) / 60_000);
         let content = QueueAnnouncement {
@@ -59,24 +59,24 @@ impl State {
 
     /// True when a key means something now: to the queue of this waiting caller, or because it refuses
     /// the recording, skips in one that is played, or ends a message.
-    pub fn key_means(&self, call: &CallRow, key: Key) -> bool {
+    pub fn accepts_dtmf(&self, call: &CallRow, key: DtmfDigit) -> bool {
         let means = |treatment: &Treatment| {
             treatment.advert.is_some_and(|(own, _)| own == key)
                 || treatment.exit.as_ref().is_some_and(|(own, _)| *own == key)
         };
-        self.may_refuse(call, key)
-            || call.key_skips(key)
+        self.is_recording_opt_out_digit(call, key)
+            || call.is_seek_digit(key)
             || call.ends_training_reply(key)
             || call.accepts_outage_callback(key)
             || call.accepts_opt_out(key)
-            || call.dials_preview(key)
-            || call.plays_message()
+            || call.is_preview_dial_digit(key)
+            || call.is_voicemail_preview()
             || self.treatment_of(call).is_some_and(means)
             || self.callback_rule(call).is_some_and(|rule| rule.key == key)
     }
 
     /// The key that takes a callback, once this caller has waited long enough for it.
-    fn callback_offered(&self, call: &CallRow) -> Option<Key> {
+    fn callback_offered(&self, call: &CallRow) -> Option<DtmfDigit> {
         let rule = self.callback_rule(call)?;
         let waited_ms = self.meta.now.since(call.visit.as_ref()?.entered_at);
         (waited_ms >= rule.after_ms).then_some(rule.key)
@@ -86,18 +86,23 @@ impl State {
     /// [`WaitEstimator::expected_ms`] works it out. Callers who came earlier to other queues count in
     /// proportion to the agents that serve both. `None` before the first call is over or while
     /// nobody is at work.
-    pub fn expected_ms(&self, queue: &Of<QueueName>, order: u64, place: u64) -> Option<u64> {
+    pub fn estimated_wait_ms(
+        &self,
+        queue: &TenantKey<QueueName>,
+        order: u64,
+        place: u64,
+    ) -> Option<u64> {
         let estimator = self.estimator(queue)?;
         let cycle_ms = estimator.cycle_ms()?;
         let first = self.dispatch.pool_of(queue, 0)?;
         let pool = self.dispatch.pool(first)?;
-        let mut ahead = Ahead {
+        let mut ahead = WaitInputs {
             turns_milli: place.saturating_mul(1_000),
             work_ms: place.saturating_mul(cycle_ms),
             agents: u64::try_from(pool.working.len()).ok()?,
             ready: u64::try_from(pool.ready.len()).ok()?,
         };
-        for (rival, shared) in self.dispatch.rivals(first) {
+        for (rival, shared) in self.dispatch.competing_pools(first) {
             let Some(other) = self.dispatch.pool(rival) else {
                 continue;
             };
@@ -121,7 +126,7 @@ impl State {
         estimator.expected_ms(ahead)
     }
 
-    fn estimator(&self, queue: &Of<QueueName>) -> Option<&WaitEstimator> {
+    fn estimator(&self, queue: &TenantKey<QueueName>) -> Option<&WaitEstimator> {
         let subject = Subject::Queue(queue.1.clone());
         let row = self.figures.get(&(queue.0.clone(), subject))?;
         row.pace.as_ref()
@@ -129,21 +134,21 @@ impl State {
 
     /// Agents at work who may serve a queue, whatever they are doing; `None` without such a
     /// queue.
-    pub fn staff(&self, queue: &Of<QueueName>) -> Option<u64> {
+    pub fn staffed_agents(&self, queue: &TenantKey<QueueName>) -> Option<u64> {
         let pool = self.dispatch.pool(self.dispatch.pool_of(queue, 0)?)?;
         u64::try_from(pool.working.len()).ok()
     }
 
     /// Queue and place of a waiting call.
-    pub(crate) fn waiting_at(&self, id: CallId) -> Option<(Of<QueueName>, u64)> {
+    pub(crate) fn queue_and_position(&self, id: CallId) -> Option<(TenantKey<QueueName>, u64)> {
         let call = self.calls.get(&id)?;
-        let place = self.position(call)?;
+        let place = self.queue_position(call)?;
         let queue = call.visit.as_ref()?.queue.clone();
         Some(((call.tenant.clone(), queue), place))
     }
 
     /// Takes back the offers of a caller who leaves the queue.
-    pub(crate) fn take_offers_back(&mut self, id: CallId) {
+    pub(crate) fn cancel_offers(&mut self, id: CallId) {
         let visit = self.calls.get(&id).and_then(|call| call.visit.as_ref());
         let offers = visit.into_iter().flat_map(|visit| &visit.offers);
         let offered: Vec<AgentId> = offers.map(|offer| offer.agent.clone()).collect();
@@ -155,8 +160,8 @@ impl State {
 
 /// Finds overflows that lead from a queue back to itself, also through ring groups that nobody answers,
 /// and returns the queues on this way. Without this check, a caller could be sent round for ever. Ways
-/// through menus and flows are found by [`endless_way`](crate::site::endless_way).
-pub fn overflow_loop(site: &Site) -> Option<Vec<QueueName>> {
+/// through menus and flows are found by [`find_routing_loop`](crate::site::find_routing_loop).
+pub fn find_overflow_loop(site: &Site) -> Option<Vec<QueueName>> {
     let queues = &site.queues;
     // Where a group leads; it is checked elsewhere that groups do not lead in circles.
     let beyond_group = |mut group: GroupName| {

@@ -6,7 +6,7 @@
 use crate::acd::callback::{CallbackRow, CallbackState};
 use crate::acd::web_callback::{WebCallback, WebCallbackLog};
 use crate::call::Caller;
-use crate::crm::customer::customers_with;
+use crate::crm::customer::customers_by_number;
 use crate::ids::{CallId, TrunkName};
 use crate::limits;
 use crate::number::E164;
@@ -14,17 +14,21 @@ use crate::operations::event::Value;
 use crate::ports::{Rows, Table};
 use crate::site::{AccountSpec, Site};
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
-use crate::state::engine::store::of_tenant;
+use crate::state::command::{Rejection, Reply};
+use crate::state::engine::store::tenant_key;
 
 const DAY_MS: u64 = 86_400_000;
 
 impl State {
     /// Queues the callback. A number that already has one keeps it, which also makes retries safe.
-    pub(crate) fn web_callback(&mut self, rows: &mut dyn Rows, request: &WebCallback) -> Reply {
+    pub(crate) fn request_web_callback(
+        &mut self,
+        rows: &mut dyn Rows,
+        request: &WebCallback,
+    ) -> Reply {
         match self.admit_web_callback(rows, request) {
             Ok(()) => Reply::Done,
-            Err(why) => Reply::Refused(Refusal::Conflict(why.to_owned())),
+            Err(why) => Reply::Refused(Rejection::Conflict(why.to_owned())),
         }
     }
 
@@ -41,14 +45,17 @@ impl State {
         let site = self.site(tenant).cloned().ok_or("no site is configured")?;
         let spec = site.accounts.get(account).ok_or("the chat was removed")?;
         let from = self.web_caller(&site, spec, *number)?;
-        if self.own_callback(tenant, &spec.queue, &from).is_some() {
+        if self
+            .callback_of_caller(tenant, &spec.queue, &from)
+            .is_some()
+        {
             return Ok(());
         }
         self.count_web_callback(rows, request, spec.chat.callbacks_per_day)?;
         // The agent talks to whoever owns the number, so the screen pop reveals nothing to the visitor.
-        let mut customers = customers_with(&*rows, tenant, *number).into_iter();
-        let customer = customers.find(|one| one.is_known_to(site.client_of_queue(&spec.queue)));
-        let (id, now) = (CallId(self.mint()), self.meta.now);
+        let mut customers = customers_by_number(&*rows, tenant, *number).into_iter();
+        let customer = customers.find(|one| one.is_visible_to(site.client_of_queue(&spec.queue)));
+        let (id, now) = (CallId(self.mint_id()), self.meta.now);
         let fields = [
             ("queue", Value::from(spec.queue.as_str())),
             ("number", from.number.as_str().into()),
@@ -117,7 +124,7 @@ impl State {
             hidden: false,
         };
         let is_allowed =
-            Self::may_call_back(site, &e164) && self.can_be_dialled(&site.tenant, &from, rule);
+            Self::can_call_back(site, &e164) && self.is_caller_dialable(&site.tenant, &from, rule);
         is_allowed
             .then_some(from)
             .ok_or("the number is barred or has no outbound route")
@@ -130,7 +137,7 @@ impl State {
         per_day: usize,
     ) -> Result<(), &'static str> {
         let (key, now) = (
-            of_tenant(&request.tenant, request.account.as_str()),
+            tenant_key(&request.tenant, request.account.as_str()),
             self.meta.now,
         );
         let mut log: WebCallbackLog = self

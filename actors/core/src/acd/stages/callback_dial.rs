@@ -5,28 +5,29 @@
 
 use std::net::IpAddr;
 
-use crate::acd::agent::Activity;
+use crate::acd::agent::AgentActivity;
 use crate::acd::callback::{CallbackRow, CallbackState};
-use crate::call::cdr::without_line;
-use crate::call::reconcile::{Audio, CallObserved, whispered};
-use crate::call::stage::{Dialling, Stage};
-use crate::call::stages::Step;
+use crate::call::cdr::strip_access_code;
+use crate::call::reconcile::{Audio, CallObserved, whisper_to_play};
+use crate::call::stage::{CallbackDial, Stage};
+use crate::call::stages::StageHandler;
 use crate::call::{
-    AckProof, CallRow, Cause, Desired, Disposition, LegRole, LegRow, Observed, Visit,
+    AckProof, CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
+    QueueEntry,
 };
 use crate::call_state::CallState;
-use crate::desktop::notes::Summary;
+use crate::desktop::notes::WrapUpSummary;
 use crate::ids::{AgentId, CallId, LegId, NodeId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::recording::Recording;
 use crate::state::{Deadline, State};
-use crate::statistics::rules::counted::Contact;
+use crate::statistics::rules::counted::QueueContact;
 use crate::statistics::tally::Fact;
 use crate::time::TimeMs;
-use crate::trunk::rules::channels::NoWay;
+use crate::trunk::rules::channels::DialOutError;
 
-impl Step for Dialling {
+impl StageHandler for CallbackDial {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Dialling
     }
@@ -37,14 +38,14 @@ impl Step for Dialling {
             // phone.
             let early = observed.early.filter(|early| *early != leg.id);
             let dials = early.map_or(Audio::Ringing, Audio::Bridge);
-            return whispered(call, observed).map_or(dials, Audio::Whisper);
+            return whisper_to_play(call, observed).map_or(dials, Audio::Whisper);
         }
         let near = self.near.filter(|_| observed.early == Some(leg.id));
         near.map_or(Audio::Silence, Audio::Bridge)
     }
 
     /// The callback begins another attempt instead.
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         false
     }
 
@@ -52,7 +53,7 @@ impl Step for Dialling {
         None
     }
 
-    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_answer(&self, state: &mut State, call: CallId, leg: &LegRow) {
         match leg.role {
             LegRole::Extension(_) | LegRole::Trunk(..) => {
                 state.customer_answered(call, leg.id, self.near);
@@ -63,11 +64,11 @@ impl Step for Dialling {
         }
     }
 
-    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
         None
     }
 
-    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_leg_ended(&self, state: &mut State, call: CallId, leg: &LegRow) {
         match leg.role {
             LegRole::Extension(_) | LegRole::Trunk(..) => state.attempt_failed(call, leg),
             // The agent has hung up before the customer's answer.
@@ -78,25 +79,25 @@ impl Step for Dialling {
         }
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         if self.until <= state.meta.now {
-            state.unreached(call, (Disposition::NoAnswer, Cause::NO_ANSWER));
+            state.end_or_recall(call, (Disposition::NoAnswer, Cause::NO_ANSWER));
         }
     }
 
-    fn silent(&self, state: &mut State, call: CallId, leg: LegId) {
-        state.attempt_silent(call, leg);
+    fn on_no_response(&self, state: &mut State, call: CallId, leg: LegId) {
+        state.attempt_timed_out(call, leg);
     }
 }
 
 impl State {
     /// Dials the customer, and keeps the agent for the answer.
-    pub(crate) fn begin_attempt(&mut self, origin: CallId, agent: &AgentId) {
+    pub(crate) fn begin_callback_attempt(&mut self, origin: CallId, agent: &AgentId) {
         let now = self.meta.now;
-        let Some(anchor) = self.anchor() else {
-            return self.rest_callback(origin);
+        let Some(anchor) = self.pick_anchor() else {
+            return self.back_off_callback(origin);
         };
-        let id = CallId(self.mint());
+        let id = CallId(self.mint_id());
         let Some(row) = self.callbacks.get_mut(&origin) else {
             return;
         };
@@ -107,8 +108,8 @@ impl State {
         };
         let row = row.clone();
         let until = now.plus(limits::EXTENSION_RING_MS);
-        let stage = Stage::Dialling(Dialling { until, near: None });
-        let mut call = CallRow::attempt(&row, id, anchor, now, stage);
+        let stage = Stage::Dialling(CallbackDial { until, near: None });
+        let mut call = CallRow::for_callback(&row, id, anchor, now, stage);
         call.attempt = row.attempts;
         let site = self.site(&row.tenant);
         call.hold_music = site.and_then(|site| site.hold_music(Some(&row.queue)));
@@ -117,21 +118,26 @@ impl State {
         let key = (row.tenant.clone(), agent.clone());
         self.calls.insert(call);
         self.batch.touched.called_back.push(id);
-        self.count_time(&key);
+        self.count_agent_time(&key);
         if let Some(agent) = self.agents.get_mut(&key) {
-            agent.activity = Activity::Offered(id);
+            agent.activity = AgentActivity::Offered(id);
             agent.serving = Some(row.queue.clone());
         }
         self.index_callback(origin);
-        self.tell_dialled(&row, id, agent);
-        self.at(until, Deadline::Call(id));
+        self.emit_callback_dialled(&row, id, agent);
+        self.set_deadline(until, Deadline::Call(id));
         if let Err(cause) = self.dial_customer(id, &row) {
             self.close_call(id, (Disposition::Failed, cause));
         }
     }
 
     /// Says that an attempt begins.
-    pub(crate) fn tell_dialled(&mut self, row: &CallbackRow, call: CallId, agent: &AgentId) {
+    pub(crate) fn emit_callback_dialled(
+        &mut self,
+        row: &CallbackRow,
+        call: CallId,
+        agent: &AgentId,
+    ) {
         let fields = [
             ("call", Value::from(call.to_string())),
             ("agent", agent.as_str().into()),
@@ -145,8 +151,8 @@ impl State {
         let Some(extension) = row.from.extension.clone() else {
             let dialled = self.dial_out(id, None);
             return dialled.map_err(|no_way| match no_way {
-                NoWay::Limited(limit) => limit.cause(),
-                NoWay::Full | NoWay::Tried => Cause::CONGESTION,
+                DialOutError::Limited(limit) => limit.cause(),
+                DialOutError::Full | DialOutError::Tried => Cause::CONGESTION,
             });
         };
         let key = (row.tenant.clone(), extension);
@@ -180,8 +186,8 @@ impl State {
         }
         own.role = LegRole::Caller;
         let others = call.legs.iter_mut().filter(|one| Some(one.id) != near);
-        for other in others.filter(|one| one.seen != Observed::Ended) {
-            other.want = Desired::End(Cause::ELSEWHERE);
+        for other in others.filter(|one| one.seen != ObservedLegState::Ended) {
+            other.want = DesiredLegState::End(Cause::ELSEWHERE);
         }
         call.legs.insert(0, own);
         let tenant = call.tenant.clone();
@@ -194,9 +200,9 @@ impl State {
             [("call", Value::from(id.to_string()))],
         );
         if let Some(near) = near {
-            return self.join(id, near, &row);
+            return self.bridge_callback(id, near, &row);
         }
-        self.let_go(&row, id);
+        self.release_reserved_agent(&row, id);
         let queue = (tenant, row.queue);
         let Some(music) = self.queue_spec(&queue).map(|spec| spec.music) else {
             return self.clear_call(id, (Disposition::Failed, Cause::REMOVED));
@@ -222,31 +228,31 @@ impl State {
             agent: agent.clone(),
         };
         call.attempt = row.attempts;
-        call.stage = Stage::Dialling(Dialling {
+        call.stage = Stage::Dialling(CallbackDial {
             until,
             near: Some(leg),
         });
         let row = row.clone();
-        let announcement = self.announcement_of(&(row.tenant.clone(), row.queue.clone()));
+        let announcement = self.whisper_announcement(&(row.tenant.clone(), row.queue.clone()));
         if let Some(call) = self.calls.get_mut(&id) {
             call.announcement = announcement;
         }
         let key = (row.tenant.clone(), agent.clone());
-        self.count_time(&key);
+        self.count_agent_time(&key);
         if let Some(agent) = self.agents.get_mut(&key) {
-            agent.activity = Activity::Talking(id);
+            agent.activity = AgentActivity::Talking(id);
             agent.missed = 0;
         }
         self.index_callback(origin);
-        self.at(until, Deadline::Call(id));
-        self.tell_dialled(&row, id, agent);
+        self.set_deadline(until, Deadline::Call(id));
+        self.emit_callback_dialled(&row, id, agent);
         if let Err(cause) = self.dial_customer(id, &row) {
             self.clear_call(id, (Disposition::Failed, cause));
         }
     }
 
     /// The customer has answered, and the agent is there: they talk.
-    pub(crate) fn join(&mut self, id: CallId, near: LegId, row: &CallbackRow) {
+    pub(crate) fn bridge_callback(&mut self, id: CallId, near: LegId, row: &CallbackRow) {
         let now = self.meta.now;
         let queue = (row.tenant.clone(), row.queue.clone());
         let Some(agent) = row.state.agent().cloned() else {
@@ -259,7 +265,7 @@ impl State {
         // The customer does not wait for an announcement: the agent heard it while the customer was
         // dialled.
         call.announcement = None;
-        call.visit = Some(Visit {
+        call.visit = Some(QueueEntry {
             queue: queue.1.clone(),
             order: row.order,
             entered_at: now,
@@ -281,9 +287,9 @@ impl State {
         let fact = self.count_departure(&queue, 0, Disposition::Answered);
         let key = (queue.0, agent);
         self.count_agent(&key, fact);
-        self.note_counted(id, Some(&queue.1), None, Fact::Entered);
-        self.note_counted(id, Some(&queue.1), Some(&key.1), fact);
-        self.batch.contacts.push(Contact {
+        self.attach_fact(id, Some(&queue.1), None, Fact::Entered);
+        self.attach_fact(id, Some(&queue.1), Some(&key.1), fact);
+        self.batch.contacts.push(QueueContact {
             call: id,
             queue: queue.1,
             agent: Some(key.1.clone()),
@@ -299,16 +305,16 @@ impl State {
 pub(crate) type Anchor = (IpAddr, u32, NodeId);
 
 impl CallRow {
-    /// The number that calls, and the one that is called, as [`CdrRow::ends`](crate::call::cdr::CdrRow::ends) has them.
-    pub fn ends(&self) -> (&str, &str) {
+    /// The number that calls, and the one that is called, as [`CdrRow::calling_and_called`](crate::call::cdr::CdrRow::calling_and_called) has them.
+    pub fn calling_and_called(&self) -> (&str, &str) {
         match self.callback {
             Some(_) => (&self.to, &self.from.number),
-            None => (&self.from.number, without_line(&self.to, &self.legs)),
+            None => (&self.from.number, strip_access_code(&self.to, &self.legs)),
         }
     }
 
     /// A call to reach the customer of a callback, without legs yet.
-    pub(crate) fn attempt(
+    pub(crate) fn for_callback(
         row: &CallbackRow,
         id: CallId,
         (address, epoch, owner): Anchor,
@@ -365,7 +371,7 @@ impl CallRow {
             data: row.data.clone(),
             prompts: 0,
             survey: None,
-            summary: Summary::default(),
+            summary: WrapUpSummary::default(),
             client: None,
             counted: Vec::new(),
             hindrance: None,

@@ -6,20 +6,22 @@
 //! an attempt before the customer's answer is not counted against the agent.
 
 use crate::acd::callback::CallbackState;
-use crate::acd::dispatch::Search;
-use crate::acd::rules::offer::{is_failure, refusal};
+use crate::acd::dispatch::AgentSearch;
+use crate::acd::rules::offer::{is_device_failure, rejection_cause};
 use crate::call::reconcile::{Audio, CallObserved};
-use crate::call::stage::{Offering, Stage};
-use crate::call::stages::Step;
-use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow, Observed};
+use crate::call::stage::{CallbackOffer, Stage};
+use crate::call::stages::StageHandler;
+use crate::call::{
+    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
+};
 use crate::call_state::CallState;
 use crate::ids::{AgentId, CallId, LegId};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, State, TenantKey};
 use crate::statistics::tally::Fact;
 
-impl Step for Offering {
+impl StageHandler for CallbackOffer {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Offered
     }
@@ -29,7 +31,7 @@ impl Step for Offering {
     }
 
     /// The callback is offered anew instead.
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         false
     }
 
@@ -37,27 +39,27 @@ impl Step for Offering {
         None
     }
 
-    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_answer(&self, state: &mut State, call: CallId, leg: &LegRow) {
         if leg.role == LegRole::Agent(self.agent.clone()) {
-            state.agent_before_customer(call, leg.id, &self.agent);
+            state.callback_agent_answered(call, leg.id, &self.agent);
         } else {
             state.mark_ending(call, leg.id, Cause::ELSEWHERE);
         }
     }
 
-    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
         None
     }
 
-    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_leg_ended(&self, state: &mut State, call: CallId, leg: &LegRow) {
         if leg.role == LegRole::Agent(self.agent.clone()) {
             state.asked_leg_ended(call, &self.agent, leg.cause.unwrap_or(Cause::CANCELLED));
         }
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         if self.until <= state.meta.now {
-            state.callback_refused(call, &self.agent);
+            state.callback_offer_missed(call, &self.agent);
         }
     }
 }
@@ -65,7 +67,7 @@ impl Step for Offering {
 impl State {
     /// An agent is free for a callback whose customer is dialled after the agent: rings
     /// every phone of the agent.
-    pub(crate) fn offer_callback(&mut self, origin: CallId, search: &Search, agent: &AgentId) {
+    pub(crate) fn offer_callback(&mut self, origin: CallId, search: &AgentSearch, agent: &AgentId) {
         let now = self.meta.now;
         let Some(row) = self.callbacks.get(&origin).cloned() else {
             return;
@@ -73,10 +75,10 @@ impl State {
         let key = (row.tenant.clone(), agent.clone());
         let queue = (row.tenant.clone(), row.queue.clone());
         let targets = self.agent_targets(&key);
-        let Some(anchor) = self.anchor().filter(|_| !targets.is_empty()) else {
-            return self.rest_callback(origin);
+        let Some(anchor) = self.pick_anchor().filter(|_| !targets.is_empty()) else {
+            return self.back_off_callback(origin);
         };
-        let id = CallId(self.mint());
+        let id = CallId(self.mint_id());
         let explanation = self.explain_callback(&row, id, search, agent);
         let spec = self.queue_spec(&queue);
         let ring_ms = spec.map_or(limits::EXTENSION_RING_MS, |spec| spec.ring_ms);
@@ -85,11 +87,11 @@ impl State {
         let client = site.and_then(|site| site.client_of_queue(&row.queue));
         let client = client.cloned();
         let until = now.plus(ring_ms);
-        let stage = Stage::Offering(Offering {
+        let stage = Stage::Offering(CallbackOffer {
             agent: agent.clone(),
             until,
         });
-        let mut call = CallRow::attempt(&row, id, anchor, now, stage);
+        let mut call = CallRow::for_callback(&row, id, anchor, now, stage);
         (call.hold_music, call.client) = (music, client);
         self.calls.insert(call);
         self.batch.touched.called_back.push(id);
@@ -105,9 +107,9 @@ impl State {
             };
         }
         let first = first.unwrap_or_default();
-        self.engage(id, &key, &queue.1, first);
+        self.record_offer(id, &key, &queue.1, first);
         self.index_callback(origin);
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
         let fields = [
             ("agent", Value::from(agent.as_str())),
             ("callback", origin.to_string().into()),
@@ -121,7 +123,7 @@ impl State {
 
     /// The agent has answered, and hears the message of the customer if there is one. Then the customer is
     /// dialled.
-    pub(crate) fn agent_before_customer(&mut self, id: CallId, leg: LegId, agent: &AgentId) {
+    pub(crate) fn callback_agent_answered(&mut self, id: CallId, leg: LegId, agent: &AgentId) {
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
@@ -136,17 +138,17 @@ impl State {
         call.legs.insert(0, near);
         for one in &mut call.legs {
             one.want = match one.seen {
-                _ if one.id == leg => Desired::Answer,
-                Observed::Ended => one.want,
-                _ => Desired::End(Cause::ELSEWHERE),
+                _ if one.id == leg => DesiredLegState::Answer,
+                ObservedLegState::Ended => one.want,
+                _ => DesiredLegState::End(Cause::ELSEWHERE),
             };
         }
         let row = self.callbacks.get(&origin);
-        let message = row.and_then(|row| self.unheard_message(row).or(row.message));
+        let message = row.and_then(|row| self.unheard_voicemail(row).or(row.message));
         // It may have been deleted since.
-        match message.filter(|message| self.message(*message).is_some()) {
-            Some(message) => self.hears_message(id, agent, message),
-            None if self.may_not_call(id) => {}
+        match message.filter(|message| self.voicemail(*message).is_some()) {
+            Some(message) => self.start_voicemail_preview(id, agent, message),
+            None if self.end_barred_callback(id) => {}
             None => self.dial_for_agent(id, leg, agent),
         }
     }
@@ -157,41 +159,41 @@ impl State {
         let Some(call) = call.filter(|call| !Self::has_live_agent_leg(call, agent)) else {
             return;
         };
-        let cause = refusal(call, agent, cause);
-        if is_failure(cause) {
+        let cause = rejection_cause(call, agent, cause);
+        if is_device_failure(cause) {
             let key = (call.tenant.clone(), agent.clone());
             self.phone_failed(&key, cause);
-            self.offer_callback_anew(id);
+            self.requeue_callback(id);
         } else {
-            self.callback_refused(id, agent);
+            self.callback_offer_missed(id, agent);
         }
     }
 
     /// An offer of a callback is missed as any other: the agent is passed over for it, and
     /// it is offered to the next one at its place.
-    pub(crate) fn callback_refused(&mut self, id: CallId, agent: &AgentId) {
+    pub(crate) fn callback_offer_missed(&mut self, id: CallId, agent: &AgentId) {
         let origin = self.calls.get(&id).and_then(|call| call.callback);
         let Some(row) = origin.and_then(|origin| self.callbacks.get(&origin)) else {
             return;
         };
         let queue = (row.tenant.clone(), row.queue.clone());
-        let key: Of<AgentId> = (row.tenant.clone(), agent.clone());
+        let key: TenantKey<AgentId> = (row.tenant.clone(), agent.clone());
         let max = self.queue_spec(&queue).map_or(0, |spec| spec.missed_max);
-        self.pass_over(row.id, agent);
+        self.skip_agent_for_callback(row.id, agent);
         self.count_queue(&queue.0, &queue.1, Fact::Missed);
         self.count_agent(&key, Fact::Missed);
-        self.note_counted(id, Some(&queue.1), Some(agent), Fact::Missed);
+        self.attach_fact(id, Some(&queue.1), Some(agent), Fact::Missed);
         let fields = [
             ("agent", Value::from(agent.as_str())),
             ("callback", origin.map(|origin| origin.to_string()).into()),
         ];
         self.event("call.missed", id, fields);
         self.count_missed(&key, max);
-        self.offer_callback_anew(id);
+        self.requeue_callback(id);
     }
 
     /// Takes the offer of a callback back; the callback waits on at its place.
-    pub(crate) fn offer_callback_anew(&mut self, id: CallId) {
+    pub(crate) fn requeue_callback(&mut self, id: CallId) {
         let origin = self.calls.get(&id).and_then(|call| call.callback);
         let row = origin.and_then(|origin| self.callbacks.get_mut(&origin));
         if let Some(row) = row
@@ -205,7 +207,7 @@ impl State {
         let call = self.calls.get_mut(&id);
         let legs = call.into_iter().flat_map(|call| &mut call.legs);
         for leg in legs.filter(|leg| leg.is_live()) {
-            leg.want = Desired::End(Cause::NO_ANSWER);
+            leg.want = DesiredLegState::End(Cause::NO_ANSWER);
         }
     }
 }

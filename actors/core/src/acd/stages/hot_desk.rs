@@ -3,51 +3,51 @@
 //! The call actor checks the DTMF digits and commits only whether they were right, so the PIN reaches
 //! no log, event or CDR.
 
-use crate::acd::agent::Activity;
+use crate::acd::agent::AgentActivity;
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{HotDesk, Stage};
-use crate::call::stages::playback::Announces;
-use crate::call::{CallRow, Cause, Confirmation, Desired, Disposition};
+use crate::call::stages::playback::PlaybackStage;
+use crate::call::{CallRow, Cause, ConfirmationTone, DesiredLegState, Disposition};
 use crate::ids::{AgentId, CallId, Extension, LegId};
-use crate::ivr::feature_code_result::{Report, Said};
+use crate::ivr::feature_code_result::{FeatureCodeReport, ReportPhrase};
 use crate::ivr::speech::{Announcement, Language};
 use crate::limits;
 use crate::pbx::dial_plan::FeatureCode;
 use crate::security::user::PinHash;
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, State, TenantKey};
 
 const REJECTED: (Disposition, Cause) = (Disposition::Rejected, Cause::FORBIDDEN);
 
-impl Announces for HotDesk {
-    fn sound(&self, _call: &CallRow, _observed: &CallObserved) -> Audio {
+impl PlaybackStage for HotDesk {
+    fn playback_audio(&self, _call: &CallRow, _observed: &CallObserved) -> Audio {
         match self.failures {
             0 => Audio::Say(self.language, Announcement::PinAsked),
             failures => Audio::Say(self.language, Announcement::PinWrong(failures)),
         }
     }
 
-    fn is_last(&self) -> bool {
+    fn ends_call(&self) -> bool {
         false
     }
 
-    fn expires(&self, state: &mut State, call: CallId) {
+    fn on_timeout(&self, state: &mut State, call: CallId) {
         if self.until <= state.meta.now {
-            state.tell(call, (self.language, Announcement::PinRefused), REJECTED);
+            state.announce_and_hang_up(call, (self.language, Announcement::PinRefused), REJECTED);
         }
     }
 }
 
 impl State {
     /// Handles `*11`: prompts for the PIN if an agent number follows, else signs in the phone's own agent.
-    pub(crate) fn sign_in_code(&mut self, id: CallId, station: &Of<Extension>) {
+    pub(crate) fn handle_sign_in_code(&mut self, id: CallId, station: &TenantKey<Extension>) {
         let user = self
             .calls
             .get(&id)
             .and_then(|call| self.hot_desk_user(&call.to));
         let Some(user) = user else {
-            return self.feature_code(id, FeatureCode::SignIn, station);
+            return self.run_feature_code(id, FeatureCode::SignIn, station);
         };
-        let language = self.language_of(station, user.agent_key().as_ref());
+        let language = self.station_language(station, user.agent_key().as_ref());
         if user.pin.is_none() || user.is_disabled || user.is_pin_locked(self.meta.now) {
             return self.refuse_hot_desk(id, language);
         }
@@ -63,19 +63,19 @@ impl State {
                 until,
             });
             if let Some(leg) = call.legs.first_mut() {
-                leg.want = Desired::Answer;
+                leg.want = DesiredLegState::Answer;
             }
         }
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
     }
 
     fn refuse_hot_desk(&mut self, id: CallId, language: Language) {
-        self.report(
+        self.play_feature_result(
             id,
-            Report {
+            FeatureCodeReport {
                 language,
-                result: Confirmation::Refused,
-                said: vec![Said::Refused],
+                result: ConfirmationTone::Refused,
+                said: vec![ReportPhrase::Refused],
             },
         );
     }
@@ -112,7 +112,7 @@ impl State {
         } else if is_right {
             user.pin_failures = None;
             match self.take_desk(&agent, &station) {
-                Some(()) => self.feature_code(id, FeatureCode::SignIn, &station),
+                Some(()) => self.run_feature_code(id, FeatureCode::SignIn, &station),
                 None => self.refuse_hot_desk(id, language),
             }
         } else {
@@ -120,7 +120,7 @@ impl State {
             user.pin_failures = Some((count.saturating_add(1), now));
             self.event("call.pin_refused", id, []);
             if failures + 1 >= limits::PINS_TRIED || user.is_pin_locked(now) {
-                self.tell(id, (language, Announcement::PinRefused), REJECTED);
+                self.announce_and_hang_up(id, (language, Announcement::PinRefused), REJECTED);
             } else {
                 self.prompt_for_pin(id, language, failures + 1);
             }
@@ -130,13 +130,17 @@ impl State {
     }
 
     /// Signs an agent in at a phone, and its previous agent out. `None` if either has a call.
-    fn take_desk(&mut self, agent: &Of<AgentId>, station: &Of<Extension>) -> Option<()> {
+    fn take_desk(
+        &mut self,
+        agent: &TenantKey<AgentId>,
+        station: &TenantKey<Extension>,
+    ) -> Option<()> {
         let previous = self.signed_in_at(station).map(|id| (station.0.clone(), id));
         let mut both = previous
             .iter()
             .chain(Some(agent))
             .filter_map(|key| self.agents.get(key));
-        if both.any(|row| !matches!(row.activity, Activity::Idle | Activity::WrapUp(_))) {
+        if both.any(|row| !matches!(row.activity, AgentActivity::Idle | AgentActivity::WrapUp(_))) {
             return None;
         }
         if let Some(previous) = previous.filter(|previous| previous != agent) {

@@ -4,28 +4,28 @@ use crate::acd::callback::{CallbackRow, CallbackState};
 use crate::acd::outage::CALLBACK_DIGIT;
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{OutageNotice, Stage};
-use crate::call::stages::{Step, unanswered};
+use crate::call::stages::{StageHandler, unanswered_ending};
 use crate::call::{CallRow, Cause, Disposition, LegRow};
 use crate::call_state::CallState;
 use crate::ids::CallId;
-use crate::ivr::speech::{Announcement, Key, Language, QueueAnnouncement};
+use crate::ivr::speech::{Announcement, DtmfDigit, Language, QueueAnnouncement};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::pbx::dial_plan::route;
 use crate::state::{Deadline, State};
 
-impl Step for OutageNotice {
+impl StageHandler for OutageNotice {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Announcing
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, _observed: &CallObserved) -> Audio {
         match (self.notice, self.offer) {
-            _ if !call.is_callers(leg) => Audio::Silence,
+            _ if !call.is_caller_leg(leg) => Audio::Silence,
             (Some(notice), _) => Audio::MenuPrompt(notice, 0),
             (None, Some(language)) => {
                 let offer = QueueAnnouncement {
-                    callback: Key::parse(CALLBACK_DIGIT),
+                    callback: DtmfDigit::parse(CALLBACK_DIGIT),
                     ..QueueAnnouncement::default()
                 };
                 Audio::Say(language, Announcement::Waiting(offer))
@@ -34,26 +34,26 @@ impl Step for OutageNotice {
         }
     }
 
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         true
     }
 
     /// A caller for whom the notice was enough has not abandoned.
-    fn caller_left(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
         Some(if cause == Cause::NORMAL {
             (Disposition::SelfService, cause)
         } else {
-            unanswered(cause)
+            unanswered_ending(cause)
         })
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         if self.until <= state.meta.now {
             state.leave_outage(call, self);
         }
     }
 
-    fn played(&self, state: &mut State, call: CallId) {
+    fn on_playback_finished(&self, state: &mut State, call: CallId) {
         if self.offer.is_none() {
             return state.leave_outage(call, self);
         }
@@ -65,10 +65,10 @@ impl Step for OutageNotice {
                 ..self.clone()
             });
         }
-        state.at(until, Deadline::Call(call));
+        state.set_deadline(until, Deadline::Call(call));
     }
 
-    fn key(&self, state: &mut State, call: CallId, key: Key) {
+    fn on_dtmf(&self, state: &mut State, call: CallId, key: DtmfDigit) {
         if let Some(language) = self.offer.filter(|_| key.as_char() == CALLBACK_DIGIT)
             && state.take_outage_callback(call, language).is_none()
         {
@@ -83,7 +83,7 @@ impl CallRow {
     }
 
     /// True if this digit requests a callback now. It also works during the notice.
-    pub(crate) fn accepts_outage_callback(&self, key: Key) -> bool {
+    pub(crate) fn accepts_outage_callback(&self, key: DtmfDigit) -> bool {
         key.as_char() == CALLBACK_DIGIT
             && matches!(&self.stage, Stage::Outage(stage) if stage.offer.is_some())
     }
@@ -106,7 +106,9 @@ impl State {
                 &call.to,
             ))
         });
-        if let Some(ending) = destination.and_then(|destination| self.lead(id, destination, None)) {
+        if let Some(ending) =
+            destination.and_then(|destination| self.route_call(id, destination, None))
+        {
             self.clear_call(id, ending);
         }
     }
@@ -147,7 +149,7 @@ impl State {
         ];
         self.event("callback.taken", id, fields);
         // A caller who asks twice is called once, unless the first request is suspended.
-        let earlier = self.own_callback(&row.tenant, &row.queue, &row.from);
+        let earlier = self.callback_of_caller(&row.tenant, &row.queue, &row.from);
         let state = earlier
             .and_then(|earlier| self.callbacks.get(&earlier))
             .map(|row| &row.state);
@@ -157,12 +159,12 @@ impl State {
             }
             self.callbacks.insert(row);
             self.index_callback(id);
-            self.at(until, Deadline::Callback(id));
+            self.set_deadline(until, Deadline::Callback(id));
             if let Some(outage) = self.outages.get_mut(&heard.id) {
                 outage.callbacks += 1;
             }
         }
-        self.tell(
+        self.announce_and_hang_up(
             id,
             (language, Announcement::CallbackKept),
             (Disposition::CallbackTaken, Cause::NORMAL),

@@ -3,14 +3,16 @@
 //!
 //! A caller enters a queue by its number, from another queue, or as a customer called back.
 
-use crate::acd::agent::Activity;
-use crate::acd::rules::offer::refusal;
+use crate::acd::agent::AgentActivity;
+use crate::acd::rules::offer::rejection_cause;
 use crate::call::reconcile::{Audio, CallObserved};
-use crate::call::stages::{Step, unanswered};
-use crate::call::{CallRow, Cause, Desired, Disposition, ExitCause, LegRole, LegRow, Visit};
+use crate::call::stages::{StageHandler, unanswered_ending};
+use crate::call::{
+    CallRow, Cause, DesiredLegState, Disposition, ExitCause, LegRole, LegRow, QueueEntry,
+};
 use crate::call_state::CallState;
 use crate::ids::{AgentId, CallId, LegId};
-use crate::ivr::speech::Key;
+use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 use crate::operations::event::Value;
 use crate::state::{Deadline, State};
@@ -19,7 +21,7 @@ use crate::statistics::tally::Fact;
 /// The caller waits; the row's visit says where, and which agents are being rung.
 pub(crate) struct Waiting;
 
-impl Step for Waiting {
+impl StageHandler for Waiting {
     fn state(&self, call: &CallRow) -> CallState {
         let visit = call.visit.as_ref();
         if visit.is_some_and(|visit| !visit.offers.is_empty()) {
@@ -30,18 +32,18 @@ impl Step for Waiting {
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
-        if call.is_callers(leg) {
+        if call.is_caller_leg(leg) {
             waiting_audio(call, observed)
         } else {
             Audio::Silence
         }
     }
 
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         true
     }
 
-    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_answer(&self, state: &mut State, call: CallId, leg: &LegRow) {
         match &leg.role {
             LegRole::Agent(agent) if state.is_offered_to(call, agent) => {
                 state.agent_answered(call, leg.id, agent.clone());
@@ -50,13 +52,13 @@ impl Step for Waiting {
         }
     }
 
-    fn caller_left(&self, cause: Cause) -> Option<(Disposition, Cause)> {
-        Some(unanswered(cause))
+    fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered_ending(cause))
     }
 
-    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_leg_ended(&self, state: &mut State, call: CallId, leg: &LegRow) {
         if let LegRole::Agent(agent) = &leg.role
-            && !matches!(leg.want, Desired::End(_))
+            && !matches!(leg.want, DesiredLegState::End(_))
         {
             state.agent_declined(call, agent, leg.cause.unwrap_or(Cause::CANCELLED));
         }
@@ -64,20 +66,20 @@ impl Step for Waiting {
 
     /// An offer is missed, a passed-over agent may be asked again, more agents may serve, the wait for
     /// one agent is over, or a silent stranger is to be looked at.
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         let now = state.meta.now;
         state.offers_due(call);
-        if let Some(visit) = state.visit_mut(call) {
+        if let Some(visit) = state.queue_entry_mut(call) {
             visit.meant_until = visit.meant_until.filter(|until| *until > now);
             for passed in &mut visit.passed_over {
                 passed.until = passed.until.filter(|until| *until > now);
             }
         }
-        state.take_steps(call);
+        state.advance_rule_steps(call);
         state.batch.silent.push(call);
     }
 
-    fn key(&self, state: &mut State, call: CallId, key: Key) {
+    fn on_dtmf(&self, state: &mut State, call: CallId, key: DtmfDigit) {
         state.key_pressed(call, key);
     }
 }
@@ -93,13 +95,13 @@ pub(crate) fn waiting_audio(row: &CallRow, observed: &CallObserved) -> Audio {
 
 /// A queue's audio for a caller: an advert that the caller asked for, an announcement, or music. A queue without
 /// music is silent until an agent rings, except for a transferred caller.
-fn queue_audio(row: &CallRow, visit: &Visit, observed: &CallObserved) -> Audio {
+fn queue_audio(row: &CallRow, visit: &QueueEntry, observed: &CallObserved) -> Audio {
     match (visit.advert, observed.say) {
         (Some(advert), _) if observed.adverts < visit.adverts => Audio::Advert(advert),
         (_, Some((language, announcement))) => Audio::Say(language, announcement),
         _ => match visit.music {
             Some(music) => Audio::Music(music),
-            None if !row.transfers.is_empty() => row.meanwhile(),
+            None if !row.transfers.is_empty() => row.hold_audio(),
             None if visit.offers.is_empty() => Audio::Silence,
             None => Audio::Ringing,
         },
@@ -110,8 +112,8 @@ impl State {
     /// An agent to whom the caller was offered has answered.
     fn agent_answered(&mut self, id: CallId, leg: LegId, agent: AgentId) {
         let announcement = self
-            .waiting_at(id)
-            .and_then(|(queue, _)| self.announcement_of(&queue));
+            .queue_and_position(id)
+            .and_then(|(queue, _)| self.whisper_announcement(&queue));
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
@@ -122,14 +124,14 @@ impl State {
         }
         let key = (call.tenant.clone(), agent);
         if let Some(row) = self.agents.get_mut(&key) {
-            row.activity = Activity::Talking(id);
+            row.activity = AgentActivity::Talking(id);
         }
         if announcement.is_none() {
-            self.answer_stands(id);
+            self.commit_queue_answer(id);
         }
         // The callback that the caller may have asked for in an earlier call is not needed any
         // more.
-        self.came_himself(id);
+        self.supersede_callback(id);
         self.bridge(id, leg);
     }
 
@@ -137,12 +139,12 @@ impl State {
     fn agent_declined(&mut self, id: CallId, agent: &AgentId, cause: Cause) {
         let offered = self.is_offered_to(id, agent);
         let call = self.calls.get(&id).filter(|_| offered).cloned();
-        let Some(call) = call.filter(|call| !Self::rings_at(call, agent)) else {
+        let Some(call) = call.filter(|call| !Self::is_ringing_agent(call, agent)) else {
             return;
         };
         let key = (call.tenant.clone(), agent.clone());
         self.end_offer(id, agent);
-        self.offer_refused(&call, &key, refusal(&call, agent, cause));
+        self.offer_rejected(&call, &key, rejection_cause(&call, agent, cause));
     }
 
     /// True while a waiting caller is offered to this agent.
@@ -153,10 +155,12 @@ impl State {
 
     /// A caller may have waited as long as the queue allows.
     pub(crate) fn wait_due(&mut self, id: CallId) {
-        let Some((queue, _)) = self.waiting_at(id) else {
+        let Some((queue, _)) = self.queue_and_position(id) else {
             return;
         };
-        let Some((most_ms, target)) = self.treatment(&queue).and_then(|c| c.max_wait.clone())
+        let Some((most_ms, target)) = self
+            .queue_treatment(&queue)
+            .and_then(|c| c.max_wait.clone())
         else {
             return;
         };
@@ -167,17 +171,17 @@ impl State {
         };
         if due > now {
             // The deadline was set for an earlier queue: the caller entered this one later.
-            return self.at(due, Deadline::Wait(id));
+            return self.set_deadline(due, Deadline::Wait(id));
         }
-        self.divert(id, &target, ExitCause::MaxWait);
+        self.overflow_call(id, &target, ExitCause::MaxWait);
     }
 
     /// The caller pressed a key. Only a waiting caller's keys mean something.
-    fn key_pressed(&mut self, id: CallId, key: Key) {
-        let Some((queue, _)) = self.waiting_at(id) else {
+    fn key_pressed(&mut self, id: CallId, key: DtmfDigit) {
+        let Some((queue, _)) = self.queue_and_position(id) else {
             return;
         };
-        let Some(treatment) = self.treatment(&queue).cloned() else {
+        let Some(treatment) = self.queue_treatment(&queue).cloned() else {
             return;
         };
         let callback = treatment.callback.filter(|rule| !rule.messages_only);
@@ -186,7 +190,7 @@ impl State {
             if visit.is_none_or(|visit| visit.adverts >= limits::ADVERTS_PER_VISIT) {
                 return;
             }
-            if let Some(visit) = self.visit_mut(id) {
+            if let Some(visit) = self.queue_entry_mut(id) {
                 visit.adverts += 1;
             }
             self.count_queue(&queue.0, &queue.1, Fact::Advert);
@@ -196,9 +200,9 @@ impl State {
                 [("queue", Value::from(queue.1.as_str()))],
             );
         } else if callback.is_some_and(|rule| rule.key == key) {
-            self.take_callback(id);
+            self.request_callback(id);
         } else if let Some((_, target)) = treatment.exit.filter(|(own, _)| *own == key) {
-            self.divert(id, &target, ExitCause::Key);
+            self.overflow_call(id, &target, ExitCause::Key);
         }
     }
 }

@@ -10,11 +10,11 @@ use crate::call::{CallRow, Caller, Cause, LegRow};
 use crate::ids::{CallId, ClientName, Extension, LegId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::pbx::rules::transfer::Asks;
-use crate::pbx::transfer::Progress;
+use crate::pbx::rules::transfer::TransferMode;
+use crate::pbx::transfer::TransferProgress;
 use crate::ports::Rows;
 use crate::state::State;
-use crate::state::command::{Action, Refusal, Reply};
+use crate::state::command::{Action, Rejection, Reply};
 
 /// The party with whose rights a transfer is dialled.
 const PASSES_ON: &str = "the party that passes it on";
@@ -49,10 +49,10 @@ impl State {
     /// rather than the caller.
     fn passes_on(&self, call: &CallRow, by: Option<&Extension>) -> Option<LegId> {
         let is_meant = |leg: &&LegRow| {
-            let own = by.is_none_or(|by| self.party(call, leg).extension.as_ref() == Some(by));
-            own && self.may_transfer(call, leg.id)
+            let own = by.is_none_or(|by| self.party_at(call, leg).extension.as_ref() == Some(by));
+            own && self.can_transfer(call, leg.id)
         };
-        let talking = call.talking().filter(is_meant);
+        let talking = call.connected_legs().filter(is_meant);
         talking.last().map(|leg| leg.id)
     }
 
@@ -61,24 +61,27 @@ impl State {
         &mut self,
         tenant: &TenantId,
         id: CallId,
-        (to, asks): (String, Asks),
+        (to, asks): (String, TransferMode),
         by: Option<&Extension>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         // The answer is the same as for a call that never existed.
         let call = self.calls.get(&id).filter(|call| call.tenant == *tenant);
-        let call = call.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let leg = self.passes_on(call, by).ok_or_else(|| {
-            Refusal::Conflict(match by {
+            Rejection::Conflict(match by {
                 Some(by) => format!("{by} cannot pass on a party of {id} now"),
                 None => format!("nobody can pass on a party of {id} now"),
             })
         })?;
-        self.referred(id, (leg, 0), to.clone(), asks);
+        self.handle_refer(id, (leg, 0), to.clone(), asks);
         let last = self.calls.get(&id).and_then(|call| call.transfers.last());
         match last.map(|last| last.progress) {
-            Some(Progress::Over(cause)) if cause != Cause::NORMAL => Err(Refusal::Conflict(
-                format!("{to} does not take {id}: {}", words(cause, PASSES_ON)),
-            )),
+            Some(TransferProgress::Over(cause)) if cause != Cause::NORMAL => {
+                Err(Rejection::Conflict(format!(
+                    "{to} does not take {id}: {}",
+                    words(cause, PASSES_ON)
+                )))
+            }
             _ => Ok(()),
         }
     }
@@ -89,12 +92,12 @@ impl State {
         tenant: &TenantId,
         (id, consult): (CallId, CallId),
         by: &Extension,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (row, _) = self.call_and_agent(tenant, consult, None)?;
         let mut live = row.legs.iter().filter(|leg| leg.is_live());
-        let own = live.find(|leg| self.party(row, leg).extension.as_ref() == Some(by));
+        let own = live.find(|leg| self.party_at(row, leg).extension.as_ref() == Some(by));
         let own =
-            own.ok_or_else(|| Refusal::Conflict(format!("{by} is not a party of {consult}")))?;
+            own.ok_or_else(|| Rejection::Conflict(format!("{by} is not a party of {consult}")))?;
         let other = OtherLeg {
             call: consult,
             leg: own.id,
@@ -102,7 +105,7 @@ impl State {
         self.transfer(
             tenant,
             id,
-            (self.consulted(other), Asks::There(other)),
+            (self.consulted_number(other), TransferMode::There(other)),
             Some(by),
         )
     }
@@ -114,39 +117,45 @@ impl State {
         id: CallId,
         place: Option<String>,
         by: Option<&Extension>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let site = self.site(tenant);
         let places = site.map(|site| site.parking.keys()).into_iter().flatten();
         let count = places.clone().count();
         let mut free = places.filter(|place| self.parked_call(tenant, place).is_none());
         let place = place.or_else(|| free.next().cloned()).ok_or_else(|| {
-            Refusal::Conflict(match count {
+            Rejection::Conflict(match count {
                 0 => String::from("the site has no parking places; add [[park]]"),
                 1 => String::from("the only parking place is taken"),
                 _ => format!("all {count} parking places are taken"),
             })
         })?;
-        if self.return_ms(tenant, &place).is_none() {
-            return Err(Refusal::NotFound(format!("parking place {place}")));
+        if self.park_timeout_ms(tenant, &place).is_none() {
+            return Err(Rejection::NotFound(format!("parking place {place}")));
         }
-        self.transfer(tenant, id, (place, Asks::Nobody), by)
+        self.transfer(tenant, id, (place, TransferMode::Nobody), by)
     }
 
     /// The leg of the party that asks a third one in this call, and has dialled its number.
-    fn asks_there(&self, tenant: &TenantId, id: CallId) -> Result<LegId, Refusal> {
+    fn asks_there(&self, tenant: &TenantId, id: CallId) -> Result<LegId, Rejection> {
         let call = self.calls.get(&id).filter(|call| call.tenant == *tenant);
-        let call = call.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
-        let asks = call.asking().filter(|leg| !call.dials_number(*leg));
-        asks.ok_or_else(|| Refusal::Conflict(format!("nobody is being asked in {id}")))
+        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let asks = call
+            .consulting_leg()
+            .filter(|leg| !call.is_dialling_consult(*leg));
+        asks.ok_or_else(|| Rejection::Conflict(format!("nobody is being asked in {id}")))
     }
 
     /// Connects the party on hold with the one that was asked, and lets go the one that asked. While
     /// it still rings there, the party on hold is passed on as if nobody had asked.
-    pub(crate) fn complete(&mut self, tenant: &TenantId, id: CallId) -> Result<(), Refusal> {
+    pub(crate) fn complete_transfer(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+    ) -> Result<(), Rejection> {
         let leg = self.asks_there(tenant, id)?;
-        let asked = self.calls.get(&id).and_then(|call| call.counterpart(leg));
+        let asked = self.calls.get(&id).and_then(|call| call.consult_peer(leg));
         match asked.map(|asked| asked.id) {
-            Some(asked) => self.connect_asked(id, asked),
+            Some(asked) => self.complete_attended_transfer(id, asked),
             None => self.mark_ending(id, leg, Cause::NORMAL),
         }
         Ok(())
@@ -156,80 +165,84 @@ impl State {
     /// than the caller.
     fn adds(&self, call: &CallRow, by: Option<&Extension>) -> Option<Caller> {
         let is_meant = |leg: &&LegRow| {
-            let own = self.party(call, leg).extension;
+            let own = self.party_at(call, leg).extension;
             own.is_some() && by.is_none_or(|by| own.as_ref() == Some(by))
         };
-        let is_free = call.introducing().is_none() && call.emergency.is_none();
-        let talks = call.talking().all(|leg| leg.answered_at.is_some());
-        let own = call.talking().filter(is_meant);
+        let is_free = call.whisper_leg().is_none() && call.emergency.is_none();
+        let talks = call.connected_legs().all(|leg| leg.answered_at.is_some());
+        let own = call.connected_legs().filter(is_meant);
         let adds = own.last().filter(|_| is_free && talks);
-        adds.map(|leg| self.party(call, leg))
+        adds.map(|leg| self.party_at(call, leg))
     }
 
     /// Lets more than two talk: the party that was asked in this call, or else the one at the number
     /// `to`, which is called now.
-    pub(crate) fn join_by_command(
+    pub(crate) fn conference_by_command(
         &mut self,
         tenant: &TenantId,
         id: CallId,
         to: Option<String>,
         by: Option<&Extension>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let Some(to) = to else {
             self.asks_there(tenant, id)?;
             let what = format!("nobody has answered yet who is asked in {id}");
             return self
-                .join_asked(id)
+                .conference_consulted(id)
                 .then_some(())
-                .ok_or(Refusal::Conflict(what));
+                .ok_or(Rejection::Conflict(what));
         };
         let call = self.calls.get(&id).filter(|call| call.tenant == *tenant);
-        let call = call.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
-        if let Some(room) = call.way_in() {
+        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        if let Some(room) = call.dial_in_instructions() {
             // Its PIN, its tones and its limit hold for everybody.
-            return Err(Refusal::Conflict(format!("{id} is in {room}")));
+            return Err(Rejection::Conflict(format!("{id} is in {room}")));
         }
-        let parties = call.talking().count();
+        let parties = call.connected_legs().count();
         if parties >= limits::CONFERENCE_PARTIES {
             let what = format!("{parties} parties talk in {id} already");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         let by = self.adds(call, by).ok_or_else(|| {
-            Refusal::Conflict(match by {
+            Rejection::Conflict(match by {
                 Some(by) => format!("{by} cannot add anybody to {id} now"),
                 None => format!("nobody can be added to {id} now"),
             })
         })?;
         let added = self.add_party(id, &by, &to);
         added.map_err(|cause| {
-            Refusal::Conflict(format!("{to} does not join {id}: {}", words(cause, ADDS)))
+            Rejection::Conflict(format!("{to} does not join {id}: {}", words(cause, ADDS)))
         })
     }
 
     /// Ends the question: the party that asked talks with the one on hold again, or with the one that was to type
     /// secret digits.
-    pub(crate) fn reconnect(&mut self, tenant: &TenantId, id: CallId) -> Result<(), Refusal> {
+    pub(crate) fn reconnect_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+    ) -> Result<(), Rejection> {
         let call = self.calls.get(&id).filter(|call| call.tenant == *tenant);
-        if call.is_some_and(|call| call.awaits_secret().is_some()) {
-            self.talk_on(id);
+        if call.is_some_and(|call| call.secure_dtmf_requester().is_some()) {
+            self.end_secure_dtmf(id);
             return Ok(());
         }
         self.asks_there(tenant, id)?;
-        self.ask_no_more(id);
+        self.cancel_consult(id);
         Ok(())
     }
 
     /// Carries out an operator's or agent's action and reports its outcome.
-    pub(crate) fn act(
+    pub(crate) fn apply_action(
         &mut self,
         rows: &dyn Rows,
         id: String,
         tenant: &TenantId,
         action: Action,
     ) -> Reply {
-        let permitted = self.may_write_about(rows, tenant, &action);
+        let permitted = self.check_action_call(rows, tenant, &action);
         let offered = match &action {
-            Action::Offer { call, .. } => self.has_offer(rows, *call),
+            Action::Offer { call, .. } => self.check_call_has_offer(rows, *call),
             _ => Ok(()),
         };
         let client = match &action {
@@ -259,19 +272,19 @@ impl State {
         tenant: &TenantId,
         client: Option<&ClientName>,
         action: Action,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         match action {
             Action::SignIn { agent, extension } => {
                 self.sign_in(&(tenant.clone(), agent), extension)
             }
             Action::SignOut { agent } => self.sign_out(&(tenant.clone(), agent)),
             Action::Pause { agent, reason } => self.pause(&(tenant.clone(), agent), reason),
-            Action::Ready { agent } => self.ready(&(tenant.clone(), agent)),
+            Action::Ready { agent } => self.set_ready(&(tenant.clone(), agent)),
             Action::Hangup { call } => self.hang_up(tenant, call),
-            Action::Drain { node, on } => self.drain(node, on),
-            Action::Forget { node } => self.forget(node),
+            Action::Drain { node, on } => self.set_draining(node, on),
+            Action::Forget { node } => self.forget_node(node),
             Action::Prioritize { call, weight } => self.prioritize(tenant, call, weight),
-            Action::Prefer { call, agent } => self.prefer(tenant, call, agent),
+            Action::Prefer { call, agent } => self.set_preferred_agent(tenant, call, agent),
             Action::SetData { call, data } => self.set_call_data(tenant, call, data),
             Action::ExtendWrapUp { agent, by_ms } => {
                 self.extend_wrap_up(&(tenant.clone(), agent), by_ms)
@@ -279,9 +292,9 @@ impl State {
             Action::Override { hours, open, until } => {
                 self.override_hours(tenant, hours, open, until)
             }
-            Action::Withdraw { callback } => self.withdraw(tenant, callback),
-            Action::CallBack { caller } => self.call_back_unreached(tenant, caller),
-            Action::UseTrunk { trunk, on } => self.use_trunk(&(tenant.clone(), trunk), on),
+            Action::Withdraw { callback } => self.cancel_callback_by_command(tenant, callback),
+            Action::CallBack { caller } => self.call_back_abandoned(tenant, caller),
+            Action::UseTrunk { trunk, on } => self.set_trunk_enabled(&(tenant.clone(), trunk), on),
             Action::Forward { extension, wish } => {
                 self.set_forwards(&(tenant.clone(), extension), wish)
             }
@@ -289,18 +302,20 @@ impl State {
                 self.set_do_not_disturb(&(tenant.clone(), extension), on)
             }
             Action::Transfer { call, to, by } => {
-                self.transfer(tenant, call, (to, Asks::Nobody), by.as_ref())
+                self.transfer(tenant, call, (to, TransferMode::Nobody), by.as_ref())
             }
             Action::Consult { call, to, by } => {
-                self.transfer(tenant, call, (to, Asks::Here), by.as_ref())
+                self.transfer(tenant, call, (to, TransferMode::Here), by.as_ref())
             }
             Action::Connect { call, consult, by } => {
                 self.connect_by_command(tenant, (call, consult), &by)
             }
-            Action::Complete { call } => self.complete(tenant, call),
-            Action::Reconnect { call } => self.reconnect(tenant, call),
-            Action::Join { call, to, by } => self.join_by_command(tenant, call, to, by.as_ref()),
-            Action::Listen { call, at, mode } => self.listen(tenant, call, at, mode),
+            Action::Complete { call } => self.complete_transfer(tenant, call),
+            Action::Reconnect { call } => self.reconnect_by_command(tenant, call),
+            Action::Join { call, to, by } => {
+                self.conference_by_command(tenant, call, to, by.as_ref())
+            }
+            Action::Listen { call, at, mode } => self.start_monitoring(tenant, call, at, mode),
             Action::Park { call, place, by } => {
                 self.park_by_command(tenant, call, place, by.as_ref())
             }
@@ -316,7 +331,7 @@ impl State {
                 call,
                 secret,
                 agent,
-            } => self.secret_by_command(tenant, call, (secret, agent.as_ref())),
+            } => self.secure_dtmf_by_command(tenant, call, (secret, agent.as_ref())),
             Action::Leg {
                 call,
                 leg,
@@ -335,16 +350,16 @@ impl State {
                 call,
                 agent,
                 result,
-            } => self.answer_offer(tenant, (call, agent), result),
+            } => self.record_offer_result(tenant, (call, agent), result),
             Action::Guide {
                 call,
                 agent,
                 guide,
                 answers,
-            } => self.follow_guide(tenant, (call, agent), client, (guide, answers)),
+            } => self.record_script_path(tenant, (call, agent), client, (guide, answers)),
             Action::EndWrapUp { agent } => self.end_wrap_up(&(tenant.clone(), agent)),
-            Action::Help { agent, text } => self.call_for_help(&(tenant.clone(), agent), text),
-            Action::HelpSeen { agent } => self.help_seen(&(tenant.clone(), agent)),
+            Action::Help { agent, text } => self.request_help(&(tenant.clone(), agent), text),
+            Action::HelpSeen { agent } => self.clear_help_request(&(tenant.clone(), agent)),
             Action::Message { agent, text } => self.send_memo(&(tenant.clone(), agent), text),
         }
     }

@@ -6,7 +6,7 @@
 
 use crate::call::data::failed_verification;
 use crate::call::segment::Segment;
-use crate::call::{CallRow, Caller, Desired, LegRole, LegRow, Shown};
+use crate::call::{CallRow, Caller, DesiredLegState, LegRole, LegRow, PresentedCallerId};
 use crate::call_state::CallState;
 use crate::ids::{CustomerId, Extension};
 use crate::limits;
@@ -15,9 +15,9 @@ use crate::time::TimeMs;
 
 /// A party as a phone of the house is shown it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ShownParty {
+pub struct PresentedParty {
     /// Its number and name.
-    pub shown: Shown,
+    pub shown: PresentedCallerId,
     /// The customer who this is: the name kept with the customer comes first.
     pub customer: Option<CustomerId>,
     /// Words before the name, such as the client company that is called; may be empty.
@@ -38,7 +38,7 @@ const OVERHEARD_IN_CHINA: &str = "监听中：";
 impl State {
     /// The name of a party: the one that the site gives its extension, else the one that came with
     /// the call.
-    pub(crate) fn name_of(&self, call: &CallRow, party: &Caller) -> String {
+    pub(crate) fn display_name(&self, call: &CallRow, party: &Caller) -> String {
         let site = self.site(&call.tenant);
         let extension = party.extension.as_ref();
         let spec = extension.and_then(|extension| site?.extensions.get(extension));
@@ -47,27 +47,27 @@ impl State {
     }
 
     /// The name of the extension that was dialled; empty for any other number.
-    pub(crate) fn name_of_dialled(&self, call: &CallRow) -> String {
-        self.name_of(call, &Caller::at_extension(Extension::from(&*call.to)))
+    pub(crate) fn dialled_display_name(&self, call: &CallRow) -> String {
+        self.display_name(call, &Caller::from_extension(Extension::from(&*call.to)))
     }
 
     /// The caller as a phone is shown it that rings for this call.
-    pub fn shown_to(&self, call: &CallRow, role: &LegRole) -> ShownParty {
+    pub fn ringing_party_id(&self, call: &CallRow, role: &LegRole) -> PresentedParty {
         let customer = match role {
             LegRole::Trunk(..) => None,
             // An extension that is to call sees the customer whom it will reach.
-            _ if call.is_prompting() => call.customer.clone(),
-            _ => customer_as(call, &self.served_shown(call)),
+            _ if call.is_originating() => call.customer.clone(),
+            _ => customer_as(call, &self.presented_served_party(call)),
         };
         let is_in_china = self.is_in_china(call);
-        let is_back = call.comes_back_now() && matches!(role, LegRole::Extension(_));
+        let is_back = call.is_recalling() && matches!(role, LegRole::Extension(_));
         let back = match (is_back, is_in_china) {
             (false, _) => "",
             (true, false) => BACK,
             (true, true) => BACK_IN_CHINA,
         };
-        ShownParty {
-            shown: self.shown_caller(call, role),
+        PresentedParty {
+            shown: self.presented_caller_id(call, role),
             customer,
             before: format!("{back}{}", self.client_called(call, role)),
         }
@@ -94,19 +94,19 @@ impl State {
     /// The party with which the phone of a leg is connected, or that rings for it. `None` if there is
     /// nothing to say: the leg leads to no phone of the house, or several parties ring or talk. While a
     /// supervisor listens there is always something to say.
-    pub fn connected(&self, call: &CallRow, leg: &LegRow) -> Option<ShownParty> {
-        self.connected_after(None, call, leg)
+    pub fn connected_party(&self, call: &CallRow, leg: &LegRow) -> Option<PresentedParty> {
+        self.connected_party_update(None, call, leg)
     }
 
     /// The same for a phone that shows this party now. If it shows words before the name, it is told in any
     /// case, so that they do not stay when they hold no longer.
-    pub fn connected_after(
+    pub fn connected_party_update(
         &self,
-        told: Option<&ShownParty>,
+        told: Option<&PresentedParty>,
         call: &CallRow,
         leg: &LegRow,
-    ) -> Option<ShownParty> {
-        let overheard = match (call.is_told_of_listeners(leg), self.is_in_china(call)) {
+    ) -> Option<PresentedParty> {
+        let overheard = match (call.shows_monitoring(leg), self.is_in_china(call)) {
             (false, _) => "",
             (true, false) => OVERHEARD,
             (true, true) => OVERHEARD_IN_CHINA,
@@ -119,26 +119,26 @@ impl State {
             LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => true,
             LegRole::Trunk(..) => false,
         };
-        let is_clear = is_needed || !call.are_several();
+        let is_clear = is_needed || !call.is_multiparty();
         let other = call.peers(leg.id).next().filter(|_| is_clear);
-        let other = other.or_else(|| call.counterpart(leg.id));
+        let other = other.or_else(|| call.consult_peer(leg.id));
         let other = other.or_else(|| rung_for(call, leg));
-        let is_there = |one: &&LegRow| one.is_live() && !one.is_supervisors() && one.id != leg.id;
+        let is_there = |one: &&LegRow| one.is_live() && !one.is_monitor() && one.id != leg.id;
         let other = other.or_else(|| call.legs.iter().find(is_there).filter(|_| is_needed));
         let other = other.filter(|_| is_of_house)?;
         let party = self.party_shown(call, other);
         let customer = customer_as(call, &party);
         // A number outside stays as it was dialled: phones keep it to dial it again.
         let is_outside = matches!(other.role, LegRole::Trunk(..));
-        let is_dialled = is_outside && call.transfers.is_empty() && call.is_served(leg);
+        let is_dialled = is_outside && call.transfers.is_empty() && call.is_served_leg(leg);
         if is_dialled && customer.is_none() && !is_needed {
             return None;
         }
         let number = if is_dialled { &call.to } else { &party.number };
-        Some(ShownParty {
-            shown: Shown {
+        Some(PresentedParty {
+            shown: PresentedCallerId {
                 number: number.clone(),
-                display: self.name_of(call, &party),
+                display: self.display_name(call, &party),
                 hidden: party.hidden,
             },
             customer,
@@ -148,20 +148,24 @@ impl State {
 
     /// The party of which another node has told the phone of a leg, before this node took the leg
     /// up. `None` if the phone may not know it: it talks with nobody, or has only just begun to.
-    pub fn told_before(&self, call: &CallRow, leg: &LegRow) -> Option<ShownParty> {
+    pub fn connected_party_before_resume(
+        &self,
+        call: &CallRow,
+        leg: &LegRow,
+    ) -> Option<PresentedParty> {
         let is_old = |at: TimeMs| self.meta.now.since(at) >= limits::PARTY_KNOWN_MS;
         let talks = |one: &Segment| one.to.is_none() && one.is_talk() && is_old(one.from);
         // In a talk that has moved to another phone, the new phone has only just answered.
         let is_known = leg.answered_at.is_some_and(is_old) && call.segments.iter().any(talks);
         let is_known = is_known && call.peers(leg.id).next().is_some();
-        is_known.then(|| self.connected(call, leg)).flatten()
+        is_known.then(|| self.connected_party(call, leg)).flatten()
     }
 
     /// The party that phones ring for and queues serve, as phones show it.
-    pub(crate) fn served_shown(&self, call: &CallRow) -> Caller {
+    pub(crate) fn presented_served_party(&self, call: &CallRow) -> Caller {
         // A party that is asked first sees the one that asks.
-        let asks = call.asking().and_then(|leg| call.leg(leg));
-        let first = asks.or_else(|| call.caller().filter(|leg| call.is_served(leg)));
+        let asks = call.consulting_leg().and_then(|leg| call.leg(leg));
+        let first = asks.or_else(|| call.caller().filter(|leg| call.is_served_leg(leg)));
         first.map_or_else(|| call.from.clone(), |leg| self.party_shown(call, leg))
     }
 
@@ -173,15 +177,19 @@ impl State {
         match last {
             Some(last) => Caller {
                 hidden: leg.hidden,
-                ..Caller::at_extension(last.by)
+                ..Caller::from_extension(last.by)
             },
-            None => self.party(call, leg),
+            None => self.party_at(call, leg),
         }
     }
 
     /// The external caller of a call that is forwarded or routed out over a trunk with
     /// `forwarded_caller_id = "original"`. A withheld number stays withheld.
-    pub(crate) fn original_caller(&self, call: &CallRow, role: &LegRole) -> Option<Shown> {
+    pub(crate) fn original_caller(
+        &self,
+        call: &CallRow,
+        role: &LegRole,
+    ) -> Option<PresentedCallerId> {
         let LegRole::Trunk(name, _) = role else {
             return None;
         };
@@ -197,8 +205,8 @@ impl State {
         {
             return None;
         }
-        let from = self.served(call);
-        Some(Shown {
+        let from = self.served_party(call);
+        Some(PresentedCallerId {
             number: from.e164?.to_string(),
             display: String::new(),
             hidden: from.hidden,
@@ -206,13 +214,13 @@ impl State {
     }
 
     /// The caller's number and name as the far end of this leg is shown them.
-    pub fn shown_caller(&self, call: &CallRow, role: &LegRole) -> Shown {
+    pub fn presented_caller_id(&self, call: &CallRow, role: &LegRole) -> PresentedCallerId {
         let dials = call.state() == CallState::Dialling && !matches!(role, LegRole::Agent(_));
         let beyond = matches!(role, LegRole::Trunk(..));
         let from = if beyond {
-            self.served(call)
+            self.served_party(call)
         } else {
-            self.served_shown(call)
+            self.presented_served_party(call)
         };
         // The customer of a callback sees the number that was dialled in the first call.
         let own = if dials { &call.to } else { &from.number };
@@ -227,11 +235,11 @@ impl State {
         let hidden = from.hidden && !shown;
         let LegRole::Trunk(name, _) = role else {
             let display = if dials {
-                self.name_of_dialled(call)
+                self.dialled_display_name(call)
             } else {
-                self.name_of(call, &from)
+                self.display_name(call, &from)
             };
-            return Shown {
+            return PresentedCallerId {
                 number: own.clone(),
                 display,
                 hidden,
@@ -242,9 +250,9 @@ impl State {
             && let Some(number) =
                 site.and_then(|site| site.emergency_caller_id(from.extension.as_ref()?))
         {
-            return Shown {
+            return PresentedCallerId {
                 number: number.clone(),
-                ..Shown::default()
+                ..PresentedCallerId::default()
             };
         }
         let trunk = site.and_then(|site| Some((site, site.trunks.get(name)?)));
@@ -253,7 +261,7 @@ impl State {
         }
         // A rule that changes numbers is made for those of the house. For a caller from outside whom
         // the site sends out again, the far end is shown the number that was dialled.
-        let is_changed = trunk.is_some_and(|(_, spec)| spec.caller_id.changes_numbers());
+        let is_changed = trunk.is_some_and(|(_, spec)| spec.caller_id.rewrites_numbers());
         let is_foreign = call.outside.is_some() && from.e164.is_some() && forwarder.is_none();
         let own = if is_changed && is_foreign {
             &call.to
@@ -267,9 +275,9 @@ impl State {
         let campaign = task.and_then(|task| site?.campaign(&task.campaign));
         let of_campaign = campaign.and_then(|spec| spec.caller_id.clone());
         let of_campaign = of_campaign.or_else(|| site?.fax_caller_id(&call.fax()?.line).cloned());
-        Shown {
+        PresentedCallerId {
             number: of_campaign.unwrap_or_else(|| match trunk {
-                Some((site, spec)) => site.shown_beyond(spec, own),
+                Some((site, spec)) => site.outbound_caller_id(spec, own),
                 None => own.clone(),
             }),
             // Names stay in the house.
@@ -290,10 +298,11 @@ fn customer_as(call: &CallRow, party: &Caller) -> Option<CustomerId> {
 
 /// The party that rings for the one at this leg; `None` if several do.
 fn rung_for<'a>(call: &'a CallRow, leg: &LegRow) -> Option<&'a LegRow> {
-    let rings = |one: &&LegRow| one.is_live() && one.want == Desired::Alert && one.id != leg.id;
-    let waits = match call.asking() {
+    let rings =
+        |one: &&LegRow| one.is_live() && one.want == DesiredLegState::Alert && one.id != leg.id;
+    let waits = match call.consulting_leg() {
         Some(asks) => asks == leg.id,
-        None => call.is_served(leg),
+        None => call.is_served_leg(leg),
     };
     let waits = waits && call.is_ringing();
     let mut rung = call.legs.iter().filter(rings);

@@ -2,9 +2,9 @@
 
 use crate::call::CallRow;
 use crate::call::data::{failed_verification, is_private};
-use crate::conversation::{Content, Outbound, Party};
+use crate::conversation::{ConversationParty, MessageContent, OutboundMessage};
 use crate::crm::customer::read_customer;
-use crate::crm::merge::present_id;
+use crate::crm::merge::canonical_id;
 use crate::ids::{AccountId, CallId, CustomerId};
 use crate::ivr::flow::ScriptRun;
 use crate::ivr::flow::lookup::CALLER;
@@ -61,17 +61,19 @@ impl State {
             .calls
             .get(&id)
             .filter(|call| !failed_verification(&call.data.variables))?;
-        let party = self.served(call);
-        let number = party.e164.filter(|_| party.is_proven() && !party.hidden)?;
-        let outbound = Outbound {
+        let party = self.served_party(call);
+        let number = party
+            .e164
+            .filter(|_| party.is_authenticated() && !party.hidden)?;
+        let outbound = OutboundMessage {
             account: account.clone(),
-            to: Party {
+            to: ConversationParty {
                 address: number.to_string(),
-                ..Party::default()
+                ..ConversationParty::default()
             },
-            content: Content::text(text),
+            content: MessageContent::text(text),
             dedup: Some(format!("{id} {}", blake3::hash(text.as_bytes()))),
-            ..Outbound::default()
+            ..OutboundMessage::default()
         };
         self.batch
             .conversations
@@ -99,12 +101,12 @@ impl State {
         let customer = read_customer(
             rows,
             &call.tenant,
-            &present_id(rows, &call.tenant, customer),
+            &canonical_id(rows, &call.tenant, customer),
         )?;
-        if customer.is_known_to(call.client.as_ref()) {
+        if customer.is_visible_to(call.client.as_ref()) {
             self.calls.get_mut(&id)?.data.is_identified = true;
-            self.customer_chosen(id);
-            self.meet(rows, id, &site, &customer);
+            self.pin_customer(id);
+            self.customer_identified(rows, id, &site, &customer);
         }
         Some(())
     }

@@ -22,19 +22,19 @@ impl Cause {
 impl State {
     pub(crate) fn arm_duration(&mut self, id: CallId, leg: LegId) {
         if let Some((warn_at, _)) = self.duration_times(id, leg) {
-            self.at(warn_at, Deadline::DurationWarning(id, leg));
+            self.set_deadline(warn_at, Deadline::DurationWarning(id, leg));
         }
     }
 
     /// Otherwise the deadlines of ended calls would pile up for hours.
     pub(crate) fn disarm_duration(&mut self, id: CallId, leg: LegId) {
         if let Some((warn_at, _)) = self.duration_times(id, leg) {
-            self.not_at(warn_at, Deadline::DurationWarning(id, leg));
+            self.cancel_deadline(warn_at, Deadline::DurationWarning(id, leg));
         }
     }
 
     pub(crate) fn duration_warning_due(&mut self, id: CallId, leg: LegId) {
-        let (id, now) = (self.joined_by(leg).unwrap_or(id), self.meta.now);
+        let (id, now) = (self.joined_call(leg).unwrap_or(id), self.meta.now);
         let Some((warn_at, _)) = self.enforced_duration(id, leg) else {
             return;
         };
@@ -42,28 +42,27 @@ impl State {
             return self.arm_duration(id, leg);
         }
         // The tone would interrupt a whole conference once for each party.
-        if let Some(call) = self.calls.get_mut(&id).filter(|call| !call.are_several()) {
+        if let Some(call) = self.calls.get_mut(&id).filter(|call| !call.is_multiparty()) {
             call.last_minute.get_or_insert(leg);
         }
-        self.at(
+        self.set_deadline(
             now.plus(limits::LAST_MINUTE_TONE_MS),
             Deadline::Duration(id, leg),
         );
     }
 
     pub(crate) fn duration_due(&mut self, id: CallId, leg: LegId) {
-        self.end_last_minute(id, leg);
-        let id = self.joined_by(leg).unwrap_or(id);
+        self.end_last_minute_tone(id, leg);
+        let id = self.joined_call(leg).unwrap_or(id);
         let Some(((_, end_at), call)) = self.enforced_duration(id, leg).zip(self.calls.get(&id))
         else {
             return;
         };
         if end_at > self.meta.now {
-            return self.at(end_at, Deadline::Duration(id, leg));
+            return self.set_deadline(end_at, Deadline::Duration(id, leg));
         }
-        let ends_call =
-            !call.are_several() && call.leg(leg).is_some_and(|row| !row.is_supervisors());
-        let ending = call.stage.step().caller_left(Cause::NORMAL);
+        let ends_call = !call.is_multiparty() && call.leg(leg).is_some_and(|row| !row.is_monitor());
+        let ending = call.stage.handler().caller_hangup_ending(Cause::NORMAL);
         let disposition = ending.map_or(Disposition::Answered, |(disposition, _)| disposition);
         self.event("call.limited", id, [("leg", Value::from(leg.to_string()))]);
         if ends_call {

@@ -3,12 +3,12 @@
 
 use crate::call::{CallRow, Caller, Cause, LegRole, LegRow};
 use crate::ids::Extension;
-use crate::pbx::transfer::{Progress, Transfer};
+use crate::pbx::transfer::{Transfer, TransferProgress};
 use crate::state::State;
 
 /// The party at one end of a call, or the place for which the other end waits.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CallEnd {
+pub struct CallEndpoint {
     /// Its number, or the name of a queue.
     pub number: String,
     /// The name of its extension, or the one that came with the call; may be empty.
@@ -21,19 +21,19 @@ pub struct CallEnd {
 
 /// The ends of a call at which somebody else is than when the call began.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ChangedEnds {
+pub struct ChangedEndpoints {
     /// The party in the place of the caller.
-    pub from: Option<CallEnd>,
+    pub from: Option<CallEndpoint>,
     /// The party in the place of the one that was dialled.
-    pub to: Option<CallEnd>,
+    pub to: Option<CallEndpoint>,
 }
 
 impl CallRow {
     /// The last transfer, without those that failed before the talk was over.
-    pub fn last_passing(&self) -> Option<&Transfer> {
+    pub fn last_effective_transfer(&self) -> Option<&Transfer> {
         self.transfers.iter().rev().find(|one| {
             let has_failed =
-                matches!(one.progress, Progress::Over(cause) if cause != Cause::NORMAL);
+                matches!(one.progress, TransferProgress::Over(cause) if cause != Cause::NORMAL);
             !has_failed || one.talk.is_some()
         })
     }
@@ -52,7 +52,7 @@ impl CallRow {
             role if self.callback.is_some() => *role == LegRole::Caller,
             LegRole::Extension(extension) => extension.as_str() == self.to,
             LegRole::Trunk(..) => leg.forwarded.is_none() && leg.epochs == 0,
-            LegRole::Agent(_) => self.last_passing().is_none(),
+            LegRole::Agent(_) => self.last_effective_transfer().is_none(),
             LegRole::Caller | LegRole::Supervisor(_) => false,
         }
     }
@@ -60,15 +60,15 @@ impl CallRow {
 
 impl State {
     /// The parties that are in a call now instead of its caller and of the dialled party.
-    pub fn changed_ends(&self, call: &CallRow) -> ChangedEnds {
+    pub fn changed_endpoints(&self, call: &CallRow) -> ChangedEndpoints {
         let Some(first) = call.caller() else {
-            return ChangedEnds::default();
+            return ChangedEndpoints::default();
         };
         // The other end of a conference room is the room.
         let peer = call.peers(first.id).find(|_| call.room().is_none());
-        let other = peer.or_else(|| call.leg(call.asking()?));
-        if other.is_none() && call.last_passing().is_none() {
-            return ChangedEnds::default();
+        let other = peer.or_else(|| call.leg(call.consulting_leg()?));
+        if other.is_none() && call.last_effective_transfer().is_none() {
+            return ChangedEndpoints::default();
         }
         let is_agent = matches!(first.role, LegRole::Agent(_));
         let was_called = !call.is_origin(first) && (is_agent || call.is_dialled(first));
@@ -79,26 +79,26 @@ impl State {
             (Some(first), other)
         };
         let changed = |leg: Option<&LegRow>, is_same: fn(&CallRow, &LegRow) -> bool| match leg {
-            Some(leg) => (!is_same(call, leg)).then(|| self.end_at(call, leg)),
+            Some(leg) => (!is_same(call, leg)).then(|| self.endpoint_at(call, leg)),
             None => self.awaited_end(call),
         };
-        ChangedEnds {
+        ChangedEndpoints {
             from: changed(from, CallRow::is_origin),
             to: changed(to, CallRow::is_dialled),
         }
     }
 
     /// The party at the far end of a leg.
-    pub fn end_at(&self, call: &CallRow, leg: &LegRow) -> CallEnd {
+    pub fn endpoint_at(&self, call: &CallRow, leg: &LegRow) -> CallEndpoint {
         let is_outside = |leg: &&LegRow| match leg.role {
             LegRole::Caller => call.from.extension.is_none() || call.callback.is_some(),
             LegRole::Trunk(..) => leg.answered_at.is_some(),
             LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => false,
         };
         let outside = call.legs.iter().filter(is_outside);
-        let party = self.party(call, leg);
-        CallEnd {
-            name: self.name_of(call, &party),
+        let party = self.party_at(call, leg);
+        CallEndpoint {
+            name: self.display_name(call, &party),
             number: party.number,
             is_customer: outside.map(|one| one.id).min() == Some(leg.id),
             talks: leg.answered_at.is_some(),
@@ -106,17 +106,17 @@ impl State {
     }
 
     /// Where a party that was passed on waits, or whose phones ring for it.
-    fn awaited_end(&self, call: &CallRow) -> Option<CallEnd> {
-        let last = call.last_passing()?;
+    fn awaited_end(&self, call: &CallRow) -> Option<CallEndpoint> {
+        let last = call.last_effective_transfer()?;
         let visit = call.visit.as_ref().filter(|_| call.is_waiting());
         let number = match (visit, last.progress) {
             (Some(visit), _) => visit.queue.as_str(),
-            (None, Progress::Returns(_)) => last.by.as_str(),
-            (None, Progress::Rings | Progress::Over(_)) => last.to.as_str(),
+            (None, TransferProgress::Returns(_)) => last.by.as_str(),
+            (None, TransferProgress::Rings | TransferProgress::Over(_)) => last.to.as_str(),
         };
-        Some(CallEnd {
+        Some(CallEndpoint {
             number: number.to_owned(),
-            name: self.name_of(call, &Caller::at_extension(Extension::from(number))),
+            name: self.display_name(call, &Caller::from_extension(Extension::from(number))),
             is_customer: false,
             talks: false,
         })

@@ -11,16 +11,17 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::call::rules::legs::{host_part, is_called_in};
+use crate::call::rules::legs::{host_part, is_conference_invite};
 use crate::call::stage::Stage;
 use crate::call::{
-    CallRow, Cause, Desired, Disposition, Forwarded, LegRole, LegRow, LegTarget, Observed, Why,
+    CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole, LegRow,
+    LegTarget, ObservedLegState,
 };
 use crate::ids::{CallId, LegId};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::pbx::rules::transfer::Asks;
-use crate::pbx::transfer::{Progress, Talk, Transfer};
+use crate::pbx::rules::transfer::TransferMode;
+use crate::pbx::transfer::{Talk, Transfer, TransferProgress};
 use crate::state::{Deadline, State};
 
 /// A leg in another call.
@@ -55,13 +56,13 @@ impl CallRow {
     fn moves(&self, leg: &LegRow) -> Moves {
         match &leg.role {
             LegRole::Extension(_) | LegRole::Trunk(..) => Moves::Gladly,
-            LegRole::Caller if self.from.is_proven() => Moves::IfNeeded,
+            LegRole::Caller if self.from.is_authenticated() => Moves::IfNeeded,
             LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => Moves::Never,
         }
     }
 
     /// The party at the far end of a leg, as another call names it.
-    pub(crate) fn role_elsewhere(&self, leg: &LegRow) -> LegRole {
+    pub(crate) fn role_after_move(&self, leg: &LegRow) -> LegRole {
         let from = &self.from;
         match (&leg.role, &from.extension, &from.trunk) {
             (LegRole::Caller, Some(extension), _) => LegRole::Extension(extension.clone()),
@@ -75,8 +76,8 @@ impl CallRow {
 
 impl State {
     /// The call that has this leg now.
-    pub fn call_with(&self, leg: LegId) -> Option<&CallRow> {
-        let joined = self.joined_by(leg).and_then(|call| self.calls.get(&call));
+    pub fn call_of_leg(&self, leg: LegId) -> Option<&CallRow> {
+        let joined = self.joined_call(leg).and_then(|call| self.calls.get(&call));
         joined.or_else(|| self.calls.values().find(|call| call.leg(leg).is_some()))
     }
 
@@ -88,15 +89,15 @@ impl State {
         (call, leg): (&CallRow, &LegRow),
         (other, own): (&CallRow, &LegRow),
     ) -> bool {
-        let one = self.party(call, leg).extension;
-        let two = self.party(other, own).extension;
+        let one = self.party_at(call, leg).extension;
+        let two = self.party_at(other, own).extension;
         let Some((one, two)) = one.zip(two) else {
             return false;
         };
         let phones = leg.remote.as_deref().zip(own.remote.as_deref());
         let is_one_host = phones.is_some_and(|(one, two)| host_part(one) == host_part(two));
         let (one, two) = ((call.tenant.clone(), one), (other.tenant.clone(), two));
-        one == two || is_one_host && self.register_from_one_host(&one, &two)
+        one == two || is_one_host && self.is_registered_from_same_host(&one, &two)
     }
 
     /// True while a phone still rings for the call in which it was asked before the party of this
@@ -106,23 +107,23 @@ impl State {
         let consult = consult.and_then(|consult| self.calls.get(&consult));
         let rung = consult.into_iter().flat_map(|consult| &consult.legs);
         let mut rung = rung
-            .filter(|leg| leg.is_live() && leg.want != Desired::Answer)
+            .filter(|leg| leg.is_live() && leg.want != DesiredLegState::Answer)
             .filter_map(|leg| leg.target.as_ref());
         rung.any(|own| own.uri == target.uri)
     }
 
     /// The number of the party that is asked in another call, or was dialled there.
-    pub(crate) fn consulted(&self, other: OtherLeg) -> String {
+    pub(crate) fn consulted_number(&self, other: OtherLeg) -> String {
         let Some(call) = self.calls.get(&other.call) else {
             return String::new();
         };
         if let Some(peer) = call.peers(other.leg).next() {
-            return self.party(call, peer).number;
+            return self.party_at(call, peer).number;
         }
         let passed_on = call.transfers.last().and_then(|last| match last.progress {
-            Progress::Rings => Some(last.to.clone()),
-            Progress::Returns(_) => Some(last.by.clone()),
-            Progress::Over(_) => None,
+            TransferProgress::Rings => Some(last.to.clone()),
+            TransferProgress::Returns(_) => Some(last.by.clone()),
+            TransferProgress::Over(_) => None,
         });
         passed_on.unwrap_or_else(|| call.to.clone())
     }
@@ -130,7 +131,12 @@ impl State {
     /// The far end of `leg`, which has just asked for this transfer, connects the party it talks with
     /// and the one in its other call. If nobody has answered there yet, the party is passed on to
     /// the number dialled there.
-    pub(crate) fn connect(&mut self, id: CallId, leg: LegId, other: OtherLeg) -> Result<(), Cause> {
+    pub(crate) fn join_calls(
+        &mut self,
+        id: CallId,
+        leg: LegId,
+        other: OtherLeg,
+    ) -> Result<(), Cause> {
         let call = self.calls.get(&id).ok_or(Cause::NO_DIALOG)?;
         let consult = self.calls.get(&other.call);
         let consult = consult.filter(|one| one.tenant == call.tenant && one.id != id);
@@ -151,12 +157,16 @@ impl State {
         let (Some(call), Some(consult)) = (self.calls.get(&id), self.calls.get(&other.call)) else {
             return Err(Cause::NO_DIALOG);
         };
-        if !self.may_transfer(consult, other.leg) {
+        if !self.can_transfer(consult, other.leg) {
             let calls = consult
                 .caller()
                 .is_some_and(|caller| caller.id == other.leg);
-            let is_free = consult.emergency.is_none() && consult.asking().is_none();
-            let talks = consult.talking().chain(consult.apart()).next().is_some();
+            let is_free = consult.emergency.is_none() && consult.consulting_leg().is_none();
+            let talks = consult
+                .connected_legs()
+                .chain(consult.secure_dtmf_legs())
+                .next()
+                .is_some();
             let rings = is_free && !talks;
             return if calls && rings {
                 self.pass_on_to_dialled(id, leg, other.call)
@@ -178,7 +188,7 @@ impl State {
         let (stays, comes) = (moves(call, one), moves(consult, two));
         let (one, two) = (one.id, two.id);
         if comes <= stays && comes != Moves::Never {
-            self.progress(id, Progress::Rings);
+            self.set_transfer_progress(id, TransferProgress::Rings);
             self.bring_together((id, one), (other.call, two));
             return Ok(());
         }
@@ -189,7 +199,7 @@ impl State {
         Ok(())
     }
 
-    /// As [`State::connect`], where the other call is the one that goes on. The phone that asked is
+    /// As [`State::join_calls`], where the other call is the one that goes on. The phone that asked is
     /// told here, and is then let go.
     fn connect_there(
         &mut self,
@@ -198,9 +208,9 @@ impl State {
         (one, two): (LegId, LegId),
     ) {
         let now = self.meta.now;
-        let to = self.consulted(OtherLeg { call: id, leg });
+        let to = self.consulted_number(OtherLeg { call: id, leg });
         let by = self.last_transfer(id).map(|last| last.by.clone());
-        self.progress(id, Progress::Over(Cause::NORMAL));
+        self.set_transfer_progress(id, TransferProgress::Over(Cause::NORMAL));
         if let Some(call) = self.calls.get_mut(&other.call) {
             call.transfers.push(Transfer {
                 leg: other.leg,
@@ -208,7 +218,7 @@ impl State {
                 by: by.unwrap_or_default(),
                 to,
                 at: now,
-                progress: Progress::Rings,
+                progress: TransferProgress::Rings,
                 since: now,
                 talk: None,
                 consult: Some(id),
@@ -217,9 +227,9 @@ impl State {
         }
         self.bring_together((other.call, two), (id, one));
         if let Some(leg) = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg)) {
-            leg.want = Desired::Answer;
+            leg.want = DesiredLegState::Answer;
         }
-        self.at(now.plus(limits::TRANSFER_LEFT_MS), Deadline::Call(id));
+        self.set_deadline(now.plus(limits::TRANSFER_LEFT_MS), Deadline::Call(id));
     }
 
     /// The party of a call that talks on there, and one of another call, talk with each other. The
@@ -229,16 +239,16 @@ impl State {
         let Some(source) = self.calls.get(&from) else {
             return;
         };
-        let Some(role) = source.leg(comes).map(|leg| source.role_elsewhere(leg)) else {
+        let Some(role) = source.leg(comes).map(|leg| source.role_after_move(leg)) else {
             return;
         };
         let customer = source.customer.clone();
         let offer = source.summary.strategy.clone();
-        let (tenant, talk) = (source.tenant.clone(), Talk::of(source, now));
+        let (tenant, talk) = (source.tenant.clone(), Talk::for_call(source, now));
         if let Some(call) = self.calls.get_mut(&id) {
-            call.put_first(stays);
+            call.move_leg_first(stays);
             call.stage = Stage::ringing(now);
-            call.note_hold(now);
+            call.update_hold_time(now);
             if call.customer.is_none() {
                 (call.customer, call.summary.strategy) = (customer, offer);
             }
@@ -253,7 +263,7 @@ impl State {
             && call.leg(comes).is_some_and(|leg| !is_agent(leg))
         {
             // An agent serves the other party, which goes back to the queue if the agent's phone dies.
-            call.put_first(comes);
+            call.move_leg_first(comes);
             call.stage = Stage::bridged(stays);
         }
         // The party that comes is no agent, so an agent of the call that ends has passed it on.
@@ -266,15 +276,15 @@ impl State {
     /// number dialled there, and leaves it. Phones that ring there ring on if they can join this call.
     fn pass_on_to_dialled(&mut self, id: CallId, leg: LegId, other: CallId) -> Result<(), Cause> {
         let call = self.calls.get(&id).ok_or(Cause::NO_DIALOG)?;
-        let by = self.party(call, call.leg(leg).ok_or(Cause::NO_DIALOG)?);
+        let by = self.party_at(call, call.leg(leg).ok_or(Cause::NO_DIALOG)?);
         // It counts no more from now on, or the number dialled there would be found busy.
-        self.note_joined(other, Some(id));
+        self.record_join(other, Some(id));
         let rung = self.legs_that_ring_on(id, other);
         if !rung.is_empty() {
-            self.begin_passing(id, leg);
+            self.begin_transfer_ringing(id, leg);
             self.take_ringing(id, other, &rung);
-        } else if let Err(cause) = self.pass_on(id, leg, &by) {
-            self.note_joined(other, None);
+        } else if let Err(cause) = self.route_transfer(id, leg, &by) {
+            self.record_join(other, None);
             return Err(cause);
         }
         let waits = self.calls.get(&other).is_some_and(CallRow::is_waiting);
@@ -296,15 +306,15 @@ impl State {
         if !is_plain || consult.owner != call.owner {
             return Vec::new();
         }
-        let rung = consult.legs.iter().filter(|leg| is_called_in(leg));
+        let rung = consult.legs.iter().filter(|leg| is_conference_invite(leg));
         let rung: Vec<LegRow> = rung.cloned().collect();
         let can_move = |leg: &LegRow| {
-            let number = self.party(consult, leg).number;
-            let mut talking = call.talking();
-            let is_loop = talking.any(|one| self.party(call, one).number == number);
+            let number = self.party_at(consult, leg).number;
+            let mut talking = call.connected_legs();
+            let is_loop = talking.any(|one| self.party_at(call, one).number == number);
             let is_party = matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..));
             // After a second move the row would not say under which epoch the INVITE was sent.
-            is_party && !is_loop && leg.seen == Observed::Fresh && leg.epochs == 0
+            is_party && !is_loop && leg.seen == ObservedLegState::Fresh && leg.epochs == 0
         };
         let has_room = call.legs.len() + rung.len() <= limits::LEGS_PER_CALL;
         if has_room && rung.iter().all(can_move) {
@@ -325,7 +335,7 @@ impl State {
             if let Some(until) = consult.group_rings_until() {
                 // The next members of the group ring when they would have.
                 call.stage = consult.stage.clone();
-                self.at(until, Deadline::Call(id));
+                self.set_deadline(until, Deadline::Call(id));
             }
         }
         let dialled = consult.outside.as_ref().unwrap_or(&consult.to);
@@ -333,35 +343,36 @@ impl State {
             self.move_leg((other, old.id), id, old.role.clone());
             // If a trunk refuses, the next attempt dials the number that this names.
             let payer = Self::payer(&consult, old);
-            let paid = payer.map(|(_, by)| Forwarded::on(&by, dialled, Why::Transfer, None));
+            let paid =
+                payer.map(|(_, by)| ForwardInfo::new(&by, dialled, ForwardReason::Transfer, None));
             let call = self.calls.get_mut(&id);
             if let Some(leg) = call.and_then(|call| call.leg_mut(old.id)) {
-                (leg.want, leg.started_at) = (Desired::Alert, now);
+                (leg.want, leg.started_at) = (DesiredLegState::Alert, now);
                 leg.forwarded = old.forwarded.clone().or(paid);
             }
-            self.charge(id);
+            self.track_outbound_call(id);
             if consult.ring_group().is_none() {
-                self.expect_answer(id, &old.role);
+                self.start_no_answer_timeout(id, &old.role);
             }
         }
     }
 
     /// Ends a call whose party, or whose caller's wish, goes on in another one.
     fn leave_for(&mut self, id: CallId, other: CallId, ending: (Disposition, Cause)) {
-        self.note_joined(id, Some(other));
-        self.listeners_follow(id, other);
+        self.record_join(id, Some(other));
+        self.move_monitors(id, other);
         self.clear_call(id, ending);
     }
 
     /// The far end of a leg passes on the party it talks with: to a number, or to the party that it
     /// has asked in another call. A request that cannot be carried out is kept as well, so that its
     /// sender is told.
-    pub(crate) fn referred(
+    pub(crate) fn handle_refer(
         &mut self,
         id: CallId,
         (leg, request): (LegId, u32),
         to: String,
-        asks: Asks,
+        asks: TransferMode,
     ) {
         let now = self.meta.now;
         let call = self.calls.get(&id);
@@ -372,11 +383,11 @@ impl State {
         if !row.is_live() || call.transfers.iter().any(is_same) {
             return;
         }
-        let by = self.party(call, row);
-        let may = self.may_transfer(call, leg);
+        let by = self.party_at(call, row);
+        let may = self.can_transfer(call, leg);
         let to = match asks {
-            Asks::There(other) => self.consulted(other),
-            Asks::Nobody | Asks::Here => to,
+            TransferMode::There(other) => self.consulted_number(other),
+            TransferMode::Nobody | TransferMode::Here => to,
         };
         let transfer = Transfer {
             leg,
@@ -384,14 +395,14 @@ impl State {
             by: by.number.clone(),
             to: to.clone(),
             at: now,
-            progress: Progress::Over(Cause::FORBIDDEN),
+            progress: TransferProgress::Over(Cause::FORBIDDEN),
             since: now,
             talk: None,
             consult: None,
-            asks_first: asks == Asks::Here,
+            asks_first: asks == TransferMode::Here,
         };
         if may {
-            self.end_own_hold(id, leg);
+            self.release_command_hold(id, leg);
         }
         let Some(call) = self.calls.get_mut(&id) else {
             return;
@@ -405,25 +416,27 @@ impl State {
         }
         // The last place is for one that succeeds: failed ones make room, the oldest first.
         if call.transfers.len() + 1 >= limits::TRANSFERS_PER_CALL
-            && let Some(failed) = call.transfers.iter().position(Transfer::changed_nothing)
+            && let Some(failed) = call.transfers.iter().position(Transfer::had_no_effect)
         {
             call.transfers.remove(failed);
         }
         if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
-            call.forget_vain_legs();
+            call.prune_unanswered_legs();
         }
         call.transfers.push(transfer);
         let fields = [("by", Value::from(by.number.as_str())), ("to", to.into())];
         self.event("call.transferred", id, fields);
         let refused = match asks {
-            Asks::There(other) => self.connect(id, leg, other).err(),
-            Asks::Nobody | Asks::Here => self.pass_on(id, leg, &by).err(),
+            TransferMode::There(other) => self.join_calls(id, leg, other).err(),
+            TransferMode::Nobody | TransferMode::Here => self.route_transfer(id, leg, &by).err(),
         };
-        match (refused, self.progress_of(id)) {
+        match (refused, self.transfer_progress(id)) {
             // Nothing has changed yet.
-            (Some(cause), Some(Progress::Over(_))) => self.progress(id, Progress::Over(cause)),
+            (Some(cause), Some(TransferProgress::Over(_))) => {
+                self.set_transfer_progress(id, TransferProgress::Over(cause))
+            }
             (Some(cause), _) => {
-                self.comes_back(id, cause);
+                self.recall_transfer(id, cause);
             }
             (None, _) => {}
         }

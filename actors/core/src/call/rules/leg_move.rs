@@ -1,7 +1,9 @@
 //! A leg that is up goes on in another call. The owner of that call takes the leg as it is, or from its checkpoint
 //! if another node had it. Within one node a leg that still rings can move too (`join`).
 
-use crate::call::{Cause, Desired, Forwarded, LegRole, LegRow, Observed, Why};
+use crate::call::{
+    Cause, DesiredLegState, ForwardInfo, ForwardReason, LegRole, LegRow, ObservedLegState,
+};
 use crate::ids::{CallId, LegId};
 use crate::state::State;
 
@@ -19,14 +21,14 @@ impl State {
         let old = source.leg(leg)?.clone();
         let payer = Self::payer(source, &old).map(|(_, extension)| extension);
         let epochs = old.epochs.saturating_add(source.epoch);
-        let hidden = self.party(source, &old).hidden;
-        let was_served = source.was_served(&old);
+        let hidden = self.party_at(source, &old).hidden;
+        let was_served = source.is_queue_caller(&old);
         let (owner, at) = (source.owner, old.address.unwrap_or(source.address));
         let forwarded = match (payer, &role) {
             // The extension that has dialled outside still pays for that.
             (Some(by), LegRole::Trunk(_, number)) => {
                 let via = old.forwarded.as_ref();
-                Some(Forwarded::on(&by, number, Why::Transfer, via))
+                Some(ForwardInfo::new(&by, number, ForwardReason::Transfer, via))
             }
             _ => None,
         };
@@ -34,8 +36,8 @@ impl State {
         // Its audio stays where it is, unless another node takes the leg.
         let address = Some(at).filter(|at| target.owner == owner && target.address != *at);
         let copy = self.calls.get_mut(&from)?.leg_mut(leg)?;
-        (copy.seen, copy.want) = (Observed::Ended, Desired::End(Cause::NORMAL));
-        let still_rings = old.target.is_some() && old.seen == Observed::Fresh;
+        (copy.seen, copy.want) = (ObservedLegState::Ended, DesiredLegState::End(Cause::NORMAL));
+        let still_rings = old.target.is_some() && old.seen == ObservedLegState::Fresh;
         let cause = if still_rings {
             Cause::ELSEWHERE
         } else {
@@ -45,7 +47,7 @@ impl State {
         (copy.held, copy.held_here, copy.checkpoint) = (false, false, None);
         let moved = LegRow {
             role,
-            want: Desired::Answer,
+            want: DesiredLegState::Answer,
             forwarded,
             epochs,
             address,
@@ -58,12 +60,12 @@ impl State {
         call.legs.push(moved.clone());
         self.joined.insert(leg, to);
         if let Some(station) = station {
-            self.occupy(&station, to);
+            self.occupy_station(&station, to);
         }
         self.remove_receiver(from, leg, now);
-        self.discharge(from, &old);
+        self.untrack_outbound_leg(from, &old);
         self.vacate_leg(from, &old.role);
-        self.charge(to);
+        self.track_outbound_call(to);
         Some(moved)
     }
 }

@@ -2,11 +2,13 @@
 
 use crate::call::data::CallData;
 use crate::call::stage::Stage;
-use crate::call::{CallRow, Cause, Desired, LegRole, LegRow, LegTarget, Observed, Stranger};
-use crate::desktop::notes::Summary;
+use crate::call::{
+    CallRow, Cause, DesiredLegState, GuestState, LegRole, LegRow, LegTarget, ObservedLegState,
+};
+use crate::desktop::notes::WrapUpSummary;
 use crate::ids::{AgentId, CallId, LegId};
 use crate::limits;
-use crate::pbx::rules::forward::rings;
+use crate::pbx::rules::forward::is_ringing_leg;
 use crate::recording::Recording;
 use crate::security::ban::source_of;
 use crate::srtp::MediaKind;
@@ -17,7 +19,7 @@ use crate::time::TimeMs;
 impl State {
     pub(crate) fn new_call(&mut self, arrived: CallArrived) -> CallRow {
         let now = self.meta.now;
-        let id = CallId(self.mint());
+        let id = CallId(self.mint_id());
         let site = self.site(&arrived.tenant);
         let hold_music = site.and_then(|site| site.hold_music(None));
         let client = site.and_then(|site| site.client_of_number(&arrived.to));
@@ -26,11 +28,11 @@ impl State {
         let placed_by =
             station.and_then(|station| self.signed_in_at(&(arrived.tenant.clone(), station)));
         let leg = LegRow {
-            id: LegId(self.mint()),
+            id: LegId(self.mint_id()),
             role: LegRole::Caller,
             target: None,
-            want: Desired::Alert,
-            seen: Observed::Fresh,
+            want: DesiredLegState::Alert,
+            seen: ObservedLegState::Fresh,
             sip_call_id: arrived.sip_call_id,
             remote: arrived.remote,
             codec: None,
@@ -103,7 +105,7 @@ impl State {
                 variables: arrived.data,
                 ..CallData::default()
             },
-            summary: Summary::default(),
+            summary: WrapUpSummary::default(),
             client,
             counted: Vec::new(),
             hindrance: None,
@@ -116,7 +118,7 @@ impl State {
             tier: None,
             task: None,
             case: None,
-            stranger: arrived.is_stranger.then_some(Stranger::Silent),
+            stranger: arrived.is_stranger.then_some(GuestState::Silent),
             source: arrived.source.map(source_of),
             ack: arrived.ack,
             placed_by,
@@ -125,14 +127,14 @@ impl State {
 
     /// Adds an outgoing leg to be rung.
     pub(crate) fn add_leg(&mut self, id: CallId, role: LegRole, target: LegTarget) -> LegId {
-        let leg_id = LegId(self.mint());
+        let leg_id = LegId(self.mint_id());
         let leg = LegRow {
             id: leg_id,
             role,
             remote: Some(target.uri.clone()),
             target: Some(target),
-            want: Desired::Alert,
-            seen: Observed::Fresh,
+            want: DesiredLegState::Alert,
+            seen: ObservedLegState::Fresh,
             sip_call_id: String::new(),
             codec: None,
             held: false,
@@ -161,54 +163,54 @@ impl State {
         let station = Self::station_of(call, &leg.role);
         call.legs.push(leg);
         if let Some(station) = station {
-            self.occupy(&station, id);
+            self.occupy_station(&station, id);
         }
         leg_id
     }
 
     /// The row says whether the far end of this leg holds the others; `changed` if it did not say so before.
-    pub(crate) fn hold_noted(&mut self, id: CallId, leg_id: LegId, at: TimeMs, changed: bool) {
+    pub(crate) fn hold_updated(&mut self, id: CallId, leg_id: LegId, at: TimeMs, changed: bool) {
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
         let held = call.leg(leg_id).is_some_and(|leg| leg.held);
         if changed && !held {
-            call.talks_on(leg_id);
+            call.acknowledge_failed_transfer(leg_id);
         }
-        call.note_hold(at.max(call.answered_at.unwrap_or_default()));
+        call.update_hold_time(at.max(call.answered_at.unwrap_or_default()));
         let agent = call.agent.clone().map(|agent| (call.tenant.clone(), agent));
         if let Some(key) = agent {
-            self.agents.look_again(&key);
+            self.agents.mark_pending(&key);
         }
         if changed {
             let kind = if held { "call.held" } else { "call.resumed" };
             self.event(kind, id, [("leg", leg_id.to_string().into())]);
-            self.limit_hold(id);
+            self.arm_hold_timeout(id);
         }
     }
 
     pub(crate) fn mark_ending(&mut self, id: CallId, leg: LegId, cause: Cause) {
         if let Some(leg) = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg)) {
-            leg.want = Desired::End(cause);
+            leg.want = DesiredLegState::End(cause);
         }
     }
 
     /// The call that a leg has joined; `None` for a leg that is where it began.
-    pub fn joined_by(&self, leg: LegId) -> Option<CallId> {
+    pub fn joined_call(&self, leg: LegId) -> Option<CallId> {
         self.joined.get(&leg).copied()
     }
 
     /// True when the far end of a leg is in another call too. It may be about to connect the other
     /// parties, so the end of this leg says nothing about theirs before it is committed.
     pub fn is_in_other_call(&self, call: &CallRow, leg: LegId) -> bool {
-        let party = call.leg(leg).map(|leg| self.party(call, leg));
+        let party = call.leg(leg).map(|leg| self.party_at(call, leg));
         let extension = party.and_then(|party| party.extension);
         extension.is_some_and(|extension| {
             self.has_other_call(&(call.tenant.clone(), extension), Some(call.id))
         })
     }
 
-    pub(crate) fn note_joined(&mut self, id: CallId, other: Option<CallId>) {
+    pub(crate) fn record_join(&mut self, id: CallId, other: Option<CallId>) {
         if let Some(call) = self.calls.get_mut(&id) {
             call.joined = other;
         }
@@ -219,26 +221,26 @@ impl State {
         let role = LegRole::Agent(agent.clone());
         row.legs
             .iter()
-            .any(|leg| leg.role == role && leg.seen != Observed::Ended)
+            .any(|leg| leg.role == role && leg.seen != ObservedLegState::Ended)
     }
 
     /// An agent who has put the others on hold by command asks somebody, or passes them on: the phone would
     /// hear nothing otherwise.
-    pub(crate) fn end_own_hold(&mut self, id: CallId, leg: LegId) {
+    pub(crate) fn release_command_hold(&mut self, id: CallId, leg: LegId) {
         let row = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg));
         let Some(row) = row.filter(|row| row.held_here) else {
             return;
         };
         (row.held, row.held_here) = (false, false);
-        self.hold_noted(id, leg, self.meta.now, true);
+        self.hold_updated(id, leg, self.meta.now, true);
     }
 
     /// Phones stop ringing for anybody who was to be added: the talk is over, or takes another way.
-    pub(crate) fn add_nobody(&mut self, id: CallId) {
+    pub(crate) fn cancel_conference_invites(&mut self, id: CallId) {
         let call = self.calls.get_mut(&id);
         let legs = call.into_iter().flat_map(|call| &mut call.legs);
-        for leg in legs.filter(|leg| is_called_in(leg)) {
-            leg.want = Desired::End(Cause::CANCELLED);
+        for leg in legs.filter(|leg| is_conference_invite(leg)) {
+            leg.want = DesiredLegState::End(Cause::CANCELLED);
         }
     }
 }
@@ -250,6 +252,6 @@ pub(crate) fn host_part(uri: &str) -> &str {
 }
 
 /// True for a phone that rings for somebody who is to be added.
-pub(crate) fn is_called_in(leg: &LegRow) -> bool {
-    rings(leg) && !leg.is_supervisors()
+pub(crate) fn is_conference_invite(leg: &LegRow) -> bool {
+    is_ringing_leg(leg) && !leg.is_monitor()
 }

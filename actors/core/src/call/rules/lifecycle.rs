@@ -2,15 +2,17 @@
 
 use crate::call::quality::LegQuality;
 use crate::call::stage::Stage;
-use crate::call::{CallRow, Cause, Codec, Desired, Disposition, LegRole, LegRow, Observed};
+use crate::call::{
+    CallRow, Cause, Codec, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
+};
 use crate::ids::{CallId, HoursName, LegId};
 use crate::operations::event::Value;
 use crate::pbx::dial_plan::{Destination, route};
-use crate::pbx::rules::transfer::Asks;
+use crate::pbx::rules::transfer::TransferMode;
 use crate::ports::Rows;
 use crate::site::Site;
 use crate::state::State;
-use crate::state::command::{CallArrived, Late, Observation, Refusal, Reply};
+use crate::state::command::{CallArrived, DelayedObservation, Observation, Rejection, Reply};
 use crate::statistics::tally::Fact;
 use crate::time::TimeMs;
 
@@ -30,27 +32,29 @@ impl State {
         let entitled = current
             .is_some_and(|row| row.holder == Some(arrived.node) && row.epoch == arrived.epoch);
         if !entitled {
-            return Reply::Refused(Refusal::Stale);
+            return Reply::Refused(Rejection::Stale);
         }
         let Some(site) = self.site(&arrived.tenant).cloned() else {
-            return Reply::Refused(Refusal::NotFound(format!("tenant {}", arrived.tenant)));
+            return Reply::Refused(Rejection::NotFound(format!("tenant {}", arrived.tenant)));
         };
         let replaces = arrived.replaces;
-        let turned_away = self.turns_away(&arrived.tenant, &arrived.from, &arrived.to);
+        let turned_away = self.guest_rejection(&arrived.tenant, &arrived.from, &arrived.to);
         if let Some(cause) = turned_away.filter(|_| replaces.is_none()) {
             return Reply::CallRefused(cause);
         }
         let source = arrived.source;
-        if source.is_some_and(|source| self.has_strangers_enough(source)) {
+        if source.is_some_and(|source| self.is_at_guest_limit(source)) {
             return Reply::CallRefused(Cause::STRANGERS);
         }
         let blocked = self.blocked_by(&site, (&arrived.from, &arrived.to), self.meta.now);
         let blocked = blocked.map(|entry| entry.pattern.clone());
-        if blocked.is_some() && !arrived.from.is_proven() {
+        if blocked.is_some() && !arrived.from.is_authenticated() {
             return Reply::CallRefused(Cause::BLOCKED);
         }
         let destination = self.route_arrival(&site, &arrived);
-        if let Some(cause) = self.turned_away(&arrived.tenant, &arrived.from, &destination) {
+        if let Some(cause) =
+            self.unlogged_limit_rejection(&arrived.tenant, &arrived.from, &destination)
+        {
             return Reply::CallRefused(cause);
         }
         if let Some(pattern) = blocked {
@@ -69,7 +73,7 @@ impl State {
 
     /// Only a trunk call leaves a CDR: guests could fill the disk with them.
     fn reject_over_quota(&mut self, arrived: CallArrived) -> Reply {
-        if arrived.from.is_proven() {
+        if arrived.from.is_authenticated() {
             let call = self.new_call(arrived);
             let id = call.id;
             self.emit_arrival(&call);
@@ -128,10 +132,9 @@ impl State {
     ) -> Reply {
         let replaces = arrived.replaces;
         let is_emergency = matches!(destination, Destination::Emergency { .. });
-        let is_closed =
-            replaces.is_none() && self.comes_after_hours(site, &arrived.to, &destination);
-        let crowded = self.refuse_crowded(&arrived.tenant, &arrived.from, &destination);
-        let party = self.find_party(rows, &arrived);
+        let is_closed = replaces.is_none() && self.is_after_hours(site, &arrived.to, &destination);
+        let crowded = self.reject_over_call_limit(&arrived.tenant, &arrived.from, &destination);
+        let party = self.match_customer(rows, &arrived);
         let called = arrived.called;
         let mut call = self.new_call(arrived);
         let (id, leg) = (
@@ -140,17 +143,17 @@ impl State {
         );
         self.emit_arrival(&call);
         if let Some(party) = party {
-            self.introduce(&mut call, site, party);
+            self.attach_matched_customer(&mut call, site, party);
         }
         let tenant = call.tenant.clone();
         let caller = call.from.extension.clone();
         self.calls.insert(call);
         if is_closed {
-            self.note_counted(id, None, None, Fact::Closed);
+            self.attach_fact(id, None, None, Fact::Closed);
         }
         self.batch.own_crm.callers.push((id, called));
         if let Some(extension) = caller {
-            self.occupy(&(tenant.clone(), extension), id);
+            self.occupy_station(&(tenant.clone(), extension), id);
         }
         let seized = self.seize_incoming(id, is_emergency);
         let refused = if let Some(cause) = crowded {
@@ -158,11 +161,11 @@ impl State {
         } else if let Err(cause) = seized {
             Some((Disposition::Failed, cause))
         } else if let Some(other) = replaces {
-            self.fetch_leg(id, other)
+            self.pick_up_leg(id, other)
         } else if self.outage_on_arrival(id, &destination) {
             None
         } else {
-            self.lead(id, destination, called)
+            self.route_call(id, destination, called)
         };
         match refused {
             Some(ending) => {
@@ -179,14 +182,14 @@ impl State {
         &mut self,
         id: CallId,
         epoch: u32,
-        observations: Vec<Late>,
+        observations: Vec<DelayedObservation>,
     ) -> Reply {
         let current = self.calls.get(&id).map(|call| call.epoch);
         let is_stale = current.is_some_and(|current| current != epoch);
         let mut is_out_of_date = is_stale;
         for one in observations {
             // An observation before this one may have let the leg join another call.
-            let joined = self.joined_by(one.observation.leg());
+            let joined = self.joined_call(one.observation.leg());
             if let Some(other) = joined.filter(|other| *other != id) {
                 is_out_of_date |= !one.observation.outlives_owner();
                 // No call has this epoch: for the other call it comes from a former owner.
@@ -223,8 +226,8 @@ impl State {
                     other_than,
                     quality,
                 } => {
-                    self.note_forward(id, leg, forward);
-                    self.note_other_addresses(id, leg, other_than);
+                    self.record_redirect(id, leg, forward);
+                    self.record_failed_address(id, leg, other_than);
                     self.note_quality(id, leg, quality);
                     self.leg_ended(id, leg, (seen_at, sip_call_id), cause);
                 }
@@ -238,31 +241,31 @@ impl State {
                 }
                 Observation::Confirmed { leg } => {
                     if let Some(stage) = self.stage_of(id, leg) {
-                        stage.step().played(self, id);
+                        stage.handler().on_playback_finished(self, id);
                     }
                 }
                 Observation::KeyPressed { leg, key } => {
                     let caller = self.calls.get(&id).and_then(CallRow::caller);
                     let is_callers = caller.is_some_and(|caller| caller.id == leg);
                     let stage = self.stage_of(id, leg).filter(|_| is_callers);
-                    if let Some(stage) = stage.filter(|_| !self.refuses_recording(id, key)) {
-                        stage.step().key(self, id, key);
+                    if let Some(stage) = stage.filter(|_| !self.handle_recording_opt_out(id, key)) {
+                        stage.handler().on_dtmf(self, id, key);
                     }
                 }
                 Observation::LegSilent { leg, other_than } => {
-                    self.note_other_addresses(id, leg, other_than);
+                    self.record_failed_address(id, leg, other_than);
                     if let Some(stage) = self.stage_of(id, leg) {
-                        stage.step().silent(self, id, leg);
+                        stage.handler().on_no_response(self, id, leg);
                     }
                 }
                 Observation::Admitted { .. } => self.note_admitted(id),
                 Observation::Amd { result, .. } => self.amd_ended(id, result),
-                Observation::Introduced { leg } => self.introduced(id, leg),
-                Observation::LegMedia { leg, media } => self.note_media(id, leg, media),
+                Observation::Introduced { leg } => self.whisper_finished(id, leg),
+                Observation::LegMedia { leg, media } => self.set_media_kind(id, leg, media),
                 Observation::LegHeard { leg } => {
-                    self.leg_heard(id, leg);
+                    self.leg_media_received(id, leg);
                     if let Some(stage) = self.stage_of(id, leg) {
-                        stage.step().heard(self, id);
+                        stage.handler().on_caller_confirmed(self, id);
                     }
                 }
                 Observation::Referred {
@@ -271,16 +274,16 @@ impl State {
                     to,
                     joins,
                 } => {
-                    let asks = joins.map_or(Asks::Nobody, Asks::There);
-                    self.referred(id, (leg, request), to, asks);
+                    let asks = joins.map_or(TransferMode::Nobody, TransferMode::There);
+                    self.handle_refer(id, (leg, request), to, asks);
                 }
-                Observation::Dialled { leg, digits } => self.has_dialled(id, leg, digits),
-                Observation::PinTyped { leg, is_right } => self.pin_typed(id, leg, is_right),
+                Observation::Dialled { leg, digits } => self.handle_in_call_digits(id, leg, digits),
+                Observation::PinTyped { leg, is_right } => self.room_pin_entered(id, leg, is_right),
                 Observation::MenuAnswered {
                     leg,
                     prompt,
                     answer,
-                } => self.menu_answered(id, (leg, prompt), &answer),
+                } => self.handle_menu_input(id, (leg, prompt), &answer),
                 Observation::Bot {
                     leg,
                     prompt,
@@ -292,26 +295,26 @@ impl State {
                     leg,
                     prompt,
                     digits,
-                } => self.digits_typed(id, (leg, prompt), digits),
+                } => self.save_partial_digits(id, (leg, prompt), digits),
                 Observation::SoundKept {
                     recording,
                     is_safe,
                     is_silent,
                     ..
-                } => self.sound_kept(id, recording, (is_safe, is_silent)),
+                } => self.audio_replicated(id, recording, (is_safe, is_silent)),
                 Observation::SoundMissing {
                     leg,
                     sound,
                     is_lost,
-                } => self.sound_missing(id, leg, (sound, is_lost)),
+                } => self.audio_missing(id, leg, (sound, is_lost)),
             }
         }
         if current.is_some() {
-            self.settle(id);
+            self.finish_clearing(id);
         }
         match current {
-            _ if is_out_of_date => Reply::Refused(Refusal::Stale),
-            None => Reply::Refused(Refusal::NotFound(id.to_string())),
+            _ if is_out_of_date => Reply::Refused(Rejection::Stale),
+            None => Reply::Refused(Rejection::NotFound(id.to_string())),
             Some(_) => Reply::Done,
         }
     }
@@ -337,35 +340,35 @@ impl State {
             return;
         };
         // The caller's leg may have been made ready for an answer that came too late.
-        let is_late = leg.role == LegRole::Caller && leg.want != Desired::Answer;
-        if leg.seen != Observed::Fresh || is_late {
+        let is_late = leg.role == LegRole::Caller && leg.want != DesiredLegState::Answer;
+        if leg.seen != ObservedLegState::Fresh || is_late {
             return;
         }
         let call = self.calls.get_mut(&id);
         let Some(leg) = call.and_then(|call| call.leg_mut(leg_id)) else {
             return;
         };
-        leg.seen = Observed::Answered;
+        leg.seen = ObservedLegState::Answered;
         leg.answered_at = Some(now);
         leg.sip_call_id = answered.sip_call_id;
         leg.remote = answered.remote.or_else(|| leg.remote.take());
         leg.codec = Some(answered.codec);
         leg.checkpoint = Some(answered.checkpoint);
         leg.is_secure = answered.is_secure;
-        leg.late = matches!(leg.want, Desired::End(_));
+        leg.late = matches!(leg.want, DesiredLegState::End(_));
         let leg = leg.clone();
         self.note_admitted(id);
-        self.learn_from_leg(id, leg_id, None);
-        self.note_answer(id, &leg);
-        self.bill_runs(leg_id);
+        self.update_trunk_health(id, leg_id, None);
+        self.record_contact_answer(id, &leg);
+        self.start_billing(leg_id);
         self.arm_duration(id, leg_id);
         let Some(stage) = self.stage_of(id, leg_id).filter(|_| !leg.late) else {
             return;
         };
         match leg.role {
-            LegRole::Caller => stage.step().caller_up(self, id),
-            LegRole::Supervisor(_) => self.listener_up(id, &leg),
-            _ => stage.step().answered(self, id, &leg),
+            LegRole::Caller => stage.handler().on_caller_answered(self, id),
+            LegRole::Supervisor(_) => self.monitor_answered(id, &leg),
+            _ => stage.handler().on_answer(self, id, &leg),
         }
     }
 
@@ -385,7 +388,7 @@ impl State {
         let Some(leg) = call.leg_mut(leg_id) else {
             return;
         };
-        leg.seen = Observed::Ended;
+        leg.seen = ObservedLegState::Ended;
         (leg.held, leg.held_here) = (false, false);
         // No leg ends before its committed start.
         let ended_at = seen_at.max(leg.answered_at.unwrap_or(leg.started_at));
@@ -397,36 +400,40 @@ impl State {
         }
         let leg = leg.clone();
         let (stage, tenant) = (call.stage.clone(), call.tenant.clone());
-        let is_served = call.is_served(&leg);
-        call.note_hold(ended_at);
+        let is_served = call.is_served_leg(&leg);
+        call.update_hold_time(ended_at);
         let trunk = Self::trunk_of(call, &leg);
         self.joined.remove(&leg_id);
         self.finish_extension_leg(id, &leg);
         self.disarm_duration(id, leg_id);
         self.vacate_leg(id, &leg.role);
-        self.discharge(id, &leg);
+        self.untrack_outbound_leg(id, &leg);
         if let LegRole::Extension(extension) = &leg.role
             && leg.answered_at.is_none()
         {
-            self.note_response(&(tenant, extension.clone()), &leg);
+            self.record_contact_response(&(tenant, extension.clone()), &leg);
         }
         if let Some(trunk) = trunk {
-            self.learn_from_leg(id, leg_id, Some(cause));
-            self.leave_channel(&trunk, (id, leg_id), cause);
+            self.update_trunk_health(id, leg_id, Some(cause));
+            self.release_leg_channel(&trunk, (id, leg_id), cause);
         }
-        if leg.answered_at.is_some() || !Self::is_worth_another(cause) {
+        if leg.answered_at.is_some() || !Self::is_failover_cause(cause) {
             // Before the call goes on elsewhere, so that it does not count twice.
             self.close_bill(leg_id, ended_at);
         }
-        match stage.step().caller_left(cause).filter(|_| is_served) {
+        match stage
+            .handler()
+            .caller_hangup_ending(cause)
+            .filter(|_| is_served)
+        {
             Some(ending) => self.clear_call(id, ending),
             // The talk goes on as if nobody had listened.
-            None if leg.is_supervisors() => {}
-            None => stage.step().left(self, id, &leg),
+            None if leg.is_monitor() => {}
+            None => stage.handler().on_leg_ended(self, id, &leg),
         }
-        self.forget_listeners(id);
+        self.prune_monitors(id);
         if let LegRole::Agent(agent) = &leg.role {
-            self.leave_agent(id, agent);
+            self.agent_leg_ended(id, agent);
         }
         // Unless another attempt has taken its place, and its bill.
         self.close_bill(leg_id, ended_at);
@@ -455,7 +462,7 @@ impl State {
         leg.held = held;
         leg.codec = codec.or(leg.codec);
         leg.checkpoint = Some(checkpoint);
-        self.hold_noted(id, leg_id, seen_at, changed);
+        self.hold_updated(id, leg_id, seen_at, changed);
     }
 
     fn is_leg_live(&self, id: CallId, leg: LegId) -> bool {
@@ -472,14 +479,14 @@ impl State {
 
     /// A deadline of a call has passed.
     pub(crate) fn call_due(&mut self, id: CallId) {
-        self.card_due(id);
-        self.transferrers_due(id);
-        self.listeners_due(id);
+        self.screen_pop_due(id);
+        self.transferors_due(id);
+        self.monitors_due(id);
         let call = self.calls.get(&id);
-        let now = call.map(|call| (call.stage.clone(), call.speaking().copied()));
+        let now = call.map(|call| (call.stage.clone(), call.record_phase().copied()));
         if let Some((stage, speaking)) = now {
-            stage.step().due(self, id);
-            self.speaking_due(id, speaking);
+            stage.handler().on_deadline(self, id);
+            self.voice_capture_due(id, speaking);
         }
     }
 }

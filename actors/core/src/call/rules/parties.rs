@@ -2,11 +2,11 @@
 
 use crate::call::{CallRow, Caller, LegRole, LegRow};
 use crate::ids::{CallId, Extension, TenantId, TrunkName};
-use crate::state::{Of, State};
+use crate::state::{State, TenantKey};
 
 impl State {
     /// The party at the far end of a leg, with its rights to dial.
-    pub fn party(&self, call: &CallRow, leg: &LegRow) -> Caller {
+    pub fn party_at(&self, call: &CallRow, leg: &LegRow) -> Caller {
         let over = |number: &str, trunk: TrunkName| Caller {
             number: number.to_owned(),
             display: String::new(),
@@ -19,11 +19,11 @@ impl State {
             LegRole::Caller => call.from.clone(),
             LegRole::Extension(extension) | LegRole::Supervisor(extension) => Caller {
                 hidden: leg.hidden,
-                ..Caller::at_extension(extension.clone())
+                ..Caller::from_extension(extension.clone())
             },
             LegRole::Trunk(trunk, number) => {
                 // A campaign dials national numbers without their country code.
-                let is_callee = call.from.extension.is_none() && call.is_callers(leg);
+                let is_callee = call.from.extension.is_none() && call.is_caller_leg(leg);
                 let listed = call
                     .task
                     .as_ref()
@@ -38,7 +38,7 @@ impl State {
             LegRole::Agent(agent) => {
                 let row = self.agents.get(&(call.tenant.clone(), agent.clone()));
                 match row.and_then(|row| row.extension.clone()) {
-                    Some(extension) => Caller::at_extension(extension),
+                    Some(extension) => Caller::from_extension(extension),
                     // A device without an extension reaches what a trunk reaches: the house.
                     None => over(agent.as_str(), TrunkName::from("")),
                 }
@@ -47,27 +47,31 @@ impl State {
     }
 
     /// The party that phones ring for and queues serve.
-    pub(crate) fn served(&self, call: &CallRow) -> Caller {
-        let first = call.caller().filter(|leg| call.is_served(leg));
-        first.map_or_else(|| call.from.clone(), |leg| self.party(call, leg))
+    pub(crate) fn served_party(&self, call: &CallRow) -> Caller {
+        let first = call.caller().filter(|leg| call.is_served_leg(leg));
+        first.map_or_else(|| call.from.clone(), |leg| self.party_at(call, leg))
     }
 
     /// True for an extension that is a device known by its address alone.
-    pub fn is_fixed_device(&self, key: &Of<Extension>) -> bool {
+    pub fn is_fixed_device(&self, key: &TenantKey<Extension>) -> bool {
         let site = self.site(&key.0);
         let spec = site.and_then(|site| site.extensions.get(&key.1));
         spec.is_some_and(|spec| spec.contact.is_some())
     }
 
     /// The extension of a party, if it stands for one person. A fixed device may be another exchange with many.
-    pub(crate) fn own_extension(&self, tenant: &TenantId, party: &Caller) -> Option<Extension> {
+    pub(crate) fn personal_extension(
+        &self,
+        tenant: &TenantId,
+        party: &Caller,
+    ) -> Option<Extension> {
         let key = (tenant.clone(), party.extension.clone()?);
         (!self.is_fixed_device(&key)).then_some(key.1)
     }
 
     /// True if the first party of a call can be sent to a menu, flow or mailbox. An agent cannot: it may
     /// lead to a queue, and agents do not wait for agents.
-    pub(crate) fn may_be_guided(&self, id: CallId) -> bool {
+    pub(crate) fn can_enter_ivr(&self, id: CallId) -> bool {
         let first = self.calls.get(&id).and_then(CallRow::caller);
         first.is_some_and(|first| !matches!(first.role, LegRole::Agent(_)))
     }
@@ -75,8 +79,8 @@ impl State {
 
 /// The number of a party as look-ups get it: with country code, or an extension. `None` if it is not proven, or the
 /// party hides it.
-pub(crate) fn known_number(party: Caller) -> Option<String> {
-    if !party.is_proven() || party.hidden {
+pub(crate) fn lookup_number(party: Caller) -> Option<String> {
+    if !party.is_authenticated() || party.hidden {
         return None;
     }
     let extension = party.extension.map(|extension| extension.to_string());

@@ -5,10 +5,10 @@ use crate::state::State;
 
 impl State {
     /// Notes in a call that has changed which of its parts are over, and which have begun.
-    pub(crate) fn note_segments(&mut self, id: CallId) {
+    pub(crate) fn update_segments(&mut self, id: CallId) {
         let now = self.meta.now;
         let call = self.calls.get(&id);
-        let Some(segments) = call.and_then(|call| call.segments_now(now)) else {
+        let Some(segments) = call.and_then(|call| call.updated_segments(now)) else {
             return;
         };
         if let Some(call) = self.calls.get_mut_quietly(&id) {

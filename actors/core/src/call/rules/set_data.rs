@@ -4,7 +4,7 @@ use crate::call::data::Variables;
 use crate::ids::{CallId, TenantId};
 use crate::limits;
 use crate::state::State;
-use crate::state::command::Refusal;
+use crate::state::command::Rejection;
 
 impl State {
     /// Sets variables of a live call, and removes those with an empty value.
@@ -13,12 +13,12 @@ impl State {
         tenant: &TenantId,
         id: CallId,
         data: Variables,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let call = self
             .calls
             .get_mut_quietly(&id)
             .filter(|call| call.tenant == *tenant && !call.recorded);
-        let call = call.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let merge = |variables: &mut Variables| {
             for (name, value) in &data {
                 match value.is_empty() {
@@ -30,7 +30,7 @@ impl State {
         let mut variables = call.data.variables.clone();
         merge(&mut variables);
         if variables.len() > limits::CALL_VARIABLES.max(call.data.variables.len()) {
-            return Err(Refusal::Conflict(format!(
+            return Err(Rejection::Conflict(format!(
                 "{id} would have more than {} variables",
                 limits::CALL_VARIABLES
             )));

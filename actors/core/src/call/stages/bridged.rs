@@ -5,10 +5,10 @@
 //! nobody had answered, and is offered to the next agent. The caller counts as answered when the two
 //! hear each other, with the wait up to the answer; or when the caller hangs up first.
 
-use super::{Step, unanswered};
-use crate::acd::agent::Activity;
+use super::{StageHandler, unanswered_ending};
+use crate::acd::agent::AgentActivity;
 use crate::acd::stages::waiting::waiting_audio;
-use crate::call::reconcile::{Audio, CallObserved, whispered};
+use crate::call::reconcile::{Audio, CallObserved, whisper_to_play};
 use crate::call::stage::{Bridged, Stage};
 use crate::call::{CallRow, Cause, Disposition, LegRole, LegRow};
 use crate::call_state::CallState;
@@ -23,7 +23,7 @@ impl Stage {
     }
 }
 
-impl Step for Bridged {
+impl StageHandler for Bridged {
     fn state(&self, call: &CallRow) -> CallState {
         if call.is_held() {
             CallState::Held
@@ -33,17 +33,17 @@ impl Step for Bridged {
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
-        match whispered(call, observed) {
+        match whisper_to_play(call, observed) {
             // While the agent hears the announcement, the caller goes on hearing the queue's audio.
-            Some(_) if call.is_callers(leg) => waiting_audio(call, observed),
-            Some(announcement) if call.introducing() == Some(leg.id) => {
+            Some(_) if call.is_caller_leg(leg) => waiting_audio(call, observed),
+            Some(announcement) if call.whisper_leg() == Some(leg.id) => {
                 Audio::Whisper(announcement)
             }
             _ => bridged_audio(call, leg),
         }
     }
 
-    fn survives_takeover(&self, call: &CallRow) -> bool {
+    fn survives_failover(&self, call: &CallRow) -> bool {
         call.leg(self.far).is_some_and(LegRow::is_resumable)
     }
 
@@ -51,20 +51,20 @@ impl Step for Bridged {
         if !call.caller().is_some_and(LegRow::is_live) {
             return Some("caller");
         }
-        let here = call.talking().filter(|leg| leg.is_live()).count();
+        let here = call.connected_legs().filter(|leg| leg.is_live()).count();
         (here < 2).then_some("far end")
     }
 
     /// The call ends in the same way, whichever party hangs up.
-    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
         None
     }
 
-    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
-        state.leaves_talk(call, leg);
+    fn on_leg_ended(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        state.bridged_leg_ended(call, leg);
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         state.hold_due(call);
     }
 }
@@ -81,13 +81,13 @@ fn bridged_audio(row: &CallRow, leg: &LegRow) -> Audio {
 
 impl State {
     /// A leg has ended while two parties talk, or an agent hears the announcement about the caller.
-    pub(crate) fn leaves_talk(&mut self, id: CallId, leg: &LegRow) {
+    pub(crate) fn bridged_leg_ended(&mut self, id: CallId, leg: &LegRow) {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
-        if call.introducing() == Some(leg.id) && call.caller().is_some_and(LegRow::is_live) {
+        if call.whisper_leg() == Some(leg.id) && call.caller().is_some_and(LegRow::is_live) {
             self.agent_left_early(id, leg);
-        } else if call.talking().any(|one| one.id == leg.id) {
+        } else if call.connected_legs().any(|one| one.id == leg.id) {
             self.talk_over(id, leg);
         }
     }
@@ -103,25 +103,25 @@ impl State {
             // The caller's leg never came up: the caller left, or could not be answered, while the
             // called party's answer was under way.
             call.answered_at = None;
-            unanswered(leg.cause.unwrap_or(Cause::CANCELLED))
+            unanswered_ending(leg.cause.unwrap_or(Cause::CANCELLED))
         } else {
             (Disposition::Answered, Cause::NORMAL)
         };
         let ended_at = leg.ended_at.unwrap_or_default();
         call.talk_ended_at = call.answered_at.map(|answered| ended_at.max(answered));
-        let goes_on = self.transferrer_left(id, leg.id)
-            || self.returns_from_dead_phone(id, leg)
-            || self.begins_survey(id, leg);
+        let goes_on = self.transferor_left(id, leg.id)
+            || self.requeue_after_phone_loss(id, leg)
+            || self.try_start_survey(id, leg);
         if !goes_on {
             self.clear_call(id, ending);
         }
     }
 
     /// The agent has heard the announcement: caller and agent hear each other.
-    pub(crate) fn introduced(&mut self, id: CallId, leg: LegId) {
+    pub(crate) fn whisper_finished(&mut self, id: CallId, leg: LegId) {
         let call = self.calls.get(&id);
-        if call.is_some_and(|call| call.introducing() == Some(leg)) {
-            self.answer_stands(id);
+        if call.is_some_and(|call| call.whisper_leg() == Some(leg)) {
+            self.commit_queue_answer(id);
         }
     }
 
@@ -143,7 +143,7 @@ impl State {
         let key = (call.tenant.clone(), agent.clone());
         // Other phones of the agent may still have to end.
         if let Some(row) = self.agents.get_mut(&key) {
-            row.activity = Activity::Offered(id);
+            row.activity = AgentActivity::Offered(id);
         }
         self.event(
             "call.requeued",
@@ -151,11 +151,11 @@ impl State {
             [("agent", Value::from(agent.as_str()))],
         );
         if let Some(call) = self.calls.get(&id).cloned() {
-            self.offer_refused(&call, &key, cause);
+            self.offer_rejected(&call, &key, cause);
         }
         // These deadlines were not looked at while the agent was there.
-        self.at(now, Deadline::Wait(id));
-        self.take_steps(id);
-        self.await_sound(id);
+        self.set_deadline(now, Deadline::Wait(id));
+        self.advance_rule_steps(id);
+        self.arm_guest_media_timer(id);
     }
 }

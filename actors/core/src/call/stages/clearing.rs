@@ -5,12 +5,14 @@
 //! Invariant: a call that was admitted, and an attempt of a callback, leave exactly one
 //! record.
 
-use super::Step;
-use crate::acd::monitoring::Listener;
+use super::StageHandler;
+use crate::acd::monitoring::CallMonitor;
 use crate::call::cdr::CdrRow;
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::Stage;
-use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow, Observed};
+use crate::call::{
+    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
+};
 use crate::call_state::CallState;
 use crate::ids::{CallId, CdrId, Extension, HoursName, LegId};
 use crate::limits;
@@ -18,15 +20,15 @@ use crate::operations::event::Value;
 use crate::pbx::dial_plan::{Destination, route};
 use crate::pbx::transfer::Talk;
 use crate::security::access::AuditRow;
-use crate::state::engine::store::cut;
+use crate::state::engine::store::truncate_for_audit;
 use crate::state::{Deadline, State};
-use crate::statistics::rules::counted::Contact;
+use crate::statistics::rules::counted::QueueContact;
 use crate::statistics::tally::Fact;
 
 /// The call is over; its legs are being ended.
 pub(crate) struct Clearing;
 
-impl Step for Clearing {
+impl StageHandler for Clearing {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Clearing
     }
@@ -35,7 +37,7 @@ impl Step for Clearing {
         Audio::Silence
     }
 
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         false
     }
 
@@ -43,20 +45,20 @@ impl Step for Clearing {
         None
     }
 
-    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
         None
     }
 
-    fn due(&self, _state: &mut State, _call: CallId) {}
+    fn on_deadline(&self, _state: &mut State, _call: CallId) {}
 }
 
 impl State {
     /// Ends a call: every live leg is to end, the queue is left, the outcome is fixed.
     pub(crate) fn clear_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
-        self.note_fax_end(id, ending);
+        self.record_fax_end(id, ending);
         let now = self.meta.now;
-        self.give_transfer_up(id);
-        self.stop_speaking(id);
+        self.abandon_transfer(id);
+        self.stop_mailbox_recording(id);
         let Some(call) = self.calls.get(&id) else {
             return;
         };
@@ -72,12 +74,12 @@ impl State {
             }
             _ => ending,
         };
-        self.ends_unanswered(id, ending);
+        self.report_unanswered_call(id, ending);
         if ending.0 == Disposition::Answered {
             // The caller may have left while the agent still heard the announcement.
-            self.answer_stands(id);
+            self.commit_queue_answer(id);
         }
-        self.depart(id, ending.0);
+        self.dequeue_call(id, ending.0);
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
@@ -90,7 +92,7 @@ impl State {
         if talked {
             call.talk_ended_at.get_or_insert(now);
         }
-        call.note_hold(call.talk_ended_at.filter(|_| talked).unwrap_or(now));
+        call.update_hold_time(call.talk_ended_at.filter(|_| talked).unwrap_or(now));
         if let Some(visit) = &mut call.visit {
             visit.offers.clear();
             visit.meant_until = None;
@@ -100,17 +102,17 @@ impl State {
             let everybody = ending.1.q850 == Cause::PREEMPTED.q850;
             let cause = if everybody || leg.role == LegRole::Caller {
                 ending.1
-            } else if goes_on && leg.seen == Observed::Fresh {
+            } else if goes_on && leg.seen == ObservedLegState::Fresh {
                 // It is called anew for the other call, and shows no missed call.
                 Cause::ELSEWHERE
             } else {
                 Cause::NORMAL
             };
-            leg.want = Desired::End(cause);
+            leg.want = DesiredLegState::End(cause);
         }
-        self.at(now.plus(limits::CLEARING_MS), Deadline::Clearing(id));
+        self.set_deadline(now.plus(limits::CLEARING_MS), Deadline::Clearing(id));
         let origin = self.calls.get(&id).and_then(|call| call.callback);
-        self.attempt_over(id, origin, ending.0);
+        self.finish_callback_attempt(id, origin, ending.0);
     }
 
     /// The owner had time enough to clear the legs; the call ends without them.
@@ -120,14 +122,14 @@ impl State {
             .get(&id)
             .filter(|call| call.stage == Stage::Clearing);
         if let Some(ending) = ending.map(|call| call.ending) {
-            self.doubt_live_channels(id);
+            self.warn_unreleased_channels(id);
             self.close_call(id, ending.unwrap_or((Disposition::Failed, Cause::FAILURE)));
         }
     }
 
     /// Closes the call when its last leg has ended; writes its record when only agents are
     /// left who answered too late.
-    pub(crate) fn settle(&mut self, id: CallId) {
+    pub(crate) fn finish_clearing(&mut self, id: CallId) {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
@@ -165,18 +167,18 @@ impl State {
             ];
             return self.event("call.ended", call.id, fields);
         }
-        let mut cdr = CdrRow::of(CdrId(self.mint()), call, self.meta.now, ending);
+        let mut cdr = CdrRow::from_call(CdrId(self.mint_id()), call, self.meta.now, ending);
         if matches!(cdr.disposition, Disposition::Rejected | Disposition::Failed) {
             cdr.line = self.letters_for_line(call);
         }
-        let talked = self.count_talk(call, Talk::of(call, self.meta.now).talk_ms);
+        let talked = self.count_talk(call, Talk::for_call(call, self.meta.now).talk_ms);
         let surveyed = self.count_survey(call);
         cdr.counted.extend(talked.into_iter().chain(surveyed));
-        self.note_reached(call, &cdr);
+        self.track_abandoned(call, &cdr);
         cdr.client = self.client_in_queue(call, None);
         if self.has_level(2) {
             self.count_for_canaries(&mut cdr);
-            self.attribute(call, &mut cdr);
+            self.attribute_call(call, &mut cdr);
         }
         self.store_cdr(cdr);
         let recording = self.attributed_recording(call, Some(self.meta.now));
@@ -224,10 +226,10 @@ impl State {
 
     /// Ends a call at once: queue left, agent freed, record written, row gone.
     pub(crate) fn close_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
-        self.note_fax_end(id, ending);
+        self.record_fax_end(id, ending);
         let now = self.meta.now;
-        self.depart(id, ending.0);
-        self.stop_speaking(id);
+        self.dequeue_call(id, ending.0);
+        self.stop_mailbox_recording(id);
         let Some(mut call) = self.calls.get(&id).cloned() else {
             return;
         };
@@ -241,18 +243,18 @@ impl State {
         let cut_off: Vec<LegId> = cut_off.map(|leg| leg.id).collect();
         for leg in &mut call.legs {
             if leg.is_live() {
-                leg.seen = Observed::Ended;
+                leg.seen = ObservedLegState::Ended;
                 (leg.held, leg.held_here) = (false, false);
                 leg.cause.get_or_insert(ending.1);
                 leg.ended_at = Some(now);
             }
         }
-        call.note_hold(now);
+        call.update_hold_time(now);
         self.calls.insert(call.clone());
-        self.forget_listeners(id);
+        self.prune_monitors(id);
         for leg in &call.legs {
             // A leg that has joined another call is looked after there.
-            if self.joined_by(leg.id).is_some_and(|other| other != id) {
+            if self.joined_call(leg.id).is_some_and(|other| other != id) {
                 continue;
             }
             self.joined.remove(&leg.id);
@@ -260,7 +262,7 @@ impl State {
                 self.free_channel(&trunk, leg.id);
             }
             self.close_bill(leg.id, now);
-            self.discharge(id, leg);
+            self.untrack_outbound_leg(id, leg);
             if cut_off.contains(&leg.id) {
                 // Its node is lost, or does not tell its end. The talk is over all the same, and may want an outcome.
                 self.finish_extension_leg(id, leg);
@@ -270,7 +272,7 @@ impl State {
                 self.release_agent(&(call.tenant.clone(), agent.clone()), &call);
             }
         }
-        self.look_at_drafts(&call);
+        self.mark_call_drafts_pending(&call);
         // The row may say by now that an agent who has signed out gave no outcome.
         if let Some(row) = self.calls.remove(&id) {
             call.summary = row.summary;
@@ -285,9 +287,9 @@ impl State {
         if self.emergencies.remove(&id)
             && let Some(extension) = call.from.extension.clone()
         {
-            self.note_emergency((call.tenant.clone(), extension));
+            self.emergency_call_ended((call.tenant.clone(), extension));
         }
-        self.attempt_over(id, call.callback, ending.0);
+        self.finish_callback_attempt(id, call.callback, ending.0);
         if !call.recorded {
             self.record(&call, ending);
         }
@@ -296,8 +298,11 @@ impl State {
     }
 
     /// Takes a call out of its queue and counts how it left; returns the fact counted.
-    pub(crate) fn depart(&mut self, id: CallId, how: Disposition) -> Option<Fact> {
-        let call = self.calls.get(&id).filter(|call| call.has_place())?;
+    pub(crate) fn dequeue_call(&mut self, id: CallId, how: Disposition) -> Option<Fact> {
+        let call = self
+            .calls
+            .get(&id)
+            .filter(|call| call.has_queue_position())?;
         let visit = call.visit.as_ref()?;
         let key = (call.tenant.clone(), visit.queue.clone());
         let waited_until = call.answered_at.unwrap_or(self.meta.now);
@@ -314,16 +319,16 @@ impl State {
             }
         }
         if matches!(how, Disposition::Abandoned | Disposition::NodeLost) {
-            self.keep_place(id);
+            self.save_position(id);
         }
         let fact = self.count_departure(&key, wait_ms, how);
         self.count_tier(id, wait_ms, fact);
-        self.note_counted(id, Some(&key.1), None, fact);
+        self.attach_fact(id, Some(&key.1), None, fact);
         Some(fact)
     }
 
     /// Supervisors whose phones have all hung up listen no more.
-    pub(crate) fn forget_listeners(&mut self, id: CallId) {
+    pub(crate) fn prune_monitors(&mut self, id: CallId) {
         let call = self
             .calls
             .get(&id)
@@ -338,15 +343,15 @@ impl State {
             })
         };
         let gone = call.listeners.iter().filter(|one| !is_here(&one.at));
-        let gone: Vec<Listener> = gone.cloned().collect();
+        let gone: Vec<CallMonitor> = gone.cloned().collect();
         for one in gone {
-            self.end_listening(id, &one, None);
+            self.end_monitoring(id, &one, None);
         }
     }
 
     /// A supervisor hears a call no more, or goes on in another one. The audit trail says since when that was, and
     /// who could be heard.
-    pub(crate) fn end_listening(&mut self, id: CallId, one: &Listener, other: Option<CallId>) {
+    pub(crate) fn end_monitoring(&mut self, id: CallId, one: &CallMonitor, other: Option<CallId>) {
         let at = &one.at;
         if let Some(call) = self.calls.get_mut(&id) {
             call.listeners.retain(|listener| listener.at != *at);
@@ -373,22 +378,22 @@ impl State {
             by: one.by.clone(),
             token: one.token,
             what: String::from("call listen ended"),
-            on: cut(on),
+            on: truncate_for_audit(on),
             refused: None,
         };
-        let key = self.mint();
+        let key = self.mint_id();
         self.batch.audits.push((key, row));
     }
 
     /// The caller leaves the queue as answered, and the agent has one more call. Does nothing for
     /// a call that has left its queue already.
-    pub(crate) fn answer_stands(&mut self, id: CallId) {
-        let agent = self.calls.get(&id).filter(|call| call.has_place());
+    pub(crate) fn commit_queue_answer(&mut self, id: CallId) {
+        let agent = self.calls.get(&id).filter(|call| call.has_queue_position());
         let Some(agent) = agent.and_then(|call| call.agent.clone()) else {
             return;
         };
-        self.count_expected(id);
-        let counted = self.depart(id, Disposition::Answered);
+        self.count_wait_estimate_error(id);
+        let counted = self.dequeue_call(id, Disposition::Answered);
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
@@ -406,7 +411,7 @@ impl State {
         if let Some(fact) = counted {
             self.count_agent(&key, fact);
         }
-        let answered = queue.map(|queue| Contact {
+        let answered = queue.map(|queue| QueueContact {
             call: id,
             queue,
             agent: Some(key.1.clone()),

@@ -1,7 +1,7 @@
 //! A party has answered, and two begin to talk.
 
 use crate::call::stage::{Consulting, Stage};
-use crate::call::{CallRow, Cause, Desired};
+use crate::call::{CallRow, Cause, DesiredLegState};
 use crate::ids::{CallId, LegId};
 use crate::operations::event::Value;
 use crate::state::State;
@@ -10,7 +10,7 @@ impl State {
     /// Lets the caller talk with the party on this leg; other phones stop ringing.
     pub(crate) fn bridge(&mut self, id: CallId, far: LegId) {
         let now = self.meta.now;
-        self.transfer_taken(id);
+        self.transfer_succeeded(id);
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
@@ -19,12 +19,12 @@ impl State {
         let near = call.caller().map(|leg| leg.id);
         for leg in &mut call.legs {
             if Some(leg.id) == near || leg.id == far {
-                leg.want = Desired::Answer;
-            } else if leg.is_live() && leg.want != Desired::Answer && !leg.is_supervisors() {
-                leg.want = Desired::End(Cause::ELSEWHERE);
+                leg.want = DesiredLegState::Answer;
+            } else if leg.is_live() && leg.want != DesiredLegState::Answer && !leg.is_monitor() {
+                leg.want = DesiredLegState::End(Cause::ELSEWHERE);
             }
         }
-        self.serve_passed_on(id, far);
+        self.assign_transferred_call(id, far);
         let call = self.calls.get(&id);
         let agent = call.and_then(|call| call.agent.as_ref().map(ToString::to_string));
         self.event(
@@ -36,9 +36,9 @@ impl State {
 
     /// Somebody has answered for whom phones rang. The party that asks talks there first, if there is
     /// one; otherwise the party that was passed on does.
-    pub(crate) fn reached(&mut self, id: CallId, leg: LegId) {
+    pub(crate) fn connect_answered_leg(&mut self, id: CallId, leg: LegId) {
         let now = self.meta.now;
-        let asks = self.calls.get(&id).and_then(CallRow::asking);
+        let asks = self.calls.get(&id).and_then(CallRow::consulting_leg);
         let Some(asks) = asks else {
             return self.bridge(id, leg);
         };
@@ -52,12 +52,12 @@ impl State {
         });
         for one in call.legs.iter_mut().filter(|one| one.is_live()) {
             if one.id == leg {
-                one.want = Desired::Answer;
-            } else if one.want != Desired::Answer && !one.is_supervisors() {
-                one.want = Desired::End(Cause::ELSEWHERE);
+                one.want = DesiredLegState::Answer;
+            } else if one.want != DesiredLegState::Answer && !one.is_monitor() {
+                one.want = DesiredLegState::End(Cause::ELSEWHERE);
             }
         }
-        call.note_hold(now);
+        call.update_hold_time(now);
         let fields = [("leg", Value::from(leg.to_string()))];
         self.event("call.consulted", id, fields);
     }

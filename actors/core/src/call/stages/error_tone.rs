@@ -1,11 +1,11 @@
 //! A phone wanted to take up a call that is not there any more, and a tone says so.
 
-use super::playback::Announces;
+use super::playback::PlaybackStage;
 use crate::call::reconcile::{Audio, CallObserved};
-use crate::call::{CallRow, Confirmation};
+use crate::call::{CallRow, ConfirmationTone};
 
-impl Announces for Confirmation {
-    fn sound(&self, _call: &CallRow, _observed: &CallObserved) -> Audio {
+impl PlaybackStage for ConfirmationTone {
+    fn playback_audio(&self, _call: &CallRow, _observed: &CallObserved) -> Audio {
         Audio::Tone(*self)
     }
 }

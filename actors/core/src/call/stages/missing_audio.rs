@@ -5,17 +5,17 @@
 
 use super::playback::ANSWERED;
 use crate::call::stage::{
-    Replaying, RetrievalStep, Stage, VoicemailDeposit, VoicemailPreview, VoicemailRetrieval,
+    RecordingPlayback, RetrievalStep, Stage, VoicemailDeposit, VoicemailPreview, VoicemailRetrieval,
 };
 use crate::ids::{CallId, LegId, RecordingId};
 use crate::ivr::speech::Announcement;
 use crate::state::State;
-use crate::voicemail::mailbox::MailSound;
-use crate::voicemail::prompts::MailWords;
+use crate::voicemail::mailbox::MailboxAudio;
+use crate::voicemail::prompts::VoicemailPrompt;
 
 impl State {
     /// No node that is up has the sound that the far end of this leg was to hear. It may be lost for good.
-    pub(crate) fn sound_missing(
+    pub(crate) fn audio_missing(
         &mut self,
         id: CallId,
         leg: LegId,
@@ -26,7 +26,7 @@ impl State {
         let Some(stage) = call.map(|call| call.stage.clone()) else {
             return;
         };
-        let spoken = Some(MailSound::Spoken(sound));
+        let spoken = Some(MailboxAudio::Spoken(sound));
         match stage {
             Stage::VoicemailRetrieval(one) if one.hears == spoken => self.message_unplayed(id, one),
             Stage::VoicemailDeposit(one) if one.hears == spoken => self.greeting_unplayed(id, one),
@@ -36,22 +36,22 @@ impl State {
             _ => return,
         }
         if is_lost {
-            self.message_lost(sound);
+            self.mark_voicemail_lost(sound);
         }
     }
 
     /// The owner of a mailbox hears that the sound is missing, and the keys for the message.
     fn message_unplayed(&mut self, id: CallId, collecting: VoicemailRetrieval) {
-        let words = vec![MailWords::Missing, MailWords::Choices];
-        self.collects(id, collecting.says(RetrievalStep::Choices, words));
+        let words = vec![VoicemailPrompt::Missing, VoicemailPrompt::Choices];
+        self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::Choices, words));
     }
 
     /// A caller hears the usual greeting in the place of the one that the owner of the mailbox had spoken. If that is
     /// not lost, later callers may hear it again.
     fn greeting_unplayed(&mut self, id: CallId, leaving: VoicemailDeposit) {
-        let usual = MailSound::Words(leaving.language, vec![MailWords::Greeting]);
+        let usual = MailboxAudio::Words(leaving.language, vec![VoicemailPrompt::Greeting]);
         if let Some(call) = self.calls.get_mut(&id) {
-            call.goes_on_in_mailbox(Stage::VoicemailDeposit(VoicemailDeposit {
+            call.set_mailbox_stage(Stage::VoicemailDeposit(VoicemailDeposit {
                 hears: Some(usual),
                 ..leaving
             }));
@@ -73,16 +73,16 @@ impl State {
     }
 
     /// Somebody at a phone hears that the sound is missing. Then the call ends.
-    fn replay_unplayed(&mut self, id: CallId, replaying: &Replaying) {
-        self.message_unheard(replaying.recording, replaying.since);
+    fn replay_unplayed(&mut self, id: CallId, replaying: &RecordingPlayback) {
+        self.mark_voicemail_unheard(replaying.recording, replaying.since);
         let call = self.calls.get(&id);
         let station =
             call.and_then(|call| Some((call.tenant.clone(), call.from.extension.clone()?)));
         let language = station.map(|station| {
             let agent = self.agent_at(&station);
-            self.language_of(&station, agent.as_ref())
+            self.station_language(&station, agent.as_ref())
         });
         let words = (language.unwrap_or_default(), Announcement::SoundMissing);
-        self.tell(id, words, ANSWERED);
+        self.announce_and_hang_up(id, words, ANSWERED);
     }
 }

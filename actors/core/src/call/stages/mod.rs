@@ -3,7 +3,7 @@
 //! through `Step`.
 //!
 //! A new stage needs its data and a variant of [`Stage`] in `call/stage.rs`, an `impl Step` in the `stages` folder of its
-//! domain, and a line in `Stage::step`. A stage that only plays audio implements `Announces` instead.
+//! domain, and a line in `Stage::handler`. A stage that only plays audio implements `Announces` instead.
 
 pub(crate) mod announcement;
 pub(crate) mod arriving;
@@ -22,11 +22,11 @@ use crate::call::stage::Stage;
 use crate::call::{CallRow, Cause, Disposition, LegRow};
 use crate::call_state::CallState;
 use crate::ids::{CallId, LegId};
-use crate::ivr::speech::Key;
+use crate::ivr::speech::DtmfDigit;
 use crate::state::State;
 
 /// A stage of a call. `self` is what the row says of the stage; `state` holds the row itself.
-pub(crate) trait Step {
+pub(crate) trait StageHandler {
     /// The state of the call, as lists name it.
     fn state(&self, call: &CallRow) -> CallState;
 
@@ -34,7 +34,7 @@ pub(crate) trait Step {
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio;
 
     /// True when another node can go on with the call if it can resume the caller's leg.
-    fn survives_takeover(&self, call: &CallRow) -> bool;
+    fn survives_failover(&self, call: &CallRow) -> bool;
 
     /// The party that the call cannot be without in this stage, if it has left.
     fn missing_party(&self, call: &CallRow) -> Option<&'static str> {
@@ -44,40 +44,40 @@ pub(crate) trait Step {
 
     /// A party that we called has answered on this leg. Unless the stage takes the answer, somebody
     /// else got the call, and the leg ends.
-    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_answer(&self, state: &mut State, call: CallId, leg: &LegRow) {
         state.mark_ending(call, leg.id, Cause::ELSEWHERE);
     }
 
     /// Our answer to the caller is committed.
-    fn caller_up(&self, _state: &mut State, _call: CallId) {}
+    fn on_caller_answered(&self, _state: &mut State, _call: CallId) {}
 
     /// How the call ends when the caller hangs up, or the party that was passed on in the caller's
-    /// place. `None` if [`Step::left`] decides that.
-    fn caller_left(&self, cause: Cause) -> Option<(Disposition, Cause)>;
+    /// place. `None` if [`StageHandler::on_leg_ended`] decides that.
+    fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)>;
 
     /// Another leg has ended, and its row says why. Afterwards an agent without a leg in the call is
     /// free.
-    fn left(&self, _state: &mut State, _call: CallId, _leg: &LegRow) {}
+    fn on_leg_ended(&self, _state: &mut State, _call: CallId, _leg: &LegRow) {}
 
     /// A deadline of the call has passed: one of this stage, or of an earlier one.
-    fn due(&self, state: &mut State, call: CallId);
+    fn on_deadline(&self, state: &mut State, call: CallId);
 
     /// The phone of an outgoing leg has not reacted at all for a while.
-    fn silent(&self, _state: &mut State, _call: CallId, _leg: LegId) {}
+    fn on_no_response(&self, _state: &mut State, _call: CallId, _leg: LegId) {}
 
     /// The caller has heard all of the tone or announcement that ends the call.
-    fn played(&self, _state: &mut State, _call: CallId) {}
+    fn on_playback_finished(&self, _state: &mut State, _call: CallId) {}
 
     /// The caller has pressed a key.
-    fn key(&self, _state: &mut State, _call: CallId, _key: Key) {}
+    fn on_dtmf(&self, _state: &mut State, _call: CallId, _key: DtmfDigit) {}
 
     /// Something has come from the caller that the call awaits: sound, or the ACK of our answer.
-    fn heard(&self, _state: &mut State, _call: CallId) {}
+    fn on_caller_confirmed(&self, _state: &mut State, _call: CallId) {}
 }
 
 impl Stage {
     /// The stage, to be asked.
-    pub(crate) fn step(&self) -> &dyn Step {
+    pub(crate) fn handler(&self) -> &dyn StageHandler {
         match self {
             Self::Ringing(stage) => stage,
             Self::Waiting => &waiting::Waiting,
@@ -117,7 +117,7 @@ impl Stage {
 }
 
 /// How a call ends whose caller has left before an answer.
-pub(crate) fn unanswered(cause: Cause) -> (Disposition, Cause) {
+pub(crate) fn unanswered_ending(cause: Cause) -> (Disposition, Cause) {
     match cause.status {
         200 | 487 => (Disposition::Abandoned, Cause::CANCELLED),
         // The node has refused the caller, for example because it was too busy to commit the call in time.
@@ -129,6 +129,6 @@ pub(crate) fn unanswered(cause: Cause) -> (Disposition, Cause) {
 impl CallRow {
     /// Its state, as lists name it.
     pub fn state(&self) -> CallState {
-        self.stage.step().state(self)
+        self.stage.handler().state(self)
     }
 }

@@ -4,10 +4,12 @@
 //! place to which the extension or its phone forwards the call. The call ends when no phone is
 //! left.
 
-use super::{Step, unanswered};
+use super::{StageHandler, unanswered_ending};
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{Ringing, Stage};
-use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow, Observed};
+use crate::call::{
+    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
+};
 use crate::call_state::CallState;
 use crate::ids::{CallId, LegId};
 use crate::pbx::ring_group::GroupRing;
@@ -27,7 +29,7 @@ impl Stage {
     }
 }
 
-impl Step for Ringing {
+impl StageHandler for Ringing {
     fn state(&self, call: &CallRow) -> CallState {
         if call.is_transferring() {
             CallState::Transferring
@@ -37,9 +39,10 @@ impl Step for Ringing {
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
-        let consulting = call.asking();
+        let consulting = call.consulting_leg();
         let early = observed.early.and_then(|early| call.leg(early));
-        let early = early.filter(|early| early.seen == Observed::Fresh && early.id != leg.id);
+        let early =
+            early.filter(|early| early.seen == ObservedLegState::Fresh && early.id != leg.id);
         let progress = early.map_or(Audio::Ringing, |early| Audio::Bridge(early.id));
         let has_early_session = observed
             .legs
@@ -49,11 +52,11 @@ impl Step for Ringing {
             // Attended transfer: the party that consults hears the ringing tone or early media.
             _ if consulting == Some(leg.id) => progress,
             // The exchange has rung the caller first. The caller now hears the ringing tone or early media.
-            Some(caller) if caller.id == leg.id && call.was_prompted() => progress,
+            Some(caller) if caller.id == leg.id && call.was_originated() => progress,
             // Sent on from a queue, or passed on: the caller was answered before, and hears music
             // until the next answer.
-            Some(caller) if caller.id == leg.id && leg.seen == Observed::Answered => {
-                call.meanwhile()
+            Some(caller) if caller.id == leg.id && leg.seen == ObservedLegState::Answered => {
+                call.hold_audio()
             }
             // After our 183 the phone makes no ringback of its own, even if the early media has ended.
             Some(caller) if caller.id == leg.id && has_early_session => progress,
@@ -61,49 +64,51 @@ impl Step for Ringing {
                 observed.early.map_or(Audio::Silence, Audio::Bridge)
             }
             // The new leg with early media is bridged. A party that has passed the caller on gets silence.
-            Some(caller) if observed.early == Some(leg.id) && leg.seen == Observed::Fresh => {
+            Some(caller)
+                if observed.early == Some(leg.id) && leg.seen == ObservedLegState::Fresh =>
+            {
                 Audio::Bridge(consulting.unwrap_or(caller.id))
             }
             _ => Audio::Silence,
         }
     }
 
-    fn survives_takeover(&self, call: &CallRow) -> bool {
+    fn survives_failover(&self, call: &CallRow) -> bool {
         // A customer who is called for a campaign would be rung a second time.
-        !call.dials_for_task()
+        !call.is_dialling_task()
     }
 
-    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_answer(&self, state: &mut State, call: CallId, leg: &LegRow) {
         match leg.role {
-            LegRole::Extension(_) | LegRole::Trunk(..) => state.reached(call, leg.id),
+            LegRole::Extension(_) | LegRole::Trunk(..) => state.connect_answered_leg(call, leg.id),
             LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => {
                 state.mark_ending(call, leg.id, Cause::ELSEWHERE);
             }
         }
     }
 
-    fn caller_left(&self, cause: Cause) -> Option<(Disposition, Cause)> {
-        Some(unanswered(cause))
+    fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered_ending(cause))
     }
 
-    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
-        state.transferrer_left(call, leg.id);
+    fn on_leg_ended(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        state.transferor_left(call, leg.id);
         if matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..)) {
             state.attempt_failed(call, leg);
         }
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         if state.forward_unanswered(call) || self.until > state.meta.now {
             return;
         }
-        if !state.group_goes_on(call) {
-            state.unreached(call, (Disposition::NoAnswer, Cause::NO_ANSWER));
+        if !state.advance_ring_group(call) {
+            state.end_or_recall(call, (Disposition::NoAnswer, Cause::NO_ANSWER));
         }
     }
 
-    fn silent(&self, state: &mut State, call: CallId, leg: LegId) {
-        state.attempt_silent(call, leg);
+    fn on_no_response(&self, state: &mut State, call: CallId, leg: LegId) {
+        state.attempt_timed_out(call, leg);
     }
 }
 
@@ -116,24 +121,24 @@ impl State {
             self.undialled.insert(id);
             return;
         }
-        let may_fail_over = leg.cause.is_some_and(Self::is_worth_another);
-        let again = is_trunk && leg.want == Desired::Alert && may_fail_over;
+        let may_fail_over = leg.cause.is_some_and(Self::is_failover_cause);
+        let again = is_trunk && leg.want == DesiredLegState::Alert && may_fail_over;
         let again = again && self.dial_out(id, leg.forwarded.clone()).is_ok();
-        if !again && !self.follow_forward(id) && !self.forward_refused(id, leg) {
-            self.far_legs_failed(id);
+        if !again && !self.follow_forward(id) && !self.forward_rejected(id, leg) {
+            self.callee_legs_failed(id);
         }
     }
 
     /// A destination has not responded in time: the next one is tried, and this attempt is cancelled. If there
     /// is no next one, the call goes on waiting for this one.
-    pub(crate) fn attempt_silent(&mut self, id: CallId, leg: LegId) {
+    pub(crate) fn attempt_timed_out(&mut self, id: CallId, leg: LegId) {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
         let waits = call.leg(leg).is_some_and(|row| {
             matches!(row.role, LegRole::Trunk(..))
-                && row.seen == crate::call::Observed::Fresh
-                && row.want == Desired::Alert
+                && row.seen == crate::call::ObservedLegState::Fresh
+                && row.want == DesiredLegState::Alert
         });
         if !waits {
             return;
@@ -147,10 +152,10 @@ impl State {
         self.mark_ending(id, leg, Cause::from_status(408));
         let has_next = self.dial_out(id, forwarded).is_ok();
         if let Some(row) = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg)) {
-            row.want = Desired::Alert;
+            row.want = DesiredLegState::Alert;
         }
         if has_next {
-            self.learn_from_leg(id, leg, Some(Cause::SILENCE));
+            self.update_trunk_health(id, leg, Some(Cause::SILENCE));
             self.mark_ending(id, leg, Cause::from_status(408));
         }
     }

@@ -10,14 +10,14 @@
 //! ring when an emergency service may call back.
 
 use crate::call::data::{Variables, failed_verification};
-use crate::call::rules::parties::known_number;
-use crate::call::stage::{Arriving, Ivr, Stage};
+use crate::call::rules::parties::lookup_number;
+use crate::call::stage::{AwaitingAck, Ivr, Stage};
 use crate::call::{
-    CallRow, Cause, Desired, Disposition, Exit, ExitCause, Forwarded, LegRole, LegTarget, Observed,
-    Visit, Why,
+    CallRow, Cause, DesiredLegState, Disposition, ExitCause, ForwardInfo, ForwardReason, LegRole,
+    LegTarget, ObservedLegState, QueueEntry, QueueExit,
 };
 use crate::ids::{BlobId, CallId, Extension, GroupName, HoursName, MailboxName, QueueName};
-use crate::ivr::flow::{Next, ScriptRun};
+use crate::ivr::flow::{IvrAction, ScriptRun};
 use crate::limits;
 use crate::number::E164;
 use crate::operations::event::Value;
@@ -25,8 +25,8 @@ use crate::pbx::dial_plan::{Destination, FeatureCode, route};
 use crate::pbx::forwarding::ForwardWhen;
 use crate::pbx::ring_group::GroupRing;
 use crate::site::{RingOrder, Script, Target};
-use crate::state::{Deadline, Of, State};
-use crate::statistics::rules::counted::Contact;
+use crate::state::{Deadline, State, TenantKey};
+use crate::statistics::rules::counted::QueueContact;
 use crate::statistics::tally::Fact;
 use crate::time::TimeMs;
 
@@ -40,7 +40,7 @@ struct Entry {
 
 impl State {
     /// Takes a new call where its number leads. Returns how it ends if it cannot go there.
-    pub(crate) fn lead(
+    pub(crate) fn route_call(
         &mut self,
         id: CallId,
         destination: Destination,
@@ -56,9 +56,9 @@ impl State {
             Destination::Extension(number) => {
                 let key = (tenant, number);
                 let mut targets = self.extension_targets(&key);
-                let calls_itself = self.leave_out_caller(id, &key.1, &mut targets);
+                let calls_itself = self.exclude_calling_phone(id, &key.1, &mut targets);
                 if !calls_itself {
-                    self.reach(id, &key.1, None)
+                    self.route_to_extension(id, &key.1, None)
                 } else if targets.is_empty() {
                     Some((Disposition::Busy, Cause::BUSY))
                 } else {
@@ -66,7 +66,7 @@ impl State {
                 }
             }
             Destination::Trunk { to, .. } => {
-                self.lead_outside(id, to);
+                self.set_external_target(id, to);
                 self.ring_trunk(id, called, None)
             }
             Destination::Queue {
@@ -78,7 +78,7 @@ impl State {
                 None
             }
             Destination::Group(group) => self.ring_group(id, group, None),
-            Destination::Script(script) => self.come_to_script(id, script),
+            Destination::Script(script) => self.enter_ivr(id, script),
             Destination::Code(FeatureCode::PickUp(of), extension) => {
                 self.pick_up(id, &(tenant, extension), of.as_ref())
             }
@@ -89,7 +89,7 @@ impl State {
                 self.start_page(id, &(tenant, by), &number)
             }
             Destination::Code(FeatureCode::Messages(of), extension) => {
-                self.collect_messages(id, &(tenant, extension), of);
+                self.start_voicemail_retrieval(id, &(tenant, extension), of);
                 None
             }
             Destination::Code(FeatureCode::NextTask, extension) => {
@@ -97,21 +97,21 @@ impl State {
                 self.batch.tasks.asks.push((id, (tenant, extension)));
                 None
             }
-            Destination::Parking(place) => self.fetch_parked(id, &place),
+            Destination::Parking(place) => self.retrieve_parked(id, &place),
             Destination::Room(room) => {
                 let by = self.calls.get(&id)?.from.extension.clone();
-                self.come_to_room(id, room, by.as_ref())
+                self.route_to_room(id, room, by.as_ref())
             }
             Destination::Code(FeatureCode::SignIn, extension) => {
-                self.sign_in_code(id, &(tenant, extension));
+                self.handle_sign_in_code(id, &(tenant, extension));
                 None
             }
             Destination::Code(code, extension) => {
-                self.feature_code(id, code, &(tenant, extension));
+                self.run_feature_code(id, code, &(tenant, extension));
                 None
             }
             Destination::Closed(language) => {
-                self.tell_closed(id, language);
+                self.announce_closed(id, language);
                 None
             }
         }
@@ -120,12 +120,13 @@ impl State {
     /// A call has just entered a queue: notes the estimated wait, and sends the caller on when the
     /// queue takes nobody.
     fn settle_in(&mut self, id: CallId) {
-        let Some((queue, place)) = self.waiting_at(id) else {
+        let Some((queue, place)) = self.queue_and_position(id) else {
             return;
         };
         let visit = self.calls.get(&id).and_then(|call| call.visit.as_ref());
-        let expected_ms = visit.and_then(|visit| self.expected_ms(&queue, visit.order, place));
-        let Some(treatment) = self.treatment(&queue).cloned() else {
+        let expected_ms =
+            visit.and_then(|visit| self.estimated_wait_ms(&queue, visit.order, place));
+        let Some(treatment) = self.queue_treatment(&queue).cloned() else {
             return;
         };
         if let Some(visit) = self.calls.get_mut(&id).and_then(|call| call.visit.as_mut()) {
@@ -137,10 +138,10 @@ impl State {
             .get(&queue)
             .map_or(0, std::collections::BTreeMap::len);
         let waiting = u64::try_from(waiting).unwrap_or(u64::MAX);
-        let has_room = self.has_room_for_stranger(id, &queue);
+        let has_room = self.has_guest_capacity(id, &queue);
         match treatment.max_length {
             Some((most, target)) if !has_room || waiting > u64::from(most) => {
-                return self.divert(id, &target, ExitCause::Full);
+                return self.overflow_call(id, &target, ExitCause::Full);
             }
             None if !has_room => {
                 return self.clear_call(id, (Disposition::Rejected, Cause::CONGESTION));
@@ -148,28 +149,28 @@ impl State {
             Some(_) | None => {}
         }
         if let Some(target) = treatment.unstaffed
-            && self.staff(&queue) == Some(0)
+            && self.staffed_agents(&queue) == Some(0)
         {
-            return self.divert(id, &target, ExitCause::Unstaffed);
+            return self.overflow_call(id, &target, ExitCause::Unstaffed);
         }
         if let Some((most_ms, _)) = treatment.max_wait {
-            self.at(self.meta.now.plus(most_ms), Deadline::Wait(id));
+            self.set_deadline(self.meta.now.plus(most_ms), Deadline::Wait(id));
         }
     }
 
     /// Sends a waiting caller on; the caller leaves the queue as overflowed.
-    pub(crate) fn divert(&mut self, id: CallId, target: &Target, why: ExitCause) {
+    pub(crate) fn overflow_call(&mut self, id: CallId, target: &Target, why: ExitCause) {
         let now = self.meta.now;
-        let Some((queue, _)) = self.waiting_at(id) else {
+        let Some((queue, _)) = self.queue_and_position(id) else {
             return;
         };
-        self.take_offers_back(id);
-        self.depart(id, Disposition::Overflowed);
+        self.cancel_offers(id);
+        self.dequeue_call(id, Disposition::Overflowed);
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
         let entered_at = call.visit.as_ref().map_or(now, |visit| visit.entered_at);
-        call.exits.push(Exit {
+        call.exits.push(QueueExit {
             queue: queue.1.clone(),
             cause: why,
             at: now,
@@ -178,7 +179,7 @@ impl State {
         if call.exits.len() > limits::EXITS_KEPT {
             call.exits.remove(0);
         }
-        let rounds = call.exits_in_a_row();
+        let rounds = call.consecutive_overflows();
         let fields = [
             ("queue", Value::from(queue.1.as_str())),
             ("cause", why.as_str().into()),
@@ -195,16 +196,16 @@ impl State {
         if let Some(call) = self.calls.get_mut(&id) {
             call.visit = None;
         }
-        if let Some((_, cause)) = self.go_to(id, target) {
+        if let Some((_, cause)) = self.route_to_target(id, target) {
             self.clear_call(id, (Disposition::Overflowed, cause));
         }
     }
 
     /// Takes a call where it was forwarded. False if it cannot go there, which is noted and changes nothing else.
-    pub(crate) fn forward_to(&mut self, id: CallId, forwarded: &Forwarded) -> bool {
+    pub(crate) fn forward_to(&mut self, id: CallId, forwarded: &ForwardInfo) -> bool {
         let before = self.batch.events.len();
         if !self.go_on(id, forwarded) {
-            self.note_not_forwarded(id, forwarded);
+            self.record_failed_forward(id, forwarded);
             return false;
         }
         let fields = [
@@ -220,34 +221,37 @@ impl State {
         true
     }
 
-    fn go_on(&mut self, id: CallId, forwarded: &Forwarded) -> bool {
+    fn go_on(&mut self, id: CallId, forwarded: &ForwardInfo) -> bool {
         if forwarded.earlier.len() >= limits::FORWARD_STEPS {
             return false;
         }
         let Some(tenant) = self.calls.get(&id).map(|call| call.tenant.clone()) else {
             return false;
         };
-        match self.forward_leads(id, &forwarded.by, &forwarded.to) {
+        match self.route_forward(id, &forwarded.by, &forwarded.to) {
             to if self.exceeds_delegation(id, forwarded, &to) => false,
             Destination::Extension(extension) => {
-                let is_circle = self.has_been_at(id, &extension, forwarded);
-                !is_circle && self.reach(id, &extension, Some(forwarded)).is_none()
+                let is_circle = self.is_forwarding_loop(id, &extension, forwarded);
+                !is_circle
+                    && self
+                        .route_to_extension(id, &extension, Some(forwarded))
+                        .is_none()
             }
             Destination::Trunk { to, .. } => {
                 let payer = (tenant, forwarded.by.clone());
-                let forwarded = Forwarded {
+                let forwarded = ForwardInfo {
                     to,
                     ..forwarded.clone()
                 };
-                let goes =
-                    self.admit_call_out(&payer, None) && self.dial_out(id, Some(forwarded)).is_ok();
+                let goes = self.admit_outbound_call(&payer, None)
+                    && self.dial_out(id, Some(forwarded)).is_ok();
                 if goes {
-                    self.rings_on(id);
+                    self.restart_ring_timeout(id);
                 }
                 goes
             }
             // That queue has sent the caller here within this command.
-            Destination::Queue { queue, .. } if self.has_just_left(id, &queue) => false,
+            Destination::Queue { queue, .. } if self.has_just_left_queue(id, &queue) => false,
             Destination::Queue {
                 queue,
                 greeting,
@@ -265,15 +269,15 @@ impl State {
                 goes
             }
             Destination::Closed(language) => {
-                self.ring_no_phone(id);
-                self.transfer_taken(id);
-                self.tell_closed(id, language);
+                self.cancel_ringing_legs(id);
+                self.transfer_succeeded(id);
+                self.announce_closed(id, language);
                 true
             }
-            Destination::Script(_) if !self.may_be_guided(id) => false,
+            Destination::Script(_) if !self.can_enter_ivr(id) => false,
             Destination::Script(script) => {
-                self.ring_no_phone(id);
-                self.guide(id, script).is_none()
+                self.cancel_ringing_legs(id);
+                self.route_to_ivr(id, script).is_none()
             }
             // A call is parked, or taken to a conference room, by a person and not by a phone that
             // nobody answers.
@@ -292,62 +296,62 @@ impl State {
         id: CallId,
         queue: QueueName,
         (greeting, music): (Option<BlobId>, Option<BlobId>),
-        forwarded: Option<&Forwarded>,
+        forwarded: Option<&ForwardInfo>,
     ) -> Option<(Disposition, Cause)> {
         let first = self.calls.get(&id).and_then(CallRow::caller);
         if first.is_some_and(|first| matches!(first.role, LegRole::Agent(_))) {
             // An agent cannot wait for an agent.
             return Some((Disposition::Rejected, Cause::FORBIDDEN));
         }
-        if self.queues_too_often(id) {
+        if self.exceeds_queued_call_limit(id) {
             return Some((Disposition::Rejected, Cause::QUEUED));
         }
-        self.ring_no_phone(id);
-        self.transfer_taken(id);
+        self.cancel_ringing_legs(id);
+        self.transfer_succeeded(id);
         self.arrive_in_queue(id, queue, greeting, music);
-        self.spare_transferrer(id);
-        let forwarders = forwarded.map(Forwarded::forwarders).unwrap_or_default();
+        self.exclude_transferor(id);
+        let forwarders = forwarded.map(ForwardInfo::forwarders).unwrap_or_default();
         if let Some(call) = self.calls.get_mut(&id).filter(|_| !forwarders.is_empty()) {
-            call.note_forwarders(forwarders.into_iter().map(|one| one.by).collect());
+            call.set_forwarders(forwarders.into_iter().map(|one| one.by).collect());
         }
         None
     }
 
     /// Takes a call into the mailbox of an extension that such calls do not reach. False if it has none.
-    fn reach_mailbox(&mut self, id: CallId, key: &Of<Extension>, when: ForwardWhen) -> bool {
+    fn reach_mailbox(&mut self, id: CallId, key: &TenantKey<Extension>, when: ForwardWhen) -> bool {
         // A party that was passed on comes back to the one that did so, who may only have wanted to ask.
         let call = self.calls.get(&id);
         let comes_back = call.is_some_and(CallRow::is_transferring);
         let is_meant = when != ForwardWhen::Always && self.has_mailbox(key);
-        if !is_meant || comes_back || !self.may_be_guided(id) {
+        if !is_meant || comes_back || !self.can_enter_ivr(id) {
             return false;
         }
-        self.ring_no_phone(id);
+        self.cancel_ringing_legs(id);
         let mailbox = Script::Mailbox(MailboxName::from(key.1.as_str()));
-        self.guide(id, mailbox).is_none()
+        self.route_to_ivr(id, mailbox).is_none()
     }
 
     /// Rings the phones of an extension, or goes where it forwards the call. `via` says how the
     /// call came to this extension, if it was forwarded. Returns how the call ends if there is no
     /// way.
-    pub(crate) fn reach(
+    pub(crate) fn route_to_extension(
         &mut self,
         id: CallId,
         extension: &Extension,
-        via: Option<&Forwarded>,
+        via: Option<&ForwardInfo>,
     ) -> Option<(Disposition, Cause)> {
         let tenant = self.calls.get(&id)?.tenant.clone();
         let key = (tenant, extension.clone());
         let targets = self.extension_targets(&key);
-        let is_help = self.may_be_help(id, &key);
-        let is_busy = !is_help && self.takes_no_call(&key, Some(id));
+        let is_help = self.may_be_emergency_callback(id, &key);
+        let is_busy = !is_help && self.is_busy_or_dnd(&key, Some(id));
         let conditions = [
             (ForwardWhen::Always, !is_help),
             (ForwardWhen::Busy, is_busy),
             (ForwardWhen::Unreachable, targets.is_empty()),
         ];
         for (when, _) in conditions.into_iter().filter(|(_, holds)| *holds) {
-            if self.forward_when(id, &key, when, via) {
+            if self.try_forward(id, &key, when, via) {
                 return None;
             }
         }
@@ -360,23 +364,23 @@ impl State {
         }
         let refused = self.add_legs(id, &role, targets, via);
         if refused.is_none() {
-            self.rings_on(id);
+            self.restart_ring_timeout(id);
         }
         refused
     }
 
     /// Takes a call where an extension forwards such calls, or else into its mailbox. False if it has none,
     /// and forwards nothing.
-    pub(crate) fn forward_when(
+    pub(crate) fn try_forward(
         &mut self,
         id: CallId,
-        key: &Of<Extension>,
+        key: &TenantKey<Extension>,
         when: ForwardWhen,
-        via: Option<&Forwarded>,
+        via: Option<&ForwardInfo>,
     ) -> bool {
         let row = self.forwarding.get(key);
-        let to = row.and_then(|row| row.to(when));
-        let forwarded = to.map(|to| Forwarded::on(&key.1, to, Why::Set(when), via));
+        let to = row.and_then(|row| row.target_for(when));
+        let forwarded = to.map(|to| ForwardInfo::new(&key.1, to, ForwardReason::Set(when), via));
         forwarded.is_some_and(|forwarded| self.forward_to(id, &forwarded))
             || self.reach_mailbox(id, key, when)
     }
@@ -386,7 +390,7 @@ impl State {
         &mut self,
         id: CallId,
         name: GroupName,
-        forwarded: Option<&Forwarded>,
+        forwarded: Option<&ForwardInfo>,
     ) -> Option<(Disposition, Cause)> {
         let group = GroupRing {
             name,
@@ -417,9 +421,9 @@ impl State {
             }
             group.rung += 1;
             let key = (tenant.clone(), member);
-            if self.takes_group_calls(id, &key) {
+            if self.can_ring_member(id, &key) {
                 // Beside a phone that may be switched off, the next one rings at the same time.
-                is_full = spec.ring == RingOrder::InTurn && !self.is_silent(&key);
+                is_full = spec.ring == RingOrder::InTurn && !self.is_unresponsive(&key);
                 let targets = self.extension_targets(&key);
                 turn.push((key.1, targets));
             }
@@ -432,7 +436,7 @@ impl State {
         if let Some(call) = self.calls.get_mut(&id) {
             call.stage = Stage::ringing_group(until, group);
         }
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
         for (member, targets) in turn {
             self.add_legs(id, &LegRole::Extension(member), targets, forwarded.as_ref());
         }
@@ -468,23 +472,23 @@ impl State {
                 let greeting = self.client_greeting(id, queue);
                 self.send_to_queue(id, queue.clone(), (greeting, music), forwarded)
             }
-            Some(Target::Script(_)) if !self.may_be_guided(id) => {
+            Some(Target::Script(_)) if !self.can_enter_ivr(id) => {
                 Some((Disposition::Rejected, Cause::FORBIDDEN))
             }
             Some(Target::Script(script)) => {
-                self.ring_no_phone(id);
-                self.guide(id, script.clone())
+                self.cancel_ringing_legs(id);
+                self.route_to_ivr(id, script.clone())
             }
             // The call came from there.
             Some(Target::Extension(extension)) if is_forwarder(forwarded, extension) => {
                 Some((Disposition::NoAnswer, Cause::NO_ANSWER))
             }
-            Some(Target::Extension(extension)) => {
-                self.ring_beyond(id, |state| state.reach(id, extension, forwarded))
-            }
-            Some(Target::Outside(number)) => self.ring_beyond(id, |state| {
-                state.lead_outside(id, number.clone());
-                let forwarded = forwarded.map(|one| Forwarded {
+            Some(Target::Extension(extension)) => self.ring_non_member(id, |state| {
+                state.route_to_extension(id, extension, forwarded)
+            }),
+            Some(Target::Outside(number)) => self.ring_non_member(id, |state| {
+                state.set_external_target(id, number.clone());
+                let forwarded = forwarded.map(|one| ForwardInfo {
                     to: number.clone(),
                     ..one.clone()
                 });
@@ -495,8 +499,12 @@ impl State {
 
     /// Sends the first party of a call to a menu, flow or mailbox. If that leads nowhere, the call ends, unless
     /// the party was just passed on and can come back: then this returns why it should.
-    pub(crate) fn guide(&mut self, id: CallId, script: Script) -> Option<(Disposition, Cause)> {
-        let ending = self.come_to_script(id, script)?;
+    pub(crate) fn route_to_ivr(
+        &mut self,
+        id: CallId,
+        script: Script,
+    ) -> Option<(Disposition, Cause)> {
+        let ending = self.enter_ivr(id, script)?;
         let may_return = self.calls.get(&id).is_some_and(CallRow::is_transferring);
         if may_return && ending.0 != Disposition::Answered {
             return Some(ending);
@@ -507,15 +515,11 @@ impl State {
 
     /// The first party of a call comes to a menu, flow or mailbox. Returns how the call ends if that leads
     /// nowhere.
-    pub(crate) fn come_to_script(
-        &mut self,
-        id: CallId,
-        script: Script,
-    ) -> Option<(Disposition, Cause)> {
+    pub(crate) fn enter_ivr(&mut self, id: CallId, script: Script) -> Option<(Disposition, Cause)> {
         let call = self.calls.get_mut(&id)?;
         // Phones may ring in vain between two menus, again and again.
         if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
-            call.forget_vain_legs();
+            call.prune_unanswered_legs();
         }
         let (tenant, heard) = (call.tenant.clone(), call.prompts);
         // An extension may forward its calls to the flow from which they come.
@@ -529,14 +533,14 @@ impl State {
             return self.answer_fax(id, line);
         }
         if let Some(mailbox) = script.mailbox() {
-            return self.come_to_mailbox(id, mailbox);
+            return self.route_to_mailbox(id, mailbox);
         }
         let Some(site) = self.site(&tenant).cloned() else {
             return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
         };
         let call = self.calls.get(&id)?;
-        let caller =
-            known_number(self.served(call)).filter(|_| !failed_verification(&call.data.variables));
+        let caller = lookup_number(self.served_party(call))
+            .filter(|_| !failed_verification(&call.data.variables));
         // Earlier input must not count as survey answers.
         let data = if call.is_in_survey() {
             Variables::new()
@@ -552,64 +556,77 @@ impl State {
             &site,
             &is_open,
         );
-        self.goes_on(id, run, next)
+        self.advance_ivr(id, run, next)
     }
 
     /// The next prompt is played, something is looked up, or the caller leaves. Returns how the call ends
     /// if there is no way.
-    pub(crate) fn goes_on(
+    pub(crate) fn advance_ivr(
         &mut self,
         id: CallId,
         run: ScriptRun,
-        next: Next,
+        next: IvrAction,
     ) -> Option<(Disposition, Cause)> {
         let now = self.meta.now;
-        self.note_opt_out(id, &run);
-        let (mut run, next, spoken) = self.follow_words(id, run, next);
+        self.detect_flow_opt_out(id, &run);
+        let (mut run, next, spoken) = self.sync_record_step(id, run, next);
         self.attach_flow_data(id, &mut run);
         self.mark_canaries(id, &mut run);
-        self.note_response_of(id);
-        let stays = matches!(next, Next::Hears | Next::LooksUp | Next::Speaks | Next::Bot);
+        self.mark_response_pending(id);
+        let stays = matches!(
+            next,
+            IvrAction::Hears | IvrAction::LooksUp | IvrAction::Speaks | IvrAction::Bot
+        );
         if stays {
-            self.transfer_taken(id);
+            self.transfer_succeeded(id);
         }
         let call = self.calls.get(&id)?;
         let site = self.site(&call.tenant);
-        let guided = site.and_then(|site| Ivr::at(&run, &next, spoken, site));
+        let guided = site.and_then(|site| Ivr::from_run(&run, &next, spoken, site));
         let is_surveyed = call.is_in_survey();
-        let answers = site.filter(|_| is_surveyed).map(|site| run.typed(site));
+        let answers = site
+            .filter(|_| is_surveyed)
+            .map(|site| run.collected_values(site));
         let call = self.calls.get_mut(&id)?;
         call.prompts = run.prompt;
         if let Some((survey, answers)) = call.survey.as_mut().zip(answers) {
             survey.answers = answers;
             survey.is_over = !stays;
         }
-        let is_new = call.note_menu(Some(&run.script).filter(|_| stays), now);
+        let is_new = call.track_menu_visit(Some(&run.script).filter(|_| stays), now);
         let is_up = call
             .caller()
-            .is_some_and(|leg| leg.seen == Observed::Answered);
+            .is_some_and(|leg| leg.seen == ObservedLegState::Answered);
         match (next, guided) {
-            (Next::Hears | Next::LooksUp | Next::Speaks | Next::Bot, Some(guided)) => {
+            (
+                IvrAction::Hears | IvrAction::LooksUp | IvrAction::Speaks | IvrAction::Bot,
+                Some(guided),
+            ) => {
                 let name = run.script.to_string();
                 // The call may lead to a phone, so it is not answered before there is something to hear.
                 let hears = guided.asks.is_none();
                 call.stage = Stage::Ivr(Box::new(guided));
                 call.open_bot_session();
                 if let Some(first) = call.legs.first_mut().filter(|_| hears) {
-                    first.want = Desired::Answer;
+                    first.want = DesiredLegState::Answer;
                 }
                 if is_new {
                     self.event("call.menu", id, [("menu", Value::from(name))]);
                 }
                 None
             }
-            (Next::Leaves(target), _) => self.go_to(id, &target),
-            (Next::Ends, _) if is_up => Some((Disposition::Answered, Cause::NORMAL)),
+            (IvrAction::Leaves(target), _) => self.route_to_target(id, &target),
+            (IvrAction::Ends, _) if is_up => Some((Disposition::Answered, Cause::NORMAL)),
             // Nothing was played, so the caller was not answered.
-            (Next::Ends, _) => Some((Disposition::Rejected, Cause::CLOSED)),
-            (Next::Gone | Next::Hears | Next::LooksUp | Next::Speaks | Next::Bot, _) => {
-                self.dial_anew(id)
-            }
+            (IvrAction::Ends, _) => Some((Disposition::Rejected, Cause::CLOSED)),
+            (
+                IvrAction::Gone
+                | IvrAction::Hears
+                | IvrAction::LooksUp
+                | IvrAction::Speaks
+                | IvrAction::Bot,
+                _,
+            ) => self.dial_anew(id),
         }
     }
 
@@ -621,7 +638,7 @@ impl State {
         let to = call.transfers.last().map_or(&call.to, |last| &last.to);
         let is_open = |hours: &HoursName| self.is_open(&call.tenant, hours);
         let site = self.site(&call.tenant)?;
-        let destination = route(site, is_open, &self.served(call), to);
+        let destination = route(site, is_open, &self.served_party(call), to);
         let goes_on = matches!(
             destination,
             Destination::Script(_)
@@ -634,12 +651,16 @@ impl State {
             return Some((Disposition::Rejected, Cause::REMOVED));
         }
         self.calls.get_mut(&id)?.stage = Stage::ringing(until);
-        self.lead(id, destination, None)
+        self.route_call(id, destination, None)
     }
 
     /// Takes a caller to a destination that the site names, out of a queue, menu or flow. Returns how
     /// the call ends if nobody is there.
-    pub(crate) fn go_to(&mut self, id: CallId, target: &Target) -> Option<(Disposition, Cause)> {
+    pub(crate) fn route_to_target(
+        &mut self,
+        id: CallId,
+        target: &Target,
+    ) -> Option<(Disposition, Cause)> {
         let until = self.meta.now.plus(limits::EXTENSION_RING_MS);
         let call = self.calls.get_mut(&id)?;
         call.stage = Stage::ringing(until);
@@ -651,24 +672,24 @@ impl State {
                 self.enter_other_queue(id, queue.clone());
                 None
             }
-            Target::Queue(_) if self.queues_too_often(id) => {
+            Target::Queue(_) if self.exceeds_queued_call_limit(id) => {
                 Some((Disposition::Rejected, Cause::QUEUED))
             }
             Target::Queue(queue) => {
                 let spec = self.queue_spec(&(tenant, queue.clone()));
                 let music = spec.and_then(|spec| spec.music);
-                self.transfer_taken(id);
+                self.transfer_succeeded(id);
                 self.arrive_in_queue(id, queue.clone(), self.client_greeting(id, queue), music);
-                self.spare_transferrer(id);
+                self.exclude_transferor(id);
                 None
             }
-            Target::Extension(number) => self.reach(id, number, None),
+            Target::Extension(number) => self.route_to_extension(id, number, None),
             Target::Group(group) => self.ring_group(id, group.clone(), None),
             Target::Outside(number) => {
-                self.lead_outside(id, number.clone());
+                self.set_external_target(id, number.clone());
                 self.ring_trunk(id, None, None)
             }
-            Target::Script(script) => self.come_to_script(id, script.clone()),
+            Target::Script(script) => self.enter_ivr(id, script.clone()),
         }
     }
 
@@ -681,7 +702,7 @@ impl State {
         music: Option<BlobId>,
     ) {
         let now = self.meta.now;
-        let next = Arriving {
+        let next = AwaitingAck {
             queue,
             greeting,
             music,
@@ -695,10 +716,10 @@ impl State {
             && let Some(call) = self.calls.get_mut(&id)
         {
             call.await_ack(next);
-            return self.at(now.plus(limits::ACK_MS), Deadline::Call(id));
+            return self.set_deadline(now.plus(limits::ACK_MS), Deadline::Call(id));
         }
         let queue = next.queue;
-        let place = self.take_place(id, &queue);
+        let place = self.take_saved_position(id, &queue);
         let entry = Entry {
             greeting: self.tier_greeting(id).or(greeting),
             music,
@@ -714,9 +735,9 @@ impl State {
         let is_new = id.index() == self.meta.index;
         let place = entry.place;
         let (mut order, mut since) =
-            place.unwrap_or_else(|| (if is_new { id.0 } else { self.mint() }, now));
-        let kept = self.kept_by_callback(id, &queue);
-        let put_back = self.put_back(id, &queue);
+            place.unwrap_or_else(|| (if is_new { id.0 } else { self.mint_id() }, now));
+        let kept = self.callback_position(id, &queue);
+        let put_back = self.guest_priority_penalty(id, &queue);
         let tenant = self.calls.get(&id).map(|call| call.tenant.clone());
         let site = tenant.and_then(|tenant| self.site(&tenant));
         let hold_music = site.and_then(|site| site.hold_music(Some(&queue)));
@@ -735,7 +756,7 @@ impl State {
         call.client = call.client.take().or(client);
         call.hindrance = None;
         call.greeting = entry.greeting;
-        call.visit = Some(Visit {
+        call.visit = Some(QueueEntry {
             queue: queue.clone(),
             order,
             entered_at: now,
@@ -754,7 +775,7 @@ impl State {
             put_back,
         });
         if let Some(leg) = call.legs.first_mut() {
-            leg.want = Desired::Answer;
+            leg.want = DesiredLegState::Answer;
         }
         let key = (call.tenant.clone(), queue);
         let line = self.lines.entry(key.clone()).or_default();
@@ -764,24 +785,24 @@ impl State {
             .or_default()
             .insert(order, id);
         self.count_queue(&key.0, &key.1, Fact::Entered);
-        self.note_counted(id, Some(&key.1), None, Fact::Entered);
-        self.batch.contacts.push(Contact {
+        self.attach_fact(id, Some(&key.1), None, Fact::Entered);
+        self.batch.contacts.push(QueueContact {
             call: id,
             queue: key.1.clone(),
             agent: None,
         });
         self.batch.own_crm.callers.push((id, None));
         self.event("call.queued", id, [("queue", Value::from(key.1.as_str()))]);
-        self.take_steps(id);
-        self.await_sound(id);
+        self.advance_rule_steps(id);
+        self.arm_guest_media_timer(id);
         let visit = self.calls.get(&id).and_then(|call| call.visit.as_ref());
         if let Some(agent) = visit.and_then(|visit| visit.preferred.clone()) {
-            self.keep_for(id, &agent);
+            self.reserve_for_agent(id, &agent);
         }
         self.settle_in(id);
         // A caller who is sent on at once, such as by a full queue, keeps the callback.
-        if self.waits_in(id, &key.1) {
-            self.came_himself(id);
+        if self.is_waiting_in(id, &key.1) {
+            self.supersede_callback(id);
         }
     }
 
@@ -823,7 +844,7 @@ impl State {
 }
 
 /// True if this extension has forwarded the call.
-pub(crate) fn is_forwarder(forwarded: Option<&Forwarded>, extension: &Extension) -> bool {
-    let forwarders = forwarded.map(Forwarded::forwarders).unwrap_or_default();
+pub(crate) fn is_forwarder(forwarded: Option<&ForwardInfo>, extension: &Extension) -> bool {
+    let forwarders = forwarded.map(ForwardInfo::forwarders).unwrap_or_default();
     forwarders.iter().any(|one| one.by == *extension)
 }

@@ -1,10 +1,10 @@
 //! The client that a call is being handled for. After a transfer to another client's queue, this differs from the
 //! client that the call is billed to.
 
-use crate::acd::agent::Activity;
+use crate::acd::agent::AgentActivity;
 use crate::attribution::Attribution;
 use crate::call::CallRow;
-use crate::call::cdr::{CdrRow, record_of};
+use crate::call::cdr::{CdrRow, read_cdr};
 use crate::desktop::session::LastTalk;
 use crate::ids::{AgentId, CallId, ClientName, QueueName, TenantId};
 use crate::ports::RowsRead;
@@ -34,7 +34,7 @@ impl State {
         call: &CallRow,
         ended_at: Option<TimeMs>,
     ) -> Option<RecordingRow> {
-        let mut row = RecordingRow::of(call, ended_at)?;
+        let mut row = RecordingRow::for_call(call, ended_at)?;
         if self.has_level(3) {
             row.agents.extend(call.attribution().agents().cloned());
             row.client = self.client_in_queue(call, None);
@@ -50,7 +50,7 @@ impl State {
         (id, agent): (CallId, Option<&AgentId>),
     ) -> Option<ClientName> {
         let row = agent.and_then(|agent| self.agents.get(&(tenant.clone(), agent.clone())));
-        let row = row.filter(|agent| agent.activity != Activity::Talking(id));
+        let row = row.filter(|agent| agent.activity != AgentActivity::Talking(id));
         let last = row.and_then(|agent| agent.workplace.last.as_ref());
         if let Some(last) = last.filter(|last| last.call == id) {
             return self.last_client(tenant, last);
@@ -63,7 +63,7 @@ impl State {
                 None => self.served_client(call),
             };
         }
-        let cdr = self.ended_call(rows, id)?;
+        let cdr = self.ended_call_cdr(rows, id)?;
         let queue = cdr.queue.as_ref().filter(|_| cdr.answered_at.is_some());
         self.queue_client(tenant, queue).or(cdr.client)
     }
@@ -79,7 +79,7 @@ impl State {
         let campaign_client = || match self.calls.get(&call) {
             Some(live) => live.task.as_ref().and(live.client.clone()),
             None => self
-                .ended_call(rows, call)
+                .ended_call_cdr(rows, call)
                 .and_then(|cdr| cdr.task.and(cdr.client)),
         };
         let client = self.has_level(3).then(campaign_client).flatten();
@@ -87,16 +87,20 @@ impl State {
         let list = self.site(tenant)?.dnc_list(client.as_ref())?;
         let billed = match self.calls.get(&call) {
             Some(live) => live.client.clone(),
-            None => self.ended_call(rows, call)?.client,
+            None => self.ended_call_cdr(rows, call)?.client,
         };
         billed
             .is_none_or(|billed| billed == *list)
             .then(|| list.clone())
     }
 
-    pub(crate) fn ended_call(&self, rows: &(impl RowsRead + ?Sized), id: CallId) -> Option<CdrRow> {
+    pub(crate) fn ended_call_cdr(
+        &self,
+        rows: &(impl RowsRead + ?Sized),
+        id: CallId,
+    ) -> Option<CdrRow> {
         let pending = self.batch.cdrs.iter().find(|cdr| cdr.call == id);
-        pending.cloned().or_else(|| record_of(rows, id))
+        pending.cloned().or_else(|| read_cdr(rows, id))
     }
 
     /// The client of a live call.
@@ -111,7 +115,7 @@ impl State {
     ) -> Option<ClientName> {
         self.queue_client(&call.tenant, queue)
             .or_else(|| call.client.clone())
-            .or_else(|| self.called_out_for(call))
+            .or_else(|| self.outbound_client(call))
     }
 
     /// The client of an agent's previous call.

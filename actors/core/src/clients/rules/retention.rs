@@ -134,7 +134,7 @@ impl State {
         self.save_storage(rows, client, &storage);
         for row in &old {
             if row.client.as_ref() == Some(client.1) && !row.is_held && !row.is_message {
-                self.free_words(row.spoken_ms());
+                self.release_flow_recording_quota(row.spoken_ms());
                 self.writer(rows)
                     .delete(Table::Recording, &row.id.0.to_be_bytes());
             }

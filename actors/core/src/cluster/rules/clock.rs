@@ -1,18 +1,18 @@
 //! Steps of the date. Timers and durations move with a step, so that they keep measuring elapsed time. Appointments,
 //! business hours and history keep their dates.
 
-use crate::acd::agent::Activity;
+use crate::acd::agent::AgentActivity;
 use crate::cluster::clock::{JUMP_MS_MAX, RedateSweep};
 use crate::crm::Case;
 use crate::encoding::decode_row;
 use crate::limits;
-use crate::operations::progress::Duty;
-use crate::operations::rules::retention::Pruned;
+use crate::operations::progress::ClusterJob;
+use crate::operations::rules::retention::PruneCursors;
 use crate::outbound::task::Task;
 use crate::ports::time::{ClockStep, OUTAGE_MS_MAX, StepCause};
 use crate::ports::{Rows, Table};
 use crate::security::spending::MINUTE_MS;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::state::engine::machine::Wake;
 use crate::state::{Deadline, State};
 use crate::time::{TimeMs, TimeShift};
@@ -59,7 +59,7 @@ impl State {
                 StepCause::Jump => false,
             };
         if to < from {
-            let first_id = self.mint();
+            let first_id = self.mint_id();
             let undone = self.meta.clock.step_back(to, size, first_id);
             // Instants from before a far too late date were right.
             shift.after = if is_long { to } else { TimeMs(0) };
@@ -72,7 +72,7 @@ impl State {
         } else {
             let regained = self.meta.clock.step_forward(from, size, step.cause);
             if step.cause == StepCause::Start && size <= CALL_OUTAGE_MS_MAX {
-                self.leave_standstill_out(from);
+                self.exclude_downtime(from);
                 return Reply::Done;
             }
             if !is_downtime || regained > OUTAGE_MS_MAX {
@@ -82,7 +82,7 @@ impl State {
         self.shift_agents(shift, is_downtime);
         self.shift_live(shift);
         self.reindex_times();
-        self.look_at_all_hours();
+        self.recheck_all_hours();
         self.batch.wakes.push(Wake::All);
         let fields = [
             ("before", from.rfc3339().into()),
@@ -95,7 +95,7 @@ impl State {
     /// An operator vouches for the date, which was `seen` when the request was checked.
     pub(crate) fn confirm_date(&mut self, seen: TimeMs) -> Reply {
         if self.meta.now.distance(seen) > MINUTE_MS {
-            return Reply::Refused(Refusal::Stale);
+            return Reply::Refused(Rejection::Stale);
         }
         (self.meta.clock.lag_ms, self.meta.clock.unconfirmed_ms) = (0, 0);
         // Each sweep schedules the next, so the pending one is moved.
@@ -104,8 +104,8 @@ impl State {
             .iter()
             .find(|(_, deadline)| *deadline == Deadline::Events);
         if let Some(due) = pending.map(|(due, _)| *due) {
-            self.not_at(due, Deadline::Events);
-            self.at(self.meta.now, Deadline::Events);
+            self.cancel_deadline(due, Deadline::Events);
+            self.set_deadline(self.meta.now, Deadline::Events);
         }
         // Campaigns have been waiting.
         self.batch.wakes.push(Wake::All);
@@ -147,7 +147,7 @@ impl State {
             None => (sweep.is_at_cases, sweep.after) = (true, Vec::new()),
         }
         sweep.next_at = now.plus(limits::RECORDS_PRUNE_AGAIN_MS);
-        self.at(sweep.next_at, Deadline::RedateSweep);
+        self.set_deadline(sweep.next_at, Deadline::RedateSweep);
         self.meta.clock.sweep = Some(sweep);
     }
 
@@ -187,7 +187,7 @@ impl State {
         for agent in self.agents.iter_mut_if(|_| true) {
             let dates = (agent.since, agent.idle_since, agent.at_work_since);
             *agent = shift.row(&*agent);
-            if is_downtime && agent.activity == Activity::Idle {
+            if is_downtime && agent.activity == AgentActivity::Idle {
                 (agent.since, agent.idle_since, agent.at_work_since) = dates;
             }
             // A sign-in from before a wrong date has not moved, but the states since have counted the jump.
@@ -244,7 +244,7 @@ impl State {
             .values()
             .filter_map(|row| Some((row.ends_at?, row.id)));
         for (end, token) in expiries.collect::<Vec<_>>() {
-            self.at(end, Deadline::Token(token));
+            self.set_deadline(end, Deadline::Token(token));
         }
         self.shift_deadlines(shift, Timescale::Lasting);
         self.shift_outboxes(rows, shift);
@@ -257,16 +257,16 @@ impl State {
             .filter(|(_, deadline)| timescale(deadline) == scale);
         let moved: Vec<_> = moved.cloned().collect();
         for (due, deadline) in &moved {
-            self.not_at(*due, deadline.clone());
+            self.cancel_deadline(*due, deadline.clone());
         }
         for (due, deadline) in moved {
-            self.at(shift.instant(due), deadline);
+            self.set_deadline(shift.instant(due), deadline);
         }
     }
 
     /// Resets what assumes that the date only rises.
     fn rewind_cursors(&mut self) {
-        self.pruned = Pruned::default();
+        self.pruned = PruneCursors::default();
         self.meta.clock.has_stale_hours = !self.hours.is_empty();
         let now = self.meta.now;
         for row in self.acknowledgements.iter_mut_if(|row| row.at > now) {
@@ -279,7 +279,7 @@ impl State {
         let now = self.meta.now;
         for row in self
             .progress
-            .iter_mut_if(|row| matches!(row.duty, Duty::Report(_)) && row.done > now.0)
+            .iter_mut_if(|row| matches!(row.duty, ClusterJob::Report(_)) && row.done > now.0)
         {
             (row.done, row.part) = (now.0, 0);
         }

@@ -9,21 +9,23 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use crate::call::{CallRow, Cause, Desired, Disposition, Forwarded, LegRole, LegRow, Observed};
+use crate::call::{
+    CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, LegRole, LegRow, ObservedLegState,
+};
 use crate::cluster::address::{AddressRow, next_holder};
 use crate::cluster::orphaned_leg::OrphanedLegRow;
 use crate::ids::{AgentId, CallId, Extension, LegId, NodeId, TrunkName};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::site::TakeoverMode;
+use crate::site::FailoverMode;
 use crate::state::command::Reply;
-use crate::state::{Of, State, Wake};
-use crate::trunk::rules::channels::NoWay;
+use crate::state::{State, TenantKey, Wake};
+use crate::trunk::rules::channels::DialOutError;
 
 /// True while somebody we called rings.
 fn rings(call: &CallRow) -> bool {
     let mut ours = call.legs.iter().filter(|leg| leg.target.is_some());
-    ours.any(|leg| leg.is_live() && leg.want != Desired::Answer)
+    ours.any(|leg| leg.is_live() && leg.want != DesiredLegState::Answer)
 }
 
 /// The addresses without a holder, in the order in which they get one.
@@ -35,7 +37,7 @@ fn unheld(addresses: &BTreeMap<IpAddr, AddressRow>) -> Vec<IpAddr> {
 }
 
 /// A party that rang, and the extension that forwarded the call there, if one did.
-type Rung = (LegRole, Option<Forwarded>);
+type Rung = (LegRole, Option<ForwardInfo>);
 
 /// Where a call goes on: a service address, its epoch, and its holder.
 type Anchor = (IpAddr, u32, NodeId);
@@ -56,7 +58,7 @@ impl CallRow {
 impl State {
     /// The calls that `heir` would get if `node` were declared down now, and where each would go on.
     /// This decides nothing: it lets a node get ready while the others still find out.
-    pub fn inheritance(&self, node: NodeId, heir: NodeId) -> Vec<(CallId, Anchor)> {
+    pub fn failover_plan(&self, node: NodeId, heir: NodeId) -> Vec<(CallId, Anchor)> {
         let addresses = self.addresses_without(node);
         let anchor = |call: &CallRow| {
             if self.leaves_address(call) {
@@ -70,7 +72,7 @@ impl State {
         calls.filter(|(_, (.., holder))| *holder == heir).collect()
     }
 
-    /// The addresses as [`State::place_addresses`] would leave them after the death of a node.
+    /// The addresses as [`State::assign_addresses`] would leave them after the death of a node.
     fn addresses_without(&self, node: NodeId) -> BTreeMap<IpAddr, AddressRow> {
         let (mut nodes, mut addresses) = ((*self.nodes).clone(), (*self.addresses).clone());
         nodes.remove(&node);
@@ -100,7 +102,7 @@ impl State {
             match self.successor(id) {
                 Some(anchor) => self.move_call(id, anchor),
                 None => {
-                    self.leave_over(id);
+                    self.orphan_legs(id);
                     self.close_call(id, (Disposition::NodeLost, Cause::NODE_LOST));
                 }
             }
@@ -109,7 +111,7 @@ impl State {
 
     /// Moves the calls of a node that leave their addresses, to addresses that others hold:
     /// those at one address, or all.
-    pub(crate) fn move_calls_elsewhere(&mut self, owner: NodeId, from: Option<IpAddr>) {
+    pub(crate) fn evacuate_calls(&mut self, owner: NodeId, from: Option<IpAddr>) {
         let calls = self.calls_of(owner);
         let calls = calls.filter(|call| from.is_none_or(|from| call.address == from));
         let calls = calls.filter(|call| self.leaves_address(call) && self.can_go_on(call));
@@ -125,20 +127,20 @@ impl State {
     /// because the nodes cannot have each other's.
     fn leaves_address(&self, call: &CallRow) -> bool {
         let site = self.site(&call.tenant);
-        site.is_some_and(|site| site.takeover == TakeoverMode::Reinvite)
+        site.is_some_and(|site| site.takeover == FailoverMode::Reinvite)
     }
 
     /// True when a site says that nodes may be unable to have this address.
     pub fn may_be_barred(&self, address: IpAddr) -> bool {
         let mut sites = self.sites.values().map(|row| &row.site);
         sites.any(|site| {
-            site.takeover == TakeoverMode::Reinvite && site.service_addresses.contains(&address)
+            site.takeover == FailoverMode::Reinvite && site.service_addresses.contains(&address)
         })
     }
 
     /// True if far ends surely reach a node at this address. Where nodes cannot have each other's
     /// addresses, the next holder of a dead node's address says within seconds that it cannot have it.
-    pub fn is_served(&self, address: IpAddr) -> bool {
+    pub fn is_address_reachable(&self, address: IpAddr) -> bool {
         let row = self.addresses.get(&address);
         let row = row.filter(|row| row.holder.is_some() && row.trouble.is_none());
         row.is_some_and(|row| {
@@ -150,14 +152,14 @@ impl State {
     /// Moves the calls and addresses of nodes that are being drained. An address with a call
     /// that nobody else could go on with stays until that is over, and one that no other node
     /// can have stays altogether.
-    pub(crate) fn leave_draining(&mut self) {
+    pub(crate) fn evacuate_draining_nodes(&mut self) {
         let leaving = self
             .nodes
             .values()
             .filter(|node| node.up && node.is_leaving());
         let leaving: Vec<NodeId> = leaving.map(|node| node.id).collect();
         for node in leaving {
-            self.move_calls_elsewhere(node, None);
+            self.evacuate_calls(node, None);
             let held = self.addresses.values();
             let held = held.filter(|row| row.holder == Some(node) && !self.is_pinned(row.address));
             let held: Vec<IpAddr> = held.map(|row| row.address).collect();
@@ -166,7 +168,7 @@ impl State {
                 // A call being cleared has its outcome already, and the next holder of the address
                 // tells its far ends.
                 let done = |call: &CallRow| call.is_over() || self.can_go_on(call);
-                let free = |call: &CallRow| !call.uses(address) || done(call);
+                let free = |call: &CallRow| !call.uses_address(address) || done(call);
                 // Where every node is drained an address would go round for ever.
                 let rests = |holder: &NodeId| {
                     let holder = self.nodes.get(holder);
@@ -217,7 +219,7 @@ impl State {
 
     /// The node that tells the far end of an orphaned leg that its call is over, and the address
     /// from which it does.
-    pub fn teller(&self, row: &OrphanedLegRow) -> Option<(NodeId, IpAddr)> {
+    pub fn orphaned_leg_owner(&self, row: &OrphanedLegRow) -> Option<(NodeId, IpAddr)> {
         if let Some(call) = self.calls.get(&row.call) {
             // The owner rings the same parties anew, and first ends the old ringing.
             return Some((call.owner, call.address));
@@ -232,8 +234,8 @@ impl State {
 
     /// True when another node, or another incarnation of its own, can go on with a call.
     fn can_go_on(&self, call: &CallRow) -> bool {
-        let caller = call.caller().is_some_and(LegRow::is_resumable) || call.is_prompting();
-        caller && call.stage.step().survives_takeover(call)
+        let caller = call.caller().is_some_and(LegRow::is_resumable) || call.is_originating();
+        caller && call.stage.handler().survives_failover(call)
     }
 
     fn move_call(&mut self, id: CallId, anchor: Anchor) {
@@ -243,7 +245,7 @@ impl State {
         };
         call.move_to(anchor);
         self.moved.insert(id);
-        let rings = call.is_ringing() || call.is_prompting();
+        let rings = call.is_ringing() || call.is_originating();
         let tenant = call.tenant.clone();
         let fields = [
             ("node", Value::from(call.owner.to_string())),
@@ -251,11 +253,11 @@ impl State {
             ("epoch", u64::from(call.epoch).into()),
         ];
         self.event("call.moved", id, fields);
-        self.forget_listeners(id);
+        self.prune_monitors(id);
         if rings {
             self.ring_anew(id, tenant, &rung);
         } else {
-            self.add_anew(id, rung.iter().map(|(role, _)| role));
+            self.redial_added_parties(id, rung.iter().map(|(role, _)| role));
         }
     }
 
@@ -264,7 +266,7 @@ impl State {
     /// that rang.
     fn ring_no_more(&mut self, id: CallId) -> Vec<Rung> {
         let now = self.meta.now;
-        let ours = |leg: &&LegRow| leg.target.is_some() && leg.seen == Observed::Fresh;
+        let ours = |leg: &&LegRow| leg.target.is_some() && leg.seen == ObservedLegState::Fresh;
         let has_any = |call: &&CallRow| call.legs.iter().any(|leg| ours(&leg));
         let Some(call) = self.calls.get(&id).filter(has_any).cloned() else {
             return Vec::new();
@@ -272,18 +274,18 @@ impl State {
         let mut rung: Vec<Rung> = Vec::new();
         for leg in call.legs.iter().filter(ours) {
             // The call goes on, and may ring here anew: nobody has missed it.
-            self.leave_leg_over(&call, leg, Cause::ELSEWHERE);
+            self.orphan_leg(&call, leg, Cause::ELSEWHERE);
             if let LegRole::Agent(agent) = &leg.role {
                 self.end_offer(id, agent);
             }
             if let Some(row) = self.calls.get_mut(&id).and_then(|row| row.leg_mut(leg.id)) {
-                row.seen = Observed::Ended;
+                row.seen = ObservedLegState::Ended;
                 row.ended_at = Some(now);
                 row.cause = Some(Cause::NODE_LOST);
             }
             self.close_lost_bill(leg.id);
             self.joined.remove(&leg.id);
-            self.discharge(id, leg);
+            self.untrack_outbound_leg(id, leg);
             self.vacate_leg(id, &leg.role);
             let who = (leg.role.clone(), leg.forwarded.clone());
             if !rung.contains(&who) {
@@ -294,7 +296,7 @@ impl State {
             let LegRole::Agent(agent) = role else {
                 continue;
             };
-            let key: Of<AgentId> = (call.tenant.clone(), agent.clone());
+            let key: TenantKey<AgentId> = (call.tenant.clone(), agent.clone());
             let talks = self
                 .calls
                 .get(&id)
@@ -317,7 +319,7 @@ impl State {
         for (role, forwarded) in rung {
             let refused = match role {
                 LegRole::Extension(extension) => {
-                    let key: Of<Extension> = (tenant.clone(), extension.clone());
+                    let key: TenantKey<Extension> = (tenant.clone(), extension.clone());
                     let targets = self.extension_targets(&key);
                     self.add_legs(id, role, targets, forwarded.as_ref())
                 }
@@ -326,30 +328,34 @@ impl State {
                     match self.dial_out(id, forwarded.clone()) {
                         Ok(()) => return,
                         // Its own channel is free once the far end has let go.
-                        Err(NoWay::Full) => return self.forward_again(id, forwarded.as_ref()),
-                        Err(NoWay::Tried) => Some((Disposition::Failed, Cause::CONGESTION)),
-                        Err(NoWay::Limited(limit)) => Some((Disposition::Rejected, limit.cause())),
+                        Err(DialOutError::Full) => {
+                            return self.requeue_forward(id, forwarded.as_ref());
+                        }
+                        Err(DialOutError::Tried) => Some((Disposition::Failed, Cause::CONGESTION)),
+                        Err(DialOutError::Limited(limit)) => {
+                            Some((Disposition::Rejected, limit.cause()))
+                        }
                     }
                 }
                 LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => None,
             };
             failed = failed.or(refused);
         }
-        if !self.calls.get(&id).is_some_and(rings) && !self.group_goes_on(id) {
+        if !self.calls.get(&id).is_some_and(rings) && !self.advance_ring_group(id) {
             let lost = (Disposition::Failed, Cause::CONGESTION);
-            self.unreached(id, failed.unwrap_or(lost));
+            self.end_or_recall(id, failed.unwrap_or(lost));
         }
     }
 
     /// A channel is free again: a call that has moved to another node may wait for it.
-    pub(crate) fn try_trunk_again(&mut self, id: CallId) {
+    pub(crate) fn retry_trunk(&mut self, id: CallId) {
         let waits = self
             .calls
             .get(&id)
             .is_some_and(|call| call.is_ringing() && !rings(call));
         let is_free = waits && !self.emergencies.contains(&id);
         if is_free && !self.follow_forward(id) && self.dial_out(id, None).is_err() {
-            self.unreached(id, (Disposition::Failed, Cause::CONGESTION));
+            self.end_or_recall(id, (Disposition::Failed, Cause::CONGESTION));
         }
     }
 
@@ -364,7 +370,7 @@ impl State {
     }
 
     /// The far ends of these orphaned legs have given a final answer.
-    pub(crate) fn released(&mut self, legs: &[LegId]) -> Reply {
+    pub(crate) fn orphaned_legs_released(&mut self, legs: &[LegId]) -> Reply {
         for leg in legs {
             self.drop_orphaned_leg(*leg);
         }
@@ -374,30 +380,30 @@ impl State {
     /// The time of an orphaned leg is over: its channel is given back all the same.
     pub(crate) fn orphaned_leg_due(&mut self, leg: LegId) {
         if let Some((trunk, call)) = self.drop_orphaned_leg(leg) {
-            self.doubt_channel(&trunk, leg, call);
+            self.warn_unconfirmed_release(&trunk, leg, call);
         }
     }
 
-    fn drop_orphaned_leg(&mut self, leg: LegId) -> Option<(Of<TrunkName>, CallId)> {
+    fn drop_orphaned_leg(&mut self, leg: LegId) -> Option<(TenantKey<TrunkName>, CallId)> {
         let row = self.orphaned_legs.remove(&leg)?;
         let trunk = (row.tenant, row.trunk?);
         self.free_channel(&trunk, leg);
-        self.try_trunk_again(row.call);
+        self.retry_trunk(row.call);
         Some((trunk, row.call))
     }
 
     /// Gives every address without a holder to a node that is up.
-    pub(crate) fn place_addresses(&mut self) {
+    pub(crate) fn assign_addresses(&mut self) {
         for address in unheld(&self.addresses) {
             if let Some(holder) = self.next_holder(address) {
                 self.move_address(address, holder);
             }
         }
-        self.follow_leads();
+        self.colocate_paired_addresses();
     }
 
     /// Lets addresses that accompany others go where those are.
-    pub(crate) fn follow_leads(&mut self) {
+    pub(crate) fn colocate_paired_addresses(&mut self) {
         let rows = self.addresses.values().filter(|row| row.follows.is_some());
         let rows = rows.map(|row| (row.address, row.holder, self.next_holder(row.address)));
         let astray: Vec<_> = rows.filter(|(_, now, next)| now != next).collect();

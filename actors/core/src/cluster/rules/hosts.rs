@@ -7,11 +7,11 @@
 use std::net::IpAddr;
 
 use crate::cluster::address::next_holder;
-use crate::cluster::host::{Bar, Disk, Host};
+use crate::cluster::host::{AddressBarReason, DiskStatus, HostReport};
 use crate::ids::NodeId;
 use crate::limits;
-use crate::site::{Site, TakeoverMode};
-use crate::state::command::{Refusal, Reply};
+use crate::site::{FailoverMode, Site};
+use crate::state::command::{Rejection, Reply};
 use crate::state::{State, Wake};
 
 /// One incarnation of a node.
@@ -25,14 +25,14 @@ impl State {
         &mut self,
         incarnation: Incarnation,
         address: IpAddr,
-        why: Bar,
+        why: AddressBarReason,
     ) -> Reply {
         let id = incarnation.0;
         if !self.lives(incarnation) {
-            return Reply::Refused(Refusal::Stale);
+            return Reply::Refused(Rejection::Stale);
         }
         let Some(mut row) = self.addresses.get(&address).cloned() else {
-            return Reply::Refused(Refusal::NotFound(address.to_string()));
+            return Reply::Refused(Rejection::NotFound(address.to_string()));
         };
         if row.barred.get(&id) == Some(&why) {
             return Reply::Done;
@@ -42,7 +42,7 @@ impl State {
         // If no other node can have the address, a node whose cable was pulled keeps it. Its calls
         // then miss some audio; without a holder they would be over.
         let is_last = || next_holder(&self.nodes, &self.addresses, &row).is_none();
-        if held && why == Bar::LinkDown && is_last() {
+        if held && why == AddressBarReason::LinkDown && is_last() {
             if row.trouble.is_none()
                 && let Some(row) = self.addresses.get_mut(&address)
             {
@@ -62,8 +62,8 @@ impl State {
             self.event("address.barred", address, fields);
         }
         if held {
-            self.move_calls_elsewhere(id, Some(address));
-            self.place_addresses();
+            self.evacuate_calls(id, Some(address));
+            self.assign_addresses();
             self.move_calls(id);
         }
         self.batch.wakes.push(Wake::Cluster);
@@ -71,12 +71,12 @@ impl State {
     }
 
     /// A node can have an address again, or serve one that it kept.
-    pub(crate) fn address_free(&mut self, incarnation: Incarnation, address: IpAddr) -> Reply {
+    pub(crate) fn address_unbarred(&mut self, incarnation: Incarnation, address: IpAddr) -> Reply {
         if !self.lives(incarnation) {
-            return Reply::Refused(Refusal::Stale);
+            return Reply::Refused(Rejection::Stale);
         }
         let Some(row) = self.addresses.get(&address) else {
-            return Reply::Refused(Refusal::NotFound(address.to_string()));
+            return Reply::Refused(Rejection::NotFound(address.to_string()));
         };
         let mended = row.holder == Some(incarnation.0) && row.trouble.is_some();
         if row.barred.contains_key(&incarnation.0) || mended {
@@ -86,21 +86,25 @@ impl State {
                     row.trouble = None;
                 }
             }
-            self.place_addresses();
+            self.assign_addresses();
             self.batch.wakes.push(Wake::Cluster);
         }
         Reply::Done
     }
 
     /// A node reports its networks and the room on its disk.
-    pub(crate) fn host_told(&mut self, incarnation: Incarnation, mut host: Host) -> Reply {
+    pub(crate) fn host_reported(
+        &mut self,
+        incarnation: Incarnation,
+        mut host: HostReport,
+    ) -> Reply {
         if !self.lives(incarnation) {
-            return Reply::Refused(Refusal::Stale);
+            return Reply::Refused(Rejection::Stale);
         }
         host.networks.truncate(limits::NETWORKS_PER_NODE);
-        host.backups = host.backups.bounded();
+        host.backups = host.backups.truncated();
         let Some(node) = self.nodes.get_mut(&incarnation.0) else {
-            return Reply::Refused(Refusal::Stale);
+            return Reply::Refused(Rejection::Stale);
         };
         let disk = (host.disk != node.host.disk).then_some(host.disk);
         // That stays so when the node is gone.
@@ -108,9 +112,9 @@ impl State {
         node.host = host;
         if let Some(disk) = disk {
             let word = match disk {
-                Disk::Fine => "fine",
-                Disk::Low => "low",
-                Disk::Full => "full",
+                DiskStatus::Fine => "fine",
+                DiskStatus::Low => "low",
+                DiskStatus::Full => "full",
             };
             self.event("node.disk", incarnation.0, [("disk", word.into())]);
         }
@@ -126,20 +130,20 @@ impl State {
 
     /// True while a majority of the nodes has room for new work on its disk. Every node writes
     /// all of it, so without a majority the exchange would come to a stand.
-    pub fn has_room(&self) -> bool {
-        let full = |disk: Disk| disk == Disk::Full;
+    pub fn has_disk_quorum(&self) -> bool {
+        let full = |disk: DiskStatus| disk == DiskStatus::Full;
         let full = self.nodes.values().filter(|node| full(node.host.disk));
         full.count() * 2 < self.nodes.len().max(1)
     }
 
     /// Why a site may not name one of its service addresses, in words.
-    pub fn unfit_address(&self, site: &Site) -> Option<String> {
+    pub fn site_address_error(&self, site: &Site) -> Option<String> {
         let mut named = site.service_addresses.iter();
-        named.find_map(|address| self.unfit(*address, site.takeover))
+        named.find_map(|address| self.service_address_error(*address, site.takeover))
     }
 
     /// Why a site may not name this service address, in words.
-    pub fn unfit(&self, address: IpAddr, takeover: TakeoverMode) -> Option<String> {
+    pub fn service_address_error(&self, address: IpAddr, takeover: FailoverMode) -> Option<String> {
         if self.is_everybodys(address) {
             return None;
         }
@@ -147,7 +151,7 @@ impl State {
             return Some(why);
         }
         let owner = self.nodes.values().find(|node| node.address == address);
-        if let (Some(owner), TakeoverMode::Address) = (owner, takeover) {
+        if let (Some(owner), FailoverMode::Address) = (owner, takeover) {
             return Some(format!(
                 "{address} is the own address of {}; a service address moves between the nodes, \
                  so it must be one that no machine has",
@@ -203,9 +207,9 @@ impl State {
 
     /// Why no node may have this address as its own, in words: it is a service address, which
     /// another machine has or will have.
-    pub fn own_address_taken(&self, address: IpAddr) -> Option<String> {
+    pub fn node_address_conflict(&self, address: IpAddr) -> Option<String> {
         let moves = |site: &Site| {
-            site.takeover == TakeoverMode::Address && site.service_addresses.contains(&address)
+            site.takeover == FailoverMode::Address && site.service_addresses.contains(&address)
         };
         let taken = !self.is_everybodys(address) && self.sites.values().any(|row| moves(&row.site));
         taken.then(|| {

@@ -5,20 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use crate::acd::agent::{Activity, AgentRow};
+use crate::acd::agent::{AgentActivity, AgentRow};
 use crate::call::{Cause, Disposition};
-use crate::cluster::address::{AddressRow, NodeRow, imbalance, leads};
-use crate::cluster::host::Bar;
+use crate::cluster::address::{AddressRow, NodeRow, dual_stack_pairs, imbalance};
+use crate::cluster::host::AddressBarReason;
 use crate::ids::{AgentId, CallId, NodeId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::operations::removed::Removal;
 use crate::ports::Rows;
 use crate::security::tenure::NameKind;
-use crate::site::{AgentSpec, Site, TakeoverMode};
-use crate::state::command::{Refusal, Reply, SiteApply};
+use crate::site::{AgentSpec, FailoverMode, Site};
+use crate::state::command::{Rejection, Reply, SiteApply};
 use crate::state::{Deadline, SiteRow, State, Wake};
-use crate::statistics::tally::{FigureRow, Subject};
+use crate::statistics::tally::{StatsRow, Subject};
 use crate::time::TimeMs;
 
 /// Whether the passwords of extensions that leave the site are kept.
@@ -42,15 +42,15 @@ impl State {
         let in_force = self.meta.feature_level;
         if level < in_force {
             let why = format!("{id} reads feature level {level}, {in_force} is in force");
-            return Reply::Refused(Refusal::Conflict(why));
+            return Reply::Refused(Rejection::Conflict(why));
         }
         match self.nodes.get(&id) {
             Some(known) if known.diverged.is_some() => {
                 let why = format!("the state of {id} was found wrong; remove it and join anew");
-                return Reply::Refused(Refusal::Conflict(why));
+                return Reply::Refused(Rejection::Conflict(why));
             }
             Some(known) if known.incarnation > incarnation => {
-                return Reply::Refused(Refusal::Stale);
+                return Reply::Refused(Rejection::Stale);
             }
             Some(known)
                 if known.incarnation == incarnation && known.up && known.witness == witness =>
@@ -64,12 +64,12 @@ impl State {
             // The new incarnation goes on with the calls of an older one.
             Some(_) | None => {}
         }
-        if let Some(why) = self.own_address_taken(address) {
-            return Reply::Refused(Refusal::Conflict(why));
+        if let Some(why) = self.node_address_conflict(address) {
+            return Reply::Refused(Rejection::Conflict(why));
         }
         let mut due = self.deadlines.iter();
         if self.nodes.is_empty() && !due.any(|(_, due)| *due == Deadline::Events) {
-            self.at(
+            self.set_deadline(
                 self.meta.now.plus(limits::EVENTS_PRUNE_EVERY_MS),
                 Deadline::Events,
             );
@@ -98,7 +98,7 @@ impl State {
         // machine answered at an address, the node asks there first, and reports when it is silent.
         let is_tried_anew = |row: &AddressRow| {
             let why = row.barred.get(&id);
-            why.is_some_and(|why| !matches!(why, Bar::Answers(_)))
+            why.is_some_and(|why| !matches!(why, AddressBarReason::Answers(_)))
         };
         for row in self.addresses.iter_mut_if(is_tried_anew) {
             row.barred.remove(&id);
@@ -107,7 +107,7 @@ impl State {
             for row in self.addresses.iter_mut_if(|row| row.holder == Some(id)) {
                 row.holder = None;
             }
-            self.move_calls_elsewhere(id, None);
+            self.evacuate_calls(id, None);
         }
         // An older incarnation that was never declared down still holds addresses. The new one
         // holds them with a higher epoch, so late messages of the older one about them are out of
@@ -121,7 +121,7 @@ impl State {
         for address in held {
             self.move_address(address, id);
         }
-        self.place_addresses();
+        self.assign_addresses();
         if is_new_life || witness {
             self.move_calls(id);
         }
@@ -130,19 +130,22 @@ impl State {
     }
 
     /// The feature level every node reads, dead ones included: they may come back.
-    pub fn level_read(&self) -> Option<u32> {
+    pub fn supported_level(&self) -> Option<u32> {
         self.nodes.values().map(|node| node.level).min()
     }
 
     /// Puts a feature level in force that every node reads.
-    pub(crate) fn raise(&mut self, level: u32) -> Reply {
+    pub(crate) fn raise_level(&mut self, level: u32) -> Reply {
         if level <= self.meta.feature_level {
             return Reply::Done;
         }
         // A restored cluster has no nodes yet. Raising it to level 2 stays refused, which is a sealed decision.
-        if self.level_read().map_or(level < 3, |read| read < level) {
+        if self
+            .supported_level()
+            .map_or(level < 3, |read| read < level)
+        {
             let why = format!("a node does not read feature level {level}");
-            return Reply::Refused(Refusal::Conflict(why));
+            return Reply::Refused(Rejection::Conflict(why));
         }
         self.meta.feature_level = level;
         self.event("cluster.raised", "", [("level", u64::from(level).into())]);
@@ -154,10 +157,10 @@ impl State {
     pub(crate) fn node_down(&mut self, id: NodeId, incarnation: u64) -> Reply {
         let now = self.meta.now;
         let Some(node) = self.nodes.get(&id) else {
-            return Reply::Refused(Refusal::NotFound(id.to_string()));
+            return Reply::Refused(Rejection::NotFound(id.to_string()));
         };
         if node.incarnation != incarnation {
-            return Reply::Refused(Refusal::Stale);
+            return Reply::Refused(Rejection::Stale);
         }
         if !node.up {
             return Reply::Done;
@@ -173,8 +176,8 @@ impl State {
         }
         // Calls that leave their addresses go first. So they move to addresses that survivors
         // surely hold, not to one that its new holder may turn out not to have.
-        self.move_calls_elsewhere(id, None);
-        self.place_addresses();
+        self.evacuate_calls(id, None);
+        self.assign_addresses();
         self.move_calls(id);
         self.batch.wakes.push(Wake::Cluster);
         Reply::Done
@@ -183,7 +186,7 @@ impl State {
     /// A cluster was founded from a backup. The nodes that the backup knew are not part of it, and
     /// nobody can go on with their calls. Each call leaves its record. The far ends are told
     /// nothing, because they may still be talking in the cluster from which the backup was taken.
-    pub(crate) fn refounded(&mut self, rows: &dyn Rows) -> Reply {
+    pub(crate) fn reset_after_restore(&mut self, rows: &dyn Rows) -> Reply {
         for address in self.addresses.iter_mut_if(|_| true) {
             address.holder = None;
             address.barred.clear();
@@ -198,16 +201,16 @@ impl State {
             self.close_call(call, (Disposition::NodeLost, Cause::NODE_LOST));
         }
         let legs: Vec<_> = self.orphaned_legs.keys().copied().collect();
-        self.released(&legs);
+        self.orphaned_legs_released(&legs);
         self.compare = crate::state::engine::compare::CompareRow::default();
         self.batch.compare = true;
         // The new cluster has another key, so its admin token is another one anyway.
         self.meta.admin_renewals = 0;
         self.meta.key_saved = false;
-        self.refounded_phones(rows);
-        self.refounded_subscriptions();
-        self.refounded_duties();
-        self.refounded_removed();
+        self.reprovision_after_restore(rows);
+        self.clear_subscriptions();
+        self.reset_jobs_after_restore();
+        self.reset_removed_after_restore();
         // The backup may hold sessions that were revoked since.
         self.end_sessions(|_| true);
         self.event("cluster.refounded", "", []);
@@ -216,9 +219,9 @@ impl State {
     }
 
     /// Starts or stops draining a node.
-    pub(crate) fn drain(&mut self, id: NodeId, on: bool) -> Result<(), Refusal> {
+    pub(crate) fn set_draining(&mut self, id: NodeId, on: bool) -> Result<(), Rejection> {
         let node = self.nodes.get_mut(&id);
-        let node = node.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let node = node.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         node.draining = on;
         self.event("node.draining", id, [("draining", u64::from(on).into())]);
         self.batch.wakes.push(Wake::Cluster);
@@ -227,11 +230,11 @@ impl State {
 
     /// Forgets a node that is down. The request is in the audit trail already: it is noted before the node leaves the
     /// group, which comes before this command. A refusal is noted.
-    pub(crate) fn forget(&mut self, id: NodeId) -> Result<(), Refusal> {
+    pub(crate) fn forget_node(&mut self, id: NodeId) -> Result<(), Rejection> {
         match self.nodes.get(&id) {
-            None => return Err(Refusal::NotFound(id.to_string())),
+            None => return Err(Rejection::NotFound(id.to_string())),
             Some(node) if node.up => {
-                return Err(Refusal::Conflict(format!("{id} is up")));
+                return Err(Rejection::Conflict(format!("{id} is up")));
             }
             Some(_) => {}
         }
@@ -246,8 +249,8 @@ impl State {
     /// a node that came back carries its share again. The addresses of a draining node move
     /// together with their calls.
     pub(crate) fn rebalance(&mut self) {
-        self.return_pinned();
-        self.leave_draining();
+        self.return_pinned_addresses();
+        self.evacuate_draining_nodes();
         // Each move lessens the difference, so that as many moves as there are addresses
         // always suffice.
         for _ in 0..self.addresses.len() {
@@ -255,7 +258,7 @@ impl State {
                 break;
             }
         }
-        self.follow_leads();
+        self.colocate_paired_addresses();
     }
 
     fn rebalance_one(&mut self) -> bool {
@@ -291,7 +294,7 @@ impl State {
     }
 
     /// Puts a site in force. Live calls go on; counters stay. `rollback` is the version that it equals.
-    pub(crate) fn site_apply(
+    pub(crate) fn apply_site(
         &mut self,
         rows: &dyn Rows,
         apply: SiteApply,
@@ -301,10 +304,10 @@ impl State {
         let tenant = apply.site.tenant.clone();
         let current = self.sites.get(&tenant).map_or(0, |row| row.version);
         if apply.base != current {
-            return Reply::Refused(Refusal::Stale);
+            return Reply::Refused(Rejection::Stale);
         }
-        if let Some(why) = self.unfit_address(&apply.site) {
-            return Reply::Refused(Refusal::Conflict(why));
+        if let Some(why) = self.site_address_error(&apply.site) {
+            return Reply::Refused(Rejection::Conflict(why));
         }
         let version = current + 1;
         let site = Arc::clone(&apply.site);
@@ -328,8 +331,8 @@ impl State {
             let key = (tenant.clone(), extension.clone());
             self.batch.secrets.push((key, None));
         }
-        self.site_accounts(before.as_deref(), &site, leaving);
-        self.site_look_ups(before.as_deref(), &site, leaving);
+        self.reconcile_trunk_accounts(before.as_deref(), &site, leaving);
+        self.reconcile_lookup_secrets(before.as_deref(), &site, leaving);
         for (extension, secret) in apply.secrets {
             self.batch
                 .secrets
@@ -350,38 +353,38 @@ impl State {
         if let Some(version) = rollback {
             self.restore_removed(&site, version);
         }
-        self.site_hours(&tenant, &site, apply.times);
+        self.reconcile_hours(&tenant, &site, apply.times);
         self.site_queues(&tenant, &site);
         self.site_addresses(&site);
         self.site_registrations(&tenant, &site);
-        self.site_transports(&tenant, &site);
+        self.reconcile_bindings(&tenant, &site);
         self.site_agents(&tenant, &site);
-        self.site_trunks(&site);
-        self.site_usage(&site);
-        self.site_forwarding(&site, data);
+        self.reconcile_trunks(&site);
+        self.reconcile_usage(&site);
+        self.reconcile_forwarding(&site, data);
         if data == RemovalMode::Forgotten {
-            self.site_mailboxes(&site, removal);
+            self.reconcile_mailboxes(&site, removal);
         }
-        self.site_subscriptions(&site);
-        self.site_phones(&site);
-        self.site_callbacks(&site);
-        self.site_tokens(&site, data);
-        self.site_users(&site);
-        self.site_duties(before.as_deref(), &site, leaving);
-        self.site_targets(before.as_deref(), &site);
-        self.site_owners(before.as_deref(), &site);
-        self.site_rules(before.as_deref(), &site);
-        self.site_email_index(before.as_deref(), &site);
-        self.site_provisioning(&site, data);
+        self.reconcile_subscriptions(&site);
+        self.reconcile_phone_probes(&site);
+        self.reconcile_callbacks(&site);
+        self.reconcile_tokens(&site, data);
+        self.reconcile_users(&site);
+        self.reconcile_jobs(before.as_deref(), &site, leaving);
+        self.reconcile_targets(before.as_deref(), &site);
+        self.reconcile_case_owners(before.as_deref(), &site);
+        self.reconcile_segment_rules(before.as_deref(), &site);
+        self.reconcile_email_index(before.as_deref(), &site);
+        self.reconcile_provisioning(&site, data);
         for queue in site.queues.keys() {
             let key = (tenant.clone(), Subject::Queue(queue.clone()));
             if !self.figures.contains_key(&key) {
-                self.figures.insert(FigureRow::new(key.0, key.1));
+                self.figures.insert(StatsRow::new(key.0, key.1));
             }
         }
         self.event("site.applied", &tenant, [("version", Value::from(version))]);
         self.batch.wakes.extend([Wake::Site(tenant), Wake::Cluster]);
-        self.site_dispatch();
+        self.rebuild_dispatch();
         self.expire_loans();
         Reply::Site { version }
     }
@@ -413,11 +416,11 @@ impl State {
         if let Cow::Owned(remaining) = remaining {
             self.site_registrations(&site.tenant, &remaining);
             self.site_agents(&site.tenant, &remaining);
-            self.site_usage(&remaining);
-            self.site_subscriptions(&remaining);
-            self.site_tokens(&remaining, leaving);
-            self.site_users(&remaining);
-            self.site_provisioning(&remaining, leaving);
+            self.reconcile_usage(&remaining);
+            self.reconcile_subscriptions(&remaining);
+            self.reconcile_tokens(&remaining, leaving);
+            self.reconcile_users(&remaining);
+            self.reconcile_provisioning(&remaining, leaving);
         }
     }
 
@@ -458,7 +461,7 @@ impl State {
         for row in self.addresses.iter_mut_if(follows_none) {
             row.follows = None;
         }
-        let leads: BTreeMap<IpAddr, IpAddr> = leads(&site.service_addresses).collect();
+        let leads: BTreeMap<IpAddr, IpAddr> = dual_stack_pairs(&site.service_addresses).collect();
         for (place, address) in (0u32..).zip(&site.service_addresses) {
             let new = || AddressRow {
                 address: *address,
@@ -473,12 +476,13 @@ impl State {
             let row = self.addresses.get_or_insert_with(address, new);
             row.place = place;
             row.follows = leads.get(address).copied();
-            if site.takeover == TakeoverMode::Address {
+            if site.takeover == FailoverMode::Address {
                 // Such addresses follow their holder, whichever machine had them before.
-                row.barred.retain(|_, why| *why != Bar::NotHere);
+                row.barred
+                    .retain(|_, why| *why != AddressBarReason::NotHere);
             }
         }
-        self.place_addresses();
+        self.assign_addresses();
     }
 
     fn site_agents(&mut self, tenant: &TenantId, site: &Site) {
@@ -492,16 +496,19 @@ impl State {
             let key = (tenant.clone(), id);
             // An agent in a call stays until it ends and leaves with the next change.
             let idle = self.agents.get(&key).is_some_and(|agent| {
-                matches!(agent.activity, Activity::Idle | Activity::WrapUp(_))
+                matches!(
+                    agent.activity,
+                    AgentActivity::Idle | AgentActivity::WrapUp(_)
+                )
             });
             if idle {
-                self.count_time(&key);
+                self.count_agent_time(&key);
                 self.leave_station(&key);
                 let mut gone = self.agents.remove(&key);
                 let draft = gone.as_mut().and_then(|agent| agent.workplace.draft.take());
                 let left = draft.map(|draft| (key, draft));
                 self.batch.cases.left_behind.extend(left);
-                let wraps = |agent: &AgentRow| matches!(agent.activity, Activity::WrapUp(_));
+                let wraps = |agent: &AgentRow| matches!(agent.activity, AgentActivity::WrapUp(_));
                 let last = gone.filter(wraps).and_then(|agent| agent.workplace.last);
                 let noted = &mut self.batch.own_crm.wrapped_up;
                 noted.extend(last.map(|last| last.call));
@@ -517,7 +524,7 @@ impl State {
             .filter(|key| key.0 == *tenant)
             .cloned()
             .collect();
-        agents.iter().for_each(|key| self.agents.look_again(key));
+        agents.iter().for_each(|key| self.agents.mark_pending(key));
     }
 
     fn site_agent(&mut self, tenant: &TenantId, id: &AgentId, spec: &AgentSpec) {
@@ -535,7 +542,7 @@ impl State {
         if is_new {
             agent.signed_in = spec.signed_in;
         }
-        self.take_station(&key);
+        self.claim_agent_station(&key);
     }
 
     fn site_registrations(&mut self, tenant: &TenantId, site: &Site) {

@@ -1,13 +1,13 @@
 //! The command handler of conversations, and the operations of agents, supervisors and customers.
 
-use crate::conversation::keys::{self, Alias};
+use crate::conversation::keys::{self, AliasKind};
 use crate::conversation::{
-    CloseReason, Content, ConversationAction as Action, ConversationChange as Change,
-    ConversationReply, ConversationRow, Medium, MessageId, Sender, Status, read,
+    CloseReason, ConversationAction as Action, ConversationChange as Change, ConversationReply,
+    ConversationRow, Medium, MessageContent, MessageId, MessageSender, MessageStatus, read,
 };
 use crate::crm::case::{CaseChange, NewCase, read_case};
 use crate::crm::customer::read_customer;
-use crate::crm::merge::present_id;
+use crate::crm::merge::canonical_id;
 use crate::desktop::rules::outcomes::check_text;
 use crate::ids::{AgentId, CaseId, CustomerId, InteractionId, KindName, QueueName, TenantId};
 use crate::limits;
@@ -15,7 +15,7 @@ use crate::operations::event::Value;
 use crate::ports::{Rows, Table};
 use crate::site::OutcomeRule;
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::statistics::tally::Fact;
 
 impl State {
@@ -24,13 +24,13 @@ impl State {
         rows: &mut dyn Rows,
         tenant: TenantId,
         change: Change,
-    ) -> Result<ConversationReply, Refusal> {
-        change.check().map_err(Refusal::Conflict)?;
+    ) -> Result<ConversationReply, Rejection> {
+        change.check().map_err(Rejection::Conflict)?;
         self.batch.is_continued = !change.is_audited();
         let mut reply = self.message_reply(MessageId::default(), false);
         match change {
             // A connector may start before its node has applied the hold.
-            Change::Receive(crate::conversation::Inbound {
+            Change::Receive(crate::conversation::InboundMessage {
                 account,
                 cursor: Some(_),
                 ..
@@ -38,7 +38,7 @@ impl State {
             | Change::Cursor(account, _)
                 if self.meta.restore_hold.covers_account(&tenant, &account) =>
             {
-                return Err(Refusal::Stale);
+                return Err(Rejection::Stale);
             }
             Change::Receive(mut new) => {
                 self.unsubscribe_sender(rows, &tenant, &mut new);
@@ -93,11 +93,11 @@ impl State {
         (tenant, id): (TenantId, InteractionId),
         agent: Option<AgentId>,
         action: Action,
-    ) -> Result<ConversationReply, Refusal> {
+    ) -> Result<ConversationReply, Rejection> {
         let row = self
             .load_conversation(rows, id)
             .filter(|row| row.tenant == tenant);
-        let mut row = row.ok_or_else(|| Refusal::NotFound(format!("interaction {id}")))?;
+        let mut row = row.ok_or_else(|| Rejection::NotFound(format!("interaction {id}")))?;
         if let Some(known) = repeated(rows, &row, agent.as_ref(), &action) {
             return Ok(self.message_reply(known, true));
         }
@@ -128,7 +128,7 @@ impl State {
                 self.score_conversation(rows, &mut row, score)
             }
             Action::Rate(_) => {
-                return Err(Refusal::Conflict(
+                return Err(Rejection::Conflict(
                     "a rating needs a pending survey and a score from 1 to 5".to_owned(),
                 ));
             }
@@ -161,9 +161,9 @@ impl State {
         Ok(reply)
     }
 
-    fn decline_conversation(&mut self, row: &mut ConversationRow) -> Result<(), Refusal> {
+    fn decline_conversation(&mut self, row: &mut ConversationRow) -> Result<(), Rejection> {
         let agent = offered_agent(row)?;
-        self.count_conversation(row, Some(&agent), |tally| tally.note(Fact::Missed));
+        self.count_conversation(row, Some(&agent), |tally| tally.record(Fact::Missed));
         self.conversation_event(
             "interaction.missed",
             row,
@@ -179,32 +179,32 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         row: &mut ConversationRow,
-        (sender, content): (Sender, Content),
+        (sender, content): (MessageSender, MessageContent),
         dedup: Option<String>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         if content.is_empty() {
-            return Err(Refusal::Conflict("the message is empty".to_owned()));
+            return Err(Rejection::Conflict("the message is empty".to_owned()));
         }
-        let is_note = matches!(sender, Sender::Note(_));
+        let is_note = matches!(sender, MessageSender::Note(_));
         match row.medium() {
             Medium::Fax if !is_note => {
-                return Err(Refusal::Conflict(
+                return Err(Rejection::Conflict(
                     "a fax cannot be answered with a text message".to_owned(),
                 ));
             }
             Medium::Sms if !is_note && !content.attachments.is_empty() => {
-                return Err(Refusal::Conflict(
+                return Err(Rejection::Conflict(
                     "an SMS cannot have attachments".to_owned(),
                 ));
             }
             Medium::Chat if !is_note && row.closed().is_some() => {
-                return Err(Refusal::Conflict(format!("{} is closed", row.id)));
+                return Err(Rejection::Conflict(format!("{} is closed", row.id)));
             }
             _ => {}
         }
         let is_from_holder = sender
             .author()
-            .is_some_and(|name| row.holder().is_some_and(|agent| agent.as_str() == name));
+            .is_some_and(|name| row.assignee().is_some_and(|agent| agent.as_str() == name));
         let id = self.append_message(rows, row, sender, content)?.id;
         if let Some(key) = dedup {
             self.put_alias(rows, &reply_alias(row, &key), id);
@@ -219,8 +219,8 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         row: &mut ConversationRow,
-        content: &Content,
-    ) -> Result<(), Refusal> {
+        content: &MessageContent,
+    ) -> Result<(), Rejection> {
         self.bind_attachments(rows, row, content)?;
         match content.is_empty() {
             true => self.discard_draft(rows, row),
@@ -239,12 +239,12 @@ impl State {
         rows: &dyn Rows,
         row: &mut ConversationRow,
         queue: QueueName,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         if self
             .queue_spec(&(row.tenant.clone(), queue.clone()))
             .is_none()
         {
-            return Err(Refusal::NotFound(format!("queue {queue}")));
+            return Err(Rejection::NotFound(format!("queue {queue}")));
         }
         let from = row.agent.clone().filter(|_| row.is_active());
         self.note_conversation_transfer(row, format!("queue:{queue}"));
@@ -260,7 +260,7 @@ impl State {
         rows: &dyn Rows,
         row: &mut ConversationRow,
         id: AgentId,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let key = (row.tenant.clone(), id.clone());
         self.check_signed_in(&key)?;
         let capacity = self
@@ -271,8 +271,8 @@ impl State {
             agent.inbox.load(row.medium()) < capacity
                 && (!row.blocks_calls || self.takes_conversations(agent))
         });
-        if !is_available && row.holder() != Some(&id) {
-            return Err(Refusal::Conflict(format!(
+        if !is_available && row.assignee() != Some(&id) {
+            return Err(Rejection::Conflict(format!(
                 "agent {id} is unavailable or has no free {} capacity",
                 row.medium().as_str()
             )));
@@ -285,7 +285,7 @@ impl State {
     fn note_conversation_transfer(&mut self, row: &mut ConversationRow, to: String) {
         if row.is_active() {
             self.count_conversation(row, row.agent.as_ref(), |tally| {
-                tally.note(Fact::Transferred)
+                tally.record(Fact::Transferred)
             });
         }
         // The next agent owes a reply, so the idle timeout must not close it.
@@ -299,16 +299,16 @@ impl State {
         row: &mut ConversationRow,
         customer: Option<CustomerId>,
         case: Option<CaseId>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         if let Some(id) = case.filter(|id| read_case(rows, &row.tenant, *id).is_none()) {
-            return Err(Refusal::NotFound(id.to_string()));
+            return Err(Rejection::NotFound(id.to_string()));
         }
         if let Some(id) = customer {
-            let present = present_id(rows, &row.tenant, id.clone());
+            let present = canonical_id(rows, &row.tenant, id.clone());
             if !read_customer(rows, &row.tenant, &present)
-                .is_some_and(|customer| customer.is_known_to(row.client.as_ref()))
+                .is_some_and(|customer| customer.is_visible_to(row.client.as_ref()))
             {
-                return Err(Refusal::NotFound(format!("customer {id}")));
+                return Err(Rejection::NotFound(format!("customer {id}")));
             }
             self.remove_from_timeline(rows, row);
             row.customer = Some(present);
@@ -327,18 +327,18 @@ impl State {
         row: &mut ConversationRow,
         (outcome, note): (Option<String>, String),
         by_agent: bool,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         check_text("the note", &note, limits::NOTE_BYTES)?;
-        let site = self.site(&row.tenant).cloned().ok_or(Refusal::Stale)?;
+        let site = self.site(&row.tenant).cloned().ok_or(Rejection::Stale)?;
         let client = site.client_of_queue(&row.queue);
         let is_forced = site
             .queues
             .get(&row.queue)
             .is_some_and(|spec| spec.outcome == OutcomeRule::Forced);
         if let Some(name) = &outcome {
-            self.knows_outcome(&row.tenant, client, name)?;
+            self.check_outcome_exists(&row.tenant, client, name)?;
         } else if by_agent && is_forced && site.outcomes_for(client).next().is_some() {
-            return Err(Refusal::Conflict(format!(
+            return Err(Rejection::Conflict(format!(
                 "queue {} requires an outcome",
                 row.queue
             )));
@@ -355,7 +355,12 @@ impl State {
         }
         if let Some(question) = self.survey_question(row) {
             row.survey_pending = self
-                .append_message(rows, row, Sender::Automatic, Content::text(question))
+                .append_message(
+                    rows,
+                    row,
+                    MessageSender::Automatic,
+                    MessageContent::text(question),
+                )
                 .is_ok();
         }
         // The idle timeout may have been faster than the agent's wrap-up.
@@ -383,7 +388,7 @@ impl State {
         rows: &mut dyn Rows,
         row: &mut ConversationRow,
         kind: KindName,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let subject = row.subject.replace(char::is_control, " ");
         let new = NewCase {
             subject: subject[..subject.floor_char_boundary(limits::CASE_SUBJECT_BYTES)].to_owned(),
@@ -398,7 +403,7 @@ impl State {
             number: read::phone_number(&row.party.address),
             note: row.note.clone(),
             agent: row.agent.clone(),
-            ..NewCase::of(kind)
+            ..NewCase::new(kind)
         };
         if let Reply::Case { id, .. } =
             self.change_case(rows, &row.tenant, CaseChange::Open(new))?
@@ -424,7 +429,7 @@ impl State {
         row: &mut ConversationRow,
         seq: u32,
         retry: bool,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (id, now) = (
             MessageId {
                 conversation: row.id,
@@ -433,17 +438,19 @@ impl State {
             self.meta.now,
         );
         let message =
-            read::message(rows, id).ok_or_else(|| Refusal::NotFound(format!("message {id}")))?;
+            read::message(rows, id).ok_or_else(|| Rejection::NotFound(format!("message {id}")))?;
         let resend = match message.status {
-            Status::Failed | Status::Unknown if retry && !row.medium().has_outbox() => {
-                return Err(Refusal::Conflict(format!(
+            MessageStatus::Failed | MessageStatus::Unknown
+                if retry && !row.medium().has_outbox() =>
+            {
+                return Err(Rejection::Conflict(format!(
                     "message {id} cannot be retried; send it again"
                 )));
             }
-            Status::Failed | Status::Unknown => retry,
-            Status::SetAside => false,
+            MessageStatus::Failed | MessageStatus::Unknown => retry,
+            MessageStatus::SetAside => false,
             status => {
-                return Err(Refusal::Conflict(format!(
+                return Err(Rejection::Conflict(format!(
                     "message {id} is {}",
                     status.as_str()
                 )));
@@ -459,7 +466,8 @@ impl State {
         self.update_message(rows, row, message, |message| {
             message.dismissed = !resend;
             if resend {
-                (message.status, message.due, message.attempts) = (Status::Queued, Some(now), 0);
+                (message.status, message.due, message.attempts) =
+                    (MessageStatus::Queued, Some(now), 0);
             }
         });
         Ok(())
@@ -468,7 +476,7 @@ impl State {
 
 fn reply_alias(row: &ConversationRow, key: &str) -> Vec<u8> {
     keys::alias(
-        Alias::Outbound,
+        AliasKind::Outbound,
         (&row.tenant, &row.account, &row.id.to_string()),
         key,
     )
@@ -484,11 +492,11 @@ fn repeated(
     let is_own = agent.is_none_or(|agent| row.agent.as_ref() == Some(agent));
     let is_done = match action {
         Action::Send { dedup, .. } => {
-            return read::resolve(rows, &reply_alias(row, dedup.as_ref()?));
+            return read::resolve_alias(rows, &reply_alias(row, dedup.as_ref()?));
         }
         Action::Accept => is_own && row.is_active(),
         Action::ToAgent(to) => row.is_active() && row.agent.as_ref() == Some(to),
-        Action::ToQueue(to) => row.visit().is_some() && row.queue == *to,
+        Action::ToQueue(to) => row.queue_entry().is_some() && row.queue == *to,
         Action::Close { outcome, note } => {
             row.closed().is_some()
                 && (outcome.is_none() || *outcome == row.outcome)
@@ -508,7 +516,7 @@ fn check_actor(
     row: &ConversationRow,
     agent: Option<&AgentId>,
     action: &Action,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     if matches!(
         action,
         Action::Close {
@@ -518,7 +526,7 @@ fn check_actor(
     ) && row.closed().is_some()
         && row.outcome.is_some()
     {
-        return Err(Refusal::Conflict(format!(
+        return Err(Rejection::Conflict(format!(
             "{} is closed and already has an outcome",
             row.id
         )));
@@ -526,15 +534,15 @@ fn check_actor(
     let Some(agent) = agent else { return Ok(()) };
     let was_last = row.closed().is_some() && row.agent.as_ref() == Some(agent);
     let is_allowed = match action {
-        Action::Accept | Action::Decline => row.holder() == Some(agent),
+        Action::Accept | Action::Decline => row.assignee() == Some(agent),
         Action::Retry(_) | Action::Dismiss(_) => row.agents.contains(agent),
         Action::Close { .. } if was_last => true,
         Action::ToAgent(to) if was_last => to == agent,
-        _ => row.is_active() && row.holder() == Some(agent),
+        _ => row.is_active() && row.assignee() == Some(agent),
     };
     match is_allowed {
         true => Ok(()),
-        false => Err(Refusal::Conflict(format!(
+        false => Err(Rejection::Conflict(format!(
             "agent {agent} is not handling {}, which is {}",
             row.id,
             row.state()
@@ -542,7 +550,7 @@ fn check_actor(
     }
 }
 
-fn offered_agent(row: &ConversationRow) -> Result<AgentId, Refusal> {
-    let agent = row.visit().and(row.holder()).cloned();
-    agent.ok_or_else(|| Refusal::Conflict(format!("{} is {}, not offered", row.id, row.state())))
+fn offered_agent(row: &ConversationRow) -> Result<AgentId, Rejection> {
+    let agent = row.queue_entry().and(row.assignee()).cloned();
+    agent.ok_or_else(|| Rejection::Conflict(format!("{} is {}, not offered", row.id, row.state())))
 }

@@ -1,11 +1,11 @@
 //! Attachments are uploaded in pieces before the message that names them, and belong to one conversation.
 
-use crate::conversation::{Attachment, AttachmentRow, Content, ConversationRow, keys, read};
+use crate::conversation::{Attachment, AttachmentRow, ConversationRow, MessageContent, keys, read};
 use crate::ids::{AttachmentId, InteractionId};
 use crate::limits;
 use crate::ports::{Rows, Table};
 use crate::state::State;
-use crate::state::command::Refusal;
+use crate::state::command::Rejection;
 
 impl State {
     pub(crate) fn upload_attachment(
@@ -14,9 +14,9 @@ impl State {
         (mut file, conversation): (Attachment, Option<InteractionId>),
         offset: u64,
         bytes: &[u8],
-    ) -> Result<AttachmentId, Refusal> {
+    ) -> Result<AttachmentId, Rejection> {
         let mut stored = if offset == 0 {
-            file.id = AttachmentId(self.mint());
+            file.id = AttachmentId(self.mint_id());
             AttachmentRow {
                 file,
                 stored: 0,
@@ -26,20 +26,20 @@ impl State {
             }
         } else {
             read::attachment(rows, file.id)
-                .ok_or_else(|| Refusal::NotFound(format!("attachment {}", file.id)))?
+                .ok_or_else(|| Rejection::NotFound(format!("attachment {}", file.id)))?
         };
         let (id, expected) = (
             stored.file.id,
             (stored.file.bytes - stored.stored).min(limits::UPLOAD_BYTES as u64),
         );
         if offset != stored.stored || bytes.len() as u64 != expected {
-            return Err(Refusal::Stale);
+            return Err(Rejection::Stale);
         }
         stored.stored += expected;
         if let Some(conversation) = conversation.filter(|_| offset == 0) {
             let row = self.load_conversation(rows, conversation);
             let mut row =
-                row.ok_or_else(|| Refusal::NotFound(format!("interaction {conversation}")))?;
+                row.ok_or_else(|| Rejection::NotFound(format!("interaction {conversation}")))?;
             check_total(&row, stored.file.bytes)?;
             self.bind_attachment(rows, &mut row, &mut stored);
             self.save_conversation(rows, row);
@@ -69,8 +69,8 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         row: &mut ConversationRow,
-        content: &Content,
-    ) -> Result<(), Refusal> {
+        content: &MessageContent,
+    ) -> Result<(), Rejection> {
         let mut unbound = Vec::new();
         for file in &content.attachments {
             let stored = read::attachment(rows, file.id).filter(|stored| {
@@ -80,7 +80,7 @@ impl State {
                 is_own && stored.file == *file && stored.stored == file.bytes
             });
             let stored =
-                stored.ok_or_else(|| Refusal::NotFound(format!("attachment {}", file.id)))?;
+                stored.ok_or_else(|| Rejection::NotFound(format!("attachment {}", file.id)))?;
             if stored.conversation.is_none() && !unbound.contains(&stored) {
                 unbound.push(stored);
             }
@@ -113,7 +113,7 @@ impl State {
     }
 
     /// Deletes the uploads of a duplicate message.
-    pub(crate) fn discard_uploads(&mut self, rows: &mut dyn Rows, content: &Content) {
+    pub(crate) fn discard_uploads(&mut self, rows: &mut dyn Rows, content: &MessageContent) {
         for file in &content.attachments {
             if let Some(stored) = read::attachment(rows, file.id)
                 && stored.conversation.is_none()
@@ -137,9 +137,9 @@ impl State {
     }
 }
 
-fn check_total(row: &ConversationRow, more: u64) -> Result<(), Refusal> {
+fn check_total(row: &ConversationRow, more: u64) -> Result<(), Rejection> {
     if row.attachment_bytes + more > limits::CONVERSATION_BYTES {
-        return Err(Refusal::Conflict(format!(
+        return Err(Rejection::Conflict(format!(
             "the attachments of {} would exceed {} MiB",
             row.id,
             limits::CONVERSATION_BYTES >> 20

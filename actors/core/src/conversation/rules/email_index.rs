@@ -57,7 +57,7 @@ impl State {
         }
     }
 
-    pub(crate) fn site_email_index(&mut self, before: Option<&Site>, site: &Site) {
+    pub(crate) fn reconcile_email_index(&mut self, before: Option<&Site>, site: &Site) {
         if needs_index(site) && !before.is_some_and(needs_index) {
             self.batch
                 .conversations
@@ -88,7 +88,7 @@ impl State {
             Some((last, _)) => {
                 self.writer(rows)
                     .put_bytes(Table::ConversationIndex, &cursor, last.clone());
-                self.at(
+                self.set_deadline(
                     self.meta.now.plus(limits::CONVERSATION_BATCH_MS),
                     Deadline::EmailIndex(tenant),
                 );

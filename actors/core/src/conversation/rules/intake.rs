@@ -3,18 +3,19 @@
 use std::collections::BTreeSet;
 
 use crate::conversation::change::check_envelope;
-use crate::conversation::keys::{self, Alias};
-use crate::conversation::read::resolve;
+use crate::conversation::keys::{self, AliasKind};
+use crate::conversation::read::resolve_alias;
 use crate::conversation::{
-    CloseReason, Content, ConversationReply, ConversationRow, Inbound, Medium, Outbound, Party,
-    Phase, Routing, Sender, Status,
+    CloseReason, ConversationParty, ConversationPhase, ConversationReply, ConversationRow,
+    InboundMessage, InboundRouting, Medium, MessageContent, MessageSender, MessageStatus,
+    OutboundMessage,
 };
 use crate::crm::Direction;
 use crate::ids::{AccountId, AgentId, InteractionId, QueueName, TenantId};
 use crate::limits;
 use crate::ports::Rows;
 use crate::state::State;
-use crate::state::command::Refusal;
+use crate::state::command::Rejection;
 
 impl State {
     /// Stores an inbound message together with the account's cursor.
@@ -22,14 +23,18 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        mut new: Inbound,
-    ) -> Result<ConversationReply, Refusal> {
+        mut new: InboundMessage,
+    ) -> Result<ConversationReply, Rejection> {
         let (account, cursor) = (new.account.clone(), new.cursor.take());
-        let dedup = new
-            .dedup
-            .as_ref()
-            .map(|id| keys::alias(Alias::Inbound, (tenant, &account, &new.from.address), id));
-        let reply = if let Some(known) = dedup.as_ref().and_then(|alias| resolve(rows, alias)) {
+        let dedup = new.dedup.as_ref().map(|id| {
+            keys::alias(
+                AliasKind::Inbound,
+                (tenant, &account, &new.from.address),
+                id,
+            )
+        });
+        let reply = if let Some(known) = dedup.as_ref().and_then(|alias| resolve_alias(rows, alias))
+        {
             self.discard_uploads(rows, &new.content);
             self.message_reply(known, true)
         } else {
@@ -45,9 +50,9 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        new: Inbound,
+        new: InboundMessage,
         dedup: Option<Vec<u8>>,
-    ) -> Result<ConversationReply, Refusal> {
+    ) -> Result<ConversationReply, Rejection> {
         let mut row = match self.find_thread(rows, tenant, &new) {
             Some(row) => row,
             None => self.new_conversation(
@@ -58,17 +63,17 @@ impl State {
             )?,
         };
         let (is_new, score) = (row.messages == 0, survey_answer(&row, &new.content));
-        let needs_agent =
-            matches!(new.routing, Routing::Queue | Routing::Offline) && score.is_none();
+        let needs_agent = matches!(new.routing, InboundRouting::Queue | InboundRouting::Offline)
+            && score.is_none();
         let opens = needs_agent && (is_new || row.closed().is_some());
         if opens && self.open_conversations(tenant, &new.account) >= limits::OPEN_CONVERSATIONS {
-            return Err(Refusal::Conflict(format!(
+            return Err(Rejection::Conflict(format!(
                 "{} has reached the limit of {} open conversations",
                 new.account,
                 limits::OPEN_CONVERSATIONS
             )));
         }
-        let message = self.append_message(rows, &mut row, Sender::Customer, new.content)?;
+        let message = self.append_message(rows, &mut row, MessageSender::Customer, new.content)?;
         let (id, party) = (
             message.id,
             (tenant, &new.account, new.from.address.as_str()),
@@ -77,17 +82,17 @@ impl State {
         if is_new {
             self.identify_party(rows, &mut row);
         }
-        if let Routing::SetAside(reason) = &new.routing {
+        if let InboundRouting::SetAside(reason) = &new.routing {
             self.update_message(rows, &row, message, |message| {
-                (message.status, message.error) = (Status::SetAside, Some(reason.clone()))
+                (message.status, message.error) = (MessageStatus::SetAside, Some(reason.clone()))
             });
             self.close_conversation(rows, &mut row, CloseReason::SetAside, None);
         } else {
-            aliases.extend(is_new.then(|| keys::alias(Alias::Address, party, "")));
+            aliases.extend(is_new.then(|| keys::alias(AliasKind::Address, party, "")));
             aliases.extend(
                 new.thread
                     .iter()
-                    .map(|key| keys::alias(Alias::Thread, party, key)),
+                    .map(|key| keys::alias(AliasKind::Thread, party, key)),
             );
             if is_new && !needs_agent {
                 self.close_conversation(rows, &mut row, CloseReason::Automatic, None);
@@ -102,7 +107,7 @@ impl State {
         if needs_agent {
             row.unanswered_since.get_or_insert(self.meta.now);
             row.customer_left = false;
-            row.offline |= new.routing == Routing::Offline;
+            row.offline |= new.routing == InboundRouting::Offline;
             row.blocks_calls &= !row.offline;
         }
         for (known, given) in [
@@ -126,24 +131,24 @@ impl State {
         &self,
         rows: &dyn Rows,
         tenant: &TenantId,
-        new: &Inbound,
+        new: &InboundMessage,
     ) -> Option<ConversationRow> {
-        if matches!(new.routing, Routing::SetAside(_)) {
+        if matches!(new.routing, InboundRouting::SetAside(_)) {
             return None;
         }
         let party = (tenant, &new.account, new.from.address.as_str());
-        let address = keys::alias(Alias::Address, party, "");
+        let address = keys::alias(AliasKind::Address, party, "");
         let by_key = new.thread.iter().flat_map(|key| {
             [
-                keys::alias(Alias::Thread, party, key),
-                keys::alias(Alias::Part, (tenant, &new.account, ""), key),
+                keys::alias(AliasKind::Thread, party, key),
+                keys::alias(AliasKind::Part, (tenant, &new.account, ""), key),
             ]
         });
         let by_address = (new.thread.is_empty() && new.account.medium().threads_by_address())
             .then(|| address.clone());
         let ids = by_key
             .chain(by_address)
-            .filter_map(|alias| Some(resolve(rows, &alias)?.conversation));
+            .filter_map(|alias| Some(resolve_alias(rows, &alias)?.conversation));
         new.conversation
             .into_iter()
             .chain(ids)
@@ -154,7 +159,7 @@ impl State {
                     None => self.conversation_settings(row).reopen_ms,
                 };
                 keys::alias(
-                    Alias::Address,
+                    AliasKind::Address,
                     (&row.tenant, &row.account, &row.party.address),
                     "",
                 ) == address
@@ -170,25 +175,27 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        new: Outbound,
-    ) -> Result<ConversationReply, Refusal> {
-        check_envelope(&new.to, &new.subject, &new.content).map_err(Refusal::Conflict)?;
+        new: OutboundMessage,
+    ) -> Result<ConversationReply, Rejection> {
+        check_envelope(&new.to, &new.subject, &new.content).map_err(Rejection::Conflict)?;
         let medium = new.account.medium();
         if medium == Medium::Chat || new.to.address.is_empty() || new.content.is_empty() {
-            return Err(Refusal::Conflict(
+            return Err(Rejection::Conflict(
                 "an outbound message needs a recipient, a body, and a channel other than chat"
                     .to_owned(),
             ));
         }
         let party = (tenant, &new.account, new.to.address.as_str());
         let (address, dedup) = (
-            keys::alias(Alias::Address, party, ""),
-            new.dedup.map(|id| keys::alias(Alias::Outbound, party, &id)),
+            keys::alias(AliasKind::Address, party, ""),
+            new.dedup
+                .map(|id| keys::alias(AliasKind::Outbound, party, &id)),
         );
-        if let Some(known) = dedup.as_ref().and_then(|alias| resolve(rows, alias)) {
+        if let Some(known) = dedup.as_ref().and_then(|alias| resolve_alias(rows, alias)) {
             return Ok(self.message_reply(known, true));
         }
-        let open = resolve(rows, &address).and_then(|id| self.conversations.get(&id.conversation));
+        let open =
+            resolve_alias(rows, &address).and_then(|id| self.conversations.get(&id.conversation));
         let mut row = match open
             .filter(|row| medium.threads_by_address() && has_room_for(row, &new.content))
             .cloned()
@@ -206,7 +213,7 @@ impl State {
             self.put_alias(rows, &alias, id);
         }
         if id.seq == 1 {
-            if let Sender::Agent(name) = new.sender {
+            if let MessageSender::Agent(name) = new.sender {
                 row.agent = Some(AgentId::from(name))
                     .filter(|agent| self.agents.contains_key(&(tenant.clone(), agent.clone())));
                 row.agents.extend(row.agent.clone());
@@ -225,11 +232,11 @@ impl State {
         tenant: &TenantId,
         account: &AccountId,
         queue: Option<QueueName>,
-        (party, subject): (Party, String),
-    ) -> Result<ConversationRow, Refusal> {
+        (party, subject): (ConversationParty, String),
+    ) -> Result<ConversationRow, Rejection> {
         let spec = self.account_spec(tenant, account);
         if spec.is_none() && account.medium() != Medium::Fax {
-            return Err(Refusal::NotFound(format!("account {account}")));
+            return Err(Rejection::NotFound(format!("account {account}")));
         }
         let blocks_calls = spec.is_some_and(|spec| !spec.interruptible);
         let queue = queue
@@ -243,13 +250,13 @@ impl State {
             self.account_row(tenant, account);
         }
         Ok(ConversationRow {
-            id: InteractionId(self.mint()),
+            id: InteractionId(self.mint_id()),
             tenant: tenant.clone(),
             account: account.clone(),
             direction: Direction::In,
             party,
             subject,
-            phase: Phase::Deferred,
+            phase: ConversationPhase::Deferred,
             client: self
                 .site(tenant)
                 .and_then(|site| site.client_of_queue(&queue))
@@ -284,14 +291,14 @@ impl State {
     }
 }
 
-fn has_room_for(row: &ConversationRow, content: &Content) -> bool {
+fn has_room_for(row: &ConversationRow, content: &MessageContent) -> bool {
     let bytes: u64 = content.attachments.iter().map(|file| file.bytes).sum();
     row.messages < limits::CONVERSATION_MESSAGES
         && row.attachment_bytes + bytes <= limits::CONVERSATION_BYTES
 }
 
 /// The score, if a message answers the pending survey and says nothing else.
-fn survey_answer(row: &ConversationRow, content: &Content) -> Option<u8> {
+fn survey_answer(row: &ConversationRow, content: &MessageContent) -> Option<u8> {
     // Mail clients quote the question below an attribution line that ends in a colon.
     let is_own =
         |line: &&str| !line.is_empty() && !line.starts_with('>') && !line.ends_with([':', '：']);

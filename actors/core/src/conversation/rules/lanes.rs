@@ -5,15 +5,15 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use crate::acd::agent::{AgentRow, AgentState};
-use crate::acd::assignment::TurnFactors;
-use crate::acd::dispatch::{Dispatch, Pool, Presence, Search, Seeker};
-use crate::acd::rules::queues::claim;
-use crate::acd::waiting_line::Line;
+use crate::acd::assignment::AgentRankFactors;
+use crate::acd::dispatch::{AgentPool, AgentSearch, Dispatch, PoolPresence, RoutingRequest};
+use crate::acd::rules::queues::priority_factors;
+use crate::acd::waiting_line::WaitingLine;
 use crate::conversation::index::ConversationIndex;
-use crate::conversation::{ConversationRow, Medium, Phase};
+use crate::conversation::{ConversationPhase, ConversationRow, Medium};
 use crate::ids::{AccountId, AgentId, InteractionId, QueueName, TenantId};
 use crate::site::AccountSpec;
-use crate::state::{Of, State};
+use crate::state::{State, TenantKey};
 
 impl State {
     /// The configuration of a channel account.
@@ -47,31 +47,31 @@ impl State {
     }
 
     /// A queue's waiting and offered conversations of one channel.
-    pub fn conversations_waiting(&self, queue: &Of<QueueName>, medium: Medium) -> usize {
+    pub fn conversations_waiting(&self, queue: &TenantKey<QueueName>, medium: Medium) -> usize {
         self.conversation_index
             .lines
             .get(&(queue.clone(), medium))
-            .map_or(0, Line::len)
+            .map_or(0, WaitingLine::len)
     }
 
     /// The position of a conversation among them, from 1.
     pub fn conversation_position(&self, row: &ConversationRow) -> Option<u64> {
-        let (visit, queue) = (row.visit()?, (row.tenant.clone(), row.queue.clone()));
-        let claim = claim(visit, self.queue_spec(&queue)?);
+        let (visit, queue) = (row.queue_entry()?, (row.tenant.clone(), row.queue.clone()));
+        let claim = priority_factors(visit, self.queue_spec(&queue)?);
         let line = self.conversation_index.lines.get(&(queue, row.medium()))?;
-        u64::try_from(line.ahead(visit.priority, &claim, self.meta.now) + 1).ok()
+        u64::try_from(line.count_ahead(visit.priority, &claim, self.meta.now) + 1).ok()
     }
 
     /// Why a conversation is not offered to anybody, as the API names it.
-    pub fn conversation_delay(&self, row: &ConversationRow) -> Option<&'static str> {
-        if row.phase == Phase::Deferred {
+    pub fn conversation_wait_reason(&self, row: &ConversationRow) -> Option<&'static str> {
+        if row.phase == ConversationPhase::Deferred {
             return Some(if self.account_is_open(&row.tenant, &row.account) {
                 "no_queue"
             } else {
                 "closed_hours"
             });
         }
-        let visit = row.visit().filter(|visit| visit.offers.is_empty())?;
+        let visit = row.queue_entry().filter(|visit| visit.offers.is_empty())?;
         let pool = self.conversation_pool(row)?;
         let is_ready = |agent: &AgentId| {
             self.lane_presence(&(row.tenant.clone(), agent.clone()), row.medium())
@@ -105,17 +105,22 @@ impl State {
             .map_or_else(|| Cow::Owned(AccountSpec::new(row.medium())), Cow::Borrowed)
     }
 
-    pub(crate) fn conversation_pool(&self, row: &ConversationRow) -> Option<&Pool> {
-        let step = row.visit().map_or(0, |visit| visit.step);
+    pub(crate) fn conversation_pool(&self, row: &ConversationRow) -> Option<&AgentPool> {
+        let step = row.queue_entry().map_or(0, |visit| visit.step);
         self.lane_pool(&(row.tenant.clone(), row.queue.clone()), row.medium(), step)
     }
 
-    fn lane_pool(&self, queue: &Of<QueueName>, medium: Medium, step: usize) -> Option<&Pool> {
+    fn lane_pool(
+        &self,
+        queue: &TenantKey<QueueName>,
+        medium: Medium,
+        step: usize,
+    ) -> Option<&AgentPool> {
         let lane = self.conversation_index.lanes.get(&medium)?;
         lane.pool(lane.pool_of(queue, step)?)
     }
 
-    pub(crate) fn lane_is_staffed(&self, queue: &Of<QueueName>, medium: Medium) -> bool {
+    pub(crate) fn lane_is_staffed(&self, queue: &TenantKey<QueueName>, medium: Medium) -> bool {
         let steps = self.queue_spec(queue).map_or(0, |spec| spec.relax.len());
         (0..=steps)
             .filter_map(|step| self.lane_pool(queue, medium, step))
@@ -126,13 +131,17 @@ impl State {
     pub(crate) fn takes_conversations(&self, agent: &AgentRow) -> bool {
         !agent.inbox.away
             && matches!(
-                agent.voice_state(self.phone_state_by_rows(agent)),
+                agent.voice_state(self.stored_phone_state(agent)),
                 AgentState::Ready | AgentState::NoPhone
             )
     }
 
     /// An agent as a lane sees them; `None` unless at work on that channel.
-    pub(crate) fn lane_presence(&self, key: &Of<AgentId>, medium: Medium) -> Option<Presence> {
+    pub(crate) fn lane_presence(
+        &self,
+        key: &TenantKey<AgentId>,
+        medium: Medium,
+    ) -> Option<PoolPresence> {
         let (agent, spec) = (
             self.agents.get(key)?,
             self.site(&key.0)?.agents.get(&key.1)?,
@@ -140,21 +149,21 @@ impl State {
         let (inbox, capacity) = (&agent.inbox, spec.capacity_for(medium));
         let working = agent.signed_in && agent.paused.is_none() && !inbox.away && capacity > 0;
         let is_ready = working && inbox.load(medium) < capacity && self.takes_conversations(agent);
-        let factors = TurnFactors {
+        let factors = AgentRankFactors {
             idle_since: inbox.offered_at,
             last_offer: inbox.last_offer,
             calls: inbox.accepted,
             talk_ms: inbox.handle_ms,
             place: spec.place,
         };
-        working.then_some(Presence {
+        working.then_some(PoolPresence {
             working,
             ready: is_ready.then_some(factors),
         })
     }
 
     /// Updates an agent in every lane, and has the conversations reviewed that depend on an unavailable one.
-    pub(crate) fn place_in_lanes(&mut self, key: &Of<AgentId>) {
+    pub(crate) fn update_agent_lanes(&mut self, key: &TenantKey<AgentId>) {
         if self.conversation_index.lanes.is_empty() {
             return;
         }
@@ -165,9 +174,9 @@ impl State {
                 self.batch
                     .conversations
                     .review
-                    .extend(lane.meant_for(key).map(|seeker| InteractionId(seeker.0)));
+                    .extend(lane.reserved_for(key).map(|seeker| InteractionId(seeker.0)));
             }
-            lane.place_agent(key, presence);
+            lane.update_agent(key, presence);
         }
         self.conversation_index.lanes = lanes;
         if let Some(agent) = self
@@ -182,34 +191,38 @@ impl State {
         }
     }
 
-    pub(crate) fn lane_seeker(&self, row: &ConversationRow, lane: &Dispatch) -> Option<Seeker> {
-        let visit = row.visit().filter(|visit| visit.offers.is_empty())?;
-        self.seeker_for(visit, &(row.tenant.clone(), row.queue.clone()), lane)
+    pub(crate) fn lane_routing_request(
+        &self,
+        row: &ConversationRow,
+        lane: &Dispatch,
+    ) -> Option<RoutingRequest> {
+        let visit = row.queue_entry().filter(|visit| visit.offers.is_empty())?;
+        self.routing_request_for(visit, &(row.tenant.clone(), row.queue.clone()), lane)
     }
 
     /// Rebuilds the lanes after a change of the site or a loan, and has every open conversation reviewed.
     pub(crate) fn rebuild_lanes(&mut self) {
         self.conversation_index = self.derived_conversation_index();
-        self.stir_lanes();
+        self.mark_lanes_dirty();
         self.batch
             .conversations
             .review
             .extend(self.conversations.keys());
     }
 
-    pub(crate) fn stir_lanes(&mut self) {
+    pub(crate) fn mark_lanes_dirty(&mut self) {
         self.conversation_index
             .lanes
             .values_mut()
-            .for_each(Dispatch::stir_all);
+            .for_each(Dispatch::mark_all_dirty);
     }
 
     /// The searches of a lane in which a match may have become possible.
-    pub(crate) fn take_lane_searches(&mut self, medium: Medium) -> Vec<Search> {
+    pub(crate) fn take_lane_searches(&mut self, medium: Medium) -> Vec<AgentSearch> {
         self.conversation_index
             .lanes
             .get_mut(&medium)
-            .map(Dispatch::take_stirred)
+            .map(Dispatch::take_dirty)
             .unwrap_or_default()
     }
 
@@ -222,17 +235,17 @@ impl State {
         for medium in accounts.map(AccountId::medium).collect::<BTreeSet<_>>() {
             let mut lane = Dispatch::new(sites(), &self.agents);
             for key in self.agents.keys() {
-                lane.place_agent(key, self.lane_presence(key, medium));
+                lane.update_agent(key, self.lane_presence(key, medium));
             }
             for row in self
                 .conversations
                 .values()
                 .filter(|row| row.medium() == medium)
             {
-                let seeker = self.lane_seeker(row, &lane);
-                lane.place_call(row.seeker(), seeker);
+                let seeker = self.lane_routing_request(row, &lane);
+                lane.update_request(row.routing_id(), seeker);
             }
-            lane.take_stirred();
+            lane.take_dirty();
             index.lanes.insert(medium, lane);
         }
         self.conversations
@@ -246,7 +259,7 @@ impl State {
         let held: BTreeSet<_> = self
             .conversations
             .values()
-            .filter_map(|row| Some((row.holder()?, row.id)))
+            .filter_map(|row| Some((row.assignee()?, row.id)))
             .collect();
         let slots = self
             .agents

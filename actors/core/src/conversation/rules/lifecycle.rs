@@ -1,10 +1,10 @@
 //! The transitions of a conversation: queued, accepted, closed; with their statistics and the timeline entry.
 
-use super::save::subjects;
+use super::save::stats_subjects;
 use crate::acd::survey::{SATISFIED, SCORE};
-use crate::call::{Disposition, Visit};
+use crate::call::{Disposition, QueueEntry};
 use crate::conversation::read::customers_at;
-use crate::conversation::{CloseReason, ConversationRow, Medium, Phase};
+use crate::conversation::{CloseReason, ConversationPhase, ConversationRow, Medium};
 use crate::crm::customer::read_customer;
 use crate::crm::{Channel, Customer, Interaction, keys};
 use crate::ids::{AgentId, QueueName};
@@ -27,7 +27,7 @@ impl State {
             None if row.medium() == Medium::Chat => return None,
             None => {
                 let mut found = customers_at(rows, &row.tenant, &row.party.address);
-                found.retain(|customer| customer.is_known_to(row.client.as_ref()));
+                found.retain(|customer| customer.is_visible_to(row.client.as_ref()));
                 found.pop().filter(|_| found.is_empty())?
             }
         };
@@ -39,7 +39,10 @@ impl State {
     /// The queue that a conversation can enter now: its own, or the account's if its own was removed.
     pub(crate) fn admitting_queue(&self, row: &ConversationRow) -> Option<QueueName> {
         // Business hours gate new work, not transfers.
-        let is_new = matches!(row.phase, Phase::Deferred | Phase::Closed(..));
+        let is_new = matches!(
+            row.phase,
+            ConversationPhase::Deferred | ConversationPhase::Closed(..)
+        );
         let site = self
             .site(&row.tenant)
             .filter(|_| !is_new || self.account_is_open(&row.tenant, &row.account))?;
@@ -59,13 +62,13 @@ impl State {
     ) {
         self.end_conversation_phase(row, Fact::Overflowed);
         let (now, is_reopened) = (self.meta.now, row.closed().is_some());
-        let is_new = is_reopened || row.phase == Phase::Deferred;
+        let is_new = is_reopened || row.phase == ConversationPhase::Deferred;
         (row.queue, row.survey_pending) = (queue, false);
         row.queues.insert(row.queue.clone());
         let (Some(queue), Some(site)) =
             (self.admitting_queue(row), self.site(&row.tenant).cloned())
         else {
-            row.phase = Phase::Deferred;
+            row.phase = ConversationPhase::Deferred;
             return self.conversation_event("interaction.deferred", row, []);
         };
         row.queues.insert(queue.clone());
@@ -73,7 +76,7 @@ impl State {
         let customer = self.identify_party(rows, row);
         // The pools need `order` to rise with `since`. A requeued conversation keeps its seniority.
         let (order, since) = if is_reopened {
-            (self.mint(), now)
+            (self.mint_id(), now)
         } else {
             (row.id.0, row.started_at)
         };
@@ -89,7 +92,10 @@ impl State {
                 Some(agent),
                 sticky_ms.max(self.conversation_settings(row).accept_ms),
             ),
-            None => (customer.as_ref().and_then(Customer::preferred), sticky_ms),
+            None => (
+                customer.as_ref().and_then(Customer::preferred_agent),
+                sticky_ms,
+            ),
         };
         let is_working = |agent: &&AgentId| {
             self.conversation_pool(row)
@@ -99,7 +105,7 @@ impl State {
             .filter(|_| is_new && sticky_ms > 0)
             .filter(is_working)
             .cloned();
-        row.phase = Phase::Waiting(Box::new(Visit {
+        row.phase = ConversationPhase::Waiting(Box::new(QueueEntry {
             queue,
             order,
             entered_at: now,
@@ -122,7 +128,7 @@ impl State {
             forwarded_by: Vec::new(),
             put_back: 0,
         }));
-        self.count_conversation(row, None, |tally| tally.note(Fact::Entered));
+        self.count_conversation(row, None, |tally| tally.record(Fact::Entered));
         self.conversation_event("interaction.queued", row, []);
         if let Some(queue) = self.conversation_overflow(row, true) {
             self.enqueue_conversation(rows, row, queue);
@@ -135,7 +141,7 @@ impl State {
         row: &ConversationRow,
         is_entering: bool,
     ) -> Option<QueueName> {
-        let visit = row.visit().filter(|visit| visit.offers.is_empty())?;
+        let visit = row.queue_entry().filter(|visit| visit.offers.is_empty())?;
         let queue = (row.tenant.clone(), row.queue.clone());
         let rules = &self.queue_spec(&queue)?.treatment;
         let unstaffed = rules
@@ -168,13 +174,13 @@ impl State {
         row: &mut ConversationRow,
         agent: AgentId,
     ) {
-        if let Some(visit) = row.visit() {
+        if let Some(visit) = row.queue_entry() {
             let wait_ms = self.meta.now.since(visit.entered_at);
             let fact = Fact::Answered {
                 wait_ms,
                 in_target: wait_ms <= self.conversation_settings(row).sl_ms,
             };
-            self.count_conversation(row, Some(&agent), |tally| tally.note(fact));
+            self.count_conversation(row, Some(&agent), |tally| tally.record(fact));
             row.wait_ms += wait_ms;
         }
         self.end_handling(row);
@@ -183,28 +189,32 @@ impl State {
         }
         self.identify_party(rows, row);
         row.agents.insert(agent.clone());
-        (row.agent, row.phase, row.updated_at) =
-            (Some(agent), Phase::Active(self.meta.now), self.meta.now);
+        (row.agent, row.phase, row.updated_at) = (
+            Some(agent),
+            ConversationPhase::Active(self.meta.now),
+            self.meta.now,
+        );
         self.conversation_event("interaction.accepted", row, []);
     }
 
     /// Counts the time in a queue, which ends as `departure`, or with an agent.
     fn end_conversation_phase(&mut self, row: &mut ConversationRow, departure: Fact) {
-        if let Some(visit) = row.visit() {
+        if let Some(visit) = row.queue_entry() {
             row.wait_ms += self.meta.now.since(visit.entered_at);
-            self.count_conversation(row, None, |tally| tally.note(departure));
+            self.count_conversation(row, None, |tally| tally.record(departure));
         }
         self.end_handling(row);
     }
 
     fn end_handling(&mut self, row: &mut ConversationRow) {
-        let (Phase::Active(since), Some(agent)) = (&row.phase, row.agent.clone()) else {
+        let (ConversationPhase::Active(since), Some(agent)) = (&row.phase, row.agent.clone())
+        else {
             return;
         };
         let talk_ms = self.meta.now.since(*since);
         row.handle_ms += talk_ms;
         self.count_conversation(row, Some(&agent), |tally| {
-            tally.note(Fact::Talked {
+            tally.record(Fact::Talked {
                 talk_ms,
                 hold_ms: 0,
             })
@@ -222,7 +232,9 @@ impl State {
         outcome: Option<String>,
     ) {
         let now = self.meta.now;
-        let wait_ms = row.visit().map_or(0, |visit| now.since(visit.entered_at));
+        let wait_ms = row
+            .queue_entry()
+            .map_or(0, |visit| now.since(visit.entered_at));
         let in_target = wait_ms <= self.conversation_settings(row).sl_ms;
         let short_ms = self
             .queue_spec(&(row.tenant.clone(), row.queue.clone()))
@@ -235,12 +247,12 @@ impl State {
             self.count_conversation(row, agent.as_ref(), |tally| tally.handled += 1);
         }
         if let Some(name) = &outcome {
-            for subject in subjects(row, agent.as_ref()) {
+            for subject in stats_subjects(row, agent.as_ref()) {
                 self.count_outcome_now((row.tenant.clone(), subject), name);
             }
         }
         row.outcome = outcome.or(row.outcome.take());
-        (row.phase, row.unanswered_since) = (Phase::Closed(now, reason), None);
+        (row.phase, row.unanswered_since) = (ConversationPhase::Closed(now, reason), None);
         self.discard_draft(rows, row);
         self.batch
             .reviews
@@ -276,7 +288,7 @@ impl State {
             .finished
             .insert(Contact::Conversation(row.id));
         self.count_conversation(row, row.agent.as_ref(), |tally| {
-            tally.note(Fact::Surveyed {
+            tally.record(Fact::Surveyed {
                 satisfied: score >= SATISFIED,
             })
         });
@@ -339,7 +351,7 @@ impl State {
             &entry,
         );
         writer.put(Table::Customer, &keys::customer(tenant, &id), &customer);
-        self.touch(tenant, &id);
+        self.mark_customer_dirty(tenant, &id);
     }
 
     pub(crate) fn remove_from_timeline(&mut self, rows: &mut dyn Rows, row: &ConversationRow) {
@@ -348,7 +360,7 @@ impl State {
                 Table::Interaction,
                 &keys::interaction(&row.tenant, customer, row.started_at, row.id),
             );
-            self.touch(&row.tenant, customer);
+            self.mark_customer_dirty(&row.tenant, customer);
         }
     }
 }

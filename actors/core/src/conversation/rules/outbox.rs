@@ -5,17 +5,18 @@
 
 use std::collections::BTreeMap;
 
-use crate::conversation::keys::{self, Alias};
+use crate::conversation::keys::{self, AliasKind};
 use crate::conversation::{
-    Content, ConversationRow, Medium, Message, MessageId, SendResult, Sender, Status, Topic, read,
+    ConversationRow, Medium, Message, MessageContent, MessageId, MessageSender, MessageStatus,
+    SendResult, WakeTopic, read,
 };
 use crate::ids::{AccountId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::ports::{Rows, Table};
-use crate::state::command::Refusal;
-use crate::state::engine::store::cut;
-use crate::state::{Of, State, Wake, decode_row};
+use crate::state::command::Rejection;
+use crate::state::engine::store::truncate_for_audit;
+use crate::state::{State, TenantKey, Wake, decode_row};
 use crate::time::{TimeMs, TimeShift};
 
 impl State {
@@ -24,37 +25,37 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         row: &mut ConversationRow,
-        sender: Sender,
-        content: Content,
-    ) -> Result<Message, Refusal> {
+        sender: MessageSender,
+        content: MessageContent,
+    ) -> Result<Message, Rejection> {
         let (now, is_outbound) = (
             self.meta.now,
-            matches!(sender, Sender::Agent(_) | Sender::Automatic),
+            matches!(sender, MessageSender::Agent(_) | MessageSender::Automatic),
         );
         if row.messages >= limits::CONVERSATION_MESSAGES {
-            return Err(Refusal::Conflict(format!(
+            return Err(Rejection::Conflict(format!(
                 "{} has reached the limit of {} messages",
                 row.id, row.messages
             )));
         }
         if is_outbound {
             self.check_outbox(row)?;
-            if let Some(reason) = self.sms_refusal(rows, row, &sender, &content) {
-                return Err(Refusal::Conflict(reason));
+            if let Some(reason) = self.sms_rejection(rows, row, &sender, &content) {
+                return Err(Rejection::Conflict(reason));
             }
         }
         self.bind_attachments(rows, row, &content)?;
         let status = match row.medium() {
-            _ if !is_outbound => Status::Received,
-            Medium::Chat => Status::Sent,
-            Medium::Fax | Medium::Sms | Medium::Connector | Medium::Email => Status::Queued,
+            _ if !is_outbound => MessageStatus::Received,
+            Medium::Chat => MessageStatus::Sent,
+            Medium::Fax | Medium::Sms | Medium::Connector | Medium::Email => MessageStatus::Queued,
         };
         let agent = row.agent.clone().filter(|_| row.is_active());
         self.count_conversation(row, agent.as_ref(), |tally| {
-            tally.messages_in += u64::from(sender == Sender::Customer);
+            tally.messages_in += u64::from(sender == MessageSender::Customer);
             tally.messages_out += u64::from(is_outbound);
         });
-        if matches!(sender, Sender::Agent(_))
+        if matches!(sender, MessageSender::Agent(_))
             && let Some(since) = row.unanswered_since.take()
             && row.first_response_ms.is_none()
         {
@@ -81,7 +82,7 @@ impl State {
             status,
             error: None,
             attempts: 0,
-            due: (status == Status::Queued).then_some(now),
+            due: (status == MessageStatus::Queued).then_some(now),
             parts: BTreeMap::new(),
             dismissed: false,
         };
@@ -94,10 +95,10 @@ impl State {
         Ok(message)
     }
 
-    pub(crate) fn check_outbox(&self, row: &ConversationRow) -> Result<(), Refusal> {
+    pub(crate) fn check_outbox(&self, row: &ConversationRow) -> Result<(), Rejection> {
         let account = &row.account;
         if row.medium() != Medium::Fax && self.account_spec(&row.tenant, account).is_none() {
-            return Err(Refusal::Conflict(format!(
+            return Err(Rejection::Conflict(format!(
                 "account {account} is not in the site configuration"
             )));
         }
@@ -106,7 +107,7 @@ impl State {
             .get(&(row.tenant.clone(), account.clone()))
             .map_or(0, |row| row.outbox);
         if queued >= limits::OUTBOX_MESSAGES {
-            return Err(Refusal::Conflict(format!(
+            return Err(Rejection::Conflict(format!(
                 "the outbox of {account} is full, with {queued} messages"
             )));
         }
@@ -124,7 +125,7 @@ impl State {
         let before = message.status;
         self.index_message(rows, row, &message, false);
         change(&mut message);
-        message.error = message.error.take().map(cut);
+        message.error = message.error.take().map(truncate_for_audit);
         self.writer(rows).put(
             Table::ConversationMessage,
             &keys::message_key(message.id),
@@ -137,7 +138,7 @@ impl State {
                 ("status", message.status.as_str().into()),
             ];
             self.conversation_event("interaction.delivery", row, fields);
-            self.follow_delivery(rows, row, &message);
+            self.update_task_delivery(rows, row, &message);
         }
     }
 
@@ -161,7 +162,7 @@ impl State {
             false => self.writer(rows).delete(Table::ConversationIndex, &key),
         }
         if let Some(due) = message.due.filter(|_| add && row.medium() == Medium::Fax) {
-            self.at(due, crate::state::Deadline::Fax);
+            self.set_deadline(due, crate::state::Deadline::Fax);
         }
         let (account, change) = (
             self.account_row(&row.tenant, &row.account),
@@ -182,11 +183,11 @@ impl State {
         };
         self.batch
             .wakes
-            .push(Wake::Conversation(Topic::Outbox(row.account.clone())));
+            .push(Wake::Conversation(WakeTopic::Outbox(row.account.clone())));
     }
 
     /// When the account's next message is due; `None` if there is none, or the account is held after a restore.
-    pub fn next_claim_at(&self, account: &Of<AccountId>) -> Option<TimeMs> {
+    pub fn next_claim_at(&self, account: &TenantKey<AccountId>) -> Option<TimeMs> {
         let is_held = self
             .meta
             .restore_hold
@@ -197,7 +198,7 @@ impl State {
     pub(crate) fn claim_messages(
         &mut self,
         rows: &mut dyn Rows,
-        account: &Of<AccountId>,
+        account: &TenantKey<AccountId>,
         max: u32,
         (lease_ms, resend): (u64, bool),
     ) -> Vec<MessageId> {
@@ -215,20 +216,22 @@ impl State {
             let Ok((row, message)) = self.load_message(rows, account, id) else {
                 continue;
             };
-            if let Some(withheld) = self.campaign_withholds(rows, &row, &message) {
-                self.update_message(rows, &row, message, |message| withheld.mark_on(message));
+            if let Some(withheld) = self.withhold_reason(rows, &row, &message) {
+                self.update_message(rows, &row, message, |message| withheld.apply_to(message));
                 self.save_conversation(rows, row);
                 continue;
             }
-            let refusal = self.sms_refusal(rows, &row, &message.sender, &message.content);
+            let refusal = self.sms_rejection(rows, &row, &message.sender, &message.content);
             self.update_message(rows, &row, message, |message| {
-                if message.status == Status::Sending && !resend {
-                    (message.status, message.due) = (Status::Unknown, None);
+                if message.status == MessageStatus::Sending && !resend {
+                    (message.status, message.due) = (MessageStatus::Unknown, None);
                     message.error = Some("the connector was interrupted while sending".to_owned());
                 } else if refusal.is_some() {
-                    (message.status, message.due, message.error) = (Status::Failed, None, refusal);
+                    (message.status, message.due, message.error) =
+                        (MessageStatus::Failed, None, refusal);
                 } else {
-                    (message.status, message.due) = (Status::Sending, Some(now.plus(lease_ms)));
+                    (message.status, message.due) =
+                        (MessageStatus::Sending, Some(now.plus(lease_ms)));
                     message.attempts += 1;
                     claimed.push(id);
                 }
@@ -250,7 +253,7 @@ impl State {
                     continue;
                 };
                 self.update_message(rows, &row, message, |message| {
-                    (message.status, message.due) = (Status::Unknown, None);
+                    (message.status, message.due) = (MessageStatus::Unknown, None);
                     message.error = Some("it was in the outbox of the restored data".to_owned());
                 });
                 self.save_conversation(rows, row);
@@ -261,35 +264,40 @@ impl State {
     pub(crate) fn settle_message(
         &mut self,
         rows: &mut dyn Rows,
-        account: &Of<AccountId>,
+        account: &TenantKey<AccountId>,
         id: MessageId,
         result: SendResult,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (row, message) = self.load_message(rows, account, id)?;
         let is_late_success =
-            message.status == Status::Queued && matches!(result, SendResult::Sent(_));
-        if !is_late_success && !matches!(message.status, Status::Sending | Status::Unknown) {
+            message.status == MessageStatus::Queued && matches!(result, SendResult::Sent(_));
+        if !is_late_success
+            && !matches!(
+                message.status,
+                MessageStatus::Sending | MessageStatus::Unknown
+            )
+        {
             return Ok(());
         }
         let (status, due, error, parts) = match result {
-            SendResult::Sent(parts) => (Status::Sent, None, None, parts),
+            SendResult::Sent(parts) => (MessageStatus::Sent, None, None, parts),
             SendResult::Retry { after_ms, error } => (
-                Status::Queued,
+                MessageStatus::Queued,
                 Some(self.meta.now.plus(after_ms)),
                 Some(error),
                 Vec::new(),
             ),
-            SendResult::Failed(error) => (Status::Failed, None, Some(error), Vec::new()),
-            SendResult::Unknown(error) => (Status::Unknown, None, Some(error), Vec::new()),
+            SendResult::Failed(error) => (MessageStatus::Failed, None, Some(error), Vec::new()),
+            SendResult::Unknown(error) => (MessageStatus::Unknown, None, Some(error), Vec::new()),
         };
         for part in &parts {
             self.put_alias(
                 rows,
-                &keys::alias(Alias::Part, (&row.tenant, &row.account, ""), part),
+                &keys::alias(AliasKind::Part, (&row.tenant, &row.account, ""), part),
                 id,
             );
         }
-        if status == Status::Sent {
+        if status == MessageStatus::Sent {
             self.count_conversation(&row, None, |tally| {
                 tally.message_parts += parts.len().max(1) as u64
             });
@@ -306,24 +314,24 @@ impl State {
     pub(crate) fn record_receipt(
         &mut self,
         rows: &mut dyn Rows,
-        account: &Of<AccountId>,
+        account: &TenantKey<AccountId>,
         part: String,
         error: Option<String>,
     ) -> Option<MessageId> {
-        let id = read::resolve(
+        let id = read::resolve_alias(
             rows,
-            &keys::alias(Alias::Part, (&account.0, &account.1, ""), &part),
+            &keys::alias(AliasKind::Part, (&account.0, &account.1, ""), &part),
         )?;
         let (row, message) = self.load_message(rows, account, id).ok()?;
         // Otherwise it is a repetition, or belongs to an earlier attempt.
-        if message.status == Status::Sent && message.parts.contains_key(&part) {
+        if message.status == MessageStatus::Sent && message.parts.contains_key(&part) {
             self.update_message(rows, &row, message, |message| {
                 message.parts.insert(part, true);
                 if error.is_some() {
                     (message.status, message.error, message.dismissed) =
-                        (Status::Failed, error, false);
+                        (MessageStatus::Failed, error, false);
                 } else if message.parts.values().all(|confirmed| *confirmed) {
-                    message.status = Status::Delivered;
+                    message.status = MessageStatus::Delivered;
                 }
             });
             self.save_conversation(rows, row);
@@ -348,14 +356,14 @@ impl State {
     fn load_message(
         &self,
         rows: &dyn Rows,
-        account: &Of<AccountId>,
+        account: &TenantKey<AccountId>,
         id: MessageId,
-    ) -> Result<(ConversationRow, Message), Refusal> {
+    ) -> Result<(ConversationRow, Message), Rejection> {
         let row = self
             .load_conversation(rows, id.conversation)
             .filter(|row| row.tenant == account.0 && row.account == account.1);
         row.zip(read::message(rows, id))
-            .ok_or_else(|| Refusal::NotFound(format!("message {id}")))
+            .ok_or_else(|| Rejection::NotFound(format!("message {id}")))
     }
 }
 

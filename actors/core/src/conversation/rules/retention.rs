@@ -1,8 +1,8 @@
 //! Deletes conversations: after the retention period, for an erasure, or on request.
 
 use crate::conversation::{ConversationRow, MessageId, keys, read};
-use crate::crm::Person;
-use crate::crm::personal_data::Traces;
+use crate::crm::DataSubject;
+use crate::crm::personal_data::SubjectScanner;
 use crate::ids::{AttachmentId, InteractionId, TenantId};
 use crate::limits;
 use crate::ports::{Rows, Table};
@@ -36,7 +36,7 @@ impl State {
         for (entry, _) in rows.scan(Table::ConversationIndex, &prefix, None, usize::MAX) {
             let alias = entry.get(prefix.len()..).unwrap_or_default();
             // A newer conversation may have taken the alias over.
-            if read::resolve(rows, alias).is_some_and(|message| message.conversation == id) {
+            if read::resolve_alias(rows, alias).is_some_and(|message| message.conversation == id) {
                 self.writer(rows).delete(Table::ConversationIndex, alias);
             }
             self.writer(rows).delete(Table::ConversationIndex, &entry);
@@ -58,12 +58,12 @@ impl State {
         account.attachment_bytes = account
             .attachment_bytes
             .saturating_sub(row.attachment_bytes);
-        if row.visit().is_some() {
+        if row.queue_entry().is_some() {
             let fact = Fact::Abandoned {
                 in_target: false,
                 short: true,
             };
-            self.count_conversation(row, None, |tally| tally.note(fact));
+            self.count_conversation(row, None, |tally| tally.record(fact));
         }
         self.replace_conversation(rows, id, None);
         // An erasure also has to wipe the former versions of rows that are already gone.
@@ -86,12 +86,12 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        person: &Person,
+        person: &DataSubject,
     ) {
         let Some(site) = self.site(tenant).cloned() else {
             return;
         };
-        let traces = Traces::new(tenant, &site, person);
+        let traces = SubjectScanner::new(tenant, &site, person);
         let theirs = self
             .conversations
             .values()
@@ -151,7 +151,7 @@ impl State {
             pruned += 1 + stored.stored / chunk;
         }
         if pruned >= PRUNED_ROWS {
-            self.at(
+            self.set_deadline(
                 now.plus(limits::RECORDS_PRUNE_AGAIN_MS),
                 Deadline::ConversationRetention,
             );

@@ -6,12 +6,12 @@
 use std::mem::take;
 
 use crate::acd::assignment::Precedence;
-use crate::acd::dispatch::{Cursor, Search};
-use crate::acd::explanation::{Exclusion, Explanation};
-use crate::acd::rules::offer::Wish;
-use crate::acd::rules::queues::claim;
-use crate::call::{Offer, PassedOver};
-use crate::conversation::{CloseReason, ConversationRow, Medium, Phase};
+use crate::acd::dispatch::{AgentSearch, PoolCursor};
+use crate::acd::explanation::{Exclusion, RoutingExplanation};
+use crate::acd::rules::offer::OfferSubject;
+use crate::acd::rules::queues::priority_factors;
+use crate::call::{Offer, SkippedAgent};
+use crate::conversation::{CloseReason, ConversationPhase, ConversationRow, Medium};
 use crate::ids::{AgentId, InteractionId, LegId};
 use crate::limits;
 use crate::operations::event::Value;
@@ -27,7 +27,7 @@ const YIELD_MS: u64 = 1_000;
 struct Match {
     precedence: Precedence,
     id: InteractionId,
-    search: Search,
+    search: AgentSearch,
     agent: AgentId,
 }
 
@@ -67,7 +67,7 @@ impl State {
             .conversation_deadline(row)
             .is_some_and(|due| due <= self.meta.now);
         let queue = row.queue.clone();
-        if row.awaits_reply().is_none() && (is_due || !is_present && row.customer_left) {
+        if row.awaiting_reply_since().is_none() && (is_due || !is_present && row.customer_left) {
             self.close_conversation(rows, row, CloseReason::Idle, None);
         } else if !is_present {
             self.enqueue_conversation(rows, row, queue);
@@ -80,7 +80,9 @@ impl State {
 
     fn review_waiting(&mut self, rows: &dyn Rows, row: &mut ConversationRow) {
         let now = self.meta.now;
-        let Some(visit) = row.visit() else { return };
+        let Some(visit) = row.queue_entry() else {
+            return;
+        };
         let Some(spec) = self.queue_spec(&(row.tenant.clone(), row.queue.clone())) else {
             let queue = row.queue.clone();
             return self.enqueue_conversation(rows, row, queue);
@@ -97,7 +99,7 @@ impl State {
                 .get(&(row.tenant.clone(), offer.agent.clone()))
                 .is_some_and(|agent| self.takes_conversations(agent))
         });
-        if let Phase::Waiting(visit) = &mut row.phase {
+        if let ConversationPhase::Waiting(visit) = &mut row.phase {
             visit.step = step;
             visit.offers = offer.iter().cloned().collect();
             visit.meant_until.take_if(|until| *until <= now || !is_kept);
@@ -106,7 +108,7 @@ impl State {
             }
         }
         if let Some(Offer { agent, .. }) = offer.filter(|offer| offer.until <= now) {
-            self.count_conversation(row, Some(&agent), |tally| tally.note(Fact::Missed));
+            self.count_conversation(row, Some(&agent), |tally| tally.record(Fact::Missed));
             self.count_timeout(row, &agent, "timeout");
             self.skip_agent(row, agent);
         }
@@ -129,10 +131,10 @@ impl State {
 
     /// Withdraws the offer, and has the other agents asked before this one.
     pub(crate) fn skip_agent(&self, row: &mut ConversationRow, agent: AgentId) {
-        if let Phase::Waiting(visit) = &mut row.phase {
+        if let ConversationPhase::Waiting(visit) = &mut row.phase {
             visit.offers.clear();
             visit.passed_over.retain(|passed| passed.agent != agent);
-            visit.passed_over.push(PassedOver {
+            visit.passed_over.push(SkippedAgent {
                 agent,
                 until: Some(self.meta.now.plus(limits::REOFFER_MS)),
             });
@@ -171,7 +173,7 @@ impl State {
 
     /// Rounding merges the deadlines of many commands into one.
     fn route_later(&mut self, within_ms: u64) {
-        self.at(
+        self.set_deadline(
             TimeMs((self.meta.now.0 / within_ms + 1) * within_ms),
             Deadline::ConversationRouting,
         );
@@ -203,9 +205,14 @@ impl State {
     }
 
     /// The first conversation of a search that an agent can take.
-    fn next_match(&self, medium: Medium, search: &Search, yielded: &mut bool) -> Option<Match> {
+    fn next_match(
+        &self,
+        medium: Medium,
+        search: &AgentSearch,
+        yielded: &mut bool,
+    ) -> Option<Match> {
         let (lane, now) = (self.conversation_index.lanes.get(&medium)?, self.meta.now);
-        let mut cursor = Cursor::Start;
+        let mut cursor = PoolCursor::Start;
         loop {
             let (precedence, seeker, next) = lane.next_caller(search, cursor, now)?;
             let row = self.conversations.get(&InteractionId(seeker.0))?;
@@ -215,17 +222,17 @@ impl State {
                 let yields = row.blocks_calls
                     && self
                         .dispatch
-                        .best_claim_on(&(row.tenant.clone(), (*agent).clone()), now)
+                        .top_precedence_for(&(row.tenant.clone(), (*agent).clone()), now)
                         > Some(precedence);
                 waits_for_call |= yields;
                 !yields
             };
             let agent = match search {
-                Search::Agent(key) => {
+                AgentSearch::Agent(key) => {
                     Some(lane.presence(key)?.ready.as_ref().map(|_| &key.1)?).filter(&mut is_free)
                 }
-                Search::Pool(id) => self
-                    .suitable(
+                AgentSearch::Pool(id) => self
+                    .eligible_agents(
                         lane.pool(*id).filter(|pool| !pool.ready.is_empty())?,
                         seeker,
                     )
@@ -251,7 +258,7 @@ impl State {
         let Some(mut row) = self.conversations.get(&found.id).cloned() else {
             return;
         };
-        let (now, number) = (self.meta.now, self.mint());
+        let (now, number) = (self.meta.now, self.mint_id());
         if let Some(mut explanation) = self.explain_match(&row, &found) {
             explanation.leg = LegId(number);
             self.writer(rows)
@@ -267,14 +274,16 @@ impl State {
             let settings = self.conversation_settings(&row);
             (settings.accept_ms, settings.auto_accept)
         };
-        if let Phase::Waiting(visit) = &mut row.phase {
+        if let ConversationPhase::Waiting(visit) = &mut row.phase {
             visit.meant_until = None;
             visit.offers.push(Offer {
                 agent: found.agent.clone(),
                 until: now.plus(accept_ms),
             });
         }
-        self.count_conversation(&row, Some(&found.agent), |tally| tally.note(Fact::Offered));
+        self.count_conversation(&row, Some(&found.agent), |tally| {
+            tally.record(Fact::Offered)
+        });
         self.conversation_event("interaction.offered", &row, []);
         if auto_accept {
             self.activate_conversation(rows, &mut row, found.agent);
@@ -283,22 +292,22 @@ impl State {
     }
 
     /// The ACD's explanation, with the figures and exclusions of this channel.
-    fn explain_match(&self, row: &ConversationRow, found: &Match) -> Option<Explanation> {
+    fn explain_match(&self, row: &ConversationRow, found: &Match) -> Option<RoutingExplanation> {
         let (visit, queue, pool) = (
-            row.visit()?,
+            row.queue_entry()?,
             (row.tenant.clone(), row.queue.clone()),
             self.conversation_pool(row)?,
         );
-        let wish = Wish {
-            seeker: row.seeker(),
-            claim: claim(visit, self.queue_spec(&queue)?),
+        let wish = OfferSubject {
+            seeker: row.routing_id(),
+            claim: priority_factors(visit, self.queue_spec(&queue)?),
             queue,
             step: visit.step,
             priority: visit.priority,
         };
-        let mut why = self.explain_in(
+        let mut why = self.explain_assignment(
             pool,
-            row.seeker(),
+            row.routing_id(),
             &wish,
             &found.search,
             std::slice::from_ref(&found.agent),
@@ -336,7 +345,7 @@ impl State {
             };
             why.excluded.push((id.clone(), reason));
         }
-        why.bound();
+        why.truncate();
         Some(why)
     }
 
@@ -359,7 +368,7 @@ impl State {
             self.prune_conversations(rows);
         }
         for id in take(&mut self.batch.conversations.review) {
-            self.at(
+            self.set_deadline(
                 self.meta.now.plus(limits::CONVERSATION_BATCH_MS),
                 Deadline::Conversation(id),
             );

@@ -3,13 +3,14 @@
 use crate::conversation::keys;
 use crate::conversation::read::closed_conversation;
 use crate::conversation::{
-    AccountRow, ConversationReply, ConversationRow, MessageId, Phase, Slot, Topic,
+    AccountRow, ConversationPhase, ConversationReply, ConversationRow, InboxSlot, MessageId,
+    WakeTopic,
 };
 use crate::ids::{AccountId, AgentId, InteractionId, TenantId};
 use crate::operations::event::Value;
 use crate::ports::{Rows, Table};
 use crate::state::{Deadline, State, Wake};
-use crate::statistics::tally::{Subject, Tally};
+use crate::statistics::tally::{StatsCounters, Subject};
 use crate::time::TimeMs;
 
 impl State {
@@ -57,28 +58,28 @@ impl State {
             new.as_ref().and_then(|row| row.due),
         );
         if let Some(due) = before.filter(|_| before != after) {
-            self.not_at(due, Deadline::Conversation(id));
+            self.cancel_deadline(due, Deadline::Conversation(id));
         }
         if let Some(due) = after {
-            self.at(due, Deadline::Conversation(id));
+            self.set_deadline(due, Deadline::Conversation(id));
         }
         if let Some(row) = new.as_ref().or(old.as_ref()) {
             let lane = self.conversation_index.lanes.get(&row.medium());
             let seeker = new
                 .as_ref()
                 .zip(lane)
-                .and_then(|(new, lane)| self.lane_seeker(new, lane));
+                .and_then(|(new, lane)| self.lane_routing_request(new, lane));
             if let Some(lane) = self.conversation_index.lanes.get_mut(&row.medium()) {
-                lane.place_call(row.seeker(), seeker);
+                lane.update_request(row.routing_id(), seeker);
             }
-            let holders = [&old, &new].map(|row| row.as_ref().and_then(ConversationRow::holder));
+            let holders = [&old, &new].map(|row| row.as_ref().and_then(ConversationRow::assignee));
             for agent in holders.into_iter().flatten() {
                 self.set_inbox_slot(row, agent, holders[1] == Some(agent));
             }
         }
         self.batch
             .wakes
-            .push(Wake::Conversation(Topic::Conversation(id)));
+            .push(Wake::Conversation(WakeTopic::Conversation(id)));
         let Some(row) = new else { return };
         if let Some((at, _)) = row.closed() {
             let mut writer = self.writer(rows);
@@ -97,9 +98,9 @@ impl State {
     fn set_inbox_slot(&mut self, row: &ConversationRow, agent: &AgentId, holds: bool) {
         self.batch
             .wakes
-            .push(Wake::Conversation(Topic::Inbox(agent.clone())));
+            .push(Wake::Conversation(WakeTopic::Inbox(agent.clone())));
         let key = (row.tenant.clone(), agent.clone());
-        let slot = holds.then_some(Slot {
+        let slot = holds.then_some(InboxSlot {
             medium: row.medium(),
             blocks_calls: row.blocks_calls,
         });
@@ -116,22 +117,22 @@ impl State {
                 None => agent.inbox.slots.remove(&row.id),
             };
         }
-        self.place_in_lanes(&key);
+        self.update_agent_lanes(&key);
     }
 
     /// When a conversation next needs a review.
     pub(crate) fn conversation_deadline(&self, row: &ConversationRow) -> Option<TimeMs> {
         match &row.phase {
-            Phase::Deferred | Phase::Closed(..) => None,
-            Phase::Active(accepted) => {
+            ConversationPhase::Deferred | ConversationPhase::Closed(..) => None,
+            ConversationPhase::Active(accepted) => {
                 let settings = self.conversation_settings(row);
-                let (from, timeout) = match row.awaits_reply() {
+                let (from, timeout) = match row.awaiting_reply_since() {
                     Some(since) => (since.max(*accepted), settings.reply_ms),
                     None => (row.updated_at, settings.idle_ms),
                 };
                 (timeout > 0).then(|| from.plus(timeout))
             }
-            Phase::Waiting(visit) => {
+            ConversationPhase::Waiting(visit) => {
                 let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()))?;
                 let waits = spec
                     .relax
@@ -200,7 +201,7 @@ impl State {
         row: &ConversationRow,
         more: impl IntoIterator<Item = (&'static str, Value)>,
     ) {
-        let agent = row.holder().or(row.closed().and(row.agent.as_ref()));
+        let agent = row.assignee().or(row.closed().and(row.agent.as_ref()));
         let fields = [
             ("channel", Value::from(row.medium().as_str())),
             ("account", row.account.as_str().into()),
@@ -219,15 +220,15 @@ impl State {
         &mut self,
         row: &ConversationRow,
         agent: Option<&AgentId>,
-        change: impl Fn(&mut Tally),
+        change: impl Fn(&mut StatsCounters),
     ) {
-        for subject in subjects(row, agent) {
+        for subject in stats_subjects(row, agent) {
             self.count_with((row.tenant.clone(), subject), &change);
         }
     }
 }
 
-pub(super) fn subjects(row: &ConversationRow, agent: Option<&AgentId>) -> Vec<Subject> {
+pub(super) fn stats_subjects(row: &ConversationRow, agent: Option<&AgentId>) -> Vec<Subject> {
     let queue = (!row.queue.as_str().is_empty())
         .then(|| Subject::ChannelQueue(row.medium(), row.queue.clone()));
     queue

@@ -7,7 +7,7 @@ use crate::ids::TenantId;
 use crate::limits;
 use crate::ports::Rows;
 use crate::state::State;
-use crate::state::command::Refusal;
+use crate::state::command::Rejection;
 use crate::state::engine::deadline::Deadline;
 
 impl State {
@@ -16,7 +16,7 @@ impl State {
         rows: &mut dyn Rows,
         tenant: TenantId,
         change: SmsChange,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         match change {
             SmsChange::Part(envelope, number, part) => {
                 self.store_sms_part(tenant, envelope, number, part)?
@@ -48,7 +48,7 @@ impl State {
         envelope: SmsEnvelope,
         number: u8,
         part: SmsPart,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let related = self
             .sms_parts
             .values()
@@ -83,7 +83,7 @@ impl State {
         &mut self,
         tenant: TenantId,
         envelope: SmsEnvelope,
-    ) -> Result<SmsPartsRow, Refusal> {
+    ) -> Result<SmsPartsRow, Rejection> {
         if self.sms_parts.len() >= limits::SMS_REASSEMBLIES {
             let oldest = self
                 .sms_parts
@@ -91,15 +91,15 @@ impl State {
                 .find(|row| row.state != Reassembly::Pending)
                 .map(|row| row.id);
             let full = || {
-                Refusal::Conflict(format!(
+                Rejection::Conflict(format!(
                     "{} long texts are incomplete",
                     limits::SMS_REASSEMBLIES
                 ))
             };
             self.sms_parts.remove(&oldest.ok_or_else(full)?);
         }
-        let (id, at) = (self.mint(), self.meta.now);
-        self.at(at.plus(limits::SMS_REDELIVERY_MS), Deadline::SmsParts(id));
+        let (id, at) = (self.mint_id(), self.meta.now);
+        self.set_deadline(at.plus(limits::SMS_REDELIVERY_MS), Deadline::SmsParts(id));
         Ok(SmsPartsRow {
             id,
             tenant,
@@ -122,7 +122,7 @@ impl State {
         let since = if is_needed { self.meta.now } else { row.at };
         let due = since.plus(limits::SMS_REDELIVERY_MS);
         if due > self.meta.now {
-            self.at(due, Deadline::SmsParts(id));
+            self.set_deadline(due, Deadline::SmsParts(id));
         } else {
             self.sms_parts.remove(&id);
         }

@@ -1,6 +1,8 @@
 //! Which SMS may be sent to whom: the length limit, allowed destinations and the DNC list.
 
-use crate::conversation::{Content, ConversationRow, Medium, MessageId, Sender, read};
+use crate::conversation::{
+    ConversationRow, Medium, MessageContent, MessageId, MessageSender, read,
+};
 use crate::limits;
 use crate::outbound::task::{OptOut, keys};
 use crate::ports::{Rows, Table};
@@ -10,12 +12,12 @@ use crate::time::TimeMs;
 
 impl State {
     /// Why an outbound SMS is not allowed. It is asked when the text is queued, and again when it is sent.
-    pub(crate) fn sms_refusal(
+    pub(crate) fn sms_rejection(
         &self,
         rows: &dyn Rows,
         row: &ConversationRow,
-        sender: &Sender,
-        content: &Content,
+        sender: &MessageSender,
+        content: &MessageContent,
     ) -> Option<String> {
         let site = self
             .site(&row.tenant)
@@ -52,7 +54,7 @@ impl State {
             .iter()
             .filter_map(|key| Some(decode_row::<OptOut>(&rows.get(Table::OptOut, key)?)?.at))
             .max()?;
-        let is_invited = matches!(sender, Sender::Agent(_))
+        let is_invited = matches!(sender, MessageSender::Agent(_))
             && invited_at(rows, row, &spec.sms) > Some(listed_at);
         (!is_invited).then(|| "the recipient is on the do-not-call list".to_owned())
     }
@@ -70,6 +72,6 @@ fn invited_at(rows: &dyn Rows, row: &ConversationRow, sms: &SmsSpec) -> Option<T
             },
         )
     });
-    let last = latest.find(|message| message.sender == Sender::Customer)?;
+    let last = latest.find(|message| message.sender == MessageSender::Customer)?;
     (!sms.is_stop(&last.content.text)).then_some(last.at)
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::civil;
 
-use super::index::{Part, each_case};
+use super::index::{CaseSubset, for_each_case};
 use super::{Case, NOBODY};
 use crate::ports::RowsRead;
 use crate::site::Site;
@@ -39,7 +39,7 @@ impl CountBy {
     }
 
     /// The one with this word.
-    pub fn named(word: &str) -> Option<Self> {
+    pub fn from_name(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|one| one.as_str() == word)
     }
 
@@ -98,9 +98,13 @@ pub fn count_cases(
     let mut all: BTreeMap<String, CaseCount> = BTreeMap::new();
     let clock = site.clock(to);
     let mut left = most;
-    for part in [Part::Open, Part::Opened(from, to), Part::Closed(from, to)] {
+    for part in [
+        CaseSubset::Open,
+        CaseSubset::Opened(from, to),
+        CaseSubset::Closed(from, to),
+    ] {
         let mut is_whole = true;
-        each_case(rows, &site.tenant, part, |case| {
+        for_each_case(rows, &site.tenant, part, |case| {
             is_whole = left > 0;
             left = left.saturating_sub(1);
             if !is_whole || !is_meant(case) {
@@ -108,19 +112,19 @@ pub fn count_cases(
             }
             let counts = all.entry(by.name(site, case)).or_default();
             let time = match part {
-                Part::Open => {
+                CaseSubset::Open => {
                     counts.open += 1;
                     counts.overdue += u64::from(case.is_overdue());
                     None
                 }
-                Part::Opened(..) => Some(case.opened_at),
-                Part::Closed(..) => case.closed_at,
+                CaseSubset::Opened(..) => Some(case.opened_at),
+                CaseSubset::Closed(..) => case.closed_at,
             };
             if let Some(day) = time.and_then(|time| clock.calendar_day(time)) {
                 let count = counts.days.entry(day).or_default();
                 match part {
-                    Part::Closed(..) => count.closed += 1,
-                    Part::Open | Part::Opened(..) => count.opened += 1,
+                    CaseSubset::Closed(..) => count.closed += 1,
+                    CaseSubset::Open | CaseSubset::Opened(..) => count.opened += 1,
                 }
             }
             true

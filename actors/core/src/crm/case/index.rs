@@ -197,7 +197,7 @@ pub(crate) fn next_timer(
 
 /// Cases that are counted together.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Part {
+pub(super) enum CaseSubset {
     /// Those that are open.
     Open,
     /// Those that were opened from one time on and before another one.
@@ -207,21 +207,21 @@ pub(super) enum Part {
 }
 
 /// Shows each case of a part, as long as `take` returns true.
-pub(super) fn each_case(
+pub(super) fn for_each_case(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
-    part: Part,
+    part: CaseSubset,
     mut take: impl FnMut(&Case) -> bool,
 ) {
     let all = CaseList::All.prefix(tenant);
     let (prefix, mut after, end) = match part {
-        Part::Open => ([all.as_slice(), &[0]].concat(), None, TimeMs(u64::MAX)),
-        Part::Opened(from, to) => {
+        CaseSubset::Open => ([all.as_slice(), &[0]].concat(), None, TimeMs(u64::MAX)),
+        CaseSubset::Opened(from, to) => {
             let prefix = named(tenant, b'n', "");
             let after = at(prefix.clone(), from, CaseId(0));
             (prefix, Some(after), to.before(1))
         }
-        Part::Closed(from, to) => {
+        CaseSubset::Closed(from, to) => {
             // Time counts down there.
             let prefix = [all.as_slice(), &[1]].concat();
             let after = at(prefix.clone(), TimeMs(!to.0), CaseId(u64::MAX));
@@ -249,12 +249,12 @@ pub(super) fn each_case(
 
 /// The cases that somebody looks for.
 #[derive(Clone, Debug, Default)]
-pub struct Search {
+pub struct CaseSearch {
     /// The lists that are read as one; a case in several of them is found once.
     pub lists: Vec<CaseList>,
     /// Only those that are over, or only the others.
     pub is_over: Option<bool>,
-    /// The place behind which to begin, as [`Found::next`] gave it.
+    /// The place behind which to begin, as [`CaseMatches::next`] gave it.
     pub after: Option<Vec<u8>>,
     /// Cases wanted.
     pub most: usize,
@@ -264,14 +264,14 @@ pub struct Search {
 
 /// The cases that were found.
 #[derive(Clone, Debug, Default)]
-pub struct Found {
+pub struct CaseMatches {
     /// In the order of the lists.
     pub cases: Vec<Case>,
     /// The place behind which there may be more.
     pub next: Option<Vec<u8>>,
 }
 
-impl Search {
+impl CaseSearch {
     /// The next places in all lists together.
     fn places(
         &self,
@@ -301,10 +301,10 @@ impl Search {
 pub fn find_cases(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
-    search: &Search,
+    search: &CaseSearch,
     is_meant: impl Fn(&Case) -> bool,
-) -> Found {
-    let mut found = Found::default();
+) -> CaseMatches {
+    let mut found = CaseMatches::default();
     let (mut after, mut left) = (search.after.clone(), search.look_at);
     loop {
         let places = search.places(rows, tenant, after.as_deref());

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::crm::formula::{Clock, Date};
+use crate::crm::formula::{Date, ZonedClock};
 use crate::limits;
 use crate::pbx::business_hours::OpenTimes;
 use crate::time::TimeMs;
@@ -14,7 +14,8 @@ const WEEKS: u64 = 104;
 
 /// A unit of time in which terms are given.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TermUnit {
+#[serde(rename = "TermUnit")]
+pub enum SlaUnit {
     /// Sixty seconds.
     Minute,
     /// Sixty minutes.
@@ -23,7 +24,7 @@ pub enum TermUnit {
     Day,
 }
 
-impl TermUnit {
+impl SlaUnit {
     const ALL: [Self; 3] = [Self::Minute, Self::Hour, Self::Day];
 
     /// The word for one of them.
@@ -46,69 +47,75 @@ impl TermUnit {
 
 /// A length of time as people write it, such as `2 days`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Term {
+#[serde(rename = "Term")]
+pub struct SlaDuration {
     /// So many of them; at least one.
     pub count: u32,
     /// The unit.
-    pub unit: TermUnit,
+    pub unit: SlaUnit,
 }
 
-impl fmt::Display for Term {
+impl fmt::Display for SlaDuration {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let end = if self.count == 1 { "" } else { "s" };
         write!(out, "{} {}{end}", self.count, self.unit.as_str())
     }
 }
 
-impl Term {
+impl SlaDuration {
     /// So many days.
     pub const fn days(count: u32) -> Self {
-        let unit = TermUnit::Day;
+        let unit = SlaUnit::Day;
         Self { count, unit }
     }
 
     /// So many hours.
     pub const fn hours(count: u32) -> Self {
-        let unit = TermUnit::Hour;
+        let unit = SlaUnit::Hour;
         Self { count, unit }
     }
 
     /// Reads a term such as `30 minutes`, `4 hours` or `1 day`; `None` if it is another text, or longer than
     /// [`limits::CASE_TERM_MS`].
-    pub fn read(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (count, word) = text.trim().split_once(' ')?;
         let word = word.trim_start();
         let word = word.strip_suffix('s').unwrap_or(word);
-        let unit = TermUnit::ALL
+        let unit = SlaUnit::ALL
             .into_iter()
             .find(|unit| unit.as_str() == word)?;
         let count = count.parse::<u32>().ok().filter(|count| *count > 0)?;
         let term = Self { count, unit };
-        (term.ms() <= limits::CASE_TERM_MS).then_some(term)
+        (term.as_ms() <= limits::CASE_TERM_MS).then_some(term)
     }
 
     /// Its length by the clock, ms.
-    pub fn ms(self) -> u64 {
+    pub fn as_ms(self) -> u64 {
         u64::from(self.count) * self.unit.ms()
     }
 
     /// When it is over if it begins at `from`. With opening hours, minutes and hours pass only while these are
     /// open, and the term of two days ends when they close on the second day after `from` on which they open. If
     /// they hardly ever open, the clock alone counts.
-    pub fn end(self, from: TimeMs, open: Option<&OpenTimes>, clock: &Clock<'_>) -> TimeMs {
-        let plain = from.plus(self.ms());
+    pub fn deadline(
+        self,
+        from: TimeMs,
+        open: Option<&OpenTimes>,
+        clock: &ZonedClock<'_>,
+    ) -> TimeMs {
+        let plain = from.plus(self.as_ms());
         let Some(open) = open else {
             return plain;
         };
         let end = match self.unit {
-            TermUnit::Day => self.last_day(from, open, clock),
-            TermUnit::Minute | TermUnit::Hour => self.last_hour(from, open),
+            SlaUnit::Day => self.last_day(from, open, clock),
+            SlaUnit::Minute | SlaUnit::Hour => self.last_hour(from, open),
         };
         end.unwrap_or(plain)
     }
 
     fn last_hour(self, from: TimeMs, open: &OpenTimes) -> Option<TimeMs> {
-        let mut left = self.ms();
+        let mut left = self.as_ms();
         for (opens, closes) in open.spans(from, WEEKS) {
             let begins = opens.max(from);
             let length = closes.since(begins);
@@ -120,7 +127,7 @@ impl Term {
         None
     }
 
-    fn last_day(self, from: TimeMs, open: &OpenTimes, clock: &Clock<'_>) -> Option<TimeMs> {
+    fn last_day(self, from: TimeMs, open: &OpenTimes, clock: &ZonedClock<'_>) -> Option<TimeMs> {
         let today = clock.day(Date::Time(from));
         // The last day that was counted, and when it closes.
         let mut last = (today, from);
@@ -177,17 +184,17 @@ mod tests {
             (" 90  minutes ", "90 minutes"),
             ("1 hours", "1 hour"),
         ] {
-            let term = Term::read(text).unwrap_or_else(|| panic!("{text} is a term"));
+            let term = SlaDuration::parse(text).unwrap_or_else(|| panic!("{text} is a term"));
             assert_eq!(term.to_string(), shown);
         }
         for text in ["", "2", "days", "0 days", "-1 day", "2 months", "9999 days"] {
-            assert_eq!(Term::read(text), None, "{text}");
+            assert_eq!(SlaDuration::parse(text), None, "{text}");
         }
     }
 
     #[test]
     fn only_open_time_counts_where_hours_are_given() {
-        let (open, clock) = (office(), Clock::utc(TimeMs(0)));
+        let (open, clock) = (office(), ZonedClock::utc(TimeMs(0)));
         let at = |day: u64, hour: u64| TimeMs(day * limits::DAY_MS + hour * HOUR);
         for (text, from, wanted) in [
             ("4 hours", at(0, 10), at(0, 14)),
@@ -199,8 +206,8 @@ mod tests {
             ("2 days", at(5, 10), at(8, 17)),
             ("10 days", at(700, 10), at(714, 17)),
         ] {
-            let term = Term::read(text).expect("a term");
-            let end = term.end(from, Some(&open), &clock);
+            let term = SlaDuration::parse(text).expect("a term");
+            let end = term.deadline(from, Some(&open), &clock);
             assert_eq!(end, wanted, "{text} from {from}");
         }
     }
@@ -213,24 +220,25 @@ mod tests {
             open: vec![(midnight(0), midnight(5))],
             ..office()
         };
-        let clock = Clock::utc(TimeMs(0));
+        let clock = ZonedClock::utc(TimeMs(0));
         for (days, from, wanted) in [(1, 0, 2), (2, 4, 9), (6, 0, 9)] {
-            let end = Term::days(days).end(midnight(from).plus(HOUR), Some(&open), &clock);
+            let end =
+                SlaDuration::days(days).deadline(midnight(from).plus(HOUR), Some(&open), &clock);
             assert_eq!(end, midnight(wanted), "{days} days from day {from}");
         }
     }
 
     #[test]
     fn hours_that_never_open_leave_the_clock() {
-        let clock = Clock::utc(TimeMs(0));
+        let clock = ZonedClock::utc(TimeMs(0));
         let closed = OpenTimes {
             open: Vec::new(),
             ..office()
         };
-        for term in [Term::days(2), Term::hours(3)] {
-            let wanted = TimeMs(term.ms());
-            assert_eq!(term.end(TimeMs(0), Some(&closed), &clock), wanted);
-            assert_eq!(term.end(TimeMs(0), None, &clock), wanted);
+        for term in [SlaDuration::days(2), SlaDuration::hours(3)] {
+            let wanted = TimeMs(term.as_ms());
+            assert_eq!(term.deadline(TimeMs(0), Some(&closed), &clock), wanted);
+            assert_eq!(term.deadline(TimeMs(0), None, &clock), wanted);
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The facts about a customer as formulas see them. Every name that a site has for formulas ([`Names`]) has its value
-//! here ([`Source`]), in the type that the name says.
+//! The facts about a customer as formulas see them. Every name that a site has for formulas ([`FormulaSchema`]) has its value
+//! here ([`FormulaSource`]), in the type that the name says.
 //!
 //! Beside the fields that people fill in, `last_purchase` is the day of the newest purchase, and so for each kind of
 //! record, for contacts, cases and tasks. Behind a field that names a record stand the fields of that one, as in
@@ -8,13 +8,15 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use super::{CASE, CONTACT, Facts, NEWEST, TASK, fields_of, happened, newest_of};
+use super::{CASE, CONTACT, CustomerFacts, NEWEST, TASK, fields_of, happened, newest_of};
 use crate::conversation::Medium;
 use crate::crm::case::{Case, CaseState};
-use crate::crm::field::{FieldForm, FieldSpec, FieldValue, named};
-use crate::crm::formula::{Clock, Date, Names, Number, Source, Span, Type, Value};
+use crate::crm::field::{FieldSpec, FieldType, FieldValue, find_spec};
+use crate::crm::formula::{
+    Date, FormulaSchema, FormulaSource, Number, Span, Type, Value, ZonedClock,
+};
 use crate::crm::record::OWN_FIELDS;
-use crate::crm::segmentation::{add_names, worked_out};
+use crate::crm::segmentation::{add_derived_names, derived_value};
 use crate::crm::{Channel, Direction, Interaction, OfferResult, Record};
 use crate::ids::{AgentId, CampaignName, KindName, QueueName};
 use crate::outbound::task::{Task, TaskState};
@@ -26,18 +28,18 @@ impl<'t> From<FieldValue<'t>> for Value<'t> {
         match value {
             FieldValue::Text(text) => Self::Text(Cow::Borrowed(text)),
             FieldValue::Number(number) => Self::Number(Number(number.millionths())),
-            FieldValue::Date(day) => Date::of(day).map_or(Self::Missing, Self::Date),
+            FieldValue::Date(day) => Date::from_civil(day).map_or(Self::Missing, Self::Date),
             FieldValue::Yes(is_so) => Self::YesNo(is_so),
         }
     }
 }
 
-impl Source for Facts<'_> {
+impl FormulaSource for CustomerFacts<'_> {
     fn field(&self, name: &str) -> Value<'_> {
         if name == "tags" {
             return Value::Texts(Cow::Borrowed(&self.customer.profile.tags));
         }
-        if let Some(value) = worked_out(self.site, &self.customer, name) {
+        if let Some(value) = derived_value(self.site, &self.customer, name) {
             return value;
         }
         if let Some(kind) = newest_of(self.site, name) {
@@ -57,16 +59,16 @@ impl Source for Facts<'_> {
                 let record = self.linked_of_customer(link);
                 record.and_then(|record| self.value(record, name))
             }
-            None => Facts::field(self, name),
+            None => CustomerFacts::field(self, name),
         };
         value.map_or(Value::Missing, Value::from)
     }
 
-    fn happened(&self) -> Option<Date> {
+    fn occurred_at(&self) -> Option<Date> {
         None
     }
 
-    fn each(&self, kind: &str, most: usize, take: &mut dyn FnMut(&dyn Source)) {
+    fn for_each_record(&self, kind: &str, most: usize, take: &mut dyn FnMut(&dyn FormulaSource)) {
         if kind == CONTACT {
             let contacts = self.contacts.iter().take(most);
             return contacts.for_each(|contact| take(contact));
@@ -90,11 +92,11 @@ impl Source for Facts<'_> {
 
 /// A record of a customer.
 struct RecordFacts<'f> {
-    facts: &'f Facts<'f>,
+    facts: &'f CustomerFacts<'f>,
     record: &'f Record,
 }
 
-impl Source for RecordFacts<'_> {
+impl FormulaSource for RecordFacts<'_> {
     fn field(&self, name: &str) -> Value<'_> {
         let value = match name.split_once('.') {
             Some((link, name)) => {
@@ -106,21 +108,27 @@ impl Source for RecordFacts<'_> {
         value.map_or(Value::Missing, Value::from)
     }
 
-    fn happened(&self) -> Option<Date> {
+    fn occurred_at(&self) -> Option<Date> {
         let fields = fields_of(self.facts.site, &self.record.content.kind);
         Some(happened(fields, self.record))
     }
 
-    fn each(&self, _kind: &str, _most: usize, _take: &mut dyn FnMut(&dyn Source)) {}
+    fn for_each_record(
+        &self,
+        _kind: &str,
+        _most: usize,
+        _take: &mut dyn FnMut(&dyn FormulaSource),
+    ) {
+    }
 }
 
 /// A case for which a customer waits, or did.
 struct CaseFacts<'f> {
-    facts: &'f Facts<'f>,
+    facts: &'f CustomerFacts<'f>,
     case: &'f Case,
 }
 
-impl Source for CaseFacts<'_> {
+impl FormulaSource for CaseFacts<'_> {
     fn field(&self, name: &str) -> Value<'_> {
         let (case, content) = (self.case, &self.case.content);
         let time = |time: Option<TimeMs>| {
@@ -149,11 +157,17 @@ impl Source for CaseFacts<'_> {
         Value::Text(Cow::Owned(text))
     }
 
-    fn happened(&self) -> Option<Date> {
+    fn occurred_at(&self) -> Option<Date> {
         Some(Date::Time(self.case.opened_at))
     }
 
-    fn each(&self, _kind: &str, _most: usize, _take: &mut dyn FnMut(&dyn Source)) {}
+    fn for_each_record(
+        &self,
+        _kind: &str,
+        _most: usize,
+        _take: &mut dyn FnMut(&dyn FormulaSource),
+    ) {
+    }
 }
 
 impl CaseFacts<'_> {
@@ -165,8 +179,8 @@ impl CaseFacts<'_> {
         }
         let content = &self.case.content;
         let spec = self.facts.site.case_kind(&content.kind)?;
-        let field = named(&spec.fields, name)?;
-        field.form.read(content.fields.get(name)?)
+        let field = find_spec(&spec.fields, name)?;
+        field.form.parse(content.fields.get(name)?)
     }
 }
 
@@ -174,7 +188,7 @@ fn text_of(value: Option<&impl ToString>) -> String {
     value.map(ToString::to_string).unwrap_or_default()
 }
 
-impl Source for Task {
+impl FormulaSource for Task {
     fn field(&self, name: &str) -> Value<'_> {
         let text = match name {
             "id" => self.id.to_string(),
@@ -197,14 +211,20 @@ impl Source for Task {
         Value::Text(Cow::Owned(text))
     }
 
-    fn happened(&self) -> Option<Date> {
+    fn occurred_at(&self) -> Option<Date> {
         Some(Date::Time(self.made_at))
     }
 
-    fn each(&self, _kind: &str, _most: usize, _take: &mut dyn FnMut(&dyn Source)) {}
+    fn for_each_record(
+        &self,
+        _kind: &str,
+        _most: usize,
+        _take: &mut dyn FnMut(&dyn FormulaSource),
+    ) {
+    }
 }
 
-impl Source for Interaction {
+impl FormulaSource for Interaction {
     fn field(&self, name: &str) -> Value<'_> {
         let span = |ms: u64| Value::Span(Span::Ms(i64::try_from(ms).unwrap_or(i64::MAX)));
         let text = match name {
@@ -224,18 +244,24 @@ impl Source for Interaction {
         text.map_or(Value::Missing, |text| Value::Text(Cow::Borrowed(text)))
     }
 
-    fn happened(&self) -> Option<Date> {
+    fn occurred_at(&self) -> Option<Date> {
         Some(Date::Time(self.at))
     }
 
-    fn each(&self, _kind: &str, _most: usize, _take: &mut dyn FnMut(&dyn Source)) {}
+    fn for_each_record(
+        &self,
+        _kind: &str,
+        _most: usize,
+        _take: &mut dyn FnMut(&dyn FormulaSource),
+    ) {
+    }
 }
 
-impl Names for Site {
+impl FormulaSchema for Site {
     fn fields(&self, kind: Option<&str>) -> Option<BTreeMap<String, Type>> {
         let own = |name: &str, is: Type| (name.to_owned(), is);
         let Some(kind) = kind else {
-            let newest = Names::kinds(self).into_iter();
+            let newest = FormulaSchema::kinds(self).into_iter();
             let newest = newest.map(|kind| (format!("{NEWEST}{kind}"), Type::Date));
             let mut all: BTreeMap<String, Type> = newest.collect();
             all.extend(typed(self, &self.records.customer_fields));
@@ -246,7 +272,7 @@ impl Names for Site {
                 own("tier", one_of(self.tiers.keys())),
                 own("client", one_of(self.clients.keys())),
             ]);
-            add_names(self, &mut all);
+            add_derived_names(self, &mut all);
             return Some(all);
         };
         if kind == CONTACT {
@@ -304,8 +330,8 @@ impl Names for Site {
 
 impl Site {
     /// The clock by which the company has its days, at this time.
-    pub fn clock(&self, now: TimeMs) -> Clock<'_> {
-        Clock {
+    pub fn clock(&self, now: TimeMs) -> ZonedClock<'_> {
+        ZonedClock {
             now,
             offsets: &self.tariff.offsets,
         }
@@ -345,7 +371,7 @@ fn one_of(texts: impl IntoIterator<Item = impl ToString>) -> Type {
 fn typed(site: &Site, fields: &[FieldSpec]) -> BTreeMap<String, Type> {
     let mut all = BTreeMap::new();
     for field in fields {
-        if let FieldForm::Link(kind) = &field.form {
+        if let FieldType::Link(kind) = &field.form {
             for behind in fields_of(site, kind) {
                 let name = format!("{}.{}", field.name, behind.name);
                 all.insert(name, type_of(&behind.form));
@@ -356,12 +382,12 @@ fn typed(site: &Site, fields: &[FieldSpec]) -> BTreeMap<String, Type> {
     all
 }
 
-fn type_of(form: &FieldForm) -> Type {
+fn type_of(form: &FieldType) -> Type {
     match form {
-        FieldForm::Text | FieldForm::Phone | FieldForm::Email | FieldForm::Link(_) => Type::Text,
-        FieldForm::Number | FieldForm::Money => Type::Number,
-        FieldForm::Date => Type::Date,
-        FieldForm::Yes => Type::YesNo,
-        FieldForm::Choice(words) => Type::Choice(words.clone()),
+        FieldType::Text | FieldType::Phone | FieldType::Email | FieldType::Link(_) => Type::Text,
+        FieldType::Number | FieldType::Money => Type::Number,
+        FieldType::Date => Type::Date,
+        FieldType::Yes => Type::YesNo,
+        FieldType::Choice(words) => Type::Choice(words.clone()),
     }
 }

@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-use super::date::{Clock, DatePart};
-use super::lexer::written;
+use super::date::{DatePart, ZonedClock};
+use super::lexer::quote_identifier;
 use super::value::{Value, quoted};
 use crate::time::TimeMs;
 
 /// A part of a formula, and its place in the text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Part {
+pub(super) struct ExprNode {
     /// Letters before it.
     pub at: usize,
     /// The part.
@@ -30,38 +30,38 @@ pub(super) enum Expr {
     /// How long ago the record happened.
     Age,
     /// True if its part is not.
-    Not(Box<Part>),
+    Not(Box<ExprNode>),
     /// True if all of these are.
-    All(Vec<Part>),
+    All(Vec<ExprNode>),
     /// True if one of these is.
-    Either(Vec<Part>),
+    Either(Vec<ExprNode>),
     /// Two values are compared.
     Compare(Box<Comparison>),
     /// A value is looked for among others.
-    Among(Box<Among>),
+    Among(Box<InList>),
     /// Asks whether there is a value.
-    Missing { of: Box<Part>, is_not: bool },
+    Missing { of: Box<ExprNode>, is_not: bool },
     /// Values are added or multiplied, from left to right.
-    Reckon(Box<Part>, Vec<Step>),
+    Reckon(Box<ExprNode>, Vec<ArithStep>),
     /// One of two parts, as a condition says.
-    Choose(Box<Choice>),
+    Choose(Box<IfExpr>),
     /// A function of values.
-    Call(Function, Vec<Part>),
+    Call(Function, Vec<ExprNode>),
     /// A function of records.
-    Records(Box<Records>),
+    Records(Box<AggregateExpr>),
 }
 
 /// Two values that are compared.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Comparison {
-    pub left: Part,
-    pub test: Test,
-    pub right: Part,
+    pub left: ExprNode,
+    pub test: CompareOp,
+    pub right: ExprNode,
 }
 
 /// How two values are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Test {
+pub(super) enum CompareOp {
     Equal,
     Unequal,
     Less,
@@ -72,7 +72,7 @@ pub(super) enum Test {
     BeginsWith,
 }
 
-impl fmt::Display for Test {
+impl fmt::Display for CompareOp {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
             Self::Equal => "==",
@@ -89,30 +89,30 @@ impl fmt::Display for Test {
 
 /// A value that is looked for in a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Among {
-    pub value: Part,
+pub(super) struct InList {
+    pub value: ExprNode,
     /// True for `not in`.
     pub is_not: bool,
-    pub list: Vec<Part>,
+    pub list: Vec<ExprNode>,
 }
 
 /// A value that is added or multiplied to those before it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Step {
-    pub sign: Sign,
-    pub part: Part,
+pub(super) struct ArithStep {
+    pub sign: ArithOp,
+    pub part: ExprNode,
 }
 
 /// How values are put together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Sign {
+pub(super) enum ArithOp {
     Plus,
     Minus,
     Times,
     Over,
 }
 
-impl fmt::Display for Sign {
+impl fmt::Display for ArithOp {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
             Self::Plus => "+",
@@ -125,10 +125,10 @@ impl fmt::Display for Sign {
 
 /// `if … then … else …`
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Choice {
-    pub when: Part,
-    pub then: Part,
-    pub otherwise: Part,
+pub(super) struct IfExpr {
+    pub when: ExprNode,
+    pub then: ExprNode,
+    pub otherwise: ExprNode,
 }
 
 /// A function of values.
@@ -154,7 +154,7 @@ impl Function {
     ];
 
     /// How many values it takes at most.
-    pub fn most(self) -> usize {
+    pub fn max_args(self) -> usize {
         match self {
             Self::DaysSince | Self::Part(_) => 1,
             Self::Round => 2,
@@ -165,26 +165,26 @@ impl Function {
 
 /// A function of the records of a kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Records {
-    pub fold: Fold,
+pub(super) struct AggregateExpr {
+    pub fold: AggregateFn,
     /// The kind of records.
     pub kind: String,
     /// Their field that is looked at; empty where they are only counted.
     pub field: String,
     /// Only records count for which this is true.
-    pub only: Option<Part>,
+    pub only: Option<ExprNode>,
 }
 
 /// Makes one value of many records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fold {
+pub(super) enum AggregateFn {
     Count,
     Sum,
     First,
     Last,
 }
 
-impl Fold {
+impl AggregateFn {
     /// Every such function, by its name.
     pub const ALL: [(&'static str, Self); 4] = [
         ("count", Self::Count),
@@ -214,7 +214,7 @@ enum Bond {
     Single,
 }
 
-impl Part {
+impl ExprNode {
     fn bond(&self) -> Bond {
         match &self.expr {
             Expr::Choose(_) => Bond::Choice,
@@ -223,8 +223,8 @@ impl Part {
             Expr::Not(_) => Bond::Not,
             Expr::Compare(_) | Expr::Among(_) | Expr::Missing { .. } => Bond::Comparison,
             Expr::Reckon(_, steps) => match steps.first().map(|step| step.sign) {
-                Some(Sign::Times | Sign::Over) => Bond::Product,
-                Some(Sign::Plus | Sign::Minus) | None => Bond::Sum,
+                Some(ArithOp::Times | ArithOp::Over) => Bond::Product,
+                Some(ArithOp::Plus | ArithOp::Minus) | None => Bond::Sum,
             },
             Expr::Known(_)
             | Expr::Today
@@ -247,21 +247,21 @@ impl Part {
 }
 
 /// Parts in a row, with a sign or word between them.
-fn row(parts: &[Part], bond: Bond, between: &str) -> String {
+fn row(parts: &[ExprNode], bond: Bond, between: &str) -> String {
     let parts: Vec<String> = parts.iter().map(|part| part.within(bond)).collect();
     parts.join(between)
 }
 
 /// As a person would write it: reading this text gives the same part.
-impl fmt::Display for Part {
+impl fmt::Display for ExprNode {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.expr {
             Expr::Known(Value::Text(text)) => out.write_str(&quoted(text)),
             // No written value depends on the time.
-            Expr::Known(value) => out.write_str(&value.shown(&Clock::utc(TimeMs(0)))),
+            Expr::Known(value) => out.write_str(&value.display(&ZonedClock::utc(TimeMs(0)))),
             Expr::Today => out.write_str("today"),
             Expr::Now => out.write_str("now"),
-            Expr::Field(name) => out.write_str(&written(name)),
+            Expr::Field(name) => out.write_str(&quote_identifier(name)),
             Expr::Age => out.write_str("age"),
             Expr::Not(part) => write!(out, "not {}", part.within(Bond::Not)),
             Expr::All(parts) => out.write_str(&row(parts, Bond::Not, " and ")),
@@ -297,7 +297,7 @@ impl fmt::Display for Part {
                     .try_for_each(|step| write!(out, " {} {}", step.sign, step.part.within(bond)))
             }
             Expr::Choose(choice) => {
-                let Choice {
+                let IfExpr {
                     when,
                     then,
                     otherwise,
@@ -313,8 +313,8 @@ impl fmt::Display for Part {
                 write!(
                     out,
                     "{}({}",
-                    name_of(&Fold::ALL, &records.fold),
-                    records.named()
+                    name_of(&AggregateFn::ALL, &records.fold),
+                    records.qualified_name()
                 )?;
                 if let Some(only) = &records.only {
                     write!(out, ", {only}")?;
@@ -325,13 +325,13 @@ impl fmt::Display for Part {
     }
 }
 
-impl Records {
+impl AggregateExpr {
     /// The kind and the field, as a formula writes them.
-    pub fn named(&self) -> String {
+    pub fn qualified_name(&self) -> String {
         if self.field.is_empty() {
-            written(&self.kind)
+            quote_identifier(&self.kind)
         } else {
-            written(&format!("{}.{}", self.kind, self.field))
+            quote_identifier(&format!("{}.{}", self.kind, self.field))
         }
     }
 }

@@ -3,42 +3,44 @@
 
 use std::collections::BTreeMap;
 
-use super::ast::{Comparison, Expr, Fold, Function, Part, Records, Sign, Step, Test};
+use super::ast::{
+    AggregateExpr, AggregateFn, ArithOp, ArithStep, CompareOp, Comparison, Expr, ExprNode, Function,
+};
 use super::number::Number;
-use super::value::{Value, cut, quoted};
-use super::{Fault, Names, Type};
+use super::value::{Value, quoted, truncate};
+use super::{FormulaError, FormulaSchema, Type};
 use crate::nearest::nearest;
 
 /// The faults of a formula that may have any value.
-pub(super) fn value(root: &Part, names: &dyn Names) -> Vec<Fault> {
+pub(super) fn check_value(root: &ExprNode, names: &dyn FormulaSchema) -> Vec<FormulaError> {
     let mut check = Check::new(names);
     check.part(root);
     check.found()
 }
 
 /// The faults of a formula that has to be a condition.
-pub(super) fn condition(root: &Part, names: &dyn Names) -> Vec<Fault> {
+pub(super) fn check_condition(root: &ExprNode, names: &dyn FormulaSchema) -> Vec<FormulaError> {
     let mut check = Check::new(names);
     check.condition(root);
     check.found()
 }
 
 /// The type of what a formula gives; `None` if a fault keeps it from being known.
-pub(super) fn kind(root: &Part, names: &dyn Names) -> Option<Type> {
+pub(super) fn infer_type(root: &ExprNode, names: &dyn FormulaSchema) -> Option<Type> {
     Check::new(names).part(root)
 }
 
 struct Check<'n> {
-    names: &'n dyn Names,
+    names: &'n dyn FormulaSchema,
     /// The fields of the customer, or of the records within their condition.
     fields: BTreeMap<String, Type>,
     /// The kind of these records.
     kind: Option<String>,
-    faults: Vec<Fault>,
+    faults: Vec<FormulaError>,
 }
 
 impl<'n> Check<'n> {
-    fn new(names: &'n dyn Names) -> Self {
+    fn new(names: &'n dyn FormulaSchema) -> Self {
         Self {
             names,
             fields: names.fields(None).unwrap_or_default(),
@@ -47,17 +49,17 @@ impl<'n> Check<'n> {
         }
     }
 
-    fn found(mut self) -> Vec<Fault> {
+    fn found(mut self) -> Vec<FormulaError> {
         self.faults.sort_by_key(|fault| fault.at);
         self.faults
     }
 
     fn fault(&mut self, at: usize, what: impl Into<String>, next: impl Into<String>) {
-        self.faults.push(Fault::new(at, what, next));
+        self.faults.push(FormulaError::new(at, what, next));
     }
 
     /// The type of a part; `None` if it has a fault that was told.
-    fn part(&mut self, part: &Part) -> Option<Type> {
+    fn part(&mut self, part: &ExprNode) -> Option<Type> {
         match &part.expr {
             Expr::Known(value) => self.known(part.at, value),
             Expr::Today | Expr::Now => Some(Type::Date),
@@ -166,13 +168,13 @@ impl<'n> Check<'n> {
         match same.or_else(|| nearest(name, known.clone())) {
             Some(near) => format!("did you mean `{near}`?"),
             None => {
-                let known = cut(&known.collect::<Vec<_>>().join(", "));
+                let known = truncate(&known.collect::<Vec<_>>().join(", "));
                 format!("write \"{name}\" for a string; available fields: {known}")
             }
         }
     }
 
-    fn condition(&mut self, part: &Part) {
+    fn condition(&mut self, part: &ExprNode) {
         let is = self.part(part).filter(|is| *is != Type::YesNo);
         let Some(is) = is else {
             return;
@@ -193,7 +195,7 @@ impl<'n> Check<'n> {
     }
 
     /// Conditions of which one has to be true. People write `tier == "gold" or "silver"`.
-    fn either(&mut self, parts: &[Part]) {
+    fn either(&mut self, parts: &[ExprNode]) {
         let mut equal: Option<&Comparison> = None;
         for part in parts {
             match (&part.expr, equal) {
@@ -206,7 +208,8 @@ impl<'n> Check<'n> {
                 _ => self.condition(part),
             }
             if let Expr::Compare(comparison) = &part.expr {
-                equal = Some(&**comparison).filter(|comparison| comparison.test == Test::Equal);
+                equal =
+                    Some(&**comparison).filter(|comparison| comparison.test == CompareOp::Equal);
             }
         }
     }
@@ -215,13 +218,13 @@ impl<'n> Check<'n> {
         let Comparison { left, test, right } = comparison;
         let (of_left, of_right) = (self.part(left), self.part(right));
         match test {
-            Test::Equal
-            | Test::Unequal
-            | Test::Less
-            | Test::AtMost
-            | Test::More
-            | Test::AtLeast => self.fit((left, of_left.as_ref()), (right, of_right.as_ref())),
-            Test::Contains | Test::BeginsWith => {
+            CompareOp::Equal
+            | CompareOp::Unequal
+            | CompareOp::Less
+            | CompareOp::AtMost
+            | CompareOp::More
+            | CompareOp::AtLeast => self.fit((left, of_left.as_ref()), (right, of_right.as_ref())),
+            CompareOp::Contains | CompareOp::BeginsWith => {
                 let texts = [(left, of_left), (right, of_right)];
                 for (part, is) in texts {
                     let is_text = match &is {
@@ -300,17 +303,17 @@ impl<'n> Check<'n> {
         self.fault(right.at, what, next);
     }
 
-    fn reckon(&mut self, first: &Part, steps: &[Step]) -> Option<Type> {
+    fn reckon(&mut self, first: &ExprNode, steps: &[ArithStep]) -> Option<Type> {
         let mut so_far = self.part(first);
-        for Step { sign, part } in steps {
+        for ArithStep { sign, part } in steps {
             let (Some(left), Some(right)) = (so_far, self.part(part)) else {
                 so_far = None;
                 continue;
             };
             so_far = match (&left, sign, &right) {
                 (Type::Number, _, Type::Number) => Some(Type::Number),
-                (Type::Date, Sign::Plus | Sign::Minus, Type::Span) => Some(Type::Date),
-                (Type::Date, Sign::Minus, Type::Date) => Some(Type::Span),
+                (Type::Date, ArithOp::Plus | ArithOp::Minus, Type::Span) => Some(Type::Date),
+                (Type::Date, ArithOp::Minus, Type::Date) => Some(Type::Span),
                 _ => None,
             };
             if so_far.is_none() {
@@ -331,7 +334,7 @@ impl<'n> Check<'n> {
         so_far
     }
 
-    fn call(&mut self, function: Function, given: &[Part]) -> Option<Type> {
+    fn call(&mut self, function: Function, given: &[ExprNode]) -> Option<Type> {
         match function {
             Function::DaysSince | Function::Part(_) => {
                 given.iter().for_each(|part| self.want(part, &Type::Date));
@@ -354,7 +357,7 @@ impl<'n> Check<'n> {
     }
 
     /// Checks that a value has the type that a function wants.
-    fn want(&mut self, part: &Part, wanted: &Type) {
+    fn want(&mut self, part: &ExprNode, wanted: &Type) {
         let is = self.part(part).filter(|is| plain(is) != *wanted);
         if let Some(is) = is {
             let what = format!("`{}` is {}, not {}", short(part), noun(&is), noun(wanted));
@@ -362,8 +365,8 @@ impl<'n> Check<'n> {
         }
     }
 
-    fn records(&mut self, at: usize, records: &Records) -> Option<Type> {
-        let Records {
+    fn records(&mut self, at: usize, records: &AggregateExpr) -> Option<Type> {
+        let AggregateExpr {
             fold,
             kind,
             field,
@@ -385,8 +388,8 @@ impl<'n> Check<'n> {
         let outside = std::mem::replace(&mut self.fields, fields);
         self.kind = Some(kind.clone());
         let is = match fold {
-            Fold::Count => Some(Type::Number),
-            Fold::Sum | Fold::First | Fold::Last => self.field(at, field),
+            AggregateFn::Count => Some(Type::Number),
+            AggregateFn::Sum | AggregateFn::First | AggregateFn::Last => self.field(at, field),
         };
         if let Some(only) = only {
             self.condition(only);
@@ -394,7 +397,7 @@ impl<'n> Check<'n> {
         self.fields = outside;
         self.kind = None;
         let wrong = is.as_ref().filter(|is| **is != Type::Number);
-        if let (Fold::Sum, Some(other)) = (fold, wrong) {
+        if let (AggregateFn::Sum, Some(other)) = (fold, wrong) {
             let what = format!(
                 "`{kind}.{field}` is {}, but `sum` requires a number",
                 noun(other)
@@ -407,17 +410,20 @@ impl<'n> Check<'n> {
 }
 
 /// A part and its type, if that is known.
-type Typed<'p> = (&'p Part, Option<&'p Type>);
+type Typed<'p> = (&'p ExprNode, Option<&'p Type>);
 
 /// The advice for somebody who compares values of these types, if it is for this order of them.
-fn advice((left, of_left): (&Part, &Type), (right, of_right): (&Part, &Type)) -> Option<String> {
+fn advice(
+    (left, of_left): (&ExprNode, &Type),
+    (right, of_right): (&ExprNode, &Type),
+) -> Option<String> {
     let is_written = matches!(right.expr, Expr::Known(_));
     let right_text = match &right.expr {
         Expr::Known(Value::Text(text)) => Some(text),
         _ => None,
     };
     Some(match (plain(of_left), plain(of_right)) {
-        (Type::Number, Type::Text) => match right_text.and_then(|text| Number::read(text)) {
+        (Type::Number, Type::Text) => match right_text.and_then(|text| Number::parse(text)) {
             Some(number) => format!("write {number} without quotes"),
             None => String::from("compare it with a number"),
         },
@@ -426,7 +432,7 @@ fn advice((left, of_left): (&Part, &Type), (right, of_right): (&Part, &Type)) ->
         }
         (Type::Date, Type::Text) => String::from("use an unquoted date, such as 2026-12-24"),
         (Type::Date, Type::Number) => {
-            let years = Number::whole(1900)..Number::whole(2100);
+            let years = Number::from_int(1900)..Number::from_int(2100);
             let function = match &right.expr {
                 Expr::Known(Value::Number(number)) if years.contains(number) => "year",
                 _ => "days_since",
@@ -472,6 +478,6 @@ fn noun(is: &Type) -> &'static str {
 }
 
 /// The text of a part, cut if it is long.
-fn short(part: &Part) -> String {
-    cut(&part.to_string())
+fn short(part: &ExprNode) -> String {
+    truncate(&part.to_string())
 }

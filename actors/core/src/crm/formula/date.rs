@@ -7,7 +7,7 @@ use std::cmp::Ordering;
 
 use jiff::{SignedDuration, civil};
 
-use crate::ivr::value::calendar_day;
+use crate::ivr::value::parse_date;
 use crate::site::local_ms;
 use crate::time::TimeMs;
 
@@ -23,7 +23,7 @@ const FIRST: civil::Date = civil::date(1970, 1, 1);
 
 /// The time for which a formula is worked out, and the clock by which the company has its days.
 #[derive(Clone, Copy, Debug)]
-pub struct Clock<'s> {
+pub struct ZonedClock<'s> {
     /// The time.
     pub now: TimeMs,
     /// How far the clock of the company is ahead of UTC, s, from each of these times on. Without any it shows
@@ -43,12 +43,12 @@ pub enum Date {
 impl Date {
     /// Reads a day such as `2026-12-24`; a time behind it is left out. These are the rules by which
     /// announcements say such values.
-    pub fn read(text: &str) -> Option<Self> {
-        calendar_day(text.trim()).and_then(Self::of)
+    pub fn parse(text: &str) -> Option<Self> {
+        parse_date(text.trim()).and_then(Self::from_civil)
     }
 
     /// This day of the calendar.
-    pub fn of(day: civil::Date) -> Option<Self> {
+    pub fn from_civil(day: civil::Date) -> Option<Self> {
         day_of(day).map(Self::Day)
     }
 }
@@ -76,7 +76,7 @@ const UNITS: [(&str, Span); 6] = [
 
 impl Span {
     /// The length of one such unit: `day` or `days`, for example.
-    pub(super) fn unit(word: &str) -> Option<Self> {
+    pub(super) fn from_unit(word: &str) -> Option<Self> {
         let word = word.to_ascii_lowercase();
         let one = word.strip_suffix('s').unwrap_or(&word);
         let found = UNITS.into_iter().find(|(unit, _)| *unit == one);
@@ -84,7 +84,7 @@ impl Span {
     }
 
     /// So many times this length; `None` if that is too long.
-    pub(super) fn times(self, count: i64) -> Option<Self> {
+    pub(super) fn checked_mul(self, count: i64) -> Option<Self> {
         match self {
             Self::Months(months) => {
                 let count = i32::try_from(count).ok()?;
@@ -104,14 +104,14 @@ pub(super) enum DatePart {
     Day,
 }
 
-impl Clock<'static> {
+impl ZonedClock<'static> {
     /// A clock that shows UTC.
     pub fn utc(now: TimeMs) -> Self {
         Self { now, offsets: &[] }
     }
 }
 
-impl Clock<'_> {
+impl ZonedClock<'_> {
     /// The present day.
     pub(super) fn today(&self) -> Date {
         Date::Day(self.day(Date::Time(self.now)))
@@ -155,7 +155,7 @@ impl Clock<'_> {
     }
 
     /// Which of two dates is earlier. A time is compared with a whole day by the day in which it lies.
-    pub(super) fn order(&self, left: Date, right: Date) -> Ordering {
+    pub(super) fn compare_dates(&self, left: Date, right: Date) -> Ordering {
         match (left, right) {
             (Date::Time(left), Date::Time(right)) => left.cmp(&right),
             (Date::Day(_), _) | (_, Date::Day(_)) => self.day(left).cmp(&self.day(right)),
@@ -177,7 +177,7 @@ impl Clock<'_> {
 
     /// Which of two lengths of time is shorter. Months differ in length, so the calendar decides where it
     /// can: somebody is 18 years old on the birthday, however many leap years there were.
-    pub(super) fn order_spans(&self, left: Span, right: Span) -> Ordering {
+    pub(super) fn compare_spans(&self, left: Span, right: Span) -> Ordering {
         match (left, right) {
             (Span::Months(left), Span::Months(right)) => left.cmp(&right),
             (Span::Ms(left), Span::Ms(right)) => left.cmp(&right),
@@ -186,17 +186,17 @@ impl Clock<'_> {
             }
             (Span::Between(from, to), Span::Ms(ms)) => self.ms_between(from, to).cmp(&ms),
             (Span::Between(from, to), Span::Months(_)) => {
-                let end = self.later(from, right);
-                end.map_or(Ordering::Less, |end| self.order(to, end))
+                let end = self.add_span(from, right);
+                end.map_or(Ordering::Less, |end| self.compare_dates(to, end))
             }
             (Span::Months(_) | Span::Ms(_), Span::Between(..)) => {
-                self.order_spans(right, left).reverse()
+                self.compare_spans(right, left).reverse()
             }
             (Span::Months(_), Span::Ms(_)) | (Span::Ms(_), Span::Months(_)) => {
                 let today = self.today();
-                let end = self.later(today, left);
+                let end = self.add_span(today, left);
                 end.map_or(Ordering::Greater, |end| {
-                    self.order_spans(Span::Between(today, end), right)
+                    self.compare_spans(Span::Between(today, end), right)
                 })
             }
         }
@@ -204,9 +204,11 @@ impl Clock<'_> {
 
     /// The date that lies so much later; `None` beyond the calendar. Months lead to a whole day, at most to
     /// the last one of its month. A whole day moves by whole days.
-    pub(super) fn later(&self, date: Date, by: Span) -> Option<Date> {
+    pub(super) fn add_span(&self, date: Date, by: Span) -> Option<Date> {
         match (date, by) {
-            (_, Span::Between(from, to)) => self.later(date, Span::Ms(self.ms_between(from, to))),
+            (_, Span::Between(from, to)) => {
+                self.add_span(date, Span::Ms(self.ms_between(from, to)))
+            }
             (_, Span::Months(months)) => {
                 let by = jiff::Span::new().try_months(months).ok()?;
                 let end = calendar(self.day(date))?.checked_add(by).ok()?;
@@ -224,16 +226,16 @@ impl Clock<'_> {
     }
 
     /// The date that lies so much earlier; `None` beyond the calendar.
-    pub(super) fn earlier(&self, date: Date, by: Span) -> Option<Date> {
+    pub(super) fn sub_span(&self, date: Date, by: Span) -> Option<Date> {
         let back = match by {
             Span::Between(from, to) => Span::Between(to, from),
-            Span::Months(_) | Span::Ms(_) => by.times(-1)?,
+            Span::Months(_) | Span::Ms(_) => by.checked_mul(-1)?,
         };
-        self.later(date, back)
+        self.add_span(date, back)
     }
 
     /// A date as explanations show it: `2026-12-24`, or `2026-12-24 15:30`.
-    pub(super) fn date_text(&self, date: Date) -> String {
+    pub(super) fn format_date(&self, date: Date) -> String {
         let day = calendar(self.day(date));
         let day = day.map_or_else(|| String::from("a distant day"), |day| day.to_string());
         match date {
@@ -246,7 +248,7 @@ impl Clock<'_> {
     }
 
     /// A length of time as formulas write it, such as `90 days`. That between two dates is shortened.
-    pub(super) fn span_text(&self, span: Span) -> String {
+    pub(super) fn format_span(&self, span: Span) -> String {
         let (count, unit) = match span {
             Span::Months(months) if months % 12 == 0 => (i64::from(months / 12), "year"),
             Span::Months(months) => (i64::from(months), "month"),
@@ -287,7 +289,7 @@ mod tests {
     use super::*;
 
     fn day(text: &str) -> Date {
-        Date::read(text).expect(text)
+        Date::parse(text).expect(text)
     }
 
     #[test]
@@ -295,54 +297,54 @@ mod tests {
         // Half past five in the afternoon in UTC is half past one of the next day in Shanghai.
         let now = TimeMs(1_789_925_400_000);
         let shanghai = [(TimeMs(0), 8 * 3_600)];
-        let here = Clock {
+        let here = ZonedClock {
             now,
             offsets: &shanghai,
         };
-        for (clock, today) in [(Clock::utc(now), "2026-09-20"), (here, "2026-09-21")] {
+        for (clock, today) in [(ZonedClock::utc(now), "2026-09-20"), (here, "2026-09-21")] {
             assert_eq!(clock.today(), day(today));
             assert_eq!(
                 clock.days_since(day("2026-09-01")),
                 clock.part(clock.today(), DatePart::Day).expect("a day") - 1
             );
         }
-        assert_eq!(here.date_text(Date::Time(now)), "2026-09-21 01:30");
+        assert_eq!(here.format_date(Date::Time(now)), "2026-09-21 01:30");
         assert_eq!(
-            here.order(Date::Time(now), day("2026-09-21")),
+            here.compare_dates(Date::Time(now), day("2026-09-21")),
             Ordering::Equal
         );
     }
 
     #[test]
     fn months_follow_the_calendar() {
-        let clock = Clock::utc(TimeMs(1_789_925_400_000));
+        let clock = ZonedClock::utc(TimeMs(1_789_925_400_000));
         for (from, months, to) in [
             ("2026-01-31", 1, "2026-02-28"),
             ("2024-02-29", 12, "2025-02-28"),
             ("1969-12-31", 2, "1970-02-28"),
             ("2026-03-31", -1, "2026-02-28"),
         ] {
-            let end = clock.later(day(from), Span::Months(months));
+            let end = clock.add_span(day(from), Span::Months(months));
             assert_eq!(end, Some(day(to)), "{from}");
         }
         let grown = Span::Between(day("2008-09-20"), clock.today());
         let years = |years| Span::Months(12 * years);
-        assert_eq!(clock.order_spans(grown, years(18)), Ordering::Equal);
-        assert_eq!(clock.order_spans(years(19), grown), Ordering::Greater);
+        assert_eq!(clock.compare_spans(grown, years(18)), Ordering::Equal);
+        assert_eq!(clock.compare_spans(years(19), grown), Ordering::Greater);
         assert_eq!(
-            clock.order_spans(years(1), Span::Ms(365 * DAY_MS)),
+            clock.compare_spans(years(1), Span::Ms(365 * DAY_MS)),
             Ordering::Equal
         );
         let one_day = Span::Between(day("2026-01-01"), day("2026-01-02"));
         let hours = Span::Ms(36 * HOUR_MS);
-        assert_eq!(clock.order_spans(one_day, hours), Ordering::Less);
-        assert_eq!(clock.later(day("9999-12-31"), Span::Months(1)), None);
-        assert_eq!(clock.later(Date::Time(TimeMs(5)), Span::Ms(-6)), None);
+        assert_eq!(clock.compare_spans(one_day, hours), Ordering::Less);
+        assert_eq!(clock.add_span(day("9999-12-31"), Span::Months(1)), None);
+        assert_eq!(clock.add_span(Date::Time(TimeMs(5)), Span::Ms(-6)), None);
     }
 
     #[test]
     fn lengths_of_time_are_told_in_fitting_units() {
-        let clock = Clock::utc(TimeMs(0));
+        let clock = ZonedClock::utc(TimeMs(0));
         let (begin, hour) = (Date::Time(TimeMs(0)), |hours: u64| {
             Date::Time(TimeMs(hours * 3_600_000 + 1))
         });
@@ -356,7 +358,7 @@ mod tests {
             (Span::Between(hour(1), begin), "-60 minutes"),
             (Span::Between(day("2026-01-01"), day("2026-01-02")), "1 day"),
         ] {
-            assert_eq!(clock.span_text(span), text);
+            assert_eq!(clock.format_span(span), text);
         }
     }
 }

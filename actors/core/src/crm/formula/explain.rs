@@ -4,16 +4,16 @@ use std::{fmt, slice};
 
 use serde::{Deserialize, Serialize};
 
-use super::Source;
-use super::ast::{Choice, Expr, Function, Part};
-use super::eval::Work;
+use super::FormulaSource;
+use super::ast::{Expr, ExprNode, Function, IfExpr};
+use super::eval::Evaluator;
 use super::number::Number;
-use super::value::{Value, cut};
+use super::value::{Value, truncate};
 
 /// A line of an explanation. As a text it ends with the answer:
 /// `last purchase 410 days ago > 365 days: yes`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reason {
+pub struct ExplanationLine {
     /// How deep it lies: a line belongs to the one above it that lies less deep.
     pub depth: usize,
     /// A part of the formula, with the values of the customer.
@@ -22,7 +22,7 @@ pub struct Reason {
     pub holds: Option<bool>,
 }
 
-impl fmt::Display for Reason {
+impl fmt::Display for ExplanationLine {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let answer = match self.holds {
             Some(true) => ": yes",
@@ -40,13 +40,17 @@ impl fmt::Display for Reason {
 }
 
 /// The lines that explain a formula.
-pub(super) fn explain(root: &Part, work: &Work<'_>, source: &dyn Source) -> Vec<Reason> {
+pub(super) fn explain(
+    root: &ExprNode,
+    work: &Evaluator<'_>,
+    source: &dyn FormulaSource,
+) -> Vec<ExplanationLine> {
     let mut story = Story {
         work,
         source,
         reasons: Vec::new(),
     };
-    match work.value(root, source) {
+    match work.eval(root, source) {
         Value::YesNo(_) => story.condition(root, 0),
         Value::Missing
         | Value::Number(_)
@@ -59,18 +63,18 @@ pub(super) fn explain(root: &Part, work: &Work<'_>, source: &dyn Source) -> Vec<
 }
 
 struct Story<'s> {
-    work: &'s Work<'s>,
-    source: &'s dyn Source,
-    reasons: Vec<Reason>,
+    work: &'s Evaluator<'s>,
+    source: &'s dyn FormulaSource,
+    reasons: Vec<ExplanationLine>,
 }
 
 impl Story<'_> {
     fn say(&mut self, depth: usize, text: String, holds: Option<bool>) {
-        self.reasons.push(Reason { depth, text, holds });
+        self.reasons.push(ExplanationLine { depth, text, holds });
     }
 
     /// Explains a condition. What has no value counts as not true.
-    fn condition(&mut self, part: &Part, depth: usize) {
+    fn condition(&mut self, part: &ExprNode, depth: usize) {
         let (text, parts) = match &part.expr {
             Expr::All(parts) => ("all of these", parts.as_slice()),
             Expr::Either(parts) => ("one of these", parts.as_slice()),
@@ -90,11 +94,11 @@ impl Story<'_> {
             | Expr::Reckon(..)
             | Expr::Call(..)
             | Expr::Records(_) => {
-                let holds = self.work.holds(part, self.source);
+                let holds = self.work.eval_condition(part, self.source);
                 return self.say(depth, self.compared(part), Some(holds));
             }
         };
-        let holds = self.work.holds(part, self.source);
+        let holds = self.work.eval_condition(part, self.source);
         self.say(depth, String::from(text), Some(holds));
         for part in parts {
             self.condition(part, depth + 1);
@@ -102,7 +106,7 @@ impl Story<'_> {
     }
 
     /// Explains a value that is no condition.
-    fn value(&mut self, part: &Part, depth: usize) {
+    fn value(&mut self, part: &ExprNode, depth: usize) {
         if let Expr::Choose(choice) = &part.expr {
             let chosen = self.chosen(choice, depth);
             return self.value(chosen, depth);
@@ -111,13 +115,13 @@ impl Story<'_> {
     }
 
     /// Explains the condition of a choice. Returns the part that is chosen.
-    fn chosen<'p>(&mut self, choice: &'p Choice, depth: usize) -> &'p Part {
+    fn chosen<'p>(&mut self, choice: &'p IfExpr, depth: usize) -> &'p ExprNode {
         let first = self.reasons.len();
         self.condition(&choice.when, depth);
         if let Some(reason) = self.reasons.get_mut(first) {
             reason.text.insert_str(0, "if ");
         }
-        if self.work.holds(&choice.when, self.source) {
+        if self.work.eval_condition(&choice.when, self.source) {
             &choice.then
         } else {
             &choice.otherwise
@@ -125,7 +129,7 @@ impl Story<'_> {
     }
 
     /// A condition with the values that are compared in it.
-    fn compared(&self, part: &Part) -> String {
+    fn compared(&self, part: &ExprNode) -> String {
         match &part.expr {
             Expr::Compare(comparison) => {
                 let (left, right) = (&comparison.left, &comparison.right);
@@ -139,12 +143,12 @@ impl Story<'_> {
             Expr::Among(among) => {
                 let list: Vec<String> = among.list.iter().map(|part| self.told(part)).collect();
                 let not = if among.is_not { "not " } else { "" };
-                let list = cut(&list.join(", "));
+                let list = truncate(&list.join(", "));
                 format!("{} {not}in [{list}]", self.told(&among.value))
             }
             Expr::Missing { of, is_not } => {
                 let not = if *is_not { "not " } else { "" };
-                let is_missing = self.work.value(of, self.source).is_missing();
+                let is_missing = self.work.eval(of, self.source).is_missing();
                 let of = if is_missing { label(of) } else { self.told(of) };
                 format!("{of} is {not}missing")
             }
@@ -153,7 +157,7 @@ impl Story<'_> {
     }
 
     /// One side of a comparison. A number that is compared with `days_since(…)` is one of days.
-    fn side(&self, part: &Part, other: &Part) -> String {
+    fn side(&self, part: &ExprNode, other: &ExprNode) -> String {
         match (&part.expr, &other.expr) {
             (Expr::Known(Value::Number(number)), Expr::Call(Function::DaysSince, _)) => {
                 days(*number)
@@ -163,8 +167,8 @@ impl Story<'_> {
     }
 
     /// A part with its value.
-    fn told(&self, part: &Part) -> String {
-        let value = self.work.value(part, self.source);
+    fn told(&self, part: &ExprNode) -> String {
+        let value = self.work.eval(part, self.source);
         match (&part.expr, &value) {
             (Expr::Known(_), _) => part.to_string(),
             (Expr::Call(Function::DaysSince, given), Value::Number(number)) => {
@@ -180,15 +184,15 @@ impl Story<'_> {
                 for step in steps {
                     text += &format!(" {} {}", step.sign, self.told(&step.part));
                 }
-                format!("{text} = {}", value.shown(self.work.clock))
+                format!("{text} = {}", value.display(self.work.clock))
             }
-            _ => format!("{} {}", label(part), value.shown(self.work.clock)),
+            _ => format!("{} {}", label(part), value.display(self.work.clock)),
         }
     }
 }
 
 /// The name of a field as people say it, or the text of another part.
-fn label(part: &Part) -> String {
+fn label(part: &ExprNode) -> String {
     if let Expr::Field(name) = &part.expr {
         return name.replace('_', " ");
     }
@@ -196,6 +200,10 @@ fn label(part: &Part) -> String {
 }
 
 fn days(number: Number) -> String {
-    let plural = if number == Number::whole(1) { "" } else { "s" };
+    let plural = if number == Number::from_int(1) {
+        ""
+    } else {
+        "s"
+    };
     format!("{number} day{plural}")
 }

@@ -3,13 +3,13 @@
 //! Word processors and Chinese keyboards write other quotes, brackets and digits than programs do. They are
 //! taken for the usual ones, except within texts.
 
-use super::Fault;
+use super::FormulaError;
 use super::date::Date;
 use super::number::Number;
 
 /// A word or sign of a formula.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Word {
+pub(super) enum FormulaToken {
     /// The name of a field, kind or function, or a word such as `and`.
     Name(String),
     /// A name in backticks, which never is one of the words of the language.
@@ -26,9 +26,9 @@ pub(super) enum Word {
 
 /// A word and its place.
 #[derive(Clone, Debug)]
-pub(super) struct Found {
+pub(super) struct SpannedToken {
     /// The word.
-    pub word: Word,
+    pub word: FormulaToken,
     /// Letters before it.
     pub at: usize,
     /// The word as it is written.
@@ -87,15 +87,15 @@ const OWN: [&str; 18] = [
 ];
 
 /// True if this is a word of the language.
-pub(super) fn is_own(word: &str) -> bool {
+pub(super) fn is_keyword(word: &str) -> bool {
     OWN.iter().any(|own| own.eq_ignore_ascii_case(word))
 }
 
 /// A name as a formula has to write it: in backticks where it could be read as something else.
-pub(super) fn written(name: &str) -> String {
+pub(super) fn quote_identifier(name: &str) -> String {
     let begins = name.chars().next().is_some_and(is_letter);
     let is_usual = |letter: char| is_of_name(letter) && usual(letter) == letter;
-    let is_plain = begins && !is_own(name) && name.chars().all(is_usual);
+    let is_plain = begins && !is_keyword(name) && name.chars().all(is_usual);
     if is_plain {
         name.to_owned()
     } else {
@@ -104,7 +104,7 @@ pub(super) fn written(name: &str) -> String {
 }
 
 /// The words of a text.
-pub(super) fn words(text: &str) -> Result<Vec<Found>, Fault> {
+pub(super) fn tokenize(text: &str) -> Result<Vec<SpannedToken>, FormulaError> {
     let letters: Vec<char> = text.chars().collect();
     let mut letters = Letters {
         rest: &letters,
@@ -119,7 +119,7 @@ pub(super) fn words(text: &str) -> Result<Vec<Found>, Fault> {
         let (at, rest) = (letters.at, letters.rest);
         let word = letters.word()?;
         let text = rest.iter().take(letters.at - at).collect();
-        words.push(Found { word, at, text });
+        words.push(SpannedToken { word, at, text });
     }
     Ok(words)
 }
@@ -170,7 +170,7 @@ impl Letters<'_> {
     }
 
     /// The next word. There is no blank before it.
-    fn word(&mut self) -> Result<Word, Fault> {
+    fn word(&mut self) -> Result<FormulaToken, FormulaError> {
         let begin = self.ahead().next().unwrap_or_default();
         if matches!(begin, '"' | '\'' | '`') {
             return self.quoted(begin);
@@ -181,23 +181,23 @@ impl Letters<'_> {
         if is_letter(begin) {
             let name: String = self.ahead().take_while(|one| is_of_name(*one)).collect();
             self.pass(name.chars().count());
-            return Ok(Word::Name(name));
+            return Ok(FormulaToken::Name(name));
         }
         let two: String = self.ahead().take(2).collect();
         let sign = SIGNS.into_iter().find(|(sign, _)| two.starts_with(*sign));
         if let Some((sign, meant)) = sign {
             self.pass(sign.chars().count());
-            return Ok(Word::Sign(meant));
+            return Ok(FormulaToken::Sign(meant));
         }
         let advice = FOREIGN.into_iter().find(|(sign, _)| *sign == begin);
         let advice = advice.map_or("put strings in double quotes", |(_, advice)| advice);
         let what = format!("unexpected `{begin}`");
-        Err(Fault::new(self.at, what, advice))
+        Err(FormulaError::new(self.at, what, advice))
     }
 
     /// A text or name in quotes. `"` ends at `"` alone, so that other quotes may stand in a text; typographic
     /// quotes end at any of their kind.
-    fn quoted(&mut self, quote: char) -> Result<Word, Fault> {
+    fn quoted(&mut self, quote: char) -> Result<FormulaToken, FormulaError> {
         let begin = self.rest.first().copied().unwrap_or(quote);
         let ends = |letter: &char| {
             let is_same = *letter == quote;
@@ -206,18 +206,18 @@ impl Letters<'_> {
         let inside = self.rest.get(1..).unwrap_or_default();
         let Some(length) = inside.iter().position(ends) else {
             let next = format!("add the closing {quote}");
-            return Err(Fault::new(self.at, "unterminated string", next));
+            return Err(FormulaError::new(self.at, "unterminated string", next));
         };
         let text: String = inside.iter().take(length).collect();
         self.pass(length + 2);
         Ok(match quote {
-            '`' => Word::Quoted(text),
-            _ => Word::Text(text),
+            '`' => FormulaToken::Quoted(text),
+            _ => FormulaToken::Text(text),
         })
     }
 
     /// A day, if one begins here.
-    fn day(&mut self) -> Result<Option<Date>, Fault> {
+    fn day(&mut self) -> Result<Option<Date>, FormulaError> {
         let ten: String = self.ahead().take(10).collect();
         let is_day = |(place, sign): (usize, u8)| match place {
             4 | 7 => sign == b'-',
@@ -225,8 +225,8 @@ impl Letters<'_> {
         };
         if ten.len() == 10 && ten.bytes().enumerate().all(is_day) {
             let next = "use YYYY-MM-DD, such as 2026-12-24";
-            let none = || Fault::new(self.at, format!("invalid date {ten}"), next);
-            let day = Date::read(&ten).ok_or_else(none)?;
+            let none = || FormulaError::new(self.at, format!("invalid date {ten}"), next);
+            let day = Date::parse(&ten).ok_or_else(none)?;
             self.pass(ten.len());
             return Ok(Some(day));
         }
@@ -234,7 +234,7 @@ impl Letters<'_> {
             return Ok(None);
         };
         let next = "write dates as 2026-12-24, and put spaces around operators";
-        Err(Fault::new(
+        Err(FormulaError::new(
             self.at,
             format!("`{day}` looks like a date"),
             next,
@@ -257,9 +257,9 @@ impl Letters<'_> {
     }
 
     /// A number or a day.
-    fn number(&mut self) -> Result<Word, Fault> {
+    fn number(&mut self) -> Result<FormulaToken, FormulaError> {
         if let Some(day) = self.day()? {
-            return Ok(Word::Date(day));
+            return Ok(FormulaToken::Date(day));
         }
         let digits = |from: usize| -> String {
             let digits = self.ahead().skip(from);
@@ -280,24 +280,28 @@ impl Letters<'_> {
         // No number begins with two zeros, so 1,000 is a thousand.
         if self.ahead().skip(whole.len()).take(3).eq(",00".chars()) {
             let at = self.at + whole.len();
-            return Err(Fault::new(at, "unexpected `,`", COMMA));
+            return Err(FormulaError::new(at, "unexpected `,`", COMMA));
         }
         let number = whole.parse::<u64>().ok().filter(|_| decimals.len() <= 6);
-        let number = number.and_then(|whole| Number::written(whole, &decimals));
+        let number = number.and_then(|whole| Number::from_parts(whole, &decimals));
         let Some(number) = number else {
             let next = "use numbers up to 9 trillion, with at most 6 decimal places";
-            return Err(Fault::new(self.at, "number has too many digits", next));
+            return Err(FormulaError::new(
+                self.at,
+                "number has too many digits",
+                next,
+            ));
         };
         self.pass(length);
-        Ok(Word::Number(number))
+        Ok(FormulaToken::Number(number))
     }
 }
 
 /// The fault in digits by which people mean something else than the number.
-fn misread(at: usize, whole: &str, decimals: &str) -> Option<Fault> {
+fn misread(at: usize, whole: &str, decimals: &str) -> Option<FormulaError> {
     if whole.len() > 1 && whole.starts_with('0') {
         let next = format!("quote postal codes and phone numbers: \"{whole}\"");
-        return Some(Fault::new(
+        return Some(FormulaError::new(
             at,
             format!("`{whole}` has a leading zero"),
             next,
@@ -309,6 +313,6 @@ fn misread(at: usize, whole: &str, decimals: &str) -> Option<Fault> {
         let written = format!("{whole}.{decimals}");
         let short = written.trim_end_matches('0').trim_end_matches('.');
         let what = format!("`{written}` could also mean {whole}{decimals}");
-        Fault::new(at, what, format!("write {short} or {whole}{decimals}"))
+        FormulaError::new(at, what, format!("write {short} or {whole}{decimals}"))
     })
 }

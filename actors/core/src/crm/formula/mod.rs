@@ -34,34 +34,34 @@ use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use self::ast::{Expr, Part};
-pub use self::date::{Clock, Date, Span};
-use self::eval::Work;
-pub use self::explain::Reason;
+use self::ast::{Expr, ExprNode};
+pub use self::date::{Date, Span, ZonedClock};
+use self::eval::Evaluator;
+pub use self::explain::ExplanationLine;
 pub use self::number::Number;
-pub use self::uses::Uses;
+pub use self::uses::FormulaRefs;
 pub use self::value::Value;
 use crate::limits;
 
 /// Something about which formulas ask: a customer, a record or a case.
-pub trait Source {
+pub trait FormulaSource {
     /// The value of a field; `Missing` if there is none.
     ///
-    /// Fields of the site have the type that [`Names`] gives them. A text that is no valid number or date
+    /// Fields of the site have the type that [`FormulaSchema`] gives them. A text that is no valid number or date
     /// for its field is missing.
     fn field(&self, name: &str) -> Value<'_>;
 
     /// When a record happened: what `age` counts from, and what makes a record the first or the last one.
     /// `None` for a customer, whose `age` is a field as any other.
-    fn happened(&self) -> Option<Date>;
+    fn occurred_at(&self) -> Option<Date>;
 
     /// Shows the records of a kind that belong to this one, the newest first. It ends after `most` of them:
     /// those behind do not count, and reading them for each function of a formula could take minutes.
-    fn each(&self, kind: &str, most: usize, take: &mut dyn FnMut(&dyn Source));
+    fn for_each_record(&self, kind: &str, most: usize, take: &mut dyn FnMut(&dyn FormulaSource));
 }
 
 /// The names that the formulas of a site can use.
-pub trait Names {
+pub trait FormulaSchema {
     /// The fields of the records of a kind, with the type of each; those of the customer for `None`. The
     /// answer is `None` if there is no such kind.
     fn fields(&self, kind: Option<&str>) -> Option<BTreeMap<String, Type>>;
@@ -90,14 +90,14 @@ pub enum Type {
 }
 
 /// True for a word of the language, which a formula does not take for a name. Customers may have a field `age`.
-pub fn is_word(name: &str) -> bool {
-    lexer::is_own(name) && !name.eq_ignore_ascii_case("age")
+pub fn is_reserved_word(name: &str) -> bool {
+    lexer::is_keyword(name) && !name.eq_ignore_ascii_case("age")
 }
 
 /// Something in a formula that cannot be right.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("character {at}: {what}; {next}")]
-pub struct Fault {
+pub struct FormulaError {
     /// The place: a letter of the text, counted from 1.
     pub at: usize,
     /// The fault.
@@ -106,7 +106,7 @@ pub struct Fault {
     pub next: String,
 }
 
-impl Fault {
+impl FormulaError {
     /// A fault behind so many letters.
     fn new(before: usize, what: impl Into<String>, next: impl Into<String>) -> Self {
         Self {
@@ -121,7 +121,7 @@ impl Fault {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Formula {
     text: String,
-    root: Part,
+    root: ExprNode,
     /// Records that one function of it looks at.
     records_max: usize,
 }
@@ -131,7 +131,7 @@ impl Default for Formula {
     fn default() -> Self {
         Self {
             text: String::new(),
-            root: Part {
+            root: ExprNode {
                 at: 0,
                 expr: Expr::Known(Value::Missing),
             },
@@ -144,8 +144,8 @@ impl Formula {
     /// Reads a formula.
     ///
     /// # Errors
-    /// The first [`Fault`] in how it is written. [`check`](Self::check) finds those in what it means.
-    pub fn parse(text: &str) -> Result<Self, Fault> {
+    /// The first [`FormulaError`] in how it is written. [`check`](Self::check) finds those in what it means.
+    pub fn parse(text: &str) -> Result<Self, FormulaError> {
         let parsed = parse::parse(text)?;
         Ok(Self {
             text: text.to_owned(),
@@ -161,45 +161,49 @@ impl Formula {
     }
 
     /// Its value for a customer; `Missing` if it cannot be worked out.
-    pub fn value<'v>(&'v self, source: &'v dyn Source, clock: &Clock<'_>) -> Value<'v> {
-        self.work(clock).value(&self.root, source)
+    pub fn eval<'v>(&'v self, source: &'v dyn FormulaSource, clock: &ZonedClock<'_>) -> Value<'v> {
+        self.work(clock).eval(&self.root, source)
     }
 
     /// True if it is a condition that holds for a customer.
-    pub fn holds(&self, source: &dyn Source, clock: &Clock<'_>) -> bool {
-        self.work(clock).holds(&self.root, source)
+    pub fn matches(&self, source: &dyn FormulaSource, clock: &ZonedClock<'_>) -> bool {
+        self.work(clock).eval_condition(&self.root, source)
     }
 
     /// The reasons for its value, part by part: which condition was true, and with which values. These are the
     /// customer's, so only somebody who may see them gets the reasons.
-    pub fn explain(&self, source: &dyn Source, clock: &Clock<'_>) -> Vec<Reason> {
+    pub fn explain(
+        &self,
+        source: &dyn FormulaSource,
+        clock: &ZonedClock<'_>,
+    ) -> Vec<ExplanationLine> {
         explain::explain(&self.root, &self.work(clock), source)
     }
 
     /// Finds unknown names, and values of types that do not fit, in the order of the text.
-    pub fn check(&self, names: &dyn Names) -> Vec<Fault> {
-        check::value(&self.root, names)
+    pub fn check(&self, names: &dyn FormulaSchema) -> Vec<FormulaError> {
+        check::check_value(&self.root, names)
     }
 
     /// The same for a formula that has to be a condition.
-    pub fn check_condition(&self, names: &dyn Names) -> Vec<Fault> {
-        check::condition(&self.root, names)
+    pub fn check_condition(&self, names: &dyn FormulaSchema) -> Vec<FormulaError> {
+        check::check_condition(&self.root, names)
     }
 
     /// The type of its value; `None` if a fault keeps it from being known.
-    pub fn kind(&self, names: &dyn Names) -> Option<Type> {
-        check::kind(&self.root, names)
+    pub fn result_type(&self, names: &dyn FormulaSchema) -> Option<Type> {
+        check::infer_type(&self.root, names)
     }
 
     /// The names that it uses, so that nothing else has to be read for it.
-    pub fn uses(&self) -> Uses<'_> {
-        let mut uses = Uses::default();
+    pub fn references(&self) -> FormulaRefs<'_> {
+        let mut uses = FormulaRefs::default();
         uses.add(&self.root, None);
         uses
     }
 
-    fn work<'c>(&self, clock: &'c Clock<'c>) -> Work<'c> {
-        Work {
+    fn work<'c>(&self, clock: &'c ZonedClock<'c>) -> Evaluator<'c> {
+        Evaluator {
             clock,
             records_max: self.records_max,
         }

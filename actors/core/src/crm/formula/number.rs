@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ivr::value::{amount, decimal, signed};
+use crate::ivr::value::{parse_decimal, split_currency, split_sign};
 
 /// Digits behind the point.
 const PLACES: u32 = 6;
@@ -20,25 +20,25 @@ pub struct Number(pub i64);
 
 impl Number {
     /// A whole number; one beyond the largest value becomes that.
-    pub fn whole(number: i64) -> Self {
+    pub fn from_int(number: i64) -> Self {
         Self(number.saturating_mul(ONE))
     }
 
     /// Reads a number or an amount of money as people write it: `1,234.50`, `12,5`, `€ 20`, `-3`. These are
     /// the rules by which announcements say such values.
-    pub fn read(text: &str) -> Option<Self> {
-        let (before, rest) = signed(text.trim());
-        let (rest, _) = amount(rest);
+    pub fn parse(text: &str) -> Option<Self> {
+        let (before, rest) = split_sign(text.trim());
+        let (rest, _) = split_currency(rest);
         // Some write "$-5", others "-$5".
-        let (within, digits) = signed(rest);
-        let (whole, decimals) = decimal(digits)?;
-        let size = Self::written(whole, decimals)?;
+        let (within, digits) = split_sign(rest);
+        let (whole, decimals) = parse_decimal(digits)?;
+        let size = Self::from_parts(whole, decimals)?;
         let is_negative = before || within;
         Some(if is_negative { Self(-size.0) } else { size })
     }
 
     /// The number with this whole part and these decimals. Decimals beyond the sixth are left out.
-    pub(super) fn written(whole: u64, decimals: &str) -> Option<Self> {
+    pub(super) fn from_parts(whole: u64, decimals: &str) -> Option<Self> {
         let digits = decimals.bytes().chain(std::iter::repeat(b'0'));
         let millionths = digits.take(PLACES as usize).fold(0, |sum, digit| {
             sum * 10 + i64::from(digit.saturating_sub(b'0'))
@@ -48,22 +48,22 @@ impl Number {
     }
 
     /// The sum; `None` if it is too large.
-    pub fn plus(self, other: Self) -> Option<Self> {
+    pub fn checked_add(self, other: Self) -> Option<Self> {
         self.0.checked_add(other.0).map(Self)
     }
 
     /// The difference; `None` if it is too large.
-    pub fn minus(self, other: Self) -> Option<Self> {
+    pub fn checked_sub(self, other: Self) -> Option<Self> {
         self.0.checked_sub(other.0).map(Self)
     }
 
     /// The product; `None` if it is too large.
-    pub fn times(self, other: Self) -> Option<Self> {
+    pub fn checked_mul(self, other: Self) -> Option<Self> {
         quotient(i128::from(self.0) * i128::from(other.0), ONE.into()).map(Self)
     }
 
     /// The quotient; `None` if it is too large or `other` is zero.
-    pub fn over(self, other: Self) -> Option<Self> {
+    pub fn checked_div(self, other: Self) -> Option<Self> {
         quotient(i128::from(self.0) * i128::from(ONE), other.0.into()).map(Self)
     }
 
@@ -126,17 +126,17 @@ mod tests {
             ("0.1234567", "0.123456"),
             ("999999999999", "999999999999"),
         ] {
-            let read = Number::read(text).map(|number| number.to_string());
+            let read = Number::parse(text).map(|number| number.to_string());
             assert_eq!(read.as_deref(), Some(shown), "{text}");
         }
         for text in ["", "twelve", "1.2.3", "1,23,4", "9999999999999", "-"] {
-            assert_eq!(Number::read(text), None, "{text}");
+            assert_eq!(Number::parse(text), None, "{text}");
         }
     }
 
     #[test]
     fn money_is_rounded_as_people_do_it() {
-        let number = |text: &str| Number::read(text).expect(text);
+        let number = |text: &str| Number::parse(text).expect(text);
         for (from, places, to) in [
             ("2.5", 0, "3"),
             ("-2.5", 0, "-3"),
@@ -146,11 +146,14 @@ mod tests {
         ] {
             assert_eq!(number(from).rounded(places), Some(number(to)), "{from}");
         }
-        assert_eq!(number("2").over(number("3")), Some(number("0.666667")));
-        assert_eq!(number("2").over(number("0")), None);
-        assert_eq!(Number(i64::MAX).plus(Number(1)), None);
-        assert_eq!(Number(i64::MAX).times(number("2")), None);
-        assert_eq!(Number(i64::MIN).over(number("-1")), None);
+        assert_eq!(
+            number("2").checked_div(number("3")),
+            Some(number("0.666667"))
+        );
+        assert_eq!(number("2").checked_div(number("0")), None);
+        assert_eq!(Number(i64::MAX).checked_add(Number(1)), None);
+        assert_eq!(Number(i64::MAX).checked_mul(number("2")), None);
+        assert_eq!(Number(i64::MIN).checked_div(number("-1")), None);
         assert_eq!(Number(i64::MAX).rounded(0), None);
     }
 
@@ -158,18 +161,18 @@ mod tests {
         #[test]
         fn a_number_shown_reads_the_same(millionths in -999_999_999_999_i64..999_999_999_999) {
             let number = Number(millionths);
-            prop_assert_eq!(Number::read(&number.to_string()), Some(number));
+            prop_assert_eq!(Number::parse(&number.to_string()), Some(number));
         }
 
         #[test]
         fn any_two_numbers_are_reckoned_without_harm(left: i64, right: i64, places: u32) {
             let (left, right) = (Number(left), Number(right));
-            if let Some(sum) = left.plus(right) {
-                prop_assert_eq!(sum.minus(right), Some(left));
+            if let Some(sum) = left.checked_add(right) {
+                prop_assert_eq!(sum.checked_sub(right), Some(left));
             }
-            let _ = (left.times(right), left.rounded(places));
+            let _ = (left.checked_mul(right), left.rounded(places));
             if right.0.unsigned_abs() > ONE.unsigned_abs() {
-                prop_assert!(left.over(right).is_some());
+                prop_assert!(left.checked_div(right).is_some());
             }
         }
     }

@@ -2,38 +2,39 @@
 
 use std::borrow::Cow;
 
-use super::Fault;
+use super::FormulaError;
 use super::ast::{
-    Among, Choice, Comparison, Expr, Fold, Function, Part, Records, Sign, Step, Test,
+    AggregateExpr, AggregateFn, ArithOp, ArithStep, CompareOp, Comparison, Expr, ExprNode,
+    Function, IfExpr, InList,
 };
 use super::date::Span;
-use super::lexer::{COMMA, Found, Word, is_own, words};
+use super::lexer::{COMMA, FormulaToken, SpannedToken, is_keyword, tokenize};
 use super::number::Number;
-use super::value::{Value, cut};
+use super::value::{Value, truncate};
 use crate::limits;
 use crate::nearest::nearest;
 
 /// A formula that was read.
-pub(super) struct Parsed {
+pub(super) struct ParsedFormula {
     /// The whole of it.
-    pub root: Part,
+    pub root: ExprNode,
     /// Words of the functions of records, which are worked out again for each record.
     pub repeated: usize,
 }
 
-type Read = Result<Part, Fault>;
+type Read = Result<ExprNode, FormulaError>;
 
 /// Signs that compare.
-const TESTS: [(&str, Test); 6] = [
-    ("==", Test::Equal),
-    ("!=", Test::Unequal),
-    ("<", Test::Less),
-    ("<=", Test::AtMost),
-    (">", Test::More),
-    (">=", Test::AtLeast),
+const TESTS: [(&str, CompareOp); 6] = [
+    ("==", CompareOp::Equal),
+    ("!=", CompareOp::Unequal),
+    ("<", CompareOp::Less),
+    ("<=", CompareOp::AtMost),
+    (">", CompareOp::More),
+    (">=", CompareOp::AtLeast),
 ];
-const SUM: [(&str, Sign); 2] = [("+", Sign::Plus), ("-", Sign::Minus)];
-const PRODUCT: [(&str, Sign); 2] = [("*", Sign::Times), ("/", Sign::Over)];
+const SUM: [(&str, ArithOp); 2] = [("+", ArithOp::Plus), ("-", ArithOp::Minus)];
+const PRODUCT: [(&str, ArithOp); 2] = [("*", ArithOp::Times), ("/", ArithOp::Over)];
 
 /// The advice where a value is missing.
 const A_VALUE: &str = "add a field, a number or a quoted string";
@@ -59,19 +60,19 @@ const SLIPS: [(&str, &str); 13] = [
 ];
 
 /// Reads a formula.
-pub(super) fn parse(text: &str) -> Result<Parsed, Fault> {
+pub(super) fn parse(text: &str) -> Result<ParsedFormula, FormulaError> {
     if text.len() > limits::FORMULA_BYTES {
         let what = format!("the formula is longer than {} bytes", limits::FORMULA_BYTES);
-        return Err(Fault::new(
+        return Err(FormulaError::new(
             0,
             what,
             "shorten it, or split it into two formulas",
         ));
     }
-    let words = words(text)?;
+    let words = tokenize(text)?;
     if words.is_empty() {
         let next = "write a condition such as `tier == \"gold\"`, or a value such as `sum(purchase.price)`";
-        return Err(Fault::new(0, "the formula is empty", next));
+        return Err(FormulaError::new(0, "the formula is empty", next));
     }
     let mut parser = Parser {
         ahead: &words,
@@ -82,7 +83,7 @@ pub(super) fn parse(text: &str) -> Result<Parsed, Fault> {
     };
     let root = parser.any()?;
     match parser.ahead.first() {
-        None => Ok(Parsed {
+        None => Ok(ParsedFormula {
             root,
             repeated: parser.repeated,
         }),
@@ -91,9 +92,9 @@ pub(super) fn parse(text: &str) -> Result<Parsed, Fault> {
 }
 
 /// The fault that a word follows something complete.
-fn left_over(found: &Found) -> Fault {
+fn left_over(found: &SpannedToken) -> FormulaError {
     let next = match &found.word {
-        Word::Name(name) => {
+        FormulaToken::Name(name) => {
             let slip = SLIPS
                 .into_iter()
                 .find(|(slip, _)| slip.eq_ignore_ascii_case(name));
@@ -103,20 +104,25 @@ fn left_over(found: &Found) -> Fault {
                 |(_, advice)| advice,
             )
         }
-        Word::Sign(",") => COMMA,
-        Word::Sign(")" | "]") => "remove it, or add the opening bracket",
-        Word::Sign("(" | "[") => "remove it, or add `and`, `or` or an operator before it",
-        Word::Sign(_) => "compare two values at a time: `price > 10 and price < 20`",
-        Word::Quoted(_) | Word::Text(_) | Word::Number(_) | Word::Date(_) => {
-            "add an operator before it, such as `==` or `>`"
-        }
+        FormulaToken::Sign(",") => COMMA,
+        FormulaToken::Sign(")" | "]") => "remove it, or add the opening bracket",
+        FormulaToken::Sign("(" | "[") => "remove it, or add `and`, `or` or an operator before it",
+        FormulaToken::Sign(_) => "compare two values at a time: `price > 10 and price < 20`",
+        FormulaToken::Quoted(_)
+        | FormulaToken::Text(_)
+        | FormulaToken::Number(_)
+        | FormulaToken::Date(_) => "add an operator before it, such as `==` or `>`",
     };
-    Fault::new(found.at, format!("unexpected `{}`", cut(&found.text)), next)
+    FormulaError::new(
+        found.at,
+        format!("unexpected `{}`", truncate(&found.text)),
+        next,
+    )
 }
 
 struct Parser<'w> {
     /// The words that are still to be read.
-    ahead: &'w [Found],
+    ahead: &'w [SpannedToken],
     /// Letters of the text.
     end: usize,
     /// Parts within parts, so far.
@@ -139,7 +145,7 @@ impl Parser<'_> {
 
     fn next_is_sign(&self, sign: &str) -> bool {
         let next = self.ahead.first().map(|found| &found.word);
-        matches!(next, Some(Word::Sign(next)) if *next == sign)
+        matches!(next, Some(FormulaToken::Sign(next)) if *next == sign)
     }
 
     fn take_sign(&mut self, sign: &str) -> bool {
@@ -152,7 +158,7 @@ impl Parser<'_> {
 
     fn next_is_word(&self, word: &str) -> bool {
         let next = self.ahead.first().map(|found| &found.word);
-        matches!(next, Some(Word::Name(next)) if next.eq_ignore_ascii_case(word))
+        matches!(next, Some(FormulaToken::Name(next)) if next.eq_ignore_ascii_case(word))
     }
 
     fn take_word(&mut self, word: &str) -> bool {
@@ -164,16 +170,16 @@ impl Parser<'_> {
     }
 
     /// The fault that something is missing before the next word.
-    fn missing(&self, what: &str, next: &str) -> Fault {
+    fn missing(&self, what: &str, next: &str) -> FormulaError {
         let place = match self.ahead.first() {
-            Some(found) => format!("before `{}`", cut(&found.text)),
+            Some(found) => format!("before `{}`", truncate(&found.text)),
             None => String::from("at the end"),
         };
-        Fault::new(self.at(), format!("expected {what} {place}"), next)
+        FormulaError::new(self.at(), format!("expected {what} {place}"), next)
     }
 
     /// Ends a bracket.
-    fn close(&mut self, bracket: &str) -> Result<(), Fault> {
+    fn close(&mut self, bracket: &str) -> Result<(), FormulaError> {
         if self.take_sign(bracket) {
             return Ok(());
         }
@@ -188,7 +194,7 @@ impl Parser<'_> {
     fn deeper(&mut self, read: fn(&mut Self) -> Read) -> Read {
         if self.depth == limits::FORMULA_DEPTH {
             let next = "simplify it, or split it into two formulas";
-            return Err(Fault::new(
+            return Err(FormulaError::new(
                 self.at(),
                 "the formula is nested too deeply",
                 next,
@@ -216,7 +222,7 @@ impl Parser<'_> {
             parts.push(self.all()?);
         }
         let expr = Expr::Either(parts);
-        Ok(Part { at, expr })
+        Ok(ExprNode { at, expr })
     }
 
     fn all(&mut self) -> Read {
@@ -230,7 +236,7 @@ impl Parser<'_> {
             parts.push(self.negation()?);
         }
         let expr = Expr::All(parts);
-        Ok(Part { at, expr })
+        Ok(ExprNode { at, expr })
     }
 
     fn negation(&mut self) -> Read {
@@ -239,7 +245,7 @@ impl Parser<'_> {
             return self.comparison();
         }
         let expr = Expr::Not(Box::new(self.deeper(Self::negation)?));
-        Ok(Part { at, expr })
+        Ok(ExprNode { at, expr })
     }
 
     fn comparison(&mut self) -> Read {
@@ -257,7 +263,11 @@ impl Parser<'_> {
             Expr::Missing { of, is_not }
         } else if is {
             // As in the flows of a site: `when = "state", is = "sent"`.
-            let test = if is_not { Test::Unequal } else { Test::Equal };
+            let test = if is_not {
+                CompareOp::Unequal
+            } else {
+                CompareOp::Equal
+            };
             return self.compare(at, left, test);
         } else if is_not {
             return Err(self.missing(
@@ -267,41 +277,41 @@ impl Parser<'_> {
         } else {
             return Ok(left);
         };
-        Ok(Part { at, expr })
+        Ok(ExprNode { at, expr })
     }
 
-    fn compare(&mut self, at: usize, left: Part, test: Test) -> Read {
+    fn compare(&mut self, at: usize, left: ExprNode, test: CompareOp) -> Read {
         let right = self.sum()?;
         let expr = Expr::Compare(Box::new(Comparison { left, test, right }));
-        Ok(Part { at, expr })
+        Ok(ExprNode { at, expr })
     }
 
-    fn take_test(&mut self) -> Result<Option<Test>, Fault> {
+    fn take_test(&mut self) -> Result<Option<CompareOp>, FormulaError> {
         let sign = TESTS.into_iter().find(|(sign, _)| self.next_is_sign(sign));
         if let Some((_, test)) = sign {
             self.pass();
             return Ok(Some(test));
         }
         if self.take_word("contains") {
-            return Ok(Some(Test::Contains));
+            return Ok(Some(CompareOp::Contains));
         }
         if !self.take_word("begins") {
             return Ok(None);
         }
         if self.take_word("with") {
-            Ok(Some(Test::BeginsWith))
+            Ok(Some(CompareOp::BeginsWith))
         } else {
             Err(self.missing("`with`", "use `begins with`"))
         }
     }
 
-    fn among(&mut self, value: Part, is_not: bool) -> Result<Expr, Fault> {
+    fn among(&mut self, value: ExprNode, is_not: bool) -> Result<Expr, FormulaError> {
         if !self.take_sign("[") {
             let next = "put the values in square brackets: `in [\"Berlin\", \"Bonn\"]`";
             return Err(self.missing("a list", next));
         }
         let list = self.list("]")?;
-        Ok(Expr::Among(Box::new(Among {
+        Ok(Expr::Among(Box::new(InList {
             value,
             is_not,
             list,
@@ -309,7 +319,7 @@ impl Parser<'_> {
     }
 
     /// Parts with commas between them, up to the end of their bracket.
-    fn list(&mut self, bracket: &str) -> Result<Vec<Part>, Fault> {
+    fn list(&mut self, bracket: &str) -> Result<Vec<ExprNode>, FormulaError> {
         let mut list = vec![self.any()?];
         while self.take_sign(",") {
             list.push(self.any()?);
@@ -327,20 +337,20 @@ impl Parser<'_> {
     }
 
     /// Parts with these signs between them.
-    fn chain(&mut self, signs: [(&str, Sign); 2], read: fn(&mut Self) -> Read) -> Read {
+    fn chain(&mut self, signs: [(&str, ArithOp); 2], read: fn(&mut Self) -> Read) -> Read {
         let at = self.at();
         let first = read(self)?;
         let mut steps = Vec::new();
         while let Some((_, sign)) = signs.into_iter().find(|(sign, _)| self.next_is_sign(sign)) {
             self.pass();
             let part = read(self)?;
-            steps.push(Step { sign, part });
+            steps.push(ArithStep { sign, part });
         }
         if steps.is_empty() {
             return Ok(first);
         }
         let expr = Expr::Reckon(Box::new(first), steps);
-        Ok(Part { at, expr })
+        Ok(ExprNode { at, expr })
     }
 
     fn signed(&mut self) -> Read {
@@ -353,12 +363,12 @@ impl Parser<'_> {
         let expr = match part.expr {
             Expr::Known(Value::Number(Number(millionths))) => known(-millionths),
             _ => {
-                let zero = Part { at, expr: known(0) };
-                let sign = Sign::Minus;
-                Expr::Reckon(Box::new(zero), vec![Step { sign, part }])
+                let zero = ExprNode { at, expr: known(0) };
+                let sign = ArithOp::Minus;
+                Expr::Reckon(Box::new(zero), vec![ArithStep { sign, part }])
             }
         };
-        Ok(Part { at, expr })
+        Ok(ExprNode { at, expr })
     }
 
     /// A value that is not put together from others without a bracket.
@@ -370,51 +380,51 @@ impl Parser<'_> {
             return Ok(part);
         }
         let expr = match ahead.first().map(|found| &found.word) {
-            None | Some(Word::Sign(_)) => return Err(self.missing("a value", A_VALUE)),
-            Some(Word::Text(text)) => Expr::Known(Value::Text(Cow::Owned(text.clone()))),
-            Some(Word::Date(date)) => Expr::Known(Value::Date(*date)),
-            Some(Word::Quoted(name)) => Expr::Field(name.clone()),
-            Some(Word::Number(number)) => {
+            None | Some(FormulaToken::Sign(_)) => return Err(self.missing("a value", A_VALUE)),
+            Some(FormulaToken::Text(text)) => Expr::Known(Value::Text(Cow::Owned(text.clone()))),
+            Some(FormulaToken::Date(date)) => Expr::Known(Value::Date(*date)),
+            Some(FormulaToken::Quoted(name)) => Expr::Field(name.clone()),
+            Some(FormulaToken::Number(number)) => {
                 self.pass();
                 return self.amount(at, *number);
             }
-            Some(Word::Name(name)) => {
+            Some(FormulaToken::Name(name)) => {
                 self.pass();
                 return self.named(at, name);
             }
         };
         self.pass();
-        Ok(Part { at, expr })
+        Ok(ExprNode { at, expr })
     }
 
     /// A number, or a length of time if a unit follows.
     fn amount(&mut self, at: usize, number: Number) -> Read {
         let unit = match self.ahead.first().map(|found| &found.word) {
-            Some(Word::Name(name)) => Span::unit(name),
+            Some(FormulaToken::Name(name)) => Span::from_unit(name),
             _ => None,
         };
         let Some(unit) = unit else {
             let expr = Expr::Known(Value::Number(number));
-            return Ok(Part { at, expr });
+            return Ok(ExprNode { at, expr });
         };
         let count = number.trunc();
-        if Number::whole(count) != number {
+        if Number::from_int(count) != number {
             let next = "use a smaller unit, such as `36 hours`";
-            return Err(Fault::new(at, "a duration must be an integer", next));
+            return Err(FormulaError::new(at, "a duration must be an integer", next));
         }
-        let Some(span) = unit.times(count) else {
+        let Some(span) = unit.checked_mul(count) else {
             let next = "use a shorter duration";
-            return Err(Fault::new(at, "duration out of range", next));
+            return Err(FormulaError::new(at, "duration out of range", next));
         };
         self.pass();
         let expr = Expr::Known(Value::Span(span));
-        Ok(Part { at, expr })
+        Ok(ExprNode { at, expr })
     }
 
     /// The part that begins with a name, which has been passed.
     fn named(&mut self, at: usize, name: &str) -> Read {
         let small = name.to_ascii_lowercase();
-        if !is_own(name) && self.take_sign("(") {
+        if !is_keyword(name) && self.take_sign("(") {
             return self.call(at, &small);
         }
         let expr = match small.as_str() {
@@ -426,23 +436,23 @@ impl Parser<'_> {
             "if" => return self.choice(at),
             "missing" => {
                 let next = "use `tier is missing` or `tier is not missing`";
-                return Err(Fault::new(at, "cannot compare with `missing`", next));
+                return Err(FormulaError::new(at, "cannot compare with `missing`", next));
             }
             "not" => {
                 let next = "put it before the whole comparison: `not tier == \"gold\"`";
-                return Err(Fault::new(
+                return Err(FormulaError::new(
                     at,
                     "`not` is not allowed inside a comparison",
                     next,
                 ));
             }
-            _ if is_own(name) => {
+            _ if is_keyword(name) => {
                 let what = format!("expected a value before `{name}`");
-                return Err(Fault::new(at, what, A_VALUE));
+                return Err(FormulaError::new(at, what, A_VALUE));
             }
             _ => Expr::Field(name.to_owned()),
         };
-        Ok(Part { at, expr })
+        Ok(ExprNode { at, expr })
     }
 
     /// The rest of `if … then … else …`.
@@ -452,15 +462,15 @@ impl Parser<'_> {
         let then = self.any()?;
         self.word("else")?;
         let otherwise = self.any()?;
-        let expr = Expr::Choose(Box::new(Choice {
+        let expr = Expr::Choose(Box::new(IfExpr {
             when,
             then,
             otherwise,
         }));
-        Ok(Part { at, expr })
+        Ok(ExprNode { at, expr })
     }
 
-    fn word(&mut self, word: &str) -> Result<(), Fault> {
+    fn word(&mut self, word: &str) -> Result<(), FormulaError> {
         if self.take_word(word) {
             return Ok(());
         }
@@ -470,61 +480,65 @@ impl Parser<'_> {
 
     /// A function, behind its name in small letters and the bracket.
     fn call(&mut self, at: usize, name: &str) -> Read {
-        let mut folds = Fold::ALL.into_iter();
+        let mut folds = AggregateFn::ALL.into_iter();
         if let Some((_, fold)) = folds.find(|(known, _)| *known == name) {
             return self.records(at, name, fold);
         }
         let mut functions = Function::ALL.into_iter();
         let Some((_, function)) = functions.find(|(known, _)| *known == name) else {
-            let folds = Fold::ALL.into_iter().map(|(known, _)| known);
+            let folds = AggregateFn::ALL.into_iter().map(|(known, _)| known);
             let known = folds.chain(Function::ALL.into_iter().map(|(known, _)| known));
             let next = match nearest(name, known.clone()) {
                 Some(near) => format!("did you mean `{near}`?"),
                 None => format!("use one of {}", known.collect::<Vec<_>>().join(", ")),
             };
-            return Err(Fault::new(at, format!("unknown function `{name}`"), next));
+            return Err(FormulaError::new(
+                at,
+                format!("unknown function `{name}`"),
+                next,
+            ));
         };
         let given = self.list(")")?;
-        if given.len() > function.most() {
+        if given.len() > function.max_args() {
             let what = format!("too many arguments to `{name}`");
-            let next = format!("pass at most {}", function.most());
-            return Err(Fault::new(at, what, next));
+            let next = format!("pass at most {}", function.max_args());
+            return Err(FormulaError::new(at, what, next));
         }
         let expr = Expr::Call(function, given);
-        Ok(Part { at, expr })
+        Ok(ExprNode { at, expr })
     }
 
     /// A function of records, behind its name and the bracket.
-    fn records(&mut self, at: usize, name: &str, fold: Fold) -> Read {
+    fn records(&mut self, at: usize, name: &str, fold: AggregateFn) -> Read {
         if self.is_of_records {
             let next = "make it a separate condition, joined with `and`";
             let what = format!("`{name}` cannot be nested in a record filter");
-            return Err(Fault::new(at, what, next));
+            return Err(FormulaError::new(at, what, next));
         }
         let ahead = self.ahead;
         let named = match ahead.first().map(|found| &found.word) {
-            Some(Word::Name(named) | Word::Quoted(named)) => named.as_str(),
+            Some(FormulaToken::Name(named) | FormulaToken::Quoted(named)) => named.as_str(),
             _ => return Err(self.missing("a record type", "add one, such as `purchase`")),
         };
         self.pass();
         let (kind, field) = named.split_once('.').unwrap_or((named, ""));
         match (fold, field) {
-            (Fold::Count, "") => {}
-            (Fold::Count, _) => {
+            (AggregateFn::Count, "") => {}
+            (AggregateFn::Count, _) => {
                 let next =
                     format!("use `count({kind})` or `count({kind}, {field} is not missing)`");
-                return Err(Fault::new(
+                return Err(FormulaError::new(
                     at,
                     "`count` takes a record type, not a field",
                     next,
                 ));
             }
-            (Fold::Sum | Fold::First | Fold::Last, "") => {
+            (AggregateFn::Sum | AggregateFn::First | AggregateFn::Last, "") => {
                 let what = format!("`{name}` requires a record field");
                 let next = format!("add it after a dot, as in `{name}({kind}.price)`");
-                return Err(Fault::new(at, what, next));
+                return Err(FormulaError::new(at, what, next));
             }
-            (Fold::Sum | Fold::First | Fold::Last, _) => {}
+            (AggregateFn::Sum | AggregateFn::First | AggregateFn::Last, _) => {}
         }
         let only = if self.take_sign(",") {
             self.is_of_records = true;
@@ -535,7 +549,7 @@ impl Parser<'_> {
             None
         } else {
             let next = format!("use `{name}({named}, CONDITION)`");
-            return Err(Fault::new(
+            return Err(FormulaError::new(
                 self.at(),
                 "expected a comma before the record filter",
                 next,
@@ -544,12 +558,12 @@ impl Parser<'_> {
         self.close(")")?;
         self.repeated += ahead.len() - self.ahead.len();
         let (kind, field) = (kind.to_owned(), field.to_owned());
-        let expr = Expr::Records(Box::new(Records {
+        let expr = Expr::Records(Box::new(AggregateExpr {
             fold,
             kind,
             field,
             only,
         }));
-        Ok(Part { at, expr })
+        Ok(ExprNode { at, expr })
     }
 }

@@ -23,23 +23,23 @@ struct Made {
     records: BTreeMap<String, Vec<Made>>,
 }
 
-impl Source for Made {
+impl FormulaSource for Made {
     fn field(&self, name: &str) -> Value<'_> {
         let value = self.fields.get(name);
         value.map_or(Value::Missing, |value| value.borrowed())
     }
 
-    fn happened(&self) -> Option<Date> {
+    fn occurred_at(&self) -> Option<Date> {
         self.happened
     }
 
-    fn each(&self, kind: &str, most: usize, take: &mut dyn FnMut(&dyn Source)) {
+    fn for_each_record(&self, kind: &str, most: usize, take: &mut dyn FnMut(&dyn FormulaSource)) {
         let records = self.records.get(kind).into_iter().flatten();
         records.take(most).for_each(|record| take(record));
     }
 }
 
-impl Names for Made {
+impl FormulaSchema for Made {
     fn fields(&self, kind: Option<&str>) -> Option<BTreeMap<String, Type>> {
         match kind {
             None => Some(self.types.clone()),
@@ -52,8 +52,8 @@ impl Names for Made {
     }
 }
 
-fn clock() -> Clock<'static> {
-    Clock::utc(NOW)
+fn clock() -> ZonedClock<'static> {
+    ZonedClock::utc(NOW)
 }
 
 fn formula(text: &str) -> Formula {
@@ -68,7 +68,7 @@ fn literal(text: &str) -> Value<'static> {
             let texts = text.split(", ").map(|one| one.trim_matches('"').to_owned());
             Value::Texts(Cow::Owned(texts.collect()))
         }
-        _ => formula(text).value(&Made::default(), &clock()).into_owned(),
+        _ => formula(text).eval(&Made::default(), &clock()).into_owned(),
     }
 }
 
@@ -178,9 +178,13 @@ static CUSTOMER: LazyLock<Made> = LazyLock::new(|| {
 fn examples_of_the_page_are_true() {
     for [text, answer] in rows(["Formula", "For this customer"]) {
         let formula = formula(text);
-        assert_eq!(formula.check(&*CUSTOMER), Vec::<Fault>::new(), "{text}");
-        let value = formula.value(&*CUSTOMER, &clock());
-        assert_eq!(value.shown(&clock()), answer, "{text}");
+        assert_eq!(
+            formula.check(&*CUSTOMER),
+            Vec::<FormulaError>::new(),
+            "{text}"
+        );
+        let value = formula.eval(&*CUSTOMER, &clock());
+        assert_eq!(value.display(&clock()), answer, "{text}");
     }
 }
 
@@ -254,7 +258,7 @@ fn other_ways_to_write_the_same_are_understood() {
         "now > today - 1 day and now == today",
         "tags == \"pets\" or tags contains \"PETS\"",
     ] {
-        assert!(formula(text).holds(&*CUSTOMER, &clock()), "{text}");
+        assert!(formula(text).matches(&*CUSTOMER, &clock()), "{text}");
     }
 }
 
@@ -278,11 +282,7 @@ fn what_cannot_be_worked_out_is_missing() {
         "if missing_condition then 1 else nothing",
     ] {
         let formula = formula(text);
-        assert_eq!(
-            formula.value(&*CUSTOMER, &clock()),
-            Value::Missing,
-            "{text}"
-        );
+        assert_eq!(formula.eval(&*CUSTOMER, &clock()), Value::Missing, "{text}");
     }
     for text in [
         "name == 5",
@@ -291,7 +291,7 @@ fn what_cannot_be_worked_out_is_missing() {
         "nothing",
         "not 1 / 0 != 1 and nothing",
     ] {
-        assert!(!formula(text).holds(&*CUSTOMER, &clock()), "{text}");
+        assert!(!formula(text).matches(&*CUSTOMER, &clock()), "{text}");
     }
 }
 
@@ -421,7 +421,7 @@ fn messages_stay_short_however_long_the_formula_is() {
 #[test]
 fn a_time_lies_in_the_day_of_the_companys_clock() {
     let offsets = [(TimeMs(0), 10 * 3_600)];
-    let ahead = Clock {
+    let ahead = ZonedClock {
         now: NOW,
         offsets: &offsets,
     };
@@ -430,8 +430,8 @@ fn a_time_lies_in_the_day_of_the_companys_clock() {
         .fields
         .insert("seen".to_owned(), Value::Date(Date::Time(NOW)));
     let seen = formula("seen == 2026-09-22 and days_since(seen) == 0 and seen <= now");
-    assert!(seen.holds(&customer, &ahead));
-    assert!(!seen.holds(&customer, &clock()));
+    assert!(seen.matches(&customer, &ahead));
+    assert!(!seen.matches(&customer, &clock()));
 }
 
 /// A dealer with purchases without end; counts how many were shown.
@@ -440,16 +440,16 @@ struct Dealer {
     shown: Cell<usize>,
 }
 
-impl Source for Dealer {
+impl FormulaSource for Dealer {
     fn field(&self, _name: &str) -> Value<'_> {
-        Value::Number(Number::whole(1))
+        Value::Number(Number::from_int(1))
     }
 
-    fn happened(&self) -> Option<Date> {
+    fn occurred_at(&self) -> Option<Date> {
         None
     }
 
-    fn each(&self, _kind: &str, most: usize, take: &mut dyn FnMut(&dyn Source)) {
+    fn for_each_record(&self, _kind: &str, most: usize, take: &mut dyn FnMut(&dyn FormulaSource)) {
         self.shown.set(self.shown.get() + most);
         (0..most).for_each(|_| take(self));
     }
@@ -467,7 +467,7 @@ fn a_formula_ends_however_many_records_there_are() {
         (many.as_str(), 10_000),
     ] {
         let (formula, dealer) = (formula(text), Dealer::default());
-        let value = formula.value(&dealer, &clock());
+        let value = formula.eval(&dealer, &clock());
         let most = limits::FORMULA_STEPS;
         let Value::Number(Number(millionths)) = value else {
             panic!("{text} is {value:?}");
@@ -487,7 +487,7 @@ fn a_formula_is_kept_as_its_text() {
     }
     let unread = decode::<Formula>(&encode("")).expect("any text is read");
     assert_eq!(unread, Formula::default());
-    assert!(!unread.holds(&*CUSTOMER, &clock()));
+    assert!(!unread.matches(&*CUSTOMER, &clock()));
 }
 
 /// Words of which many rows make a formula.
@@ -583,9 +583,9 @@ fn try_all(text: &str) -> Result<(), TestCaseError> {
         return Ok(());
     };
     formula.check_condition(customer);
-    let value = formula.value(customer, &clock());
+    let value = formula.eval(customer, &clock());
     prop_assert_eq!(
-        formula.holds(customer, &clock()),
+        formula.matches(customer, &clock()),
         value == Value::YesNo(true)
     );
     let reasons = formula.explain(customer, &clock());
@@ -599,7 +599,7 @@ fn try_all(text: &str) -> Result<(), TestCaseError> {
     let again = Formula::parse(&shown);
     let again = again.map_err(|fault| TestCaseError::fail(format!("{shown}: {fault}")))?;
     prop_assert_eq!(again.root.to_string(), shown);
-    prop_assert_eq!(again.value(customer, &clock()), value);
+    prop_assert_eq!(again.eval(customer, &clock()), value);
     Ok(())
 }
 

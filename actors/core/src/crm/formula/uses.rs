@@ -2,20 +2,20 @@
 
 use std::collections::BTreeSet;
 
-use super::ast::{Expr, Part};
+use super::ast::{Expr, ExprNode};
 
 /// The names that a formula uses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Uses<'f> {
+pub struct FormulaRefs<'f> {
     /// Fields of the customer.
     pub fields: BTreeSet<&'f str>,
     /// Kinds of records, each with a field of them. The field is empty where records are counted.
     pub records: BTreeSet<(&'f str, &'f str)>,
 }
 
-impl<'f> Uses<'f> {
+impl<'f> FormulaRefs<'f> {
     /// Adds the names in a part. `kind` is that of the records for which the part is a condition, if it is one.
-    pub(super) fn add(&mut self, part: &'f Part, kind: Option<&'f str>) {
+    pub(super) fn add(&mut self, part: &'f ExprNode, kind: Option<&'f str>) {
         match &part.expr {
             Expr::Known(_) | Expr::Today | Expr::Now => {}
             Expr::Age => self.field("age", kind),

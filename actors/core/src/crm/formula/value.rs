@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-use super::date::{Clock, Date, Span};
+use super::date::{Date, Span, ZonedClock};
 use super::number::Number;
 use crate::limits;
 
@@ -60,7 +60,7 @@ impl Value<'_> {
     }
 
     /// The same, or `Missing` if it is an empty text or no text at all.
-    pub(super) fn if_any(self) -> Self {
+    pub(super) fn empty_as_missing(self) -> Self {
         let is_empty = match &self {
             Self::Text(text) => text.is_empty(),
             Self::Texts(texts) => texts.is_empty(),
@@ -77,7 +77,7 @@ impl Value<'_> {
     }
 
     /// Which of two values is smaller; `None` if they cannot be compared.
-    pub(super) fn order(&self, other: &Value<'_>, clock: &Clock<'_>) -> Option<Ordering> {
+    pub(super) fn compare(&self, other: &Value<'_>, clock: &ZonedClock<'_>) -> Option<Ordering> {
         match (self, other) {
             (Self::YesNo(left), Value::YesNo(right)) => Some(left.cmp(right)),
             (Self::Number(left), Value::Number(right)) => Some(left.cmp(right)),
@@ -85,8 +85,8 @@ impl Value<'_> {
                 let small = |letter: u8| letter.to_ascii_lowercase();
                 Some(left.bytes().map(small).cmp(right.bytes().map(small)))
             }
-            (Self::Date(left), Value::Date(right)) => Some(clock.order(*left, *right)),
-            (Self::Span(left), Value::Span(right)) => Some(clock.order_spans(*left, *right)),
+            (Self::Date(left), Value::Date(right)) => Some(clock.compare_dates(*left, *right)),
+            (Self::Span(left), Value::Span(right)) => Some(clock.compare_spans(*left, *right)),
             (
                 Self::Missing
                 | Self::YesNo(_)
@@ -110,7 +110,7 @@ impl Value<'_> {
     }
 
     /// True if a text, or one of several, begins with `start`.
-    pub(super) fn begins_with(&self, start: &Value<'_>) -> bool {
+    pub(super) fn starts_with(&self, start: &Value<'_>) -> bool {
         let begins = |text: &str, start: &str| text.starts_with(start);
         self.has(start, begins, begins)
     }
@@ -139,18 +139,18 @@ impl Value<'_> {
     }
 
     /// The value as explanations and formulas write it. Long texts are cut.
-    pub fn shown(&self, clock: &Clock<'_>) -> String {
+    pub fn display(&self, clock: &ZonedClock<'_>) -> String {
         match self {
             Self::Missing => String::from("missing"),
             Self::YesNo(is_so) => String::from(if *is_so { "yes" } else { "no" }),
             Self::Number(number) => number.to_string(),
-            Self::Text(text) => quoted(&cut(text)),
+            Self::Text(text) => quoted(&truncate(text)),
             Self::Texts(texts) => {
                 let texts: Vec<String> = texts.iter().map(|text| quoted(text)).collect();
-                cut(&texts.join(", "))
+                truncate(&texts.join(", "))
             }
-            Self::Date(date) => clock.date_text(*date),
-            Self::Span(span) => clock.span_text(*span),
+            Self::Date(date) => clock.format_date(*date),
+            Self::Span(span) => clock.format_span(*span),
         }
     }
 }
@@ -165,7 +165,7 @@ pub(super) fn quoted(text: &str) -> String {
 }
 
 /// The beginning of a text, in one line.
-pub(super) fn cut(text: &str) -> String {
+pub(super) fn truncate(text: &str) -> String {
     let in_line = |letter: char| if letter.is_control() { ' ' } else { letter };
     let letters = text.chars().take(limits::FORMULA_SHOWN);
     let mut shown: String = letters.map(in_line).collect();

@@ -6,36 +6,37 @@
 use crate::call::Caller;
 use crate::crm::case::{CaseChange, CaseEdit, read_case};
 use crate::crm::customer::read_customer;
-use crate::crm::rules::customers::attach;
+use crate::crm::rules::customers::set_call_customer;
 use crate::ids::{AgentId, CaseId, TenantId};
 use crate::number::E164;
 use crate::operations::event::Value;
-use crate::pbx::rules::station::no_agent;
+use crate::pbx::rules::station::unknown_agent;
 use crate::ports::Rows;
-use crate::state::command::{Dial, Refusal, Reply};
-use crate::state::{Of, State};
+use crate::state::command::{Dial, Rejection, Reply};
+use crate::state::{State, TenantKey};
 
 impl State {
     /// Begins a call of an agent to the customer of a case.
     pub(crate) fn call_for_case(
         &mut self,
         rows: &mut dyn Rows,
-        key: &Of<AgentId>,
+        key: &TenantKey<AgentId>,
         id: CaseId,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         self.check_signed_in(key)?;
         let (tenant, agent) = key;
-        let row = self.agents.get(key).ok_or_else(|| no_agent(key))?;
+        let row = self.agents.get(key).ok_or_else(|| unknown_agent(key))?;
         let answers = !row.seated_by_other;
         let extension = row.extension.clone().ok_or_else(|| {
             let what = format!("agent {agent} works at no extension, which is needed to call");
-            Refusal::Conflict(what)
+            Rejection::Conflict(what)
         })?;
         // The key was pressed twice, or a request was sent again.
         if self.has_other_call(&(tenant.clone(), extension.clone()), None) {
-            return Err(Refusal::Conflict(format!("agent {agent} has a call")));
+            return Err(Rejection::Conflict(format!("agent {agent} has a call")));
         }
-        let case = read_case(rows, tenant, id).ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let case =
+            read_case(rows, tenant, id).ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let customer = case.content.customer.as_ref();
         let customer = customer.and_then(|customer| read_customer(rows, tenant, customer));
         let main = customer
@@ -43,7 +44,7 @@ impl State {
             .and_then(|customer| customer.profile.numbers.first().copied());
         let number = case.content.number.or(main).ok_or_else(|| {
             let what = format!("no number is known of the customer who waits for {id}");
-            Refusal::Conflict(what)
+            Rejection::Conflict(what)
         })?;
         let wish = Dial {
             to: self.way_outside(tenant, number)?,
@@ -54,7 +55,7 @@ impl State {
             says: None,
             data: Default::default(),
         };
-        let (call, leg) = self.begin_dial(rows, tenant.clone(), wish, self.anchor())?;
+        let (call, leg) = self.begin_dial(rows, tenant.clone(), wish, self.pick_anchor())?;
         let site = self.site(tenant).cloned();
         let known = self.calls.get(&call).and_then(|row| row.customer.clone());
         if let Some(customer) = customer.as_ref().map(|one| &one.profile.id)
@@ -66,7 +67,7 @@ impl State {
         if let Some((row, site)) = self.calls.get_mut(&call).zip(site) {
             // Others may have the same number.
             if let Some(customer) = &customer {
-                attach(row, &site, customer);
+                set_call_customer(row, &site, customer);
             }
             let client = case.content.client.as_ref();
             if let Some(client) = client.filter(|client| site.clients.contains_key(*client)) {
@@ -87,7 +88,7 @@ impl State {
     }
 
     /// The number as a phone of the house dials it.
-    fn way_outside(&self, tenant: &TenantId, number: E164) -> Result<String, Refusal> {
+    fn way_outside(&self, tenant: &TenantId, number: E164) -> Result<String, Rejection> {
         let party = Caller {
             number: number.to_string(),
             display: String::new(),
@@ -96,10 +97,10 @@ impl State {
             e164: Some(number),
             hidden: false,
         };
-        let way = self.dialled_back(tenant, &party);
+        let way = self.callback_dial_string(tenant, &party);
         way.ok_or_else(|| {
             let what = format!("no route of the site leads to {number}, or it is closed");
-            Refusal::Conflict(what)
+            Rejection::Conflict(what)
         })
     }
 }

@@ -6,7 +6,7 @@
 
 use crate::crm::case::{Case, CaseOwner};
 use crate::limits;
-use crate::outbound::task::{NewTask, Task, keys, tasks_at};
+use crate::outbound::task::{NewTask, Task, keys, tasks_by_index};
 use crate::ports::Rows;
 use crate::state::State;
 
@@ -33,7 +33,12 @@ impl State {
     }
 
     /// Brings the task of a case in line with the case, which is new or has changed.
-    pub(crate) fn follow_case(&mut self, rows: &mut dyn Rows, before: Option<&Case>, after: &Case) {
+    pub(crate) fn sync_case_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        before: Option<&Case>,
+        after: &Case,
+    ) {
         let old = before.and_then(|before| self.promised_call(before));
         let new = self.promised_call(after);
         let is_closed = before.is_some_and(Case::is_open) && !after.is_open();
@@ -57,12 +62,12 @@ impl State {
     }
 
     /// True if another task stands for the next call that was promised for the case of this one.
-    pub(crate) fn is_promised_again(&self, rows: &dyn Rows, task: &Task) -> bool {
+    pub(crate) fn has_other_case_task(&self, rows: &dyn Rows, task: &Task) -> bool {
         let Some(case) = task.case else {
             return false;
         };
-        let list = keys::of_case(&task.tenant, case);
-        let all = tasks_at(rows, &task.tenant, (&list, None), limits::TASKS_OF_ONE);
+        let list = keys::by_case(&task.tenant, case);
+        let all = tasks_by_index(rows, &task.tenant, (&list, None), limits::TASKS_OF_ONE);
         let mut others = all.iter().filter(|other| other.id != task.id);
         others.any(|other| other.state.is_open())
     }

@@ -6,29 +6,29 @@
 
 use std::collections::BTreeSet;
 
-use super::cases::first_owner;
+use super::cases::initial_owner;
 use crate::crm::case::{
-    Case, CaseChange, CaseEdit, CaseList, CaseOwner, CaseSpec, NewCase, Search, cases_of_call,
+    Case, CaseChange, CaseEdit, CaseList, CaseOwner, CaseSearch, CaseSpec, NewCase, cases_of_call,
     due_cases, find_cases, read_case,
 };
 use crate::crm::customer::read_customer;
-use crate::crm::{HistoryOf, WrittenBy};
-use crate::desktop::session::TalkDraft;
+use crate::crm::{HistorySubject, WrittenBy};
+use crate::desktop::session::WrapUpDraft;
 use crate::ids::{AgentId, CallId, CaseId, CustomerId, KindName, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::ports::{Rows, RowsRead};
 use crate::site::Site;
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, State, TenantKey};
 use crate::time::TimeMs;
 
 /// Cases that the command being applied has to look at.
 #[derive(Debug, Default)]
-pub(crate) struct CasesNoted {
+pub(crate) struct PendingCaseWork {
     /// Kinds of which the date of a case has come.
-    pub(crate) due: BTreeSet<Of<KindName>>,
+    pub(crate) due: BTreeSet<TenantKey<KindName>>,
     /// Owners who have left the site.
-    pub(crate) left: BTreeSet<Of<CaseOwner>>,
+    pub(crate) left: BTreeSet<TenantKey<CaseOwner>>,
     /// Outcomes that open a case: the call, the agent, and the kind.
     pub(crate) wanted: Vec<(TenantId, CallId, Option<AgentId>, KindName)>,
     /// Calls whose customer has become known.
@@ -36,14 +36,14 @@ pub(crate) struct CasesNoted {
     /// Cases for which an agent has talked with the customer, and when that call began.
     pub(crate) called: Vec<(TenantId, CaseId, TimeMs)>,
     /// Agents who have begun to write about a talk, and may have left it.
-    pub(crate) drafts: BTreeSet<Of<AgentId>>,
+    pub(crate) drafts: BTreeSet<TenantKey<AgentId>>,
     /// Agents who have left the site, with what they had begun to write.
-    pub(crate) left_behind: Vec<(Of<AgentId>, Box<TalkDraft>)>,
+    pub(crate) left_behind: Vec<(TenantKey<AgentId>, Box<WrapUpDraft>)>,
 }
 
 impl State {
     /// Notes that the customer of a call has become known.
-    pub(crate) fn introduce_to_cases(
+    pub(crate) fn link_cases_to_customer(
         &mut self,
         tenant: &TenantId,
         call: CallId,
@@ -54,7 +54,7 @@ impl State {
     }
 
     /// Notes the owners that leave with another site.
-    pub(crate) fn site_owners(&mut self, before: Option<&Site>, site: &Site) {
+    pub(crate) fn reconcile_case_owners(&mut self, before: Option<&Site>, site: &Site) {
         let Some(before) = before else {
             return;
         };
@@ -69,7 +69,7 @@ impl State {
     }
 
     /// Does what the command has left to be done about cases.
-    pub(crate) fn look_at_cases(&mut self, rows: &mut dyn Rows) {
+    pub(crate) fn process_pending_cases(&mut self, rows: &mut dyn Rows) {
         let noted = std::mem::take(&mut self.batch.cases);
         for (tenant, case, since) in noted.called {
             self.customer_called(rows, &tenant, (case, since));
@@ -155,7 +155,7 @@ impl State {
         let new = NewCase {
             call: Some(call),
             agent,
-            ..NewCase::of(kind)
+            ..NewCase::new(kind)
         };
         self.write_following(rows, tenant, CaseChange::Open(new), by);
     }
@@ -169,7 +169,7 @@ impl State {
         call: CallId,
         kind: &KindName,
     ) -> Option<Case> {
-        let facts = self.facts_of_call(rows, tenant, call).ok()?;
+        let facts = self.case_call_context(rows, tenant, call).ok()?;
         let customer = facts
             .customer
             .and_then(|id| read_customer(rows, tenant, &id));
@@ -178,12 +178,12 @@ impl State {
             None => CaseList::Number(facts.number.filter(|_| facts.is_proven)?),
         };
         let client = facts.client.or_else(|| customer?.profile.client);
-        let search = Search {
+        let search = CaseSearch {
             lists: vec![list],
             is_over: Some(false),
             most: limits::CASES_OF_CALLER,
             look_at: limits::CASES_OF_CALLER,
-            ..Search::default()
+            ..CaseSearch::default()
         };
         let is_same = |case: &Case| case.content.kind == *kind && case.content.client == client;
         let found = find_cases(rows, tenant, &search, is_same).cases;
@@ -196,36 +196,36 @@ impl State {
         let Some(site) = site.filter(|site| !site.has_owner(&owner)) else {
             return;
         };
-        let search = Search {
+        let search = CaseSearch {
             lists: vec![CaseList::Owner(Some(owner.clone()))],
             is_over: Some(false),
             most: limits::CASES_AT_ONCE,
             look_at: usize::MAX,
-            ..Search::default()
+            ..CaseSearch::default()
         };
         let found = find_cases(rows, tenant, &search, |_| true);
         for before in found.cases {
             let unknown = CaseSpec::default();
             let spec = site.case_kind(&before.content.kind).unwrap_or(&unknown);
             let mut after = before.clone();
-            after.content.owner = first_owner(&site, spec, None, before.queue.as_ref());
+            after.content.owner = initial_owner(&site, spec, None, before.queue.as_ref());
             after.version += 1;
             after.updated_at = self.meta.now;
             after.written_by = self.written_by();
-            let of = HistoryOf::Case(before.id);
-            self.keep_version(rows, tenant, &of, (&before).into());
+            let of = HistorySubject::Case(before.id);
+            self.archive_version(rows, tenant, &of, (&before).into());
             self.replace_case(rows, Some(&before), Some(&after));
-            self.touch_customer_of(&after);
+            self.mark_case_customer_dirty(&after);
             let fields = [
                 ("from", Value::from(owner.to_string())),
                 ("why", "the owner has left the site".into()),
             ];
             self.case_event("case.assigned", &after, fields);
-            self.follow_case(rows, Some(&before), &after);
+            self.sync_case_task(rows, Some(&before), &after);
         }
         if found.next.is_some() {
             let deadline = Deadline::CasesOf(tenant.clone(), owner);
-            self.at(self.meta.now, deadline);
+            self.set_deadline(self.meta.now, deadline);
         }
     }
 
@@ -262,12 +262,12 @@ impl State {
         let Some(site) = site else {
             return 0;
         };
-        let search = Search {
+        let search = CaseSearch {
             lists: vec![CaseList::Customer(customer.clone())],
             is_over: Some(false),
             most: limits::CASES_OF_CALLER,
             look_at: limits::CASES_OF_CALLER,
-            ..Search::default()
+            ..CaseSearch::default()
         };
         let found = find_cases(rows, tenant, &search, |_| true);
         let kinds = found.cases.iter().map(|case| &case.content.kind);
@@ -309,12 +309,12 @@ fn cases_of_numbers(
         return Vec::new();
     };
     let numbers = customer.profile.numbers.iter().copied();
-    let search = Search {
+    let search = CaseSearch {
         lists: numbers.map(CaseList::Number).collect(),
         most: limits::CASES_OF_CALLER,
         look_at: limits::CASES_OF_CALLER,
-        ..Search::default()
+        ..CaseSearch::default()
     };
-    let is_theirs = |case: &Case| customer.is_known_to(case.content.client.as_ref());
+    let is_theirs = |case: &Case| customer.is_visible_to(case.content.client.as_ref());
     find_cases(rows, tenant, &search, is_theirs).cases
 }

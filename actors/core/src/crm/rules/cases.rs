@@ -4,16 +4,16 @@
 //! nothing. Invariants: each case has the rows that [`index_rows`] names, and the sum of its kind counts it; a
 //! deadline stands at the first date of each kind.
 
-use crate::call::cdr::record_of;
+use crate::call::cdr::read_cdr;
 use crate::crm::case::{
-    Case, CaseChange, CaseContent, CaseEdit, CaseList, CaseNote, CaseOwner, CaseSpec, CaseState,
-    CaseStep, NOBODY, NewCase, Search, StepTo, Term, case_key, find_cases, first_due, index_rows,
-    next_timer, read_case,
+    Case, CaseChange, CaseContent, CaseEdit, CaseList, CaseNote, CaseOwner, CaseSearch, CaseSpec,
+    CaseState, CaseStep, CaseStepTarget, NOBODY, NewCase, SlaDuration, case_key, find_cases,
+    first_due, index_rows, next_timer, read_case,
 };
 use crate::crm::case_sum::CaseSumRow;
 use crate::crm::customer::read_customer;
-use crate::crm::merge::present_id;
-use crate::crm::{Customer, Direction, HistoryOf, WrittenBy, field};
+use crate::crm::merge::canonical_id;
+use crate::crm::{Customer, Direction, HistorySubject, WrittenBy, field};
 use crate::desktop::rules::outcomes::check_text;
 use crate::ids::{AgentId, CallId, CaseId, ClientName, CustomerId, HoursName, QueueName, TenantId};
 use crate::limits;
@@ -22,20 +22,20 @@ use crate::operations::event::Value;
 use crate::outbound::task::Task;
 use crate::ports::{Rows, Table};
 use crate::site::Site;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::state::{Deadline, State};
 use crate::time::TimeMs;
 
 /// A case as it will be, with the one that it replaces. Nothing refuses it any more.
-pub(crate) struct Planned {
+pub(crate) struct PlannedCase {
     before: Option<Case>,
     after: Case,
 }
 
-impl Planned {
+impl PlannedCase {
     /// Makes one note of the new one and one that it goes on with: notes are saved while they are typed, and sent again
     /// if no answer comes. The other one was written since this time, by the same writer or by this agent.
-    pub(crate) fn join_note(&mut self, since: TimeMs, agent: Option<&AgentId>) {
+    pub(crate) fn merge_note(&mut self, since: TimeMs, agent: Option<&AgentId>) {
         let known = self.before.as_ref().map_or(0, |before| before.notes.len());
         if self.after.notes.len() <= known {
             return;
@@ -59,7 +59,7 @@ impl Planned {
 
 /// The facts of a call that its cases take over, or the lead that an agent writes down.
 #[derive(Default)]
-pub(crate) struct OfCall {
+pub(crate) struct CaseCallContext {
     pub(crate) customer: Option<CustomerId>,
     pub(crate) number: Option<E164>,
     pub(crate) client: Option<ClientName>,
@@ -69,9 +69,9 @@ pub(crate) struct OfCall {
 }
 
 /// Refuses a date that is over already.
-fn ahead(what: &str, date: Option<TimeMs>, now: TimeMs) -> Result<(), Refusal> {
+fn ahead(what: &str, date: Option<TimeMs>, now: TimeMs) -> Result<(), Rejection> {
     if date.is_some_and(|date| date <= now) {
-        return Err(Refusal::Conflict(format!("{what} is over already")));
+        return Err(Rejection::Conflict(format!("{what} is over already")));
     }
     Ok(())
 }
@@ -83,7 +83,7 @@ impl State {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         change: CaseChange,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         let planned = self.plan_case(rows, tenant, change)?;
         let (id, version) = self.write_case(rows, planned, self.written_by());
         Ok(Reply::Case { id, version })
@@ -95,25 +95,25 @@ impl State {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         id: CaseId,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         let known = read_case(rows, tenant, id);
-        let known = known.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let known = known.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         self.remove_case(rows, &known);
-        self.touch_customer_of(&known);
+        self.mark_case_customer_dirty(&known);
         Ok(Reply::Done)
     }
 
     /// The customer for whom a case is may belong to other segments now.
-    pub(crate) fn touch_customer_of(&mut self, case: &Case) {
+    pub(crate) fn mark_case_customer_dirty(&mut self, case: &Case) {
         if let Some(customer) = &case.content.customer {
-            self.touch(&case.tenant, customer);
+            self.mark_customer_dirty(&case.tenant, customer);
         }
     }
 
     pub(crate) fn remove_case(&mut self, rows: &mut dyn Rows, case: &Case) {
         let why = (case.id, "the case was deleted");
         self.end_tasks_of_case(rows, &case.tenant, why);
-        self.forget_versions(rows, &case.tenant, &HistoryOf::Case(case.id));
+        self.delete_versions(rows, &case.tenant, &HistorySubject::Case(case.id));
         self.replace_case(rows, Some(case), None);
         self.case_event("case.deleted", case, []);
     }
@@ -125,12 +125,12 @@ impl State {
         tenant: &TenantId,
         customer: &CustomerId,
     ) -> bool {
-        let search = Search {
+        let search = CaseSearch {
             lists: vec![CaseList::Customer(customer.clone())],
             most: limits::RECORDS_REMOVED,
             // A row that leads nowhere would otherwise be found again and again.
             look_at: usize::MAX,
-            ..Search::default()
+            ..CaseSearch::default()
         };
         let found = find_cases(rows, tenant, &search, |_| true);
         for case in &found.cases {
@@ -145,22 +145,27 @@ impl State {
         rows: &dyn Rows,
         tenant: &TenantId,
         change: CaseChange,
-    ) -> Result<Planned, Refusal> {
+    ) -> Result<PlannedCase, Rejection> {
         let site = self.site(tenant);
-        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
         match change {
             CaseChange::Open(new) => self.plan_new(rows, site, new),
             CaseChange::Edit(edit) => self.plan_edit(rows, site, edit),
         }
     }
 
-    fn plan_new(&self, rows: &dyn Rows, site: &Site, new: NewCase) -> Result<Planned, Refusal> {
+    fn plan_new(
+        &self,
+        rows: &dyn Rows,
+        site: &Site,
+        new: NewCase,
+    ) -> Result<PlannedCase, Rejection> {
         let (now, tenant) = (self.meta.now, &site.tenant);
         let spec = site.case_kind(&new.kind);
-        let spec = spec.ok_or_else(|| Refusal::NotFound(format!("kind of case {}", new.kind)))?;
+        let spec = spec.ok_or_else(|| Rejection::NotFound(format!("kind of case {}", new.kind)))?;
         let of_call = match new.call {
-            Some(call) => self.facts_of_call(rows, tenant, call)?,
-            None => OfCall::default(),
+            Some(call) => self.case_call_context(rows, tenant, call)?,
+            None => CaseCallContext::default(),
         };
         let customer = match &new.customer {
             Some(id) => Some(known_customer(rows, tenant, id)?),
@@ -172,7 +177,7 @@ impl State {
         let of_customer = customer.as_ref().and_then(|one| one.profile.client.clone());
         let unknown = |client: &&ClientName| !site.clients.contains_key(*client);
         if let Some(client) = new.client.as_ref().filter(unknown) {
-            return Err(Refusal::NotFound(format!("client {client}")));
+            return Err(Rejection::NotFound(format!("client {client}")));
         }
         // That of the call or customer may have left the site since. The case is not lost with it.
         let client = new.client.or(of_call.client).or(of_customer);
@@ -185,7 +190,7 @@ impl State {
                 .and_then(|(call, client)| {
                     self.owner_within_client(rows, (site, spec), (call, new.agent.as_ref()), client)
                 })
-                .or_else(|| first_owner(site, spec, new.agent.as_ref(), of_call.queue.as_ref())),
+                .or_else(|| initial_owner(site, spec, new.agent.as_ref(), of_call.queue.as_ref())),
         };
         ahead("the date", new.due, now)?;
         ahead("the time of the call back", new.call_back, now)?;
@@ -203,8 +208,8 @@ impl State {
             number: new.number.or(of_call.number),
             fields: new.fields,
         };
-        content.check().map_err(Refusal::Conflict)?;
-        field::check(&spec.fields, None, &content.fields).map_err(Refusal::Conflict)?;
+        content.check().map_err(Rejection::Conflict)?;
+        field::check_values(&spec.fields, None, &content.fields).map_err(Rejection::Conflict)?;
         let mut case = Case {
             id: CaseId::default(),
             tenant: tenant.clone(),
@@ -225,19 +230,24 @@ impl State {
         };
         remind(&mut case, spec, now);
         self.add_note(&mut case, new.note)?;
-        Ok(Planned {
+        Ok(PlannedCase {
             before: None,
             after: case,
         })
     }
 
-    fn plan_edit(&self, rows: &dyn Rows, site: &Site, edit: CaseEdit) -> Result<Planned, Refusal> {
+    fn plan_edit(
+        &self,
+        rows: &dyn Rows,
+        site: &Site,
+        edit: CaseEdit,
+    ) -> Result<PlannedCase, Rejection> {
         let (now, tenant, id) = (self.meta.now, &site.tenant, edit.case);
         let before = read_case(rows, tenant, id);
-        let before = before.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let before = before.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let version = before.version;
         if edit.expected.is_some_and(|expected| expected != version) {
-            return Err(Refusal::Conflict(format!("{id} is at version {version}")));
+            return Err(Rejection::Conflict(format!("{id} is at version {version}")));
         }
         // A kind that has left the site has no rules any more.
         let unknown = CaseSpec::default();
@@ -251,7 +261,7 @@ impl State {
         let has_dates = edit.due.is_some() || calls_back || edit.step.is_some();
         if has_dates && !case.is_open() {
             let what = format!("{id} is closed: open it again first");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         if let Some(to) = edit.step {
             let step = step_to(spec, &case, to)?;
@@ -284,15 +294,15 @@ impl State {
         }
         case.content.fields.extend(edit.fields);
         case.content.fields.retain(|_, text| !text.is_empty());
-        case.content.check().map_err(Refusal::Conflict)?;
+        case.content.check().map_err(Rejection::Conflict)?;
         let fields = (&before.content.fields, &case.content.fields);
-        field::check(&spec.fields, Some(fields.0), fields.1).map_err(Refusal::Conflict)?;
+        field::check_values(&spec.fields, Some(fields.0), fields.1).map_err(Rejection::Conflict)?;
         if let Some(call) = edit.call {
-            self.knows_call(rows, tenant, call)?;
+            self.check_call_exists(rows, tenant, call)?;
             case.add_call(call);
         }
         self.add_note(&mut case, edit.note)?;
-        Ok(Planned {
+        Ok(PlannedCase {
             before: Some(before),
             after: case,
         })
@@ -313,13 +323,13 @@ impl State {
                 .get(*id)
                 .is_some_and(|one| one.queues.is_empty() || one.queues.iter().any(serves))
         });
-        let cdr = self.ended_call(rows, call);
+        let cdr = self.ended_call_cdr(rows, call);
         let attribution = match &cdr {
             Some(cdr) => cdr.attribution(),
             None => self.calls.get(&call)?.attribution(),
         };
         let queue = attribution.queues().find(|queue| serves(queue));
-        first_owner(site, spec, agent, queue)
+        initial_owner(site, spec, agent, queue)
     }
 
     /// Gives a case another state. One that is opened again has dates as a new one, unless its own are still to
@@ -338,7 +348,7 @@ impl State {
                 case.told_to = now;
                 let owner = case.content.owner.take();
                 let owner = owner.filter(|owner| site.has_owner(owner));
-                let other = || first_owner(site, spec, None, case.queue.as_ref());
+                let other = || initial_owner(site, spec, None, case.queue.as_ref());
                 case.content.owner = owner.or_else(other);
                 if case.content.due.is_none_or(|due| due <= now) {
                     case.content.due = self.term_end(site, spec, spec.due);
@@ -352,7 +362,7 @@ impl State {
     }
 
     /// When a term of a kind of case is over that begins now.
-    fn term_end(&self, site: &Site, spec: &CaseSpec, term: Option<Term>) -> Option<TimeMs> {
+    fn term_end(&self, site: &Site, spec: &CaseSpec, term: Option<SlaDuration>) -> Option<TimeMs> {
         let now = self.meta.now;
         let key = |hours: &HoursName| (site.tenant.clone(), hours.clone());
         let hours = spec
@@ -360,11 +370,11 @@ impl State {
             .as_ref()
             .and_then(|one| self.hours.get(&key(one)));
         let open = hours.map(|hours| &hours.times);
-        Some(term?.end(now, open, &site.clock(now)))
+        Some(term?.deadline(now, open, &site.clock(now)))
     }
 
     /// Adds a note, unless it is empty.
-    fn add_note(&self, case: &mut Case, text: String) -> Result<(), Refusal> {
+    fn add_note(&self, case: &mut Case, text: String) -> Result<(), Rejection> {
         if text.trim().is_empty() {
             return Ok(());
         }
@@ -372,7 +382,7 @@ impl State {
         let bytes: usize = case.notes.iter().map(|note| note.text.len()).sum();
         if bytes + text.len() > limits::CASE_NOTES_BYTES {
             let what = "the notes of this case are full: open another one for what follows";
-            return Err(Refusal::Conflict(what.to_owned()));
+            return Err(Rejection::Conflict(what.to_owned()));
         }
         case.notes.push(CaseNote {
             at: self.meta.now,
@@ -383,13 +393,13 @@ impl State {
     }
 
     /// The facts of a call that the tenant had.
-    pub(crate) fn facts_of_call(
+    pub(crate) fn case_call_context(
         &self,
         rows: &dyn Rows,
         tenant: &TenantId,
         id: CallId,
-    ) -> Result<OfCall, Refusal> {
-        self.knows_call(rows, tenant, id)?;
+    ) -> Result<CaseCallContext, Rejection> {
+        self.check_call_exists(rows, tenant, id)?;
         // The record has the number as the trunk wrote it. An agent who talked there has it with the country code.
         let agents = self.agents.iter().filter(|(key, _)| key.0 == *tenant);
         let mut talks = agents.filter_map(|(_, agent)| agent.workplace.last.as_ref());
@@ -397,24 +407,24 @@ impl State {
         let number = last.and_then(|last| last.number.parse::<E164>().ok());
         let live = self.calls.get(&id).filter(|call| !call.recorded);
         if let Some(call) = live {
-            let other = Some(self.served(call)).filter(|other| !other.hidden);
-            let client = || self.called_out_for(call);
-            return Ok(OfCall {
+            let other = Some(self.served_party(call)).filter(|other| !other.hidden);
+            let client = || self.outbound_client(call);
+            return Ok(CaseCallContext {
                 customer: call.customer.clone(),
                 number: number.or(other.and_then(|other| other.e164)),
                 client: call.client.clone().or_else(client),
                 queue: call.visit.as_ref().map(|visit| visit.queue.clone()),
-                is_proven: call.from.is_proven(),
+                is_proven: call.from.is_authenticated(),
             });
         }
         let mut new = self.batch.cdrs.iter();
         let record = new.find(|cdr| cdr.call == id).cloned();
-        let record = record.or_else(|| record_of(rows, id));
-        let record = record.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let record = record.or_else(|| read_cdr(rows, id));
+        let record = record.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let customer = record.customer;
-        Ok(OfCall {
+        Ok(CaseCallContext {
             // The record may still name somebody who was merged since.
-            customer: customer.map(|id| present_id(rows, tenant, id)),
+            customer: customer.map(|id| canonical_id(rows, tenant, id)),
             number,
             client: record.client,
             queue: record.queue,
@@ -426,12 +436,12 @@ impl State {
     pub(crate) fn write_case(
         &mut self,
         rows: &mut dyn Rows,
-        planned: Planned,
+        planned: PlannedCase,
         by: WrittenBy,
     ) -> (CaseId, u64) {
         let before = planned.before.clone();
         let after = self.store_case(rows, planned, by);
-        self.follow_case(rows, before.as_ref(), &after);
+        self.sync_case_task(rows, before.as_ref(), &after);
         (after.id, after.version)
     }
 
@@ -439,14 +449,14 @@ impl State {
     pub(crate) fn store_case(
         &mut self,
         rows: &mut dyn Rows,
-        Planned { before, mut after }: Planned,
+        PlannedCase { before, mut after }: PlannedCase,
         by: WrittenBy,
     ) -> Case {
         let Some(before) = before else {
-            after.id = CaseId(self.mint());
+            after.id = CaseId(self.mint_id());
             after.written_by = by;
             self.replace_case(rows, None, Some(&after));
-            self.touch_customer_of(&after);
+            self.mark_case_customer_dirty(&after);
             self.case_event("case.opened", &after, []);
             return after;
         };
@@ -457,10 +467,10 @@ impl State {
             after.version += 1;
             after.updated_at = self.meta.now;
             after.written_by = by;
-            let of = HistoryOf::Case(after.id);
-            self.keep_version(rows, &after.tenant, &of, (&before).into());
-            self.touch_customer_of(&before);
-            self.touch_customer_of(&after);
+            let of = HistorySubject::Case(after.id);
+            self.archive_version(rows, &after.tenant, &of, (&before).into());
+            self.mark_case_customer_dirty(&before);
+            self.mark_case_customer_dirty(&after);
         }
         self.replace_case(rows, Some(&before), Some(&after));
         self.tell_changes(&before, &after);
@@ -468,7 +478,7 @@ impl State {
     }
 
     /// Gives a case to another customer, whatever else its kind wants now.
-    pub(crate) fn give_case(
+    pub(crate) fn move_case_to_customer(
         &mut self,
         rows: &mut dyn Rows,
         before: Case,
@@ -477,7 +487,7 @@ impl State {
         let mut after = before.clone();
         after.content.customer = Some(customer.clone());
         let before = Some(before);
-        self.store_case(rows, Planned { before, after }, by);
+        self.store_case(rows, PlannedCase { before, after }, by);
     }
 
     /// Writes an event for each thing that has changed.
@@ -591,10 +601,10 @@ impl State {
         let look_at = next_timer(rows, tenant, kind);
         let deadline = || Deadline::Case(tenant.clone(), kind.clone());
         if let Some(old) = sum.look_at.filter(|_| sum.look_at != look_at) {
-            self.not_at(old, deadline());
+            self.cancel_deadline(old, deadline());
         }
         if let Some(next) = look_at {
-            self.at(next, deadline());
+            self.set_deadline(next, deadline());
         }
         sum.look_at = look_at;
         if sum.open > 0 {
@@ -606,12 +616,12 @@ impl State {
 
     /// Notes the last call for a task on its case, and when the next one follows. A customer who was not reached still
     /// waits for the call.
-    pub(crate) fn note_on_case(&mut self, rows: &mut dyn Rows, task: &Task) {
+    pub(crate) fn record_case_attempt(&mut self, rows: &mut dyn Rows, task: &Task) {
         let last = task.attempts.last().filter(|_| task.call().is_none());
         let Some((case, last)) = task.case.zip(last) else {
             return;
         };
-        let call_back = if self.is_promised_again(rows, task) {
+        let call_back = if self.has_other_case_task(rows, task) {
             None
         } else if task.state.is_open() {
             Some(task.due).filter(|due| *due > self.meta.now)
@@ -632,7 +642,7 @@ impl State {
 }
 
 /// The owner of a new case: as its kind says, or else the agent who took it, or else the queue of its call.
-pub(crate) fn first_owner(
+pub(crate) fn initial_owner(
     site: &Site,
     spec: &CaseSpec,
     agent: Option<&AgentId>,
@@ -649,33 +659,37 @@ fn owner_word(owner: Option<&CaseOwner>) -> String {
     owner.map_or_else(|| NOBODY.to_owned(), ToString::to_string)
 }
 
-fn known_owner(site: &Site, owner: CaseOwner) -> Result<CaseOwner, Refusal> {
+fn known_owner(site: &Site, owner: CaseOwner) -> Result<CaseOwner, Rejection> {
     if site.has_owner(&owner) {
         return Ok(owner);
     }
-    Err(Refusal::NotFound(format!("owner {owner} in the site")))
+    Err(Rejection::NotFound(format!("owner {owner} in the site")))
 }
 
 fn known_customer(
     rows: &dyn Rows,
     tenant: &TenantId,
     id: &CustomerId,
-) -> Result<Customer, Refusal> {
+) -> Result<Customer, Rejection> {
     // A screen or a file may still have the id of somebody who was merged.
-    let customer = read_customer(rows, tenant, &present_id(rows, tenant, id.clone()));
-    customer.ok_or_else(|| Refusal::NotFound(format!("customer {id}")))
+    let customer = read_customer(rows, tenant, &canonical_id(rows, tenant, id.clone()));
+    customer.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))
 }
 
 /// The step to which a case goes on.
-fn step_to<'s>(spec: &'s CaseSpec, case: &Case, to: StepTo) -> Result<&'s CaseStep, Refusal> {
+fn step_to<'s>(
+    spec: &'s CaseSpec,
+    case: &Case,
+    to: CaseStepTarget,
+) -> Result<&'s CaseStep, Rejection> {
     let kind = &case.content.kind;
     match to {
-        StepTo::Named(title) => {
+        CaseStepTarget::Named(title) => {
             let step = spec.step(&title);
-            step.ok_or_else(|| Refusal::NotFound(format!("step \"{title}\" of a {kind}")))
+            step.ok_or_else(|| Rejection::NotFound(format!("step \"{title}\" of a {kind}")))
         }
-        StepTo::Next => spec.next_step(&case.content.step).ok_or_else(|| {
-            Refusal::Conflict(match spec.steps.last() {
+        CaseStepTarget::Next => spec.next_step(&case.content.step).ok_or_else(|| {
+            Rejection::Conflict(match spec.steps.last() {
                 Some(last) => format!("\"{}\" is the last step: close the case", last.title),
                 None => format!("a {kind} has no steps"),
             })
@@ -686,6 +700,6 @@ fn step_to<'s>(spec: &'s CaseSpec, case: &Case, to: StepTo) -> Result<&'s CaseSt
 /// Works out when the owner is reminded of the date.
 fn remind(case: &mut Case, spec: &CaseSpec, now: TimeMs) {
     let remind = case.content.due.zip(spec.remind);
-    let remind = remind.map(|(due, before)| due.before(before.ms()));
+    let remind = remind.map(|(due, before)| due.before(before.as_ms()));
     case.remind_at = remind.filter(|at| *at > now);
 }

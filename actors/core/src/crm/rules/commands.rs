@@ -2,15 +2,15 @@
 
 use crate::ids::TenantId;
 use crate::operations::event::Value;
-use crate::outbound::rules::call_list::MadeTask;
+use crate::outbound::rules::call_list::AddedTask;
 use crate::outbound::rules::dialer::TaskRequest;
 use crate::ports::Rows;
 use crate::state::State;
-use crate::state::command::{CrmChange, Refusal, Reply, TaskChange, TaskReply};
+use crate::state::command::{CrmChange, Rejection, Reply, TaskChange, TaskReply};
 
 impl State {
     /// Carries out a change of customers, records or cases and reports its outcome.
-    pub(crate) fn crm(
+    pub(crate) fn change_crm(
         &mut self,
         rows: &mut dyn Rows,
         id: String,
@@ -22,7 +22,7 @@ impl State {
                 self.put_customer(rows, tenant, profile, expected)
             }
             CrmChange::Delete { customer } => self.delete_customer(rows, tenant, &customer),
-            CrmChange::Import(batch) => self.import(rows, tenant, batch).map(Reply::Import),
+            CrmChange::Import(batch) => self.import_batch(rows, tenant, batch).map(Reply::Import),
             CrmChange::ImportWithDnc(batch, numbers) => {
                 self.import_with_dnc(rows, tenant, *batch, numbers)
             }
@@ -30,18 +30,18 @@ impl State {
             CrmChange::Attach { call, customer } => {
                 self.attach_customer(rows, tenant, call, customer)
             }
-            CrmChange::Copy { copy, note } => self.note_copy(rows, tenant, &copy, note),
-            CrmChange::Card(answer) => self.take_card(rows, tenant, answer),
-            CrmChange::Written { crm, calls } => self.calls_written(rows, tenant, &crm, calls),
+            CrmChange::Copy { copy, note } => self.record_sync_status(rows, tenant, &copy, note),
+            CrmChange::Card(answer) => self.apply_screen_pop(rows, tenant, answer),
+            CrmChange::Written { crm, calls } => self.ack_write_backs(rows, tenant, &crm, calls),
             CrmChange::PutRecord { content, expected } => {
                 self.put_record(rows, tenant, content, expected)
             }
             CrmChange::DeleteRecord { kind, id } => self.delete_record(rows, tenant, &kind, &id),
             CrmChange::Case(change) => self.change_case(rows, tenant, *change),
             CrmChange::DeleteCase { case } => self.delete_case(rows, tenant, case),
-            CrmChange::EndTalk(end) => self.write_talk_end(rows, tenant, *end),
+            CrmChange::EndTalk(end) => self.submit_wrap_up(rows, tenant, *end),
             CrmChange::Sort { site_version, step } => {
-                self.sort_step(rows, tenant, (site_version, step))
+                self.apply_segmentation_step(rows, tenant, (site_version, step))
             }
             CrmChange::Task(change) => self.change_tasks(rows, tenant, change),
             CrmChange::Erase(wish) => self.with_receipt(rows, None, |state, rows| {
@@ -49,16 +49,18 @@ impl State {
             }),
             CrmChange::EraseOn(portion) => {
                 self.with_receipt(rows, Some(portion.erasure), |state, rows| {
-                    state.erase_on(rows, tenant, portion)
+                    state.erase_batch(rows, tenant, portion)
                 })
             }
             CrmChange::Draft(agent, draft) => {
-                self.keep_draft(rows, &(tenant.clone(), agent), *draft)
+                self.save_wrap_up_draft(rows, &(tenant.clone(), agent), *draft)
             }
             CrmChange::CallFor(agent, case) => {
                 self.call_for_case(rows, &(tenant.clone(), agent), case)
             }
-            CrmChange::Meet { call, profile } => self.meet_unknown(rows, tenant, (call, profile)),
+            CrmChange::Meet { call, profile } => {
+                self.create_customer_for_call(rows, tenant, (call, profile))
+            }
             CrmChange::Merge(from, into) => self.merge_customers(rows, tenant, (from, into)),
             CrmChange::Lead(lead) => self.write_lead(rows, tenant, *lead),
             CrmChange::FaqOpened(question) => Ok(self.faq_opened(rows, tenant, &question)),
@@ -83,7 +85,7 @@ impl State {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         change: TaskChange,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         match change {
             TaskChange::Next {
                 agent,
@@ -95,7 +97,7 @@ impl State {
                     true => TaskRequest::Paced,
                     false => TaskRequest::Manual,
                 };
-                return self.take_next(rows, &key, campaign.as_ref(), request);
+                return self.take_next_task(rows, &key, campaign.as_ref(), request);
             }
             TaskChange::Preview {
                 agent,
@@ -107,7 +109,7 @@ impl State {
                     true => TaskRequest::Preview,
                     false => TaskRequest::RingingPreview,
                 };
-                return self.take_next(rows, &key, campaign.as_ref(), request);
+                return self.take_next_task(rows, &key, campaign.as_ref(), request);
             }
             TaskChange::Pace(pace) => self.pace_campaign(rows, tenant, &pace)?,
             TaskChange::Blend {
@@ -115,10 +117,10 @@ impl State {
                 sl_permille,
             } => self.blend_campaign(&(tenant.clone(), campaign), sl_permille),
             TaskChange::Add(wish) => {
-                let MadeTask { id, is_new } = self.add_task(rows, tenant, wish)?;
+                let AddedTask { id, is_new } = self.add_task(rows, tenant, wish)?;
                 return Ok(Reply::Task(TaskReply::Made { task: id, is_new }));
             }
-            TaskChange::List(batch) => return self.list_tasks(rows, tenant, batch),
+            TaskChange::List(batch) => return self.add_task_batch(rows, tenant, batch),
             TaskChange::Agentless(campaign) => {
                 self.run_agentless(rows, &(tenant.clone(), campaign))?
             }
@@ -130,8 +132,8 @@ impl State {
                 self.cancel_previews(|call| call.task.as_ref().is_some_and(|own| own.id == task));
             }
             TaskChange::Again { task, at, agent } => {
-                let before = self.plan_call_again(rows, tenant, task, (at, agent.as_ref()))?;
-                self.call_again_at(rows, &before, (at, agent));
+                let before = self.validate_reschedule(rows, tenant, task, (at, agent.as_ref()))?;
+                self.reschedule_task(rows, &before, (at, agent));
             }
             TaskChange::Pause { campaign, on } => {
                 self.pause_campaign(tenant, campaign.clone(), on)?;

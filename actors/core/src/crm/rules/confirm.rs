@@ -2,29 +2,31 @@
 //!
 //! All that an agent or a supervisor writes down counts as confirmed; texts from files and programs do not.
 
-use crate::crm::confirm::confirmed_after;
+use crate::crm::confirm::updated_confirmations;
 use crate::crm::customer::read_customer;
-use crate::crm::merge::present_id;
-use crate::crm::{Confirmation, Confirmations, Customer, Profile, WrittenBy, field, keys};
+use crate::crm::merge::canonical_id;
+use crate::crm::{
+    Customer, FieldConfirmation, FieldConfirmations, Profile, WrittenBy, field, keys,
+};
 use crate::ids::{CustomerId, TenantId};
 use crate::operations::event::Value;
 use crate::ports::{Rows, Table};
 use crate::security::access::Role;
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 
 impl State {
     /// The confirmations of a customer whose profile is written now. `known` is the customer before.
-    pub(crate) fn confirmed_by(
+    pub(crate) fn field_confirmations(
         &self,
         tenant: &TenantId,
         known: Option<&Customer>,
         profile: &Profile,
         by: &WrittenBy,
-    ) -> Confirmations {
+    ) -> FieldConfirmations {
         let is_persons = matches!(self.batch.role, Some(Role::Agent | Role::Supervisor));
         let by = match by {
-            WrittenBy::Token(name) if is_persons => Some(Confirmation {
+            WrittenBy::Token(name) if is_persons => Some(FieldConfirmation {
                 at: self.meta.now,
                 by: name.clone(),
             }),
@@ -35,7 +37,7 @@ impl State {
         };
         let site = self.site(tenant);
         let fields = site.map_or(&[][..], |site| site.records.customer_fields.as_slice());
-        confirmed_after(known, profile, (fields, by.as_ref()))
+        updated_confirmations(known, profile, (fields, by.as_ref()))
     }
 
     /// Somebody has confirmed the value of a key field with the customer.
@@ -44,27 +46,27 @@ impl State {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         (customer, name): (CustomerId, String),
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
-        let spec = field::named(&site.records.customer_fields, &name);
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let spec = field::find_spec(&site.records.customer_fields, &name);
         let spec = spec.filter(|spec| spec.key);
-        let spec = spec.ok_or_else(|| Refusal::NotFound(format!("key field {name}")))?;
-        let id = present_id(rows, tenant, customer);
+        let spec = spec.ok_or_else(|| Rejection::NotFound(format!("key field {name}")))?;
+        let id = canonical_id(rows, tenant, customer);
         let known = read_customer(rows, tenant, &id);
-        let mut known = known.ok_or_else(|| Refusal::NotFound(format!("customer {id}")))?;
-        if !known.profile.has(spec) {
+        let mut known = known.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?;
+        if !known.profile.has_field(spec) {
             let what = format!("{name} of customer {id} is not known: write it down first");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
-        let confirmation = Confirmation {
+        let confirmation = FieldConfirmation {
             at: self.meta.now,
             by: self.batch.author.clone().unwrap_or_default(),
         };
         known.confirmed.insert(name.clone(), confirmation);
         let key = keys::customer(tenant, &id);
         self.writer(rows).put(Table::Customer, &key, &known);
-        self.touch(tenant, &id);
+        self.mark_customer_dirty(tenant, &id);
         self.event("customer.confirmed", &id, [("field", Value::from(name))]);
         Ok(Reply::Done)
     }

@@ -9,22 +9,24 @@
 
 use crate::call::CallRow;
 use crate::call::data::failed_verification;
-use crate::crm::customer::{customers_with, read_customer};
-use crate::crm::merge::{keep_numbers, read_merged};
-use crate::crm::rules::customers::attach;
-use crate::crm::{CallerCard, Card, CardAnswer, Customer, Fetched, WrittenBy, keys};
+use crate::crm::customer::{customers_by_number, read_customer};
+use crate::crm::merge::{read_merged, restore_merged_numbers};
+use crate::crm::rules::customers::set_call_customer;
+use crate::crm::{
+    Customer, ExternalContact, FetchOrigin, ScreenPop, ScreenPopResponse, WrittenBy, keys,
+};
 use crate::ids::{CallId, CrmName, TenantId};
 use crate::limits;
 use crate::number::E164;
 use crate::operations::event::Value;
 use crate::ports::{Rows, Table};
 use crate::site::Site;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::state::{Deadline, State, Wake};
 
 /// The calls that an entry has touched.
 #[derive(Debug, Default)]
-pub(crate) struct Noted {
+pub(crate) struct PendingCrmCalls {
     /// Calls that have arrived or have come to a queue, with the number outside that is called.
     pub(crate) callers: Vec<(CallId, Option<E164>)>,
     /// Calls that are held back for the answer no longer.
@@ -37,7 +39,7 @@ pub(crate) struct Noted {
 
 impl CallRow {
     /// True while no agent is offered the call, because it may soon be known who calls.
-    pub(crate) fn awaits_card(&self) -> bool {
+    pub(crate) fn awaits_screen_pop(&self) -> bool {
         self.card.as_ref().is_some_and(|card| card.until.is_some())
     }
 }
@@ -45,7 +47,7 @@ impl CallRow {
 impl State {
     /// Looks at the calls that have arrived with the last command, or have come to a queue: a company's own
     /// system may have to be asked who calls.
-    pub(crate) fn ask_cards(&mut self, rows: &dyn Rows) {
+    pub(crate) fn request_screen_pops(&mut self, rows: &dyn Rows) {
         for (id, called) in std::mem::take(&mut self.batch.own_crm.callers) {
             self.ask_card(rows, id, called);
         }
@@ -57,8 +59,8 @@ impl State {
             return;
         };
         // Somebody who hides the number does not want to be looked up. A caller who awaits the ACK is, in the queue.
-        let is_open = call.from.is_proven() && !call.from.hidden && call.emergency.is_none();
-        let is_open = is_open && call.awaits_ack().is_none();
+        let is_open = call.from.is_authenticated() && !call.from.hidden && call.emergency.is_none();
+        let is_open = is_open && call.leg_awaiting_ack().is_none();
         let is_open =
             is_open && !call.data.is_identified && !failed_verification(&call.data.variables);
         let number = call.from.e164.or(called).filter(|_| is_open);
@@ -75,7 +77,7 @@ impl State {
             return;
         }
         let (present, waits) = (call.customer.clone(), call.is_waiting());
-        let mut own = customers_with(rows, &call.tenant, number);
+        let mut own = customers_by_number(rows, &call.tenant, number);
         own.retain(|one| one.fetched.as_ref().is_some_and(|copy| copy.from == *name));
         let is_new = own.iter().any(|one| {
             let copy = one.fetched.as_ref();
@@ -88,7 +90,7 @@ impl State {
         let holds = !is_new && waits && spec.wait_ms > 0 && present.is_none() && last.is_none();
         let until = holds.then(|| now.plus(spec.wait_ms));
         if let Some(call) = self.calls.get_mut(&id) {
-            call.card = Some(CallerCard {
+            call.card = Some(ScreenPop {
                 from: name.clone(),
                 number,
                 is_wanted: !is_new,
@@ -96,43 +98,43 @@ impl State {
             });
         }
         if let Some(until) = until {
-            self.at(until, Deadline::Call(id));
+            self.set_deadline(until, Deadline::Call(id));
         }
         if !is_new {
             self.batch.wakes.push(Wake::Card(id));
         }
         // The number may belong to a customer of another company as well.
         if let Some(last) = last.filter(|_| !is_met) {
-            self.meet(rows, id, &site, &last);
+            self.customer_identified(rows, id, &site, &last);
         }
     }
 
     /// The time is over for which a call was held back.
-    pub(crate) fn card_due(&mut self, id: CallId) {
+    pub(crate) fn screen_pop_due(&mut self, id: CallId) {
         let now = self.meta.now;
         let card = self.calls.get(&id).and_then(|call| call.card.as_ref());
         let until = card.and_then(|card| card.until);
         if until.is_some_and(|until| until <= now) {
-            self.hold_back_no_longer(id);
+            self.end_screen_pop_wait(id);
         }
     }
 
     /// Takes in the answer of a company's own system about the number of a caller.
-    pub(crate) fn take_card(
+    pub(crate) fn apply_screen_pop(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        answer: CardAnswer,
-    ) -> Result<Reply, Refusal> {
+        answer: ScreenPopResponse,
+    ) -> Result<Reply, Rejection> {
         let site = self.site(tenant).cloned();
         let site = site.filter(|site| site.crms.contains_key(&answer.crm));
-        let site = site.ok_or_else(|| Refusal::NotFound(format!("crm {}", answer.crm)))?;
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("crm {}", answer.crm)))?;
         let call = self.calls.get(&answer.call);
         let call = call.filter(|call| call.tenant == *tenant && !call.recorded);
         let card = call.and_then(|call| call.card.as_ref());
         let is_wanted = card.is_some_and(|card| card.is_wanted && card.from == answer.crm);
         if is_wanted {
-            self.customer_chosen(answer.call);
+            self.pin_customer(answer.call);
         }
         let number = answer.number;
         let stored = answer
@@ -142,7 +144,7 @@ impl State {
             return Ok(Reply::Done);
         };
         if is_wanted {
-            self.meet(rows, answer.call, &site, &customer);
+            self.customer_identified(rows, answer.call, &site, &customer);
         }
         Ok(Reply::Customer {
             id: customer.profile.id,
@@ -157,14 +159,14 @@ impl State {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         (crm, number): (&CrmName, E164),
-        card: Card,
+        card: ExternalContact,
     ) -> Option<Customer> {
         let id = card.profile.id.clone();
         let known = read_customer(rows, tenant, &id);
         let mut profile = match &known {
             Some(known) => {
-                let mut whole = card.profile.over(&known.profile, &card.columns);
-                keep_numbers(rows, known, &mut whole);
+                let mut whole = card.profile.overlay(&known.profile, &card.columns);
+                restore_merged_numbers(rows, known, &mut whole);
                 whole
             }
             None => card.profile,
@@ -187,7 +189,7 @@ impl State {
         let by = WrittenBy::Crm(crm.clone());
         self.write_profile(rows, tenant, known.as_ref(), profile, None, by);
         let mut customer = read_customer(rows, tenant, &id)?;
-        customer.fetched = Some(Fetched {
+        customer.fetched = Some(FetchOrigin {
             from: crm.clone(),
             at: self.meta.now,
         });
@@ -210,31 +212,37 @@ impl State {
 
     /// It is known now which customer a call is with. Tier, open cases and owner count from now on, if the caller
     /// still waits and nobody has given another priority or agent by hand.
-    pub(crate) fn meet(&mut self, rows: &dyn Rows, id: CallId, site: &Site, customer: &Customer) {
+    pub(crate) fn customer_identified(
+        &mut self,
+        rows: &dyn Rows,
+        id: CallId,
+        site: &Site,
+        customer: &Customer,
+    ) {
         let (tenant, own) = (&site.tenant, &customer.profile.id);
         let of_cases = self.case_priority(rows, tenant, own);
-        self.introduce_to_cases(tenant, id, own);
+        self.link_cases_to_customer(tenant, id, own);
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
         let before = (call.priority, call.preferred.clone());
-        attach(call, site, customer);
+        set_call_customer(call, site, customer);
         call.priority += of_cases;
         let (priority, preferred) = (call.priority, call.preferred.clone());
         let visit = call.visit.as_ref().filter(|_| call.is_waiting());
         let ranks = visit.is_some_and(|visit| visit.priority == before.0) && priority != before.0;
         let prefers = visit.is_some_and(|visit| visit.preferred == before.1);
         if ranks {
-            self.rank(id, priority);
+            self.set_queue_priority(id, priority);
         }
         if prefers && preferred != before.1 {
-            if let Some(visit) = self.visit_mut(id) {
+            if let Some(visit) = self.queue_entry_mut(id) {
                 visit.preferred.clone_from(&preferred);
                 // The caller was kept for the other agent, and the new one may not be at work.
                 visit.meant_until = None;
             }
             if let Some(agent) = &preferred {
-                self.keep_for(id, agent);
+                self.reserve_for_agent(id, agent);
             }
         }
         let fields = [

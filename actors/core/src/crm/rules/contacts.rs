@@ -3,7 +3,7 @@
 //! Invariant: a call with a known customer has one contact, written with its record. Somebody who becomes a customer
 //! after the call gets it then.
 
-use crate::call::cdr::{CdrRow, record_of};
+use crate::call::cdr::{CdrRow, read_cdr};
 use crate::crm::customer::read_customer;
 use crate::crm::{Interaction, keys};
 use crate::ids::{CallId, CustomerId, InteractionId};
@@ -27,15 +27,15 @@ impl State {
 
     /// Puts a call on the timeline of its customer.
     fn record_contact(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) {
-        let id = InteractionId(self.mint());
-        let Some(mut contact) = Interaction::of_call(id, cdr) else {
+        let id = InteractionId(self.mint_id());
+        let Some(mut contact) = Interaction::from_cdr(id, cdr) else {
             return;
         };
         if self.has_level(2) {
             contact.wait_ms = cdr.first_wait().map_or(0, |wait| wait.ms);
         }
-        if let Some(message) = self.message_left(cdr) {
-            contact.has_left(message);
+        if let Some(message) = self.voicemail_of_call(cdr) {
+            contact.set_voicemail(message);
         }
         // The customer was removed while the call was live, so there is no timeline to put it on.
         let Some(mut customer) = read_customer(rows, &contact.tenant, &contact.customer) else {
@@ -61,7 +61,7 @@ impl State {
     }
 
     /// It is known now who the other party of a call was that is over: record and timeline say so as well.
-    pub(crate) fn introduce_to_record(
+    pub(crate) fn link_cdr_to_customer(
         &mut self,
         rows: &mut dyn Rows,
         call: CallId,
@@ -74,7 +74,7 @@ impl State {
                 cdr.clone()
             }
             None => {
-                let Some(mut cdr) = record_of(rows, call) else {
+                let Some(mut cdr) = read_cdr(rows, call) else {
                     return;
                 };
                 cdr.customer = Some(customer.clone());

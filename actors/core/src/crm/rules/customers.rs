@@ -9,14 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::call::CallRow;
 use crate::call::data::failed_verification;
 use crate::crm::customer::index_rows;
-pub use crate::crm::customer::{customers_with, read_customer};
+pub use crate::crm::customer::{customers_by_number, read_customer};
 use crate::crm::from_file::FileColumns;
 use crate::crm::journal::{self, ImportedChange, ImportedContact};
-use crate::crm::merge::{keep_numbers, present_id, read_merged};
-use crate::crm::rules::segmentation::{Order, Sorting};
+use crate::crm::merge::{canonical_id, read_merged, restore_merged_numbers};
+use crate::crm::rules::segmentation::{SegmentationInputs, Segmenter};
 use crate::crm::{
-    Customer, HistoryOf, ImportRow, Interaction, PastContact, Profile, Standing, WrittenBy, field,
-    keys,
+    Customer, DerivedProfile, HistorySubject, ImportRow, Interaction, PastContact, Profile,
+    WrittenBy, field, keys,
 };
 use crate::encoding::decode_row;
 use crate::ids::{CallId, ClientName, CopyName, CustomerId, TenantId};
@@ -25,10 +25,10 @@ use crate::operations::event::Value;
 use crate::ports::{Rows, Table};
 use crate::site::Site;
 use crate::state::State;
-use crate::state::command::{CallArrived, CopyNote, ImportBatch, Refusal, Reply};
+use crate::state::command::{CallArrived, ImportBatch, Rejection, Reply, SyncUpdate};
 
 /// The customer a call is with.
-pub(crate) struct Party {
+pub(crate) struct CustomerMatch {
     customer: Customer,
     /// Others who have the same number.
     others: Vec<CustomerId>,
@@ -37,7 +37,7 @@ pub(crate) struct Party {
 }
 
 /// The effect of writing a customer's profile, or a record.
-pub(crate) enum Taken {
+pub(crate) enum UpsertResult {
     Created,
     Updated,
     Unchanged,
@@ -49,8 +49,12 @@ impl State {
     /// recently in contact, else the first by id. A number that the caller has not proved finds nobody, because
     /// priority and preferred agent are for the real customer only. An extension that calls nobody outside is known
     /// by its own numbers.
-    pub(crate) fn find_party(&self, rows: &dyn Rows, arrived: &CallArrived) -> Option<Party> {
-        if !arrived.from.is_proven() || failed_verification(&arrived.data) {
+    pub(crate) fn match_customer(
+        &self,
+        rows: &dyn Rows,
+        arrived: &CallArrived,
+    ) -> Option<CustomerMatch> {
+        if !arrived.from.is_authenticated() || failed_verification(&arrived.data) {
             return None;
         }
         let number = arrived.from.e164.or(arrived.called);
@@ -60,8 +64,8 @@ impl State {
             .chain(known_as.filter(|_| number.is_none()));
         let client = self.client_meant(arrived);
         let mut found = numbers.find_map(|number| {
-            let mut found = customers_with(rows, &arrived.tenant, number);
-            found.retain(|one| one.is_known_to(client));
+            let mut found = customers_by_number(rows, &arrived.tenant, number);
+            found.retain(|one| one.is_visible_to(client));
             (!found.is_empty()).then_some(found)
         })?;
         // Stable: those never in contact stay in the order of their ids.
@@ -73,7 +77,7 @@ impl State {
         let customer = found.next()?;
         let others = found.map(|other| other.profile.id).collect();
         let priority = self.case_priority(rows, &arrived.tenant, &customer.profile.id);
-        Some(Party {
+        Some(CustomerMatch {
             customer,
             others,
             priority,
@@ -91,12 +95,17 @@ impl State {
     }
 
     /// Notes the customer on a new call, and reports it in an event.
-    pub(crate) fn introduce(&mut self, call: &mut CallRow, site: &Site, party: Party) {
-        attach(call, site, &party.customer);
+    pub(crate) fn attach_matched_customer(
+        &mut self,
+        call: &mut CallRow,
+        site: &Site,
+        party: CustomerMatch,
+    ) {
+        set_call_customer(call, site, &party.customer);
         call.priority += party.priority;
         if party.others.is_empty() {
             // Somebody may have called before being a customer.
-            self.introduce_to_cases(&call.tenant, call.id, &party.customer.profile.id);
+            self.link_cases_to_customer(&call.tenant, call.id, &party.customer.profile.id);
         }
         let others: Vec<&str> = party.others.iter().map(CustomerId::as_str).collect();
         let others = (!others.is_empty()).then(|| others.join(","));
@@ -116,12 +125,12 @@ impl State {
         tenant: &TenantId,
         mut profile: Profile,
         expected: Option<u64>,
-    ) -> Result<Reply, Refusal> {
-        profile.check().map_err(Refusal::Conflict)?;
+    ) -> Result<Reply, Rejection> {
+        profile.check().map_err(Rejection::Conflict)?;
         let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
         if profile.id.as_str().is_empty() {
-            profile.id = CustomerId::minted(self.mint());
+            profile.id = CustomerId::minted(self.mint_id());
         }
         let id = profile.id.clone();
         let known = read_customer(rows, tenant, &id);
@@ -131,26 +140,26 @@ impl State {
                 0 => format!("customer {id} does not exist"),
                 _ => format!("customer {id} is at version {version}"),
             };
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         let before = known.as_ref().map(|known| &known.profile.fields);
-        field::check(&site.records.customer_fields, before, &profile.fields)
-            .map_err(Refusal::Conflict)?;
-        let former = self.leave_merged(rows, tenant, (&id, known.is_some(), expected))?;
+        field::check_values(&site.records.customer_fields, before, &profile.fields)
+            .map_err(Rejection::Conflict)?;
+        let former = self.reuse_merged_id(rows, tenant, (&id, known.is_some(), expected))?;
         let by = self.written_by();
         let taken = self.write_profile(rows, tenant, known.as_ref(), profile, None, by);
         let (kind, version) = match taken {
-            Taken::Created => {
-                let version = self.go_on_from(rows, tenant, (&id, former));
+            UpsertResult::Created => {
+                let version = self.resume_version_history(rows, tenant, (&id, former));
                 ("customer.created", version)
             }
-            Taken::Updated => ("customer.changed", version + 1),
-            Taken::Unchanged => return Ok(Reply::Customer { id, version }),
+            UpsertResult::Updated => ("customer.changed", version + 1),
+            UpsertResult::Unchanged => return Ok(Reply::Customer { id, version }),
         };
         self.event(kind, &id, [("version", Value::from(version))]);
         if let Some(now) = read_customer(rows, tenant, &id) {
             let before = known.map(|known| known.standing).unwrap_or_default();
-            self.tell_standing(&before, &now);
+            self.emit_profile_change(&before, &now);
         }
         Ok(Reply::Customer { id, version })
     }
@@ -162,10 +171,10 @@ impl State {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         id: &CustomerId,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         let known = read_customer(rows, tenant, id);
-        let known = known.ok_or_else(|| Refusal::NotFound(format!("customer {id}")))?;
-        if self.forget_former(rows, tenant, id) {
+        let known = known.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?;
+        if self.remove_next_merged(rows, tenant, id) {
             return Ok(Reply::More);
         }
         let timeline = keys::timeline(tenant, id);
@@ -195,30 +204,30 @@ impl State {
         known: &Customer,
     ) {
         let id = &known.profile.id;
-        self.forget_versions(rows, tenant, &HistoryOf::Customer(id.clone()));
+        self.delete_versions(rows, tenant, &HistorySubject::Customer(id.clone()));
         let mut writer = self.writer(rows);
         writer.delete(Table::Customer, &keys::customer(tenant, id));
         for (table, key) in index_rows(tenant, &known.profile) {
             writer.delete(table, &key);
         }
         self.index_emails(rows, tenant, Some(&known.profile), None);
-        self.note_standing(rows, Some(known), None);
-        self.forget_unreached(tenant, id);
+        self.index_derived_profile(rows, Some(known), None);
+        self.remove_abandoned(tenant, id);
     }
 
     /// Makes a customer of somebody in a live call of whom nothing was known.
-    pub(crate) fn meet_unknown(
+    pub(crate) fn create_customer_for_call(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
         (call, mut profile): (CallId, Profile),
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         let row = self.calls.get(&call);
         let row = row.filter(|row| row.tenant == *tenant && !row.recorded);
-        let row = row.ok_or_else(|| Refusal::NotFound(format!("live call {call}")))?;
+        let row = row.ok_or_else(|| Rejection::NotFound(format!("live call {call}")))?;
         if let Some(known) = &row.customer {
             let what = format!("{call} is with customer {known} already");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         profile.client.clone_from(&row.client);
         let reply = self.put_customer(rows, tenant, profile, Some(0))?;
@@ -234,19 +243,19 @@ impl State {
         tenant: &TenantId,
         call: CallId,
         id: Option<CustomerId>,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         // The screen on which somebody was chosen may be older than a merge.
-        let id = id.map(|id| present_id(rows, tenant, id));
+        let id = id.map(|id| canonical_id(rows, tenant, id));
         let site = self.site(tenant).cloned();
         let row = self.calls.get(&call);
         let is_live = row.is_some_and(|row| row.tenant == *tenant && !row.recorded);
         let Some(site) = site.filter(|_| is_live) else {
-            return Err(Refusal::NotFound(call.to_string()));
+            return Err(Rejection::NotFound(call.to_string()));
         };
         let known = match &id {
             Some(id) => {
                 let known = read_customer(rows, tenant, id);
-                Some(known.ok_or_else(|| Refusal::NotFound(format!("customer {id}")))?)
+                Some(known.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?)
             }
             None => None,
         };
@@ -257,7 +266,7 @@ impl State {
             let offer = (row.summary.strategy.take(), row.summary.answer.take());
             let is_same = row.customer.take() == id;
             if let Some(known) = known {
-                attach(row, &site, &known);
+                set_call_customer(row, &site, &known);
             }
             (row.priority, row.preferred, row.tier) = rank;
             if is_same && offer.1.is_some() {
@@ -265,29 +274,31 @@ impl State {
                 (row.summary.strategy, row.summary.answer) = offer;
             }
         }
-        self.customer_chosen(call);
+        self.pin_customer(call);
         if let Some(id) = &id {
-            self.introduce_to_cases(tenant, call, id);
+            self.link_cases_to_customer(tenant, call, id);
         }
         let customer = id.map(|id| id.to_string());
         self.event("call.customer", call, [("customer", customer.into())]);
         Ok(Reply::Done)
     }
 
-    pub(crate) fn import(
+    pub(crate) fn import_batch(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
         batch: ImportBatch,
-    ) -> Result<ImportRow, Refusal> {
+    ) -> Result<ImportRow, Rejection> {
         if !is_valid(&batch) {
-            return Err(Refusal::Conflict("the batch is not a valid one".to_owned()));
+            return Err(Rejection::Conflict(
+                "the batch is not a valid one".to_owned(),
+            ));
         }
         let site = self.site(tenant);
-        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
         let mut kinds = batch.records.iter().map(|record| &record.kind);
         if let Some(kind) = kinds.find(|kind| site.kind(kind).is_none()) {
-            return Err(Refusal::NotFound(format!("kind of record {kind}")));
+            return Err(Rejection::NotFound(format!("kind of record {kind}")));
         }
         let key = keys::import(tenant, &batch.import);
         let now = self.meta.now;
@@ -296,8 +307,8 @@ impl State {
         let mut progress = match known {
             Some(known) if !(batch.restart && batch.offset == 0) => known,
             Some(known) => {
-                self.forget_rejects(rows, tenant, &batch.import);
-                known.again(now)
+                self.delete_rejected_rows(rows, tenant, &batch.import);
+                known.restarted(now)
             }
             None => {
                 self.make_room(rows, tenant);
@@ -312,7 +323,7 @@ impl State {
         if batch.offset != progress.next {
             let next = progress.next;
             let what = format!("import {} goes on at row {next}", progress.id);
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         let (is_last, mark) = (batch.last, batch.mark.clone());
         self.take_rows(rows, tenant, batch, &mut progress);
@@ -347,16 +358,16 @@ impl State {
     ) {
         self.batch.touched.by_import = true;
         // The next run of a CRM sync would repeat whatever was undone.
-        let is_journalled = self.has_level(3) && !CopyName::is_import(&progress.id);
+        let is_journalled = self.has_level(3) && !CopyName::is_import_id(&progress.id);
         self.batch.imported = is_journalled.then(Vec::new);
         let by = || WrittenBy::Import(progress.id.clone());
         let file = FileColumns {
             names: &batch.columns,
             overwrites: batch.overwrites,
         };
-        let is_copy = CopyName::is_import(&progress.id) && !batch.columns.is_empty();
-        let order = self.order(rows, tenant);
-        let sorting = order.as_ref().map(Order::sorting);
+        let is_copy = CopyName::is_import_id(&progress.id) && !batch.columns.is_empty();
+        let order = self.segmentation_inputs(rows, tenant);
+        let sorting = order.as_ref().map(SegmentationInputs::segmenter);
         let sorting = sorting.as_ref();
         let mut done = Vec::with_capacity(batch.rows.len() + batch.records.len());
         for profile in batch.rows {
@@ -370,14 +381,14 @@ impl State {
         let mut orphans = 0;
         for mut content in batch.records {
             // The customer may have been merged since the row was read.
-            content.customer = content.customer.map(|id| present_id(rows, tenant, id));
+            content.customer = content.customer.map(|id| canonical_id(rows, tenant, id));
             let owner = content.customer.as_ref();
             // The customer was removed since the row was read. Nobody would ever remove the record.
             if owner.is_some_and(|owner| read_customer(rows, tenant, owner).is_none()) {
                 orphans += 1;
                 continue;
             }
-            done.push(self.take_record(rows, tenant, (content, file), by()));
+            done.push(self.import_record(rows, tenant, (content, file), by()));
         }
         for past in batch.contacts {
             match self.take_contact(rows, tenant, past) {
@@ -391,9 +402,9 @@ impl State {
         progress.rejected += orphans;
         for taken in done {
             match taken {
-                Taken::Created => progress.created += 1,
-                Taken::Updated => progress.updated += 1,
-                Taken::Unchanged => progress.unchanged += 1,
+                UpsertResult::Created => progress.created += 1,
+                UpsertResult::Updated => progress.updated += 1,
+                UpsertResult::Unchanged => progress.unchanged += 1,
             }
         }
         for reject in batch.rejects {
@@ -411,8 +422,8 @@ impl State {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         past: PastContact,
-    ) -> Option<Taken> {
-        let id = present_id(rows, tenant, past.contact.customer.clone());
+    ) -> Option<UpsertResult> {
+        let id = canonical_id(rows, tenant, past.contact.customer.clone());
         let mut customer = read_customer(rows, tenant, &id)?;
         let contact = Interaction {
             tenant: tenant.clone(),
@@ -424,7 +435,7 @@ impl State {
         let known = rows.get(Table::Interaction, &old_key);
         let known = known.and_then(|row| decode_row::<Interaction>(&row));
         if known.as_ref() == Some(&contact) {
-            return Some(Taken::Unchanged);
+            return Some(UpsertResult::Unchanged);
         }
         let mut writer = self.writer(rows);
         if known.as_ref().is_some_and(|known| known.at != contact.at) {
@@ -432,7 +443,7 @@ impl State {
         }
         writer.put(Table::Interaction, &key_at(contact.at), &contact);
         let before = customer.last_contact_at;
-        self.note_imported(|| {
+        self.journal_import_change(|| {
             ImportedChange::Contact(ImportedContact {
                 customer: id.clone(),
                 id: contact.id,
@@ -453,23 +464,23 @@ impl State {
             let key = keys::customer(tenant, &id);
             self.writer(rows).put(Table::Customer, &key, &customer);
         }
-        self.touch(tenant, &id);
-        Some(known.map_or(Taken::Created, |_| Taken::Updated))
+        self.mark_customer_dirty(tenant, &id);
+        Some(known.map_or(UpsertResult::Created, |_| UpsertResult::Updated))
     }
 
     /// Notes that a periodic copy is wanted now, or has come to nothing. Customers stay as they are.
-    pub(crate) fn note_copy(
+    pub(crate) fn record_sync_status(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
         copy: &CopyName,
-        note: CopyNote,
-    ) -> Result<Reply, Refusal> {
+        note: SyncUpdate,
+    ) -> Result<Reply, Rejection> {
         let site = self.site(tenant);
         if !site.is_some_and(|site| site.copies.contains_key(copy)) {
-            return Err(Refusal::NotFound(format!("copy {copy}")));
+            return Err(Rejection::NotFound(format!("copy {copy}")));
         }
-        let (import, now) = (copy.import(), self.meta.now);
+        let (import, now) = (copy.import_id(), self.meta.now);
         let key = keys::import(tenant, &import);
         let known = rows.get(Table::CustomerImport, &key);
         let known = known.and_then(|row| decode_row::<ImportRow>(&row));
@@ -479,11 +490,11 @@ impl State {
         let mut row = known.unwrap_or_else(|| ImportRow::new(tenant.clone(), import, now));
         row.updated_at = now;
         let state = match note {
-            CopyNote::Wanted => {
+            SyncUpdate::Wanted => {
                 (row.ended_at, row.failures) = (None, 0);
                 "wanted"
             }
-            CopyNote::Failed(mut why) => {
+            SyncUpdate::Failed(mut why) => {
                 why.truncate(why.floor_char_boundary(limits::IMPORT_TEXT_BYTES));
                 (row.failures, row.failure) = (row.failures.saturating_add(1), why);
                 "failed"
@@ -506,13 +517,18 @@ impl State {
             .filter_map(|(_, row)| decode_row::<ImportRow>(row));
         let oldest = known.min_by(|a, b| (a.updated_at, &a.id).cmp(&(b.updated_at, &b.id)));
         if let Some(oldest) = oldest {
-            self.forget_rejects(rows, tenant, &oldest.id);
+            self.delete_rejected_rows(rows, tenant, &oldest.id);
             let key = keys::import(tenant, &oldest.id);
             self.writer(rows).delete(Table::CustomerImport, &key);
         }
     }
 
-    pub(crate) fn forget_rejects(&mut self, rows: &mut dyn Rows, tenant: &TenantId, import: &str) {
+    pub(crate) fn delete_rejected_rows(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        import: &str,
+    ) {
         let most = usize::try_from(limits::IMPORT_REJECTS).unwrap_or(usize::MAX);
         let prefix = keys::rejects(tenant, import);
         let page = rows.scan(Table::CustomerImport, &prefix, None, most);
@@ -526,28 +542,34 @@ impl State {
     fn take_profile(
         &mut self,
         rows: &mut dyn Rows,
-        (tenant, sorting): (&TenantId, Option<&Sorting<'_>>),
+        (tenant, sorting): (&TenantId, Option<&Segmenter<'_>>),
         (profile, file): (Profile, FileColumns<'_>),
         by: WrittenBy,
-    ) -> Taken {
+    ) -> UpsertResult {
         let known = read_customer(rows, tenant, &profile.id);
         if known.is_none() && read_merged(rows, tenant, &profile.id).is_some() {
-            return Taken::Unchanged;
+            return UpsertResult::Unchanged;
         }
         if file.names.is_empty() {
             let written = (profile, None);
-            return self.write_sorted(rows, sorting, (tenant, known.as_ref()), written, by);
+            return self.write_segmented_profile(
+                rows,
+                sorting,
+                (tenant, known.as_ref()),
+                written,
+                by,
+            );
         }
-        let (mut whole, copied) = file.customer(known.as_ref(), profile);
+        let (mut whole, copied) = file.merge_customer(known.as_ref(), profile);
         if let Some(known) = known.as_ref().filter(|_| !file.overwrites) {
-            keep_numbers(rows, known, &mut whole);
+            restore_merged_numbers(rows, known, &mut whole);
         }
         if whole.check().is_err() {
             // Together with what people have written since the row was read, it is too much.
-            return Taken::Unchanged;
+            return UpsertResult::Unchanged;
         }
         let written = (whole, Some(copied));
-        self.write_sorted(rows, sorting, (tenant, known.as_ref()), written, by)
+        self.write_segmented_profile(rows, sorting, (tenant, known.as_ref()), written, by)
     }
 
     /// Writes a profile of a periodic copy. What the source does not have stays as people have written it.
@@ -555,42 +577,42 @@ impl State {
     fn copy_profile(
         &mut self,
         rows: &mut dyn Rows,
-        (tenant, sorting): (&TenantId, Option<&Sorting<'_>>),
+        (tenant, sorting): (&TenantId, Option<&Segmenter<'_>>),
         (profile, columns): (Profile, &BTreeSet<String>),
         (import, digest): (&str, u64),
-    ) -> Taken {
+    ) -> UpsertResult {
         let known = read_customer(rows, tenant, &profile.id);
         if known.is_none() && read_merged(rows, tenant, &profile.id).is_some() {
-            return Taken::Unchanged;
+            return UpsertResult::Unchanged;
         }
         let before = known.as_ref().map(|known| known.copied.clone());
         let mut copied = before.unwrap_or_default();
         if copied.get(import) == Some(&digest) {
-            return Taken::Unchanged;
+            return UpsertResult::Unchanged;
         }
         // Copies that have left the site leave no trace.
         let site = self.site(tenant);
         let stands = |import: &str| {
             let mut copies = site.into_iter().flat_map(|site| site.copies.keys());
-            copies.any(|copy| copy.import() == import)
+            copies.any(|copy| copy.import_id() == import)
         };
-        copied.retain(|import, _| !CopyName::is_import(import) || stands(import));
+        copied.retain(|import, _| !CopyName::is_import_id(import) || stands(import));
         copied.insert(import.to_owned(), digest);
         let profile = match &known {
             Some(known) => {
-                let mut whole = profile.over(&known.profile, columns);
-                keep_numbers(rows, known, &mut whole);
+                let mut whole = profile.overlay(&known.profile, columns);
+                restore_merged_numbers(rows, known, &mut whole);
                 whole
             }
             None => profile,
         };
         if profile.check().is_err() {
             // Together with what people have written since the copy began, it is too much.
-            return Taken::Unchanged;
+            return UpsertResult::Unchanged;
         }
         let by = WrittenBy::Import(import.to_owned());
         let written = (profile, Some(copied));
-        self.write_sorted(rows, sorting, (tenant, known.as_ref()), written, by)
+        self.write_segmented_profile(rows, sorting, (tenant, known.as_ref()), written, by)
     }
 
     /// Writes a profile and the rows that lead to it. `copied` has the hashes of the rows from which it comes, if
@@ -603,10 +625,10 @@ impl State {
         profile: Profile,
         copied: Option<BTreeMap<String, u64>>,
         by: WrittenBy,
-    ) -> Taken {
-        let order = self.order(rows, tenant);
-        let sorting = order.as_ref().map(Order::sorting);
-        self.write_sorted(
+    ) -> UpsertResult {
+        let order = self.segmentation_inputs(rows, tenant);
+        let sorting = order.as_ref().map(SegmentationInputs::segmenter);
+        self.write_segmented_profile(
             rows,
             sorting.as_ref(),
             (tenant, known),
@@ -616,14 +638,14 @@ impl State {
     }
 
     /// The same for one of many customers, who are all sorted by these rules.
-    pub(crate) fn write_sorted(
+    pub(crate) fn write_segmented_profile(
         &mut self,
         rows: &mut dyn Rows,
-        sorting: Option<&Sorting<'_>>,
+        sorting: Option<&Segmenter<'_>>,
         (tenant, known): (&TenantId, Option<&Customer>),
         (profile, copied): (Profile, Option<BTreeMap<String, u64>>),
         by: WrittenBy,
-    ) -> Taken {
+    ) -> UpsertResult {
         let before = || known.map(|known| known.copied.clone());
         let copied = copied.or_else(before).unwrap_or_default();
         if let Some(same) = known.filter(|known| known.profile == profile) {
@@ -635,7 +657,7 @@ impl State {
                 let key = keys::customer(tenant, &row.profile.id);
                 self.writer(rows).put(Table::Customer, &key, &row);
             }
-            return Taken::Unchanged;
+            return UpsertResult::Unchanged;
         }
         let now = self.meta.now;
         let old = known.map_or_else(Vec::new, |known| index_rows(tenant, &known.profile));
@@ -649,19 +671,19 @@ impl State {
             last_agent: known.and_then(|known| known.last_agent.clone()),
             copied,
             fetched: known.and_then(|known| known.fetched.clone()),
-            confirmed: self.confirmed_by(tenant, known, &profile, &by),
+            confirmed: self.field_confirmations(tenant, known, &profile, &by),
             profile,
             written_by: by,
-            standing: Standing::default(),
+            standing: DerivedProfile::default(),
             offered: known.and_then(|known| known.offered.clone()),
             touched: self.meta.index,
         };
         if let Some(sorting) = sorting {
-            customer = sorting.sorted(rows, (customer, known.is_none()), now);
+            customer = sorting.segmented(rows, (customer, known.is_none()), now);
         }
         if let Some(known) = known {
-            let of = HistoryOf::Customer(known.profile.id.clone());
-            self.keep_version(rows, tenant, &of, known.into());
+            let of = HistorySubject::Customer(known.profile.id.clone());
+            self.archive_version(rows, tenant, &of, known.into());
         }
         let mut writer = self.writer(rows);
         for (table, key) in old.iter().filter(|row| !new.contains(row)) {
@@ -680,15 +702,15 @@ impl State {
             known.map(|known| &known.profile),
             Some(&customer.profile),
         );
-        self.note_standing(rows, known, Some(&customer));
-        self.note_imported(|| ImportedChange::of_customer(known, &customer));
+        self.index_derived_profile(rows, known, Some(&customer));
+        self.journal_import_change(|| ImportedChange::for_customer(known, &customer));
         match known {
-            Some(_) => Taken::Updated,
-            None => Taken::Created,
+            Some(_) => UpsertResult::Updated,
+            None => UpsertResult::Created,
         }
     }
 
-    pub(crate) fn hold_back_no_longer(&mut self, id: CallId) {
+    pub(crate) fn end_screen_pop_wait(&mut self, id: CallId) {
         let card = self.calls.get_mut(&id).and_then(|call| call.card.as_mut());
         if card.is_some_and(|card| card.until.take().is_some()) {
             self.batch.own_crm.released.push(id);
@@ -696,11 +718,11 @@ impl State {
     }
 
     /// A person has said which customer a call is with. An answer that comes later changes nothing about that.
-    pub(crate) fn customer_chosen(&mut self, id: CallId) {
+    pub(crate) fn pin_customer(&mut self, id: CallId) {
         if self.calls.get(&id).is_none_or(|call| call.card.is_none()) {
             return;
         }
-        self.hold_back_no_longer(id);
+        self.end_screen_pop_wait(id);
         let card = self.calls.get_mut(&id).and_then(|call| call.card.as_mut());
         if let Some(card) = card {
             card.is_wanted = false;
@@ -730,7 +752,7 @@ fn is_valid(batch: &ImportBatch) -> bool {
 }
 
 /// Notes on a call which customer it is with, and what follows from that.
-pub(crate) fn attach(call: &mut CallRow, site: &Site, customer: &Customer) {
+pub(crate) fn set_call_customer(call: &mut CallRow, site: &Site, customer: &Customer) {
     let tier = customer.tier();
     call.customer = Some(customer.profile.id.clone());
     call.priority = tier
@@ -741,5 +763,5 @@ pub(crate) fn attach(call: &mut CallRow, site: &Site, customer: &Customer) {
     call.tier = tier.map(str::to_owned);
     let strategy = &customer.standing.strategy;
     call.summary.strategy.clone_from(strategy);
-    call.preferred = customer.preferred().cloned();
+    call.preferred = customer.preferred_agent().cloned();
 }

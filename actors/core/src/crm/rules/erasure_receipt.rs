@@ -4,7 +4,7 @@ use crate::crm::erasure::RowCounts;
 use crate::ids::ErasureId;
 use crate::ports::{Row, Rows, RowsRead, Table};
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::tables::{self, PersonalData};
 
 impl State {
@@ -13,8 +13,8 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         id: Option<ErasureId>,
-        step: impl FnOnce(&mut Self, &mut dyn Rows) -> Result<Reply, Refusal>,
-    ) -> Result<Reply, Refusal> {
+        step: impl FnOnce(&mut Self, &mut dyn Rows) -> Result<Reply, Rejection>,
+    ) -> Result<Reply, Rejection> {
         let mut counting = CountingRows {
             rows,
             deleted: Vec::new(),

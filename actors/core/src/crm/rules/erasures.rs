@@ -10,33 +10,35 @@
 
 use crate::acd::callback::CallbackRow;
 use crate::acd::last_contact::contact_key;
-use crate::call::cdr::{CdrRow, record_of};
-use crate::crm::customer::{customers_with, index_rows, read_customer};
-use crate::crm::erasure::{ErasedCounts, Receipt};
+use crate::call::cdr::{CdrRow, read_cdr};
+use crate::crm::customer::{customers_by_number, index_rows, read_customer};
+use crate::crm::erasure::{ErasedCounts, ErasureTableCounts};
 use crate::crm::ownership::PersonScope;
-use crate::crm::personal_data::{Trace, Traces};
+use crate::crm::personal_data::{ErasureAction, SubjectScanner};
 use crate::crm::sharing::shared_addresses;
-use crate::crm::{Case, Customer, ErasePortion, EraseWish, ErasureRow, FoundRow, Person, keys};
+use crate::crm::{
+    Case, Customer, DataSubject, EraseBatch, EraseRequest, ErasureMatch, ErasureRow, keys,
+};
 use crate::ids::{CallId, ErasureId, RecordingId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::outbound::task::{Task, keys as task_keys, tasks_at};
+use crate::outbound::task::{Task, keys as task_keys, tasks_by_index};
 use crate::ports::{Rows, RowsRead, Table};
 use crate::recording::RecordingRow;
 use crate::site::Site;
-use crate::state::command::{Refusal, Reply, TaskReply};
-use crate::state::engine::store::{marks_secret, secret_key};
+use crate::state::command::{Rejection, Reply, TaskReply};
+use crate::state::engine::store::{secret_key, tombstone_secret};
 use crate::state::{Deadline, State, decode_row};
 use crate::tables;
 use crate::time::TimeMs;
-use crate::voicemail::mailbox::MessageRow;
+use crate::voicemail::mailbox::VoicemailRow;
 
 /// Periods of answers in queues that are still kept ([`contact_key`]).
 const PERIODS: u64 = 3;
 
 impl Reply {
     /// True if the answer to a request names a person.
-    pub(crate) fn names(&self, person: &Person) -> bool {
+    pub(crate) fn mentions(&self, person: &DataSubject) -> bool {
         match self {
             Self::Customer { id, .. } => person.is_customer(Some(id)),
             Self::Refused(refusal) => person.is_named_in(&refusal.to_string()),
@@ -53,19 +55,19 @@ fn wanted(
     rows: &dyn RowsRead,
     tenant: &TenantId,
     site: &Site,
-    wish: &EraseWish,
+    wish: &EraseRequest,
     is_scoped: bool,
-) -> Result<Person, Refusal> {
+) -> Result<DataSubject, Rejection> {
     if let Some(id) = &wish.customer {
         let known = read_customer(rows, tenant, id);
-        let mut known = known.ok_or_else(|| Refusal::NotFound(format!("customer {id}")))?;
+        let mut known = known.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?;
         return Ok(match &wish.original {
-            _ if !is_scoped => Person::of(rows, &known),
+            _ if !is_scoped => DataSubject::from_customer(rows, &known),
             Some(original) => {
                 known.profile.client.clone_from(&original.client);
-                Person::scoped(rows, &known, wish.shared.clone())
+                DataSubject::scoped(rows, &known, wish.shared.clone())
             }
-            None => Person::scoped(
+            None => DataSubject::scoped(
                 rows,
                 &known,
                 shared_addresses(rows, site, &known, wish.shared.clone()),
@@ -78,7 +80,7 @@ fn wanted(
             .clone()
             .or_else(|| Some(wish.number?.to_string()))
     {
-        return Ok(Person::unlinked(&address, wish.client.clone()));
+        return Ok(DataSubject::unlinked(&address, wish.client.clone()));
     }
     let scope = is_scoped.then(|| PersonScope {
         client: wish
@@ -88,26 +90,26 @@ fn wanted(
         ..PersonScope::default()
     });
     if let Some(address) = &wish.email {
-        return Ok(Person {
+        return Ok(DataSubject {
             scope,
-            ..Person::with_email(address)
+            ..DataSubject::from_email(address)
         });
     }
     let number = wish.number;
-    let number = number.ok_or_else(|| Refusal::Conflict("nobody is named".to_owned()))?;
+    let number = number.ok_or_else(|| Rejection::Conflict("nobody is named".to_owned()))?;
     // A restore may bring back a holder whom an earlier erasure is about to delete again.
-    match customers_with(rows, tenant, number)
+    match customers_by_number(rows, tenant, number)
         .first()
         .filter(|_| wish.original.is_none())
     {
         Some(owner) => {
             let id = &owner.profile.id;
             let what = format!("{number} belongs to the customer {id}: erase that one");
-            Err(Refusal::Conflict(what))
+            Err(Rejection::Conflict(what))
         }
-        None => Ok(Person {
+        None => Ok(DataSubject {
             scope,
-            ..Person::at(number)
+            ..DataSubject::from_number(number)
         }),
     }
 }
@@ -118,18 +120,20 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        mut wish: EraseWish,
-    ) -> Result<Reply, Refusal> {
+        mut wish: EraseRequest,
+    ) -> Result<Reply, Rejection> {
         let Some(site) = self.site(tenant).cloned() else {
-            return Err(Refusal::NotFound(format!("tenant {tenant}")));
+            return Err(Rejection::NotFound(format!("tenant {tenant}")));
         };
         if !(1..=limits::ERASURE_MARKS).contains(&wish.marks.len()) {
-            return Err(Refusal::Conflict("the marks are no valid ones".to_owned()));
+            return Err(Rejection::Conflict(
+                "the marks are no valid ones".to_owned(),
+            ));
         }
-        let secret = secret_key(tenant, &marks_secret());
+        let secret = secret_key(tenant, &tombstone_secret());
         let has_key = rows.get(Table::Secret, &secret).is_some();
         if has_key != wish.key.is_empty() {
-            return Err(Refusal::Stale);
+            return Err(Rejection::Stale);
         }
         if !has_key {
             let key = std::mem::take(&mut wish.key);
@@ -142,7 +146,7 @@ impl State {
             person.emails.clear();
         }
         // The former ids go one by one while the card is erased.
-        let is_one = |one: &Person| {
+        let is_one = |one: &DataSubject| {
             let mut same = person.clone();
             same.former.clone_from(&one.former);
             *one == same && person.former.iter().all(|id| one.former.contains(id))
@@ -157,12 +161,12 @@ impl State {
             let what = format!(
                 "{most} erasures still have to leave the disks: wait, and start or remove nodes that are down"
             );
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         self.batch.erases = true;
         self.erase_open_conversations(rows, tenant, &person);
         let (id, messages) = (
-            ErasureId(self.mint()),
+            ErasureId(self.mint_id()),
             self.forget_in_memory(rows, tenant, &person),
         );
         let (original_id, asked_at, by) = match wish.original {
@@ -180,7 +184,7 @@ impl State {
             by,
             original_id,
             client: person.client().cloned(),
-            tables: Receipt::new(),
+            tables: ErasureTableCounts::new(),
             marks: wish.marks,
             manual_actions: wish.manual_actions,
             person: Some(person),
@@ -204,7 +208,7 @@ impl State {
     ///
     /// From level 3, later calls count too until the customer is deleted. They are linked to the customer, and would
     /// write their CDRs after the search.
-    pub fn is_busy_with(&self, row: &ErasureRow) -> bool {
+    pub fn is_erasure_blocked(&self, row: &ErasureRow) -> bool {
         let Some(person) = &row.person else {
             return false;
         };
@@ -212,36 +216,36 @@ impl State {
         let is_covered = |call: CallId| covers_all || call.index() <= row.id.index();
         let mut calls = self.calls.values().filter(|call| {
             let is_theirs = call.tenant == row.tenant && is_covered(call.id);
-            is_theirs && person.is_in(call)
+            is_theirs && person.is_in_call(call)
         });
         let mut legs = self.orphaned_legs.values().filter(|leg| {
             let is_theirs = leg.tenant == row.tenant && is_covered(leg.call);
             let uri = leg.target.as_ref().map_or("", |target| target.uri.as_str());
-            is_theirs && (person.has(&leg.from.number) || person.without(uri).is_some())
+            is_theirs && (person.owns_number(&leg.from.number) || person.redact(uri).is_some())
         });
         calls.next().is_some() || legs.next().is_some()
     }
 
     /// Erases the next rows of a person. The answer is [`Reply::More`] until the last one is gone.
-    pub(crate) fn erase_on(
+    pub(crate) fn erase_batch(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        portion: ErasePortion,
-    ) -> Result<Reply, Refusal> {
+        portion: EraseBatch,
+    ) -> Result<Reply, Rejection> {
         let id = portion.erasure;
         if portion.found.len() > limits::ERASED_AT_ONCE {
             let most = limits::ERASED_AT_ONCE;
-            return Err(Refusal::Conflict(format!("at most {most} rows at once")));
+            return Err(Rejection::Conflict(format!("at most {most} rows at once")));
         }
         let row = self.erasures.get(&id).filter(|row| row.tenant == *tenant);
-        let row = row.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let row = row.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let Some(person) = row.person.clone() else {
             return Ok(Reply::Done);
         };
-        if self.is_busy_with(row) {
+        if self.is_erasure_blocked(row) {
             let what = format!("{id} waits for the end of a call");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         let is_card_gone = row.is_card_gone;
         self.batch.erases = true;
@@ -289,8 +293,8 @@ impl State {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         id: ErasureId,
-        person: &Person,
-    ) -> Result<Reply, Refusal> {
+        person: &DataSubject,
+    ) -> Result<Reply, Rejection> {
         let known = person.customer.as_ref();
         let known = known.filter(|id| read_customer(&*rows, tenant, id).is_some());
         if let Some(customer) = known
@@ -315,18 +319,19 @@ impl State {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         id: ErasureId,
-        person: &Person,
-    ) -> Result<bool, Refusal> {
+        person: &DataSubject,
+    ) -> Result<bool, Rejection> {
         let most = limits::ERASED_AT_ONCE;
         let lists = person
             .numbers
             .iter()
             .copied()
             .chain(person.claimed().filter_map(|address| address.parse().ok()))
-            .map(|number| task_keys::of_number(tenant, number));
-        let tasks = lists.flat_map(|list| tasks_at(&*rows, tenant, (&list, None), most));
-        let found = tasks.map(|task| FoundRow::new(Table::Task, task_keys::task(tenant, task.id)));
-        let found: Vec<FoundRow> = found.take(most).collect();
+            .map(|number| task_keys::by_number(tenant, number));
+        let tasks = lists.flat_map(|list| tasks_by_index(&*rows, tenant, (&list, None), most));
+        let found =
+            tasks.map(|task| ErasureMatch::new(Table::Task, task_keys::task(tenant, task.id)));
+        let found: Vec<ErasureMatch> = found.take(most).collect();
         let (counts, _) = self.erase_rows(rows, tenant, (person, &found))?;
         let messages = self.forget_in_memory(rows, tenant, person);
         self.erase_open_conversations(rows, tenant, person);
@@ -338,7 +343,7 @@ impl State {
     }
 
     /// Forgets which agents have answered the person in queues. The keys of these rows are hashes.
-    fn forget_answers(&mut self, rows: &mut dyn Rows, tenant: &TenantId, person: &Person) {
+    fn forget_answers(&mut self, rows: &mut dyn Rows, tenant: &TenantId, person: &DataSubject) {
         let Some(site) = self.site(tenant).cloned() else {
             return;
         };
@@ -350,7 +355,7 @@ impl State {
             for queue in site
                 .queues
                 .keys()
-                .filter(|queue| person.reaches(|| site.client_of_queue(queue).cloned()))
+                .filter(|queue| person.covers_client(|| site.client_of_queue(queue).cloned()))
             {
                 let claimed = person
                     .claimed()
@@ -371,29 +376,29 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        (person, found): (&Person, &[FoundRow]),
-    ) -> Result<(ErasedCounts, Vec<RecordingId>), Refusal> {
+        (person, found): (&DataSubject, &[ErasureMatch]),
+    ) -> Result<(ErasedCounts, Vec<RecordingId>), Rejection> {
         let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
-        let traces = Traces::new(tenant, &site, person);
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let traces = SubjectScanner::new(tenant, &site, person);
         let (mut counts, mut held) = (ErasedCounts::default(), Vec::new());
-        for FoundRow { table, key } in found {
+        for ErasureMatch { table, key } in found {
             let table = Table::from_number(*table);
             let table = table.filter(|table| tables::declaration(*table).is_searched());
             let row = table.and_then(|table| Some((table, rows.get(table, key)?)));
             let Some((table, value)) = row else { continue };
-            match traces.of(&*rows, table, key, &value) {
-                Trace::Stays => {}
-                Trace::Goes if table == Table::Recording => {
+            match traces.action_for(&*rows, table, key, &value) {
+                ErasureAction::Stays => {}
+                ErasureAction::Goes if table == Table::Recording => {
                     let id = decode_row::<RecordingRow>(&value).map(|row| row.id);
                     let is_gone = id.and_then(|id| self.erase_recording(rows, id));
                     counts.recordings += u64::from(is_gone == Some(true));
                 }
-                Trace::Goes => {
+                ErasureAction::Goes => {
                     self.erase_row(rows, table, (key, &value));
                     counts.others += 1;
                 }
-                Trace::Becomes(erased) => {
+                ErasureAction::Becomes(erased) => {
                     self.count_erased(table).redacted += 1;
                     if table == Table::Customer {
                         self.rename(rows, &value, &erased);
@@ -460,10 +465,10 @@ impl State {
     }
 
     /// True for the recording of a call with somebody who was erased.
-    pub(crate) fn is_of_erased(&self, rows: &dyn Rows, id: RecordingId) -> bool {
+    pub(crate) fn is_erased_recording(&self, rows: &dyn Rows, id: RecordingId) -> bool {
         let row = rows.get(Table::Recording, &id.0.to_be_bytes());
         let row = row.and_then(|row| decode_row::<RecordingRow>(&row));
-        let record = row.and_then(|row| record_of(rows, row.call));
+        let record = row.and_then(|row| read_cdr(rows, row.call));
         record.is_some_and(|record| record.is_erased)
     }
 
@@ -473,11 +478,11 @@ impl State {
         let key = id.0.to_be_bytes();
         let row: RecordingRow = decode_row(&rows.get(Table::Recording, &key)?)?;
         if !row.is_held {
-            self.free_words(row.spoken_ms());
+            self.release_flow_recording_quota(row.spoken_ms());
             self.writer(rows).delete(Table::Recording, &key);
             // A mailbox lists no message without sound.
-            if let Some(key) = self.message(id).map(MessageRow::key) {
-                self.drop_message(&key);
+            if let Some(key) = self.voicemail(id).map(VoicemailRow::key) {
+                self.delete_voicemail(&key);
                 self.count_erased(Table::Message).deleted += 1;
             }
         }
@@ -485,17 +490,22 @@ impl State {
     }
 
     /// Erases a person from the tables in memory, except conversations. Returns the number of voicemails deleted.
-    fn forget_in_memory(&mut self, rows: &dyn Rows, tenant: &TenantId, person: &Person) -> u64 {
+    fn forget_in_memory(
+        &mut self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        person: &DataSubject,
+    ) -> u64 {
         let Some(site) = self.site(tenant).cloned() else {
             return 0;
         };
-        let (traces, mut messages) = (Traces::new(tenant, &site, person), 0);
+        let (traces, mut messages) = (SubjectScanner::new(tenant, &site, person), 0);
         for declared in tables::starting_with(&[Table::Unreached, Table::Callback, Table::Message])
         {
             let table = declared.table();
             match table {
                 Table::Conversation => continue,
-                Table::Agent => self.forget_drafts(tenant, person),
+                Table::Agent => self.erase_drafts(tenant, person),
                 _ => {}
             }
             for (old, new) in declared.traces_in_memory(&traces, self, rows) {
@@ -506,11 +516,11 @@ impl State {
                     && let Some(row) = decode_row::<CallbackRow>(&old)
                 {
                     // It was there a moment ago, so this cannot be refused.
-                    let _ = self.withdraw(tenant, row.id);
+                    let _ = self.cancel_callback_by_command(tenant, row.id);
                 } else if table == Table::Message
-                    && let Some(row) = decode_row::<MessageRow>(&old)
+                    && let Some(row) = decode_row::<VoicemailRow>(&old)
                 {
-                    self.drop_message(&row.key());
+                    self.delete_voicemail(&row.key());
                     messages += 1;
                     for audio in [Table::Recording, Table::Transcript] {
                         if rows.get(audio, &row.id.0.to_be_bytes()).is_some() {
@@ -527,9 +537,14 @@ impl State {
     }
 
     /// Cancels the deadlines of saved queue positions, which name the number.
-    fn forget_places(&mut self, tenant: &TenantId, person: &Person, traces: &Traces<'_>) {
+    fn forget_places(
+        &mut self,
+        tenant: &TenantId,
+        person: &DataSubject,
+        traces: &SubjectScanner<'_>,
+    ) {
         let is_theirs = |of: &TenantId, number: &str| {
-            of == tenant && (person.has(number) || traces.has(number))
+            of == tenant && (person.owns_number(number) || traces.matches_number(number))
         };
         let is_place = |deadline: &Deadline| match deadline {
             Deadline::Place(of, queue, number) => {
@@ -543,12 +558,12 @@ impl State {
         let deadlines = self.deadlines.iter().filter(|(_, one)| is_place(one));
         let deadlines: Vec<(TimeMs, Deadline)> = deadlines.cloned().collect();
         for (due, deadline) in deadlines {
-            self.not_at(due, deadline);
+            self.cancel_deadline(due, deadline);
         }
     }
 
     /// The person of whom the last row was just erased. Replies that are kept may still name that person.
-    pub(crate) fn take_forgotten(&mut self) -> Option<Person> {
+    pub(crate) fn take_erased_subject(&mut self) -> Option<DataSubject> {
         self.batch.forgotten.take()
     }
 
@@ -567,7 +582,7 @@ impl State {
                 continue;
             };
             row.confirmed_at = Some(self.meta.now);
-            let key = keys::erased(&row.tenant, id);
+            let key = keys::completed_erasure(&row.tenant, id);
             self.writer(rows).put(Table::Erased, &key, &row);
             self.event("person.erasure_confirmed", id, []);
         }

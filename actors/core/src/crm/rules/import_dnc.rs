@@ -9,7 +9,7 @@ use crate::number::E164;
 use crate::outbound::task::{OptOut, keys as task_keys, read_opt_out};
 use crate::ports::{Rows, Table};
 use crate::state::State;
-use crate::state::command::{ImportBatch, Refusal, Reply};
+use crate::state::command::{ImportBatch, Rejection, Reply};
 
 /// The reason of an entry that comes from a customer's do-not-call field.
 pub const FLAGGED: &str = "customer is marked do-not-call";
@@ -22,12 +22,12 @@ impl State {
         tenant: &TenantId,
         batch: ImportBatch,
         numbers: Vec<E164>,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         // A row flags the numbers in the file, and those that the customer had before.
         if numbers.len() > batch.rows.len() * 2 * limits::CUSTOMER_NUMBERS {
-            return Err(Refusal::Unreadable);
+            return Err(Rejection::Unreadable);
         }
-        let mut progress = self.import(rows, tenant, batch)?;
+        let mut progress = self.import_batch(rows, tenant, batch)?;
         let (by, mut added) = (WrittenBy::Import(progress.id.clone()), Vec::new());
         for number in numbers {
             let known = read_opt_out(rows, tenant, number);

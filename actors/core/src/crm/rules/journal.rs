@@ -11,7 +11,7 @@ use crate::tables::crm::CUSTOMER_IMPORT;
 
 impl State {
     /// Notes a change, if a batch of an import is being journalled.
-    pub(crate) fn note_imported(&mut self, change: impl FnOnce() -> ImportedChange) {
+    pub(crate) fn journal_import_change(&mut self, change: impl FnOnce() -> ImportedChange) {
         if let Some(changes) = &mut self.batch.imported {
             changes.push(change());
         }
@@ -34,7 +34,7 @@ impl State {
         let mut run = known
             .filter(|run| run.undo.is_none())
             .unwrap_or_else(|| ImportRun {
-                id: ImportRunId(self.mint()),
+                id: ImportRunId(self.mint_id()),
                 import: progress.id.clone(),
                 by: self.batch.author.clone().unwrap_or_default(),
                 began_at: self.meta.now,

@@ -6,15 +6,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::cases::OfCall;
-use crate::crm::customer::{customers_with, read_customer};
-use crate::crm::lead::{self, TalkLead, lead_in};
-use crate::crm::{Content, Customer, Profile};
+use super::cases::CaseCallContext;
+use crate::crm::customer::{customers_by_number, read_customer};
+use crate::crm::lead::{self, LeadInput, lead_for_call};
+use crate::crm::{Customer, Profile, RecordContent};
 use crate::ids::{AgentId, CallId, CustomerId, TenantId};
 use crate::ports::Rows;
 use crate::site::Site;
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 
 impl State {
     /// Writes down what an agent has learned. The lead is gone when nothing is left of that; one that is older than the
@@ -23,26 +23,26 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        TalkLead {
+        LeadInput {
             call,
             agent,
             fields,
-        }: TalkLead,
-    ) -> Result<Reply, Refusal> {
-        self.may_write(tenant, (call, agent.as_ref()))?;
+        }: LeadInput,
+    ) -> Result<Reply, Rejection> {
+        self.check_can_annotate(tenant, (call, agent.as_ref()))?;
         let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
         let owner = fields.get(lead::OWNER).filter(|owner| !owner.is_empty());
         let is_there = |owner: &&String| site.agents.contains_key(&AgentId::from(owner.as_str()));
         if let Some(owner) = owner.filter(|owner| !is_there(owner)) {
-            return Err(Refusal::NotFound(format!("agent {owner}")));
+            return Err(Rejection::NotFound(format!("agent {owner}")));
         }
-        let of_call = self.facts_of_call(rows, tenant, call)?;
+        let of_call = self.case_call_context(rows, tenant, call)?;
         let customer = of_call.customer.as_ref();
         let customer = customer.and_then(|id| read_customer(rows, tenant, id));
-        let times = (self.began(rows, call), self.meta.now);
+        let times = (self.call_started_at(rows, call), self.meta.now);
         let id = customer.as_ref().map(|one| &one.profile.id);
-        let known = lead_in(rows, &site, (call, id, of_call.client.as_ref()), times);
+        let known = lead_for_call(rows, &site, (call, id, of_call.client.as_ref()), times);
         let before = known.as_ref().map(|known| known.content.fields.clone());
         let mut texts = before.clone().unwrap_or_else(|| beginning(&site));
         texts.extend(fields);
@@ -51,12 +51,12 @@ impl State {
             let owner = texts.entry(lead::OWNER.to_owned());
             owner.or_insert_with(|| agent.to_string());
         }
-        let (kind, own) = (lead::kind(), lead::id_of(call));
+        let (kind, own) = (lead::kind(), lead::id_for_call(call));
         if !lead::ASKED.iter().any(|name| texts.contains_key(*name)) {
             match &known {
                 None if texts.contains_key(lead::OWNER) => {
                     let what = format!("there is no lead from {call} yet: say what it is about");
-                    return Err(Refusal::Conflict(what));
+                    return Err(Rejection::Conflict(what));
                 }
                 None => return Ok(Reply::Done),
                 Some(known) if known.content.id == own => {
@@ -76,7 +76,7 @@ impl State {
         self.batch.is_continued = known.is_some();
         let known = known.map(|known| known.content);
         let client = known.as_ref().and_then(|known| known.client.clone());
-        let content = Content {
+        let content = RecordContent {
             kind,
             id: known.map_or(own, |known| known.id),
             client: client.or(of_call.client).or(customer.profile.client),
@@ -93,20 +93,20 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         site: &Site,
-        (call, of_call): (CallId, &OfCall),
-    ) -> Result<Customer, Refusal> {
+        (call, of_call): (CallId, &CaseCallContext),
+    ) -> Result<Customer, Rejection> {
         let (tenant, client) = (&site.tenant, of_call.client.as_ref());
         let is_asked = site.crm_of(of_call.queue.as_ref(), client).is_some();
         let number = of_call.number;
         let number = number.filter(|_| of_call.is_proven && !is_asked);
         let unknown = || {
             let what = format!("it is not known with whom {call} is: write down the name first");
-            Refusal::Conflict(what)
+            Rejection::Conflict(what)
         };
         let number = number.ok_or_else(unknown)?;
         // Somebody else may have written the caller down since the call began.
-        let mut same = customers_with(rows, tenant, number).into_iter();
-        let id = match same.find(|one| one.is_known_to(client)) {
+        let mut same = customers_by_number(rows, tenant, number).into_iter();
+        let id = match same.find(|one| one.is_visible_to(client)) {
             Some(known) => known.profile.id,
             None => {
                 let profile = Profile {
@@ -130,8 +130,8 @@ impl State {
         if live.is_some_and(|row| !row.recorded) {
             self.attach_customer(rows, tenant, call, Some(id.clone()))?;
         } else {
-            self.introduce_to_record(rows, call, &id);
-            self.introduce_to_cases(tenant, call, &id);
+            self.link_cdr_to_customer(rows, call, &id);
+            self.link_cases_to_customer(tenant, call, &id);
         }
         read_customer(rows, tenant, &id).ok_or_else(unknown)
     }
@@ -142,7 +142,7 @@ fn beginning(site: &Site) -> BTreeMap<String, String> {
     let spec = site.kind(&lead::kind());
     let fits = |(name, text): &(&str, &str)| {
         let field = spec.and_then(|spec| spec.field(name));
-        field.is_some_and(|field| field.form.read(text).is_some())
+        field.is_some_and(|field| field.form.parse(text).is_some())
     };
     let texts = [("source", "call"), ("stage", "new")].into_iter();
     let texts = texts.filter(fits);

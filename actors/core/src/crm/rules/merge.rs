@@ -6,20 +6,20 @@
 //! Invariants: an id that was merged leads to the customer who has everything, never to another merged one; numbers
 //! that a person has refused stay refused, whichever of the two had them.
 
-use crate::acd::abandoned::UnreachedRow;
+use crate::acd::abandoned::AbandonedCallerRow;
 use crate::acd::agent::AgentRow;
 use crate::crm::case::CaseChange;
 use crate::crm::customer::{index_rows, read_customer};
-use crate::crm::merge::{MergedRow, former_of, plan, read_merged};
-use crate::crm::rules::merged::was_merged;
-use crate::crm::{Customer, HistoryOf, keys};
+use crate::crm::merge::{MergedRow, merged_into, plan, read_merged};
+use crate::crm::rules::merged::merged_rejection;
+use crate::crm::{Customer, HistorySubject, keys};
 use crate::ids::{CallId, CustomerId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::outbound::task::dnc_entries;
 use crate::ports::{Rows, Table};
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 
 impl State {
     /// Makes one customer of two. The same command once more changes nothing.
@@ -28,7 +28,7 @@ impl State {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         (from, into): (CustomerId, CustomerId),
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         if let Some(merged) = read_merged(rows, tenant, &from).filter(|row| row.into == into) {
             let version = read_customer(rows, tenant, &into).map_or(0, |known| known.version);
             return Ok(Reply::Customer {
@@ -38,7 +38,7 @@ impl State {
         }
         let old = known(rows, tenant, &from)?;
         let new = known(rows, tenant, &into)?;
-        let plan = plan(&old, &new).map_err(Refusal::Conflict)?;
+        let plan = plan(&old, &new).map_err(Rejection::Conflict)?;
         self.may_merge(rows, &old, &new)?;
         let by = self.written_by();
         self.remove_card(rows, &old);
@@ -46,11 +46,11 @@ impl State {
         let version = self.take_over(rows, &old, &into);
         self.refuse_alike(rows, tenant, &into);
         self.rename_in_memory(tenant, &from, &into);
-        for mut former in former_of(rows, tenant, &from) {
+        for mut former in merged_into(rows, tenant, &from) {
             let [_, leading] = former.keys();
             self.writer(rows).delete(Table::Merged, &leading);
             (former.into, former.taken_with) = (into.clone(), version);
-            self.keep_merged(rows, &former);
+            self.store_merged(rows, &former);
         }
         let fields = [
             ("customer", Value::from(into.as_str())),
@@ -68,12 +68,12 @@ impl State {
             by,
             is_moving: true,
         };
-        self.move_portion(rows, row);
+        self.move_merge_batch(rows, row);
         Ok(Reply::Customer { id: into, version })
     }
 
     /// Refuses to merge somebody who is being erased, or more than can be told apart later.
-    fn may_merge(&self, rows: &dyn Rows, old: &Customer, new: &Customer) -> Result<(), Refusal> {
+    fn may_merge(&self, rows: &dyn Rows, old: &Customer, new: &Customer) -> Result<(), Rejection> {
         let ids = [&old.profile.id, &new.profile.id];
         let mut erased = self
             .erasures
@@ -85,13 +85,13 @@ impl State {
         });
         if is_erased {
             let what = "one of the two is being erased".to_owned();
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
-        let former = ids.map(|id| former_of(rows, &old.tenant, id).len());
+        let former = ids.map(|id| merged_into(rows, &old.tenant, id).len());
         if former.iter().sum::<usize>() >= limits::MERGED_INTO_ONE {
             let most = limits::MERGED_INTO_ONE;
             let what = format!("{most} customers were merged into one already, and no more can be");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         Ok(())
     }
@@ -99,14 +99,19 @@ impl State {
     /// Removes the card of a customer, whose last version becomes a former one.
     fn remove_card(&mut self, rows: &mut dyn Rows, old: &Customer) {
         let (tenant, id) = (&old.tenant, &old.profile.id);
-        self.keep_version(rows, tenant, &HistoryOf::Customer(id.clone()), old.into());
+        self.archive_version(
+            rows,
+            tenant,
+            &HistorySubject::Customer(id.clone()),
+            old.into(),
+        );
         let mut writer = self.writer(rows);
         writer.delete(Table::Customer, &keys::customer(tenant, id));
         for (table, key) in index_rows(tenant, &old.profile) {
             writer.delete(table, &key);
         }
         self.index_emails(rows, tenant, Some(&old.profile), None);
-        self.note_standing(rows, Some(old), None);
+        self.index_derived_profile(rows, Some(old), None);
     }
 
     /// Notes what the exchange itself knew about the customer who goes. Returns the present version of the other one.
@@ -191,7 +196,7 @@ impl State {
                 continue;
             };
             row.customer = Some(into.clone());
-            let is_same = |other: &&UnreachedRow| {
+            let is_same = |other: &&AbandonedCallerRow| {
                 let is_theirs = other.tenant == *tenant && other.client == row.client;
                 is_theirs && other.customer == row.customer
             };
@@ -212,10 +217,10 @@ impl State {
 }
 
 /// A customer, or why there is none.
-fn known(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> Result<Customer, Refusal> {
+fn known(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> Result<Customer, Rejection> {
     read_customer(rows, tenant, id).ok_or_else(|| match read_merged(rows, tenant, id) {
-        Some(row) => was_merged(&row),
-        None => Refusal::NotFound(format!("customer {id}")),
+        Some(row) => merged_rejection(&row),
+        None => Rejection::NotFound(format!("customer {id}")),
     })
 }
 

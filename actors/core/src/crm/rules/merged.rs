@@ -4,36 +4,36 @@
 //! Most customers have no more than one portion. A deadline stands while some rows are left, so that it goes on whatever
 //! becomes of the node that has asked for it.
 
-use crate::call::cdr::{CdrRow, record_of};
-use crate::crm::case::{CaseList, Search, find_cases};
+use crate::call::cdr::{CdrRow, read_cdr};
+use crate::crm::case::{CaseList, CaseSearch, find_cases};
 use crate::crm::customer::{index_rows, read_customer};
-use crate::crm::merge::{MergedRow, former_of, read_merged};
+use crate::crm::merge::{MergedRow, merged_into, read_merged};
 use crate::crm::record::read_record;
-use crate::crm::{HistoryOf, Interaction, Version, Versioned, keys};
+use crate::crm::{HistorySubject, Interaction, Version, VersionContent, keys};
 use crate::encoding::decode_row;
 use crate::ids::{CustomerId, TenantId};
 use crate::limits;
-use crate::outbound::task::{Task, keys as task_keys, read_task, tasks_at};
+use crate::outbound::task::{Task, keys as task_keys, read_task, tasks_by_index};
 use crate::ports::{Rows, Table};
-use crate::state::command::Refusal;
+use crate::state::command::Rejection;
 use crate::state::{Deadline, State};
 
 impl State {
     /// Goes on with customers who were merged: with one of them in each entry, so that no call waits for several.
-    pub(crate) fn merge_on(&mut self, rows: &mut dyn Rows) {
+    pub(crate) fn continue_merges(&mut self, rows: &mut dyn Rows) {
         let mut due = std::mem::take(&mut self.batch.merges).into_iter();
         let first = due.next();
         let row = first.and_then(|(tenant, from)| read_merged(rows, &tenant, &from));
         if let Some(row) = row.filter(|row| row.is_moving) {
-            self.move_portion(rows, row);
+            self.move_merge_batch(rows, row);
         }
         for (tenant, from) in due {
-            self.at(self.meta.now, Deadline::Merge(tenant, from));
+            self.set_deadline(self.meta.now, Deadline::Merge(tenant, from));
         }
     }
 
     /// Moves the next rows of a merged customer. A deadline stands if some may be left.
-    pub(crate) fn move_portion(&mut self, rows: &mut dyn Rows, mut row: MergedRow) {
+    pub(crate) fn move_merge_batch(&mut self, rows: &mut dyn Rows, mut row: MergedRow) {
         let mut room = limits::MERGED_AT_ONCE;
         room -= self.move_contacts(rows, &row, room);
         room -= self.move_records(rows, &row, room);
@@ -41,12 +41,12 @@ impl State {
         room -= self.move_tasks(rows, &row, room);
         room -= self.move_listed(rows, &row, room);
         row.is_moving = room == 0;
-        self.keep_merged(rows, &row);
+        self.store_merged(rows, &row);
         if row.is_moving {
             let deadline = Deadline::Merge(row.tenant.clone(), row.from.clone());
-            self.at(self.meta.now, deadline);
+            self.set_deadline(self.meta.now, deadline);
         }
-        self.touch(&row.tenant, &row.into);
+        self.mark_customer_dirty(&row.tenant, &row.into);
     }
 
     fn move_contacts(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
@@ -61,7 +61,7 @@ impl State {
             contact.customer = into.clone();
             let key = keys::interaction(tenant, into, contact.at, contact.id);
             self.writer(rows).put(Table::Interaction, &key, &contact);
-            let record = contact.call.and_then(|call| record_of(rows, call));
+            let record = contact.call.and_then(|call| read_cdr(rows, call));
             let is_theirs = |record: &CdrRow| record.customer.as_ref() == Some(from);
             if let Some(mut record) = record.filter(is_theirs) {
                 record.customer = Some(into.clone());
@@ -73,10 +73,10 @@ impl State {
     }
 
     fn move_records(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
-        let prefix = keys::all_of_customer(&row.tenant, &row.from);
+        let prefix = keys::customer_records(&row.tenant, &row.from);
         let page = rows.scan(Table::RecordByCustomer, &prefix, None, most);
         for (key, _) in &page {
-            let known = keys::record_of_customer(key)
+            let known = keys::parse_customer_record(key)
                 .and_then(|(kind, id)| read_record(rows, &row.tenant, &kind, &id));
             let known = known.filter(|one| one.content.customer.as_ref() == Some(&row.from));
             let Some(known) = known else {
@@ -93,23 +93,23 @@ impl State {
     }
 
     fn move_cases(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
-        let search = Search {
+        let search = CaseSearch {
             lists: vec![CaseList::Customer(row.from.clone())],
             most,
             look_at: usize::MAX,
-            ..Search::default()
+            ..CaseSearch::default()
         };
         let found = find_cases(rows, &row.tenant, &search, |_| true).cases;
         let count = found.len();
         for case in found {
-            self.give_case(rows, case, (&row.into, row.by.clone()));
+            self.move_case_to_customer(rows, case, (&row.into, row.by.clone()));
         }
         count
     }
 
     fn move_tasks(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
-        let prefix = task_keys::of_customer(&row.tenant, &row.from);
-        let tasks = tasks_at(rows, &row.tenant, (&prefix, None), most);
+        let prefix = task_keys::by_customer(&row.tenant, &row.from);
+        let tasks = tasks_by_index(rows, &row.tenant, (&prefix, None), most);
         for before in &tasks {
             let mut task = before.clone();
             task.customer = Some(row.into.clone());
@@ -129,8 +129,8 @@ impl State {
         if !task.state.is_open() {
             return;
         }
-        let prefix = task_keys::of_customer(&task.tenant, into);
-        let own = tasks_at(rows, &task.tenant, (&prefix, None), limits::TASKS_OF_ONE);
+        let prefix = task_keys::by_customer(&task.tenant, into);
+        let own = tasks_by_index(rows, &task.tenant, (&prefix, None), limits::TASKS_OF_ONE);
         let mut own = own.into_iter();
         let other = own.find(|other| {
             let is_same = other.campaign == task.campaign && other.state.is_open();
@@ -153,8 +153,8 @@ impl State {
 
     /// Rules of campaigns do not put somebody on a list again whom they have put there under the other id.
     fn move_listed(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
-        let prefix = task_keys::all_listed(&row.tenant, &row.from);
-        let own = task_keys::all_listed(&row.tenant, &row.into);
+        let prefix = task_keys::listings_by_customer(&row.tenant, &row.from);
+        let own = task_keys::listings_by_customer(&row.tenant, &row.into);
         let page = rows.scan(Table::TaskIndex, &prefix, None, most);
         for (key, at) in &page {
             let campaign = key.get(prefix.len()..).unwrap_or_default();
@@ -172,12 +172,12 @@ impl State {
 
     /// Lets a customer begin anew under an id that was merged into another one: the two were not the same person after
     /// all. That must be meant, so the version has to be that of a new customer. Returns the last one there was.
-    pub(crate) fn leave_merged(
+    pub(crate) fn reuse_merged_id(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
         (id, is_known, expected): (&CustomerId, bool, Option<u64>),
-    ) -> Result<Option<u64>, Refusal> {
+    ) -> Result<Option<u64>, Rejection> {
         let merged = if is_known {
             None
         } else {
@@ -187,7 +187,7 @@ impl State {
             return Ok(None);
         };
         if row.is_moving || expected != Some(0) {
-            return Err(was_merged(&row));
+            return Err(merged_rejection(&row));
         }
         let mut writer = self.writer(rows);
         for key in row.keys() {
@@ -198,7 +198,7 @@ impl State {
 
     /// Lets the history of a new customer go on behind the last version that there was under this id. Returns the
     /// version of the new one.
-    pub(crate) fn go_on_from(
+    pub(crate) fn resume_version_history(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
@@ -214,24 +214,24 @@ impl State {
     }
 
     /// Forgets one of those who were merged into a customer who is being removed. True if it did: others may be left.
-    pub(crate) fn forget_former(
+    pub(crate) fn remove_next_merged(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
         id: &CustomerId,
     ) -> bool {
-        let Some(row) = former_of(rows, tenant, id).into_iter().next() else {
+        let Some(row) = merged_into(rows, tenant, id).into_iter().next() else {
             return false;
         };
         if row.is_moving {
-            self.move_portion(rows, row);
+            self.move_merge_batch(rows, row);
             return true;
         }
-        let of = HistoryOf::Customer(row.from.clone());
+        let of = HistorySubject::Customer(row.from.clone());
         if self.batch.erases {
             self.wipe_former(rows, &row);
         }
-        self.forget_versions(rows, tenant, &of);
+        self.delete_versions(rows, tenant, &of);
         let mut writer = self.writer(rows);
         for key in row.keys() {
             writer.delete(Table::Merged, &key);
@@ -244,12 +244,12 @@ impl State {
     fn wipe_former(&mut self, rows: &mut dyn Rows, row: &MergedRow) {
         let (tenant, from) = (&row.tenant, &row.from);
         let most = usize::try_from(limits::VERSIONS_KEPT).unwrap_or(usize::MAX);
-        let history = keys::history(tenant, &HistoryOf::Customer(from.clone()));
+        let history = keys::history(tenant, &HistorySubject::Customer(from.clone()));
         let versions = rows.scan(Table::History, &history, None, most);
         let mut gone = vec![(Table::Customer, keys::customer(tenant, from))];
         for (_, version) in &versions {
             let content = decode_row::<Version>(version).map(|version| version.content);
-            if let Some(Versioned::Customer(profile)) = content {
+            if let Some(VersionContent::Customer(profile)) = content {
                 gone.extend(index_rows(tenant, &profile));
             }
         }
@@ -263,7 +263,7 @@ impl State {
         }
     }
 
-    pub(crate) fn keep_merged(&mut self, rows: &mut dyn Rows, row: &MergedRow) {
+    pub(crate) fn store_merged(&mut self, rows: &mut dyn Rows, row: &MergedRow) {
         let [key, leading] = row.keys();
         let mut writer = self.writer(rows);
         writer.put(Table::Merged, &key, row);
@@ -272,9 +272,9 @@ impl State {
 }
 
 /// The answer to somebody who would change a customer who is another one now.
-pub(crate) fn was_merged(row: &MergedRow) -> Refusal {
+pub(crate) fn merged_rejection(row: &MergedRow) -> Rejection {
     let (from, into) = (&row.from, &row.into);
-    Refusal::Conflict(format!(
+    Rejection::Conflict(format!(
         "customer {from} was merged into {into}: change that one"
     ))
 }

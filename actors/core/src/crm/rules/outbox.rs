@@ -5,20 +5,20 @@
 
 use std::collections::BTreeSet;
 
-use crate::acd::agent::{Activity, AgentRow};
-use crate::call::cdr::{CdrRow, record_of};
+use crate::acd::agent::{AgentActivity, AgentRow};
+use crate::call::cdr::{CdrRow, read_cdr};
 use crate::call::{Disposition, LegRole, LegRow};
-use crate::crm::{Direction, Owed, keys};
+use crate::crm::{Direction, WriteBack, keys};
 use crate::ids::{CallId, ClientName, CrmName, TenantId};
 use crate::limits;
 use crate::ports::{Rows, Table};
 use crate::site::{CrmSpec, Site};
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 
 impl CdrRow {
     /// The number of the party outside, as it stands in the record.
-    pub fn outside(&self) -> &str {
+    pub fn external_number(&self) -> &str {
         let is_out = self.direction == Direction::Out && self.callback.is_none();
         let dialled = self.legs.iter().find_map(|leg| match &leg.role {
             LegRole::Trunk(_, number) => Some(number.as_str()),
@@ -43,7 +43,7 @@ impl CdrRow {
             self.disposition,
             Disposition::Rejected | Disposition::Failed
         );
-        is_outside && !self.was_untaken() && (self.queue.is_some() || !is_refused)
+        is_outside && !self.is_unanswered_originate() && (self.queue.is_some() || !is_refused)
     }
 
     /// True if the call was in queues of several client companies: none of them may know all of it.
@@ -57,7 +57,11 @@ impl CdrRow {
     /// A hash of the party outside.
     fn party(&self) -> u64 {
         let customer = self.customer.as_ref().map(|id| id.as_str());
-        let hash = blake3::hash(customer.unwrap_or_else(|| self.outside()).as_bytes());
+        let hash = blake3::hash(
+            customer
+                .unwrap_or_else(|| self.external_number())
+                .as_bytes(),
+        );
         let mut bytes = [0; 8];
         bytes.copy_from_slice(&hash.as_bytes()[..8]);
         u64::from_be_bytes(bytes)
@@ -66,7 +70,7 @@ impl CdrRow {
 
 impl State {
     /// Looks at the calls that have ended with the last command, or of which an agent has ended wrap-up.
-    pub(crate) fn owe_calls(&mut self, rows: &mut dyn Rows) {
+    pub(crate) fn queue_write_backs(&mut self, rows: &mut dyn Rows) {
         let batch = &mut self.batch;
         let new = batch.cdrs.iter().skip(batch.own_crm.records);
         let mut over: BTreeSet<CallId> = new.map(|cdr| cdr.call).collect();
@@ -84,7 +88,7 @@ impl State {
     fn owe(&mut self, rows: &mut dyn Rows, call: CallId) {
         let wraps_up = |agent: &AgentRow| {
             let last = agent.workplace.last.as_ref();
-            matches!(agent.activity, Activity::WrapUp(_))
+            matches!(agent.activity, AgentActivity::WrapUp(_))
                 && last.is_some_and(|last| last.call == call)
         };
         let goes_on = self.calls.get(&call).is_some_and(|row| !row.recorded);
@@ -92,14 +96,14 @@ impl State {
             return;
         }
         let new = self.batch.cdrs.iter().find(|cdr| cdr.call == call);
-        let Some(cdr) = new.cloned().or_else(|| record_of(&*rows, call)) else {
+        let Some(cdr) = new.cloned().or_else(|| read_cdr(&*rows, call)) else {
             return;
         };
         let Some(site) = self.site(&cdr.tenant) else {
             return;
         };
         let crm = site.crm_of(cdr.attribution().queue(), cdr.client.as_ref());
-        let is_hidden = |spec: &CrmSpec| spec.is_for_some() && cdr.is_shared(site);
+        let is_hidden = |spec: &CrmSpec| spec.is_scoped() && cdr.is_shared(site);
         let crm = crm.filter(|(_, spec)| spec.calls.is_some() && !is_hidden(spec));
         let crm = crm.filter(|_| cdr.is_told_outside());
         let Some(name) = crm.map(|(name, _)| name.clone()) else {
@@ -110,30 +114,30 @@ impl State {
 
     /// Appends a call to the queue of a CRM.
     pub(crate) fn queue_crm_write(&mut self, rows: &mut dyn Rows, crm: &CrmName, cdr: &CdrRow) {
-        let row = Owed {
+        let row = WriteBack {
             call: cdr.call,
             party: cdr.party(),
             since: self.meta.now,
         };
-        let key = keys::owed(&cdr.tenant, crm, self.mint());
+        let key = keys::write_back(&cdr.tenant, crm, self.mint_id());
         self.writer(rows).put(Table::Owed, &key, &row);
     }
 
     /// A company's own system has taken these calls, or will never take them.
-    pub(crate) fn calls_written(
+    pub(crate) fn ack_write_backs(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
         crm: &CrmName,
         calls: Vec<u64>,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         if calls.len() > limits::OWED_WRITTEN {
             let most = limits::OWED_WRITTEN;
-            return Err(Refusal::Conflict(format!("at most {most} calls at once")));
+            return Err(Rejection::Conflict(format!("at most {most} calls at once")));
         }
         let mut writer = self.writer(rows);
         for number in calls {
-            writer.delete(Table::Owed, &keys::owed(tenant, crm, number));
+            writer.delete(Table::Owed, &keys::write_back(tenant, crm, number));
         }
         Ok(Reply::Done)
     }

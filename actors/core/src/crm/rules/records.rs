@@ -5,19 +5,19 @@
 //! customer has one index row, which is removed with it; so have former versions, and leads with which an agent is to
 //! go on.
 
-use super::customers::Taken;
+use super::customers::UpsertResult;
 use crate::crm::customer::read_customer;
-use crate::crm::from_file::{FileColumns, Hashes};
+use crate::crm::from_file::{ColumnHashes, FileColumns};
 use crate::crm::journal::ImportedChange;
-use crate::crm::lead::list_row;
-use crate::crm::merge::present_id;
+use crate::crm::lead::owner_index_key;
+use crate::crm::merge::canonical_id;
 use crate::crm::record::read_record;
-use crate::crm::{Content, HistoryOf, Record, Version, WrittenBy, field, keys};
+use crate::crm::{HistorySubject, Record, RecordContent, Version, WrittenBy, field, keys};
 use crate::ids::{CustomerId, KindName, RecordId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::ports::{Rows, Table};
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::state::{State, decode_row};
 use crate::time::TimeMs;
 
@@ -27,17 +27,17 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        mut content: Content,
+        mut content: RecordContent,
         expected: Option<u64>,
-    ) -> Result<Reply, Refusal> {
-        content.check().map_err(Refusal::Conflict)?;
+    ) -> Result<Reply, Rejection> {
+        content.check().map_err(Rejection::Conflict)?;
         let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
         let kind = content.kind.clone();
         let spec = site.kind(&kind);
-        let spec = spec.ok_or_else(|| Refusal::NotFound(format!("kind of record {kind}")))?;
+        let spec = spec.ok_or_else(|| Rejection::NotFound(format!("kind of record {kind}")))?;
         if content.id.as_str().is_empty() {
-            content.id = RecordId::minted(&kind, self.mint());
+            content.id = RecordId::minted(&kind, self.mint_id());
         }
         let id = content.id.clone();
         let known = read_record(rows, tenant, &kind, &id);
@@ -47,24 +47,24 @@ impl State {
                 0 => format!("{kind} {id} does not exist"),
                 _ => format!("{kind} {id} is at version {version}"),
             };
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         let before = known.as_ref().map(|known| &known.content.fields);
-        field::check(&spec.fields, before, &content.fields).map_err(Refusal::Conflict)?;
+        field::check_values(&spec.fields, before, &content.fields).map_err(Rejection::Conflict)?;
         // The customer may have been merged since the wish was written.
-        content.customer = content.customer.map(|id| present_id(rows, tenant, id));
+        content.customer = content.customer.map(|id| canonical_id(rows, tenant, id));
         if let Some(customer) = &content.customer
             && read_customer(rows, tenant, customer).is_none()
         {
-            return Err(Refusal::NotFound(format!("customer {customer}")));
+            return Err(Rejection::NotFound(format!("customer {customer}")));
         }
         let customer = content.customer.as_ref().map(ToString::to_string);
         let by = self.written_by();
         let taken = self.write_record(rows, tenant, known.as_ref(), content, None, by);
         let (event, version) = match taken {
-            Taken::Created => ("record.created", 1),
-            Taken::Updated => ("record.changed", version + 1),
-            Taken::Unchanged => return Ok(Reply::Record { id, version }),
+            UpsertResult::Created => ("record.created", 1),
+            UpsertResult::Updated => ("record.changed", version + 1),
+            UpsertResult::Unchanged => return Ok(Reply::Record { id, version }),
         };
         let fields = [
             ("kind", Value::from(kind.as_str())),
@@ -82,12 +82,12 @@ impl State {
         tenant: &TenantId,
         kind: &KindName,
         id: &RecordId,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         let known = read_record(rows, tenant, kind, id);
-        let known = known.ok_or_else(|| Refusal::NotFound(format!("{kind} {id}")))?;
+        let known = known.ok_or_else(|| Rejection::NotFound(format!("{kind} {id}")))?;
         self.remove_record(rows, &known);
         if let Some(customer) = &known.content.customer {
-            self.touch(tenant, customer);
+            self.mark_customer_dirty(tenant, customer);
         }
         self.event("record.deleted", id, [("kind", kind.as_str().into())]);
         Ok(Reply::Done)
@@ -101,12 +101,12 @@ impl State {
         customer: &CustomerId,
     ) -> bool {
         let (prefix, most) = (
-            keys::all_of_customer(tenant, customer),
+            keys::customer_records(tenant, customer),
             limits::RECORDS_REMOVED,
         );
         let page = rows.scan(Table::RecordByCustomer, &prefix, None, most);
         for (key, _) in &page {
-            let found = match keys::record_of_customer(key) {
+            let found = match keys::parse_customer_record(key) {
                 Some((kind, id)) => read_record(rows, tenant, &kind, &id),
                 None => None,
             };
@@ -121,8 +121,8 @@ impl State {
 
     pub(crate) fn remove_record(&mut self, rows: &mut dyn Rows, record: &Record) {
         let (tenant, content) = (&record.tenant, &record.content);
-        let of = HistoryOf::Record(content.kind.clone(), content.id.clone());
-        self.forget_versions(rows, tenant, &of);
+        let of = HistorySubject::Record(content.kind.clone(), content.id.clone());
+        self.delete_versions(rows, tenant, &of);
         let mut writer = self.writer(rows);
         for key in index_rows(record) {
             writer.delete(Table::RecordByCustomer, &key);
@@ -132,21 +132,21 @@ impl State {
     }
 
     /// Writes a record from a file.
-    pub(crate) fn take_record(
+    pub(crate) fn import_record(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        (content, file): (Content, FileColumns<'_>),
+        (content, file): (RecordContent, FileColumns<'_>),
         by: WrittenBy,
-    ) -> Taken {
+    ) -> UpsertResult {
         let known = read_record(rows, tenant, &content.kind, &content.id);
         if file.names.is_empty() {
             return self.write_record(rows, tenant, known.as_ref(), content, None, by);
         }
-        let (whole, copied) = file.record(known.as_ref(), content);
+        let (whole, copied) = file.merge_record(known.as_ref(), content);
         if whole.check().is_err() {
             // Together with what people have written since the row was read, it is too much.
-            return Taken::Unchanged;
+            return UpsertResult::Unchanged;
         }
         self.write_record(rows, tenant, known.as_ref(), whole, Some(copied), by)
     }
@@ -158,10 +158,10 @@ impl State {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         known: Option<&Record>,
-        content: Content,
-        copied: Option<Hashes>,
+        content: RecordContent,
+        copied: Option<ColumnHashes>,
         by: WrittenBy,
-    ) -> Taken {
+    ) -> UpsertResult {
         let before = || known.map(|known| known.copied.clone());
         let copied = copied.or_else(before).unwrap_or_default();
         if let Some(same) = known.filter(|known| known.content == content) {
@@ -173,7 +173,7 @@ impl State {
                 let key = keys::record(tenant, &row.content.kind, &row.content.id);
                 self.writer(rows).put(Table::Record, &key, &row);
             }
-            return Taken::Unchanged;
+            return UpsertResult::Unchanged;
         }
         let now = self.meta.now;
         let record = Record {
@@ -187,8 +187,8 @@ impl State {
         };
         let (kind, id) = (&record.content.kind, &record.content.id);
         if let Some(known) = known {
-            let of = HistoryOf::Record(kind.clone(), id.clone());
-            self.keep_version(rows, tenant, &of, known.into());
+            let of = HistorySubject::Record(kind.clone(), id.clone());
+            self.archive_version(rows, tenant, &of, known.into());
         }
         let old = known.map(index_rows).unwrap_or_default();
         let new = index_rows(&record);
@@ -200,14 +200,14 @@ impl State {
             writer.put_bytes(Table::RecordByCustomer, key, Vec::new());
         }
         writer.put(Table::Record, &keys::record(tenant, kind, id), &record);
-        self.note_imported(|| ImportedChange::of_record(known, &record));
+        self.journal_import_change(|| ImportedChange::for_record(known, &record));
         let before = known.and_then(|known| known.content.customer.as_ref());
         for owner in before.into_iter().chain(&record.content.customer) {
-            self.touch(tenant, owner);
+            self.mark_customer_dirty(tenant, owner);
         }
         match known {
-            Some(_) => Taken::Updated,
-            None => Taken::Created,
+            Some(_) => UpsertResult::Updated,
+            None => UpsertResult::Created,
         }
     }
 
@@ -220,11 +220,11 @@ impl State {
     }
 
     /// Keeps the version of a thing that is about to be replaced. The one that is then one too many goes.
-    pub(crate) fn keep_version(
+    pub(crate) fn archive_version(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        of: &HistoryOf,
+        of: &HistorySubject,
         mut version: Version,
     ) {
         if let Some(oldest) = version.number.checked_sub(limits::VERSIONS_KEPT) {
@@ -243,11 +243,11 @@ impl State {
     }
 
     /// Removes the history of a thing that is being removed.
-    pub(crate) fn forget_versions(
+    pub(crate) fn delete_versions(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        of: &HistoryOf,
+        of: &HistorySubject,
     ) {
         let most = usize::try_from(limits::VERSIONS_KEPT).unwrap_or(usize::MAX);
         let page = rows.scan(Table::History, &keys::history(tenant, of), None, most);
@@ -273,6 +273,9 @@ fn index_rows(record: &Record) -> Vec<Vec<u8>> {
     let of_customer = content
         .customer
         .as_ref()
-        .map(|customer| keys::of_customer(&record.tenant, customer, kind, made_at, id));
-    of_customer.into_iter().chain(list_row(record)).collect()
+        .map(|customer| keys::customer_record(&record.tenant, customer, kind, made_at, id));
+    of_customer
+        .into_iter()
+        .chain(owner_index_key(record))
+        .collect()
 }

@@ -2,44 +2,45 @@
 //! a node has worked out.
 //!
 //! Invariants: the numbers of standings are the sums over all customers, and each customer has an index row for each
-//! segment. So [`State::note_standing`] is called wherever the row of a customer changes in these things.
+//! segment. So [`State::index_derived_profile`] is called wherever the row of a customer changes in these things.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::call::cdr::{CdrRow, record_of};
+use crate::call::cdr::{CdrRow, read_cdr};
 use crate::crm::customer::read_customer;
 use crate::crm::segmentation::{
-    Portion, Rules, SortStep, Sorted, SortingRound, SortingRow, StandingCounts, Thresholds,
-    counts_key, read_sorting, segment_key, sorting_key,
+    ProfileCounts, SegmentationBatch, SegmentationRound, SegmentationRow, SegmentationRules,
+    SegmentationStep, SegmentedCustomer, Thresholds, counts_key, read_segmentation, segment_key,
+    segmentation_key,
 };
-use crate::crm::{Customer, OfferResult, Offered, Standing, keys};
-use crate::desktop::notes::Summary;
+use crate::crm::{Customer, DerivedProfile, LastOffer, OfferResult, keys};
+use crate::desktop::notes::WrapUpSummary;
 use crate::ids::{CallId, ClientName, CustomerId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::ports::{Rows, Table};
 use crate::site::Site;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::state::engine::store::Writer;
-use crate::state::{Of, State};
+use crate::state::{State, TenantKey};
 use crate::time::TimeMs;
 
 /// An answer to an offer that is to be noted on the customer.
 #[derive(Debug)]
 struct Answered {
-    offered: Offered,
+    offered: LastOffer,
     /// The answer that stood about the same talk before.
     before: Option<OfferResult>,
 }
 
 /// The customers that an entry has touched.
 #[derive(Debug, Default)]
-pub(crate) struct Touched {
+pub(crate) struct DirtyCustomers {
     /// Customers who are to be sorted, with the offers that they have answered.
-    customers: BTreeMap<Of<CustomerId>, Vec<Answered>>,
+    customers: BTreeMap<TenantKey<CustomerId>, Vec<Answered>>,
     /// By how much the numbers of each client company have changed.
-    counts: BTreeMap<(TenantId, Option<ClientName>), StandingCounts>,
+    counts: BTreeMap<(TenantId, Option<ClientName>), ProfileCounts>,
     /// An import has touched them. It is one event, and not one for each customer.
     pub(crate) by_import: bool,
     /// Calls that have begun because somebody is called back.
@@ -49,47 +50,47 @@ pub(crate) struct Touched {
 }
 
 /// The rules of a site, and what the last look at all customers has found. Many customers are sorted by them together.
-pub(crate) struct Order {
+pub(crate) struct SegmentationInputs {
     site: Arc<Site>,
     thresholds: Thresholds,
 }
 
 /// The same, ready for use.
-pub(crate) struct Sorting<'o> {
-    known: Rules<'o>,
+pub(crate) struct Segmenter<'o> {
+    known: SegmentationRules<'o>,
     /// For customers who have just been made: nothing belongs to them yet.
-    new: Rules<'o>,
+    new: SegmentationRules<'o>,
 }
 
-impl Order {
-    pub(crate) fn sorting(&self) -> Sorting<'_> {
-        let known = Rules::of(&self.site, &self.thresholds);
-        let new = known.clone().for_newcomers();
-        Sorting { known, new }
+impl SegmentationInputs {
+    pub(crate) fn segmenter(&self) -> Segmenter<'_> {
+        let known = SegmentationRules::new(&self.site, &self.thresholds);
+        let new = known.clone().for_new_customers();
+        Segmenter { known, new }
     }
 }
 
-impl Sorting<'_> {
+impl Segmenter<'_> {
     /// A customer with the standing of this time.
-    pub(crate) fn sorted(
+    pub(crate) fn segmented(
         &self,
         rows: &dyn Rows,
         (customer, is_new): (Customer, bool),
         now: TimeMs,
     ) -> Customer {
         let rules = if is_new { &self.new } else { &self.known };
-        rules.sorted(rows, customer, now)
+        rules.segmented(rows, customer, now)
     }
 }
 
 /// Writes the numbers that an entry has changed.
-pub(crate) fn write_counts(touched: Touched, writer: &mut Writer<'_>) {
+pub(crate) fn write_counts(touched: DirtyCustomers, writer: &mut Writer<'_>) {
     for ((tenant, client), counted) in touched.counts {
-        if counted == StandingCounts::default() {
+        if counted == ProfileCounts::default() {
             continue;
         }
         let key = counts_key(&tenant, client.as_ref());
-        let mut counts: StandingCounts = writer.read(Table::Standing, &key).unwrap_or_default();
+        let mut counts: ProfileCounts = writer.read(Table::Standing, &key).unwrap_or_default();
         counts.add(&counted, 1);
         writer.put(Table::Standing, &key, &counts);
     }
@@ -97,7 +98,7 @@ pub(crate) fn write_counts(touched: Touched, writer: &mut Writer<'_>) {
 
 impl State {
     /// Notes that something has happened to a customer, who is sorted when the command has been carried out.
-    pub(crate) fn touch(&mut self, tenant: &TenantId, id: &CustomerId) {
+    pub(crate) fn mark_customer_dirty(&mut self, tenant: &TenantId, id: &CustomerId) {
         let key = (tenant.clone(), id.clone());
         self.batch.touched.customers.entry(key).or_default();
     }
@@ -108,8 +109,8 @@ impl State {
         let Some(id) = &record.customer else {
             return;
         };
-        self.touch(&record.tenant, id);
-        let Summary {
+        self.mark_customer_dirty(&record.tenant, id);
+        let WrapUpSummary {
             strategy, answer, ..
         } = &record.summary;
         let (Some(segment), Some(answer)) = (strategy, answer) else {
@@ -118,7 +119,7 @@ impl State {
         if before == Some(answer.result) {
             return;
         }
-        let offered = Offered {
+        let offered = LastOffer {
             segment: segment.clone(),
             result: answer.result,
             at: answer.at,
@@ -129,13 +130,13 @@ impl State {
     }
 
     /// Sorts the customers to whom something has happened with the last command.
-    pub(crate) fn sort_touched(&mut self, rows: &mut dyn Rows) {
+    pub(crate) fn segment_dirty_customers(&mut self, rows: &mut dyn Rows) {
         let mut touched = std::mem::take(&mut self.batch.touched.customers);
         while let Some(((tenant, _), _)) = touched.first_key_value() {
             let tenant = tenant.clone();
-            let order = self.order(rows, &tenant);
-            let sorting = order.as_ref().map(Order::sorting);
-            let next = |touched: &mut BTreeMap<Of<CustomerId>, Vec<Answered>>| {
+            let order = self.segmentation_inputs(rows, &tenant);
+            let sorting = order.as_ref().map(SegmentationInputs::segmenter);
+            let next = |touched: &mut BTreeMap<TenantKey<CustomerId>, Vec<Answered>>| {
                 let first = touched.first_entry()?;
                 (first.key().0 == tenant).then(|| first.remove_entry())
             };
@@ -143,7 +144,7 @@ impl State {
                 if !answers.is_empty() {
                     self.note_answers(rows, (&tenant, &id), answers);
                 }
-                self.sort_customer(rows, sorting.as_ref(), (&tenant, &id));
+                self.segment_customer(rows, sorting.as_ref(), (&tenant, &id));
             }
         }
         self.batch.touched.by_import = false;
@@ -153,9 +154,9 @@ impl State {
     }
 
     /// Notes whether a site sorts customers by other rules than the one before.
-    pub(crate) fn site_rules(&mut self, before: Option<&Site>, site: &Site) {
+    pub(crate) fn reconcile_segment_rules(&mut self, before: Option<&Site>, site: &Site) {
         let now = self.meta.now;
-        let rules = |site: &Site| SortingRound::of(site, now, None).rules;
+        let rules = |site: &Site| SegmentationRound::for_site(site, now, None).rules;
         if before.is_some_and(|before| rules(before) != rules(site)) {
             let tenant = site.tenant.clone();
             self.batch.touched.other_rules.push(tenant);
@@ -165,17 +166,17 @@ impl State {
     /// The last look at all customers counts no more, also if its rules come back soon: customers to whom something
     /// happens until then are sorted by others.
     fn forget_round(&mut self, rows: &mut dyn Rows, tenant: &TenantId) {
-        if let Some(mut row) = read_sorting(rows, tenant) {
+        if let Some(mut row) = read_segmentation(rows, tenant) {
             // No site ever needs this one.
-            row.round = SortingRound::default();
-            let key = sorting_key(tenant);
+            row.round = SegmentationRound::default();
+            let key = segmentation_key(tenant);
             self.writer(rows).put(Table::Standing, &key, &row);
         }
     }
 
     /// Puts tier and offer of their customers on the calls with which somebody is called back: these begin without a
     /// look at the rows.
-    pub(crate) fn meet_called_back(&mut self, rows: &dyn Rows) {
+    pub(crate) fn enrich_callback_calls(&mut self, rows: &dyn Rows) {
         for id in std::mem::take(&mut self.batch.touched.called_back) {
             let call = self.calls.get(&id);
             let known =
@@ -201,9 +202,15 @@ impl State {
         let counts = self.batch.touched.counts.entry(client).or_default();
         for Answered { offered, before } in answers {
             if let Some(before) = before {
-                counts.add(&StandingCounts::answer(&offered.segment, before), -1);
+                counts.add(
+                    &ProfileCounts::for_offer_result(&offered.segment, before),
+                    -1,
+                );
             }
-            counts.add(&StandingCounts::answer(&offered.segment, offered.result), 1);
+            counts.add(
+                &ProfileCounts::for_offer_result(&offered.segment, offered.result),
+                1,
+            );
             customer.offered = Some(offered);
         }
         let key = keys::customer(tenant, id);
@@ -211,10 +218,10 @@ impl State {
     }
 
     /// Sorts a customer now. Without a site, the standing stays as it is.
-    pub(crate) fn sort_customer(
+    pub(crate) fn segment_customer(
         &mut self,
         rows: &mut dyn Rows,
-        sorting: Option<&Sorting<'_>>,
+        sorting: Option<&Segmenter<'_>>,
         (tenant, id): (&TenantId, &CustomerId),
     ) {
         // The customer may have been removed with the same command.
@@ -224,35 +231,39 @@ impl State {
         let mut customer = before.clone();
         customer.touched = self.meta.index;
         if let Some(sorting) = sorting {
-            customer = sorting.sorted(rows, (customer, false), self.meta.now);
+            customer = sorting.segmented(rows, (customer, false), self.meta.now);
         }
         self.store_sorted(rows, &before, &customer);
         if !self.batch.touched.by_import {
-            self.tell_standing(&before.standing, &customer);
+            self.emit_profile_change(&before.standing, &customer);
         }
     }
 
     /// The rules by which the customers of a tenant are sorted now; `None` without a site.
-    pub(crate) fn order(&self, rows: &dyn Rows, tenant: &TenantId) -> Option<Order> {
+    pub(crate) fn segmentation_inputs(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+    ) -> Option<SegmentationInputs> {
         let site = Arc::clone(self.site(tenant)?);
         let mut segments = site.standing.segments.iter();
         let row = match segments.any(|one| one.top_percent.is_some()) {
-            true => read_sorting(rows, tenant),
+            true => read_segmentation(rows, tenant),
             false => None,
         };
         let thresholds = row.map(|row| row.thresholds).unwrap_or_default();
-        Some(Order { site, thresholds })
+        Some(SegmentationInputs { site, thresholds })
     }
 
     fn store_sorted(&mut self, rows: &mut dyn Rows, before: &Customer, after: &Customer) {
         let key = keys::customer(&after.tenant, &after.profile.id);
         self.writer(rows).put(Table::Customer, &key, after);
-        self.note_standing(rows, Some(before), Some(after));
+        self.index_derived_profile(rows, Some(before), Some(after));
     }
 
     /// Brings numbers and index rows in line with the row of a customer, which is `None` before the customer is made
     /// and after the end.
-    pub(crate) fn note_standing(
+    pub(crate) fn index_derived_profile(
         &mut self,
         rows: &mut dyn Rows,
         before: Option<&Customer>,
@@ -262,7 +273,7 @@ impl State {
             return;
         };
         let (tenant, id) = (&one.tenant, &one.profile.id);
-        let none = Standing::default();
+        let none = DerivedProfile::default();
         let old = &before.map_or(&none, |before| &before.standing).segments;
         let new = &after.map_or(&none, |after| &after.standing).segments;
         let mut writer = self.writer(rows);
@@ -283,12 +294,12 @@ impl State {
             };
             let client = (tenant.clone(), one.profile.client.clone());
             let counts = counts.entry(client).or_default();
-            counts.add(&StandingCounts::of(one), times);
+            counts.add(&ProfileCounts::for_customer(one), times);
         }
     }
 
     /// Reports that a customer is in other segments now, or has another tier or offer.
-    pub(crate) fn tell_standing(&mut self, before: &Standing, customer: &Customer) {
+    pub(crate) fn emit_profile_change(&mut self, before: &DerivedProfile, customer: &Customer) {
         let now = &customer.standing;
         let is_same = before.segments == now.segments
             && before.tier == now.tier
@@ -307,21 +318,21 @@ impl State {
 
     /// Carries out a step of sorting all customers. It is refused if another site is in force than the one by which
     /// it was worked out, or if another node has gone on meanwhile.
-    pub(crate) fn sort_step(
+    pub(crate) fn apply_segmentation_step(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        (site_version, step): (u64, SortStep),
-    ) -> Result<Reply, Refusal> {
+        (site_version, step): (u64, SegmentationStep),
+    ) -> Result<Reply, Rejection> {
         let site = self.sites.get(tenant);
         if site.is_none_or(|site| site.version != site_version) {
-            return Err(Refusal::Stale);
+            return Err(Rejection::Stale);
         }
         match step {
-            SortStep::Begin { round, thresholds } => {
+            SegmentationStep::Begin { round, thresholds } => {
                 self.begin_sorting(rows, tenant, (round, thresholds))
             }
-            SortStep::Portion(portion) => self.take_portion(rows, tenant, portion),
+            SegmentationStep::Portion(portion) => self.take_portion(rows, tenant, portion),
         }
     }
 
@@ -329,14 +340,14 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        (round, thresholds): (SortingRound, Thresholds),
-    ) -> Result<Reply, Refusal> {
-        let known = read_sorting(rows, tenant);
+        (round, thresholds): (SegmentationRound, Thresholds),
+    ) -> Result<Reply, Rejection> {
+        let known = read_segmentation(rows, tenant);
         if known.is_some_and(|known| known.round == round) {
-            return Err(Refusal::Stale);
+            return Err(Rejection::Stale);
         }
         let now = self.meta.now;
-        let row = SortingRow {
+        let row = SegmentationRow {
             tenant: tenant.clone(),
             round,
             index: self.meta.index,
@@ -348,7 +359,7 @@ impl State {
             updated_at: now,
             ended_at: None,
         };
-        let key = sorting_key(tenant);
+        let key = segmentation_key(tenant);
         self.writer(rows).put(Table::Standing, &key, &row);
         Ok(Reply::Done)
     }
@@ -357,17 +368,17 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        portion: Portion,
-    ) -> Result<Reply, Refusal> {
-        let row = read_sorting(rows, tenant);
+        portion: SegmentationBatch,
+    ) -> Result<Reply, Rejection> {
+        let row = read_segmentation(rows, tenant);
         let row = row.filter(|row| row.ended_at.is_none() && row.after == portion.after);
-        let mut row = row.ok_or(Refusal::Stale)?;
+        let mut row = row.ok_or(Rejection::Stale)?;
         let (count, most) = (portion.changes.len(), limits::SORTED_AT_ONCE);
         if count > most {
             let what = format!("{count} customers at once, at most {most} are taken");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
-        for Sorted { customer, standing } in portion.changes {
+        for SegmentedCustomer { customer, standing } in portion.changes {
             let Some(before) = read_customer(rows, tenant, &customer) else {
                 continue;
             };
@@ -389,7 +400,7 @@ impl State {
         row.looked = row.looked.saturating_add(portion.looked);
         row.updated_at = now;
         row.ended_at = portion.is_last.then_some(now);
-        let key = sorting_key(tenant);
+        let key = segmentation_key(tenant);
         self.writer(rows).put(Table::Standing, &key, &row);
         if portion.is_last {
             let fields = [
@@ -402,12 +413,16 @@ impl State {
     }
 
     /// Refuses the answer to an offer that nobody can have made in this call.
-    pub(crate) fn has_offer(&self, rows: &dyn Rows, call: CallId) -> Result<(), Refusal> {
+    pub(crate) fn check_call_has_offer(
+        &self,
+        rows: &dyn Rows,
+        call: CallId,
+    ) -> Result<(), Rejection> {
         if self.strategy_in(rows, call).is_some() {
             return Ok(());
         }
         let what = format!("there is no offer on the card of the customer in {call}");
-        Err(Refusal::Conflict(what))
+        Err(Rejection::Conflict(what))
     }
 
     /// The segment whose offer stood on the card in a call.
@@ -418,7 +433,7 @@ impl State {
         let mut new = self.batch.cdrs.iter();
         match new.find(|cdr| cdr.call == id) {
             Some(cdr) => cdr.summary.strategy.clone(),
-            None => record_of(rows, id)?.summary.strategy,
+            None => read_cdr(rows, id)?.summary.strategy,
         }
     }
 }

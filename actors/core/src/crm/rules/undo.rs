@@ -4,27 +4,28 @@
 
 use std::collections::BTreeSet;
 
-use crate::crm::case::{CaseList, Search, find_cases};
+use crate::crm::case::{CaseList, CaseSearch, find_cases};
 use crate::crm::customer::read_customer;
 use crate::crm::journal::{
-    ImportRun, ImportedChange, ImportedContact, ImportedVersion, JournalEntry, SpareReason, digest,
+    ImportRun, ImportedChange, ImportedContact, ImportedVersion, JournalEntry, UndoSkipReason,
+    digest,
 };
-use crate::crm::merge::{former_of, present_id, read_merged};
+use crate::crm::merge::{canonical_id, merged_into, read_merged};
 use crate::crm::record::read_record;
-use crate::crm::rules::segmentation::{Order, Sorting};
-use crate::crm::{Customer, ImportRow, Interaction, Record, Versioned, WrittenBy, keys};
+use crate::crm::rules::segmentation::{SegmentationInputs, Segmenter};
+use crate::crm::{Customer, ImportRow, Interaction, Record, VersionContent, WrittenBy, keys};
 use crate::ids::{CustomerId, ImportRunId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::outbound::task::{Task, keys as task_keys, read_opt_out, tasks_at};
+use crate::outbound::task::{Task, keys as task_keys, read_opt_out, tasks_by_index};
 use crate::ports::{Rows, Table};
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::state::{Deadline, State, decode_row};
 
 /// What the entries of one batch share.
 struct UndoBatch<'b> {
     tenant: &'b TenantId,
-    sorting: Option<Sorting<'b>>,
+    sorting: Option<Segmenter<'b>>,
     by: WrittenBy,
     /// Customers with a live call, an open conversation or a callback.
     in_contact: BTreeSet<CustomerId>,
@@ -37,9 +38,9 @@ impl State {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         id: ImportRunId,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         let run = ImportRun::read(rows, tenant, id);
-        let mut run = run.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let mut run = run.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         if run
             .undo
             .is_none_or(|undo| undo.remaining == 0 && undo.spared > 0)
@@ -56,7 +57,7 @@ impl State {
             .is_some_and(|row| row.run == Some(id))
         {
             writer.delete(Table::CustomerImport, &key);
-            self.forget_rejects(rows, tenant, &run.import);
+            self.delete_rejected_rows(rows, tenant, &run.import);
         }
         let deadline = Deadline::ImportUndo(tenant.clone(), id);
         if run.is_undoing()
@@ -65,7 +66,7 @@ impl State {
                 .iter()
                 .any(|(_, pending)| *pending == deadline)
         {
-            self.at(self.meta.now, deadline);
+            self.set_deadline(self.meta.now, deadline);
         }
         Ok(Reply::UndoStarted {
             index: self.meta.index,
@@ -85,7 +86,7 @@ impl State {
                 pause_ms = limits::UNDO_PAUSE_MS;
             }
             if run.is_undoing() {
-                self.at(
+                self.set_deadline(
                     self.meta.now.plus(pause_ms),
                     Deadline::ImportUndo(tenant, id),
                 );
@@ -105,10 +106,10 @@ impl State {
             .flatten()
             .cloned()
             .collect();
-        let order = self.order(rows, tenant);
+        let order = self.segmentation_inputs(rows, tenant);
         let batch = UndoBatch {
             tenant,
-            sorting: order.as_ref().map(Order::sorting),
+            sorting: order.as_ref().map(SegmentationInputs::segmenter),
             by: WrittenBy::Import(format!("{} (undo)", run.import)),
             in_contact,
         };
@@ -126,7 +127,7 @@ impl State {
             else {
                 continue;
             };
-            if entry.spared != Some(SpareReason::Erased) {
+            if entry.spared != Some(UndoSkipReason::Erased) {
                 entry.spared = self.revert_change(rows, &batch, &entry.change).err();
             }
             if entry.spared.is_some() {
@@ -161,20 +162,20 @@ impl State {
         rows: &mut dyn Rows,
         batch: &UndoBatch<'_>,
         change: &ImportedChange,
-    ) -> Result<(), SpareReason> {
+    ) -> Result<(), UndoSkipReason> {
         let tenant = batch.tenant;
         let old = change.replaced_content(rows, tenant);
         match change {
             ImportedChange::Customer(id, version) => match read_customer(rows, tenant, id) {
                 Some(row) => self.revert_customer(rows, batch, &row, (version, old)),
-                None if read_merged(rows, tenant, id).is_some() => Err(SpareReason::Merged),
-                None if version.replaced.is_some() => Err(SpareReason::Deleted),
+                None if read_merged(rows, tenant, id).is_some() => Err(UndoSkipReason::Merged),
+                None if version.replaced.is_some() => Err(UndoSkipReason::Deleted),
                 None => Ok(()),
             },
             ImportedChange::Record(kind, id, _, version) => {
                 match read_record(rows, tenant, kind, id) {
                     Some(row) => self.revert_record(rows, batch, &row, (version, old)),
-                    None if version.replaced.is_some() => Err(SpareReason::Deleted),
+                    None if version.replaced.is_some() => Err(UndoSkipReason::Deleted),
                     None => Ok(()),
                 }
             }
@@ -182,17 +183,17 @@ impl State {
                 match read_customer(rows, tenant, &contact.customer) {
                     Some(row) => self.revert_contact(rows, row, contact),
                     None if read_merged(rows, tenant, &contact.customer).is_some() => {
-                        Err(SpareReason::Merged)
+                        Err(UndoSkipReason::Merged)
                     }
-                    None if contact.replaced.is_some() => Err(SpareReason::Deleted),
+                    None if contact.replaced.is_some() => Err(UndoSkipReason::Deleted),
                     None => Ok(()),
                 }
             }
             ImportedChange::Dnc(number, at) => match read_opt_out(rows, tenant, *number) {
                 Some(entry) if entry.is_from_import() && entry.at == *at => self
                     .opt_in(rows, (tenant, None), *number)
-                    .map_err(|_| SpareReason::Deleted),
-                Some(_) => Err(SpareReason::Confirmed),
+                    .map_err(|_| UndoSkipReason::Deleted),
+                Some(_) => Err(UndoSkipReason::Confirmed),
                 None => Ok(()),
             },
         }
@@ -203,28 +204,28 @@ impl State {
         rows: &mut dyn Rows,
         batch: &UndoBatch<'_>,
         row: &Customer,
-        (version, old): (&ImportedVersion, Option<Versioned>),
-    ) -> Result<(), SpareReason> {
+        (version, old): (&ImportedVersion, Option<VersionContent>),
+    ) -> Result<(), UndoSkipReason> {
         let (tenant, id) = (batch.tenant, &row.profile.id);
         if digest(&row.profile, row.created_at) != version.digest {
-            return Err(SpareReason::Edited);
+            return Err(UndoSkipReason::Edited);
         }
         let Some(replaced) = &version.replaced else {
-            if !former_of(rows, tenant, id).is_empty() {
-                return Err(SpareReason::Merged);
+            if !merged_into(rows, tenant, id).is_empty() {
+                return Err(UndoSkipReason::Merged);
             }
             if batch.in_contact.contains(id) || has_dependants(rows, tenant, id) {
-                return Err(SpareReason::InUse);
+                return Err(UndoSkipReason::InUse);
             }
             while self.remove_tasks_of(rows, tenant, id) {}
             self.remove_customer_row(rows, tenant, row);
             return Ok(());
         };
-        let Some(Versioned::Customer(profile)) = old else {
-            return Err(SpareReason::HistoryExpired);
+        let Some(VersionContent::Customer(profile)) = old else {
+            return Err(UndoSkipReason::HistoryExpired);
         };
         let written = (profile, Some(replaced.copied.clone()));
-        self.write_sorted(
+        self.write_segmented_profile(
             rows,
             batch.sorting.as_ref(),
             (tenant, Some(row)),
@@ -239,7 +240,7 @@ impl State {
             }
             self.writer(rows)
                 .put(Table::Customer, &keys::customer(tenant, id), &row);
-            self.touch(tenant, id);
+            self.mark_customer_dirty(tenant, id);
         }
         Ok(())
     }
@@ -249,29 +250,29 @@ impl State {
         rows: &mut dyn Rows,
         batch: &UndoBatch<'_>,
         row: &Record,
-        (version, old): (&ImportedVersion, Option<Versioned>),
-    ) -> Result<(), SpareReason> {
+        (version, old): (&ImportedVersion, Option<VersionContent>),
+    ) -> Result<(), UndoSkipReason> {
         let tenant = batch.tenant;
         if digest(&row.content, row.created_at) != version.digest {
-            return Err(SpareReason::Edited);
+            return Err(UndoSkipReason::Edited);
         }
         let Some(replaced) = &version.replaced else {
             self.remove_record(rows, row);
             if let Some(customer) = &row.content.customer {
-                self.touch(tenant, customer);
+                self.mark_customer_dirty(tenant, customer);
             }
             return Ok(());
         };
-        let Some(Versioned::Record(mut content)) = old else {
-            return Err(SpareReason::HistoryExpired);
+        let Some(VersionContent::Record(mut content)) = old else {
+            return Err(UndoSkipReason::HistoryExpired);
         };
-        content.customer = content.customer.map(|id| present_id(rows, tenant, id));
+        content.customer = content.customer.map(|id| canonical_id(rows, tenant, id));
         if content
             .customer
             .as_ref()
             .is_some_and(|id| read_customer(rows, tenant, id).is_none())
         {
-            return Err(SpareReason::Deleted);
+            return Err(UndoSkipReason::Deleted);
         }
         self.write_record(
             rows,
@@ -289,13 +290,13 @@ impl State {
         rows: &mut dyn Rows,
         mut customer: Customer,
         contact: &ImportedContact,
-    ) -> Result<(), SpareReason> {
+    ) -> Result<(), UndoSkipReason> {
         let (tenant, id) = (customer.tenant.clone(), &contact.customer);
         let key_at = |at| keys::interaction(&tenant, id, at, contact.id);
         let mut writer = self.writer(rows);
         let stored = writer.read::<Interaction>(Table::Interaction, &key_at(contact.at));
         if stored.is_none_or(|stored| digest(&stored, stored.at) != contact.digest) {
-            return Err(SpareReason::Edited);
+            return Err(UndoSkipReason::Edited);
         }
         writer.delete(Table::Interaction, &key_at(contact.at));
         if let Some(old) = contact.replaced.as_deref() {
@@ -311,7 +312,7 @@ impl State {
         customer.last_contact_at = customer.last_contact_at.max(newest.map(|row| row.at));
         self.writer(rows)
             .put(Table::Customer, &keys::customer(&tenant, id), &customer);
-        self.touch(&tenant, id);
+        self.mark_customer_dirty(&tenant, id);
         Ok(())
     }
 }
@@ -320,21 +321,21 @@ impl State {
 /// lists imported customers at once.
 fn has_dependants(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> bool {
     let has_any = |table, prefix: Vec<u8>| !rows.scan(table, &prefix, None, 1).is_empty();
-    let cases = Search {
+    let cases = CaseSearch {
         lists: vec![CaseList::Customer(id.clone())],
         most: 1,
         look_at: usize::MAX,
-        ..Search::default()
+        ..CaseSearch::default()
     };
-    let tasks = tasks_at(
+    let tasks = tasks_by_index(
         rows,
         tenant,
-        (&task_keys::of_customer(tenant, id), None),
+        (&task_keys::by_customer(tenant, id), None),
         limits::TASKS_OF_ONE,
     );
     let was_tried = |task: &Task| !task.attempts.is_empty() || task.response.message.is_some();
     has_any(Table::Interaction, keys::timeline(tenant, id))
-        || has_any(Table::RecordByCustomer, keys::all_of_customer(tenant, id))
+        || has_any(Table::RecordByCustomer, keys::customer_records(tenant, id))
         || !find_cases(rows, tenant, &cases, |_| true).cases.is_empty()
         || tasks.len() == limits::TASKS_OF_ONE
         || tasks.iter().any(was_tried)

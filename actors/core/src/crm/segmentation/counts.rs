@@ -21,7 +21,8 @@ const PAGE: usize = 1_000;
 /// How many customers have which standing, and how they have answered offers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct StandingCounts {
+#[serde(rename = "StandingCounts")]
+pub struct ProfileCounts {
     /// All of them.
     pub customers: i64,
     /// Those of whom all key fields are known, and confirmed where the site wants that.
@@ -53,26 +54,26 @@ pub struct StandingCounts {
     pub declined: BTreeMap<String, i64>,
 }
 
-impl StandingCounts {
+impl ProfileCounts {
     /// One customer.
-    pub fn of(customer: &Customer) -> Self {
+    pub fn for_customer(customer: &Customer) -> Self {
         let standing = &customer.standing;
         let one = |name: &String| (name.clone(), 1);
         Self {
             customers: 1,
-            effective: i64::from(standing.is_effective()),
+            effective: i64::from(standing.is_complete()),
             missing: standing.missing.iter().map(one).collect(),
             unconfirmed: standing.unconfirmed.iter().map(one).collect(),
             in_segments: i64::from(!standing.segments.is_empty()),
             segments: standing.segments.iter().map(one).collect(),
-            valued: i64::from(standing.values.values().any(|worth| worth.is_something())),
+            valued: i64::from(standing.values.values().any(|worth| worth.is_truthy())),
             with_offer: i64::from(standing.strategy.is_some()),
             ..Self::default()
         }
     }
 
     /// An answer to the offer of a segment.
-    pub fn answer(segment: &str, result: OfferResult) -> Self {
+    pub fn for_offer_result(segment: &str, result: OfferResult) -> Self {
         let one = BTreeMap::from([(segment.to_owned(), 1)]);
         match result {
             OfferResult::Taken => Self {
@@ -136,19 +137,19 @@ pub fn counts_key(tenant: &TenantId, client: Option<&ClientName>) -> Vec<u8> {
 }
 
 /// The numbers of a client company.
-pub fn counts_of(
+pub fn client_counts(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
     client: &ClientName,
-) -> StandingCounts {
+) -> ProfileCounts {
     let row = rows.get(Table::Standing, &counts_key(tenant, Some(client)));
     row.and_then(|row| decode_row(&row)).unwrap_or_default()
 }
 
 /// The numbers of all customers.
-pub fn counts_of_all(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> StandingCounts {
+pub fn total_counts(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> ProfileCounts {
     let (prefix, mut after) = (counts_key(tenant, None), None::<Vec<u8>>);
-    let mut sum = StandingCounts::default();
+    let mut sum = ProfileCounts::default();
     loop {
         let page = rows.scan(Table::Standing, &prefix, after.as_deref(), PAGE);
         for row in page.iter().filter_map(|(_, row)| decode_row(row)) {
@@ -167,14 +168,17 @@ mod tests {
 
     #[test]
     fn what_is_added_and_taken_away_leaves_nothing() {
-        let mut one = StandingCounts::answer("best", OfferResult::Taken);
-        one.add(&StandingCounts::answer("best", OfferResult::Declined), 2);
+        let mut one = ProfileCounts::for_offer_result("best", OfferResult::Taken);
+        one.add(
+            &ProfileCounts::for_offer_result("best", OfferResult::Declined),
+            2,
+        );
         one.customers = 1;
         one.missing.insert("region".to_owned(), 1);
-        let mut sum = StandingCounts::default();
+        let mut sum = ProfileCounts::default();
         sum.add(&one, 3);
         assert_eq!((sum.customers, sum.declined["best"]), (3, 6));
         sum.add(&one, -3);
-        assert_eq!(sum, StandingCounts::default());
+        assert_eq!(sum, ProfileCounts::default());
     }
 }

@@ -9,7 +9,7 @@
 //! | `names` | what formulas know of all this |
 //!
 //! Values are worked out first, then segments in the order of the site: the rule of a segment may use all values,
-//! and the segments before it. `apply` and the node that sorts everybody use the same [`Rules`], so they agree.
+//! and the segments before it. `apply` and the node that sorts everybody use the same [`SegmentationRules`], so they agree.
 
 mod counts;
 mod names;
@@ -20,17 +20,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-pub use self::counts::{StandingCounts, counts_key, counts_of, counts_of_all};
-pub use self::names::{Given, SEGMENTS};
-pub(in crate::crm) use self::names::{add_names, worked_out};
+pub use self::counts::{ProfileCounts, client_counts, counts_key, total_counts};
+pub use self::names::{BaseSchema, SEGMENTS};
+pub(in crate::crm) use self::names::{add_derived_names, derived_value};
 pub use self::sorting::{
-    Portion, SortStep, Sorted, SortingRound, SortingRow, Weighing, applied, customers_in,
-    read_sorting, segment_key, sorting_key,
+    SegmentationBatch, SegmentationRound, SegmentationRow, SegmentationStep, SegmentedCustomer,
+    ThresholdScan, applied_index, customers_in, read_segmentation, segment_key, segmentation_key,
 };
-use self::spread::Spreads;
+use self::spread::ValueDistributions;
 pub use self::spread::{Threshold, Thresholds};
-use super::facts::{Facts, Needs};
-use super::formula::{Clock, Date, Formula, Number, Value};
+use super::facts::{CustomerFacts, RequiredFacts};
+use super::formula::{Date, Formula, Number, Value, ZonedClock};
 use super::{Customer, FieldSpec};
 use crate::limits;
 use crate::ports::RowsRead;
@@ -41,7 +41,7 @@ use crate::time::TimeMs;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[serde(rename = "CustomerStanding")]
-pub struct Standing {
+pub struct DerivedProfile {
     /// Key fields that are missing, in the order of the site.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub missing: Vec<String>,
@@ -50,7 +50,7 @@ pub struct Standing {
     pub unconfirmed: Vec<String>,
     /// Values by name. One that cannot be worked out is not there.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
-    pub values: BTreeMap<String, Worth>,
+    pub values: BTreeMap<String, DerivedValue>,
     /// Segments to which the customer belongs, by name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub segments: BTreeSet<String>,
@@ -62,16 +62,17 @@ pub struct Standing {
     pub strategy: Option<String>,
 }
 
-impl Standing {
+impl DerivedProfile {
     /// True if all key fields are known, and confirmed where the site wants that.
-    pub fn is_effective(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         self.missing.is_empty() && self.unconfirmed.is_empty()
     }
 }
 
 /// A value of a customer as it is kept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Worth {
+#[serde(rename = "Worth")]
+pub enum DerivedValue {
     /// A number, or an amount of money.
     Number(Number),
     /// A text.
@@ -82,9 +83,9 @@ pub enum Worth {
     Yes(bool),
 }
 
-impl Worth {
+impl DerivedValue {
     /// The result of a formula as it is kept; `None` if there is nothing to keep.
-    fn of(value: &Value<'_>, clock: &Clock<'_>) -> Option<Self> {
+    fn of(value: &Value<'_>, clock: &ZonedClock<'_>) -> Option<Self> {
         Some(match value {
             Value::Number(number) => Self::Number(*number),
             Value::Text(text) => Self::Text(text.chars().take(limits::WORTH_LETTERS).collect()),
@@ -105,7 +106,7 @@ impl Worth {
     }
 
     /// False for 0 and `no`: the customer is worth something by any other value.
-    pub fn is_something(&self) -> bool {
+    pub fn is_truthy(&self) -> bool {
         match self {
             Self::Number(number) => *number != Number::default(),
             Self::Yes(is_so) => *is_so,
@@ -114,12 +115,12 @@ impl Worth {
     }
 
     /// The value as people read it.
-    pub fn shown(&self) -> String {
+    pub fn display(&self) -> String {
         match self {
             Self::Text(text) => text.clone(),
             // A day is the same by every clock.
             Self::Number(_) | Self::Day(_) | Self::Yes(_) => {
-                self.value().shown(&Clock::utc(TimeMs(0)))
+                self.value().display(&ZonedClock::utc(TimeMs(0)))
             }
         }
     }
@@ -147,14 +148,15 @@ impl OfferResult {
     }
 
     /// The result with this word.
-    pub fn named(word: &str) -> Option<Self> {
+    pub fn from_name(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|one| one.as_str() == word)
     }
 }
 
 /// The last offer that a customer has answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Offered {
+#[serde(rename = "Offered")]
+pub struct LastOffer {
     /// The segment whose offer it was.
     pub segment: String,
     /// The answer.
@@ -173,21 +175,21 @@ impl Customer {
 
 /// The rules of a site by which customers are sorted.
 #[derive(Clone, Debug)]
-pub struct Rules<'s> {
+pub struct SegmentationRules<'s> {
     site: &'s Site,
     values: Vec<&'s ValueSpec>,
-    needs: Needs,
+    needs: RequiredFacts,
     /// From which value on customers are among the best of a segment, by its name.
     least: BTreeMap<&'s str, Number>,
 }
 
-impl<'s> Rules<'s> {
+impl<'s> SegmentationRules<'s> {
     /// The rules of a site, with what the last look at all customers has found.
-    pub fn of(site: &'s Site, thresholds: &Thresholds) -> Self {
-        let (values, segments) = (site.values(), &site.standing.segments);
+    pub fn new(site: &'s Site, thresholds: &Thresholds) -> Self {
+        let (values, segments) = (site.computed_values(), &site.standing.segments);
         let rules = segments.iter().filter_map(|one| one.when.as_ref());
         let formulas = values.iter().map(|one| &one.formula);
-        let needs = Needs::of(site, formulas.chain(rules));
+        let needs = RequiredFacts::for_formulas(site, formulas.chain(rules));
         let least = segments.iter().filter_map(|one| {
             let known = thresholds.get(&one.name)?;
             // Another formula may have the name by now.
@@ -204,24 +206,24 @@ impl<'s> Rules<'s> {
 
     /// The same rules for customers who have just been made: nothing belongs to them yet.
     #[must_use]
-    pub fn for_newcomers(self) -> Self {
-        let needs = Needs {
+    pub fn for_new_customers(self) -> Self {
+        let needs = RequiredFacts {
             links: self.needs.links,
-            ..Needs::default()
+            ..RequiredFacts::default()
         };
         Self { needs, ..self }
     }
 
     /// The same rules with everything that another formula needs.
     #[must_use]
-    pub fn with(mut self, formula: &Formula) -> Self {
-        let Needs {
+    pub fn with_formula(mut self, formula: &Formula) -> Self {
+        let RequiredFacts {
             kinds,
             contacts,
             cases,
             tasks,
             links,
-        } = Needs::of(self.site, [formula]);
+        } = RequiredFacts::for_formulas(self.site, [formula]);
         self.needs.kinds.extend(kinds);
         self.needs.contacts |= contacts;
         self.needs.cases |= cases;
@@ -236,7 +238,7 @@ impl<'s> Rules<'s> {
     }
 
     /// True if some segments take only the best of their customers.
-    pub fn has_best(&self) -> bool {
+    pub fn has_percentile_segments(&self) -> bool {
         let mut segments = self.site.standing.segments.iter();
         segments.any(|one| one.top_percent.is_some())
     }
@@ -247,18 +249,18 @@ impl<'s> Rules<'s> {
         rows: &(impl RowsRead + ?Sized),
         mut customer: Customer,
         now: TimeMs,
-    ) -> Facts<'s> {
+    ) -> CustomerFacts<'s> {
         let fields = &self.site.records.customer_fields;
-        customer.standing = Standing {
-            missing: names_of(customer.profile.missing(fields)),
-            unconfirmed: names_of(customer.unconfirmed(fields, now)),
-            ..Standing::default()
+        customer.standing = DerivedProfile {
+            missing: names_of(customer.profile.missing_fields(fields)),
+            unconfirmed: names_of(customer.unconfirmed_fields(fields, now)),
+            ..DerivedProfile::default()
         };
         let clock = self.site.clock(now);
-        let mut facts = Facts::gather(rows, self.site, customer, &self.needs);
+        let mut facts = CustomerFacts::load(rows, self.site, customer, &self.needs);
         let mut values = BTreeMap::new();
         for spec in &self.values {
-            let worth = Worth::of(&spec.formula.value(&facts, &clock), &clock);
+            let worth = DerivedValue::of(&spec.formula.eval(&facts, &clock), &clock);
             values.extend(worth.map(|worth| (spec.name.clone(), worth)));
         }
         facts.customer.standing.values = values;
@@ -272,17 +274,17 @@ impl<'s> Rules<'s> {
     }
 
     /// Works out the standing of a customer.
-    pub fn standing(
+    pub fn derive_profile(
         &self,
         rows: &(impl RowsRead + ?Sized),
         customer: Customer,
         now: TimeMs,
-    ) -> Standing {
-        self.sorted(rows, customer, now).standing
+    ) -> DerivedProfile {
+        self.segmented(rows, customer, now).standing
     }
 
     /// A customer with the standing as it is now.
-    pub fn sorted(
+    pub fn segmented(
         &self,
         rows: &(impl RowsRead + ?Sized),
         customer: Customer,
@@ -301,7 +303,7 @@ impl<'s> Rules<'s> {
     }
 
     /// True unless the segment takes only the best, and the customer is not among them.
-    fn is_best(&self, spec: &SegmentSpec, facts: &Facts<'_>) -> bool {
+    fn is_best(&self, spec: &SegmentSpec, facts: &CustomerFacts<'_>) -> bool {
         if spec.top_percent.is_none() {
             return true;
         }
@@ -317,7 +319,7 @@ impl<'s> Rules<'s> {
         rows: &(impl RowsRead + ?Sized),
         customer: Customer,
         now: TimeMs,
-        spreads: &mut Spreads,
+        spreads: &mut ValueDistributions,
     ) {
         let facts = self.facts(rows, customer, now);
         let clock = self.site.clock(now);
@@ -331,7 +333,7 @@ impl<'s> Rules<'s> {
 
     /// The thresholds that follow from the values of all customers. One that still does well stays as it was
     /// `before`, so that nobody changes the segment from day to day.
-    fn thresholds(&self, spreads: &Spreads, before: &Thresholds) -> Thresholds {
+    fn thresholds(&self, spreads: &ValueDistributions, before: &Thresholds) -> Thresholds {
         let segments = self.site.standing.segments.iter();
         let all = segments.filter_map(|one| {
             let percent = one.top_percent?;
@@ -339,7 +341,7 @@ impl<'s> Rules<'s> {
             let formula = value.formula.text().to_owned();
             let before = before.get(&one.name);
             let before = before.filter(|before| before.formula == formula);
-            let least = spreads.least(&one.name, percent, before.map(|before| before.least))?;
+            let least = spreads.cutoff(&one.name, percent, before.map(|before| before.least))?;
             Some((one.name.clone(), Threshold { formula, least }))
         });
         all.collect()
@@ -347,16 +349,16 @@ impl<'s> Rules<'s> {
 }
 
 /// True if the condition of a segment holds for a customer.
-fn meets(spec: &SegmentSpec, facts: &Facts<'_>, clock: &Clock<'_>) -> bool {
+fn meets(spec: &SegmentSpec, facts: &CustomerFacts<'_>, clock: &ZonedClock<'_>) -> bool {
     let when = spec.when.as_ref();
-    when.is_none_or(|when| when.holds(facts, clock))
+    when.is_none_or(|when| when.matches(facts, clock))
 }
 
 /// A value of a customer, if it is a number.
-fn number_of(facts: &Facts<'_>, name: &str) -> Option<Number> {
+fn number_of(facts: &CustomerFacts<'_>, name: &str) -> Option<Number> {
     match facts.customer.standing.values.get(name)? {
-        Worth::Number(number) => Some(*number),
-        Worth::Text(_) | Worth::Day(_) | Worth::Yes(_) => None,
+        DerivedValue::Number(number) => Some(*number),
+        DerivedValue::Text(_) | DerivedValue::Day(_) | DerivedValue::Yes(_) => None,
     }
 }
 

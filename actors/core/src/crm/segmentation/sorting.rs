@@ -9,7 +9,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Rules, Spreads, Standing, Thresholds};
+use super::{DerivedProfile, SegmentationRules, Thresholds, ValueDistributions};
 use crate::cluster::meta::{META_KEY, MetaRow};
 use crate::crm::customer::read_customer;
 use crate::crm::formula::Date;
@@ -26,7 +26,8 @@ const SORTING: u8 = b's';
 
 /// A look at all customers: by which rules, and for which day.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SortingRound {
+#[serde(rename = "SortingRound")]
+pub struct SegmentationRound {
     /// A hash of the rules.
     pub rules: u64,
     /// The day by the company's clock, in days after 1970-01-01.
@@ -36,10 +37,10 @@ pub struct SortingRound {
     pub imported_at: Option<TimeMs>,
 }
 
-impl SortingRound {
+impl SegmentationRound {
     /// The round that a site needs at this time. `imported_at` is the end of the last import: the customers whom it
     /// has changed are sorted already, but others may have come to the best ones, or be among them no more.
-    pub fn of(site: &Site, now: TimeMs, imported_at: Option<TimeMs>) -> Self {
+    pub fn for_site(site: &Site, now: TimeMs, imported_at: Option<TimeMs>) -> Self {
         let (records, standing) = (&site.records, &site.standing);
         let mut segments = standing.segments.iter();
         let has_best = segments.any(|one| one.top_percent.is_some());
@@ -69,11 +70,12 @@ impl SortingRound {
 
 /// How far the last look at all customers has come.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SortingRow {
+#[serde(rename = "SortingRow")]
+pub struct SegmentationRow {
     /// The tenant of the customers.
     pub tenant: TenantId,
     /// Its purpose.
-    pub round: SortingRound,
+    pub round: SegmentationRound,
     /// Log index of the entry with which it began.
     pub index: u64,
     /// The last customer who was looked at; `None` before the first.
@@ -94,16 +96,18 @@ pub struct SortingRow {
 
 /// The standing of a customer as it was worked out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sorted {
+#[serde(rename = "Sorted")]
+pub struct SegmentedCustomer {
     /// The customer.
     pub customer: CustomerId,
     /// The standing.
-    pub standing: Standing,
+    pub standing: DerivedProfile,
 }
 
 /// The customers who come next in a round.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Portion {
+#[serde(rename = "Portion")]
+pub struct SegmentationBatch {
     /// The customer behind whom it begins; `None` for the first portion.
     pub after: Option<CustomerId>,
     /// The last customer of the portion.
@@ -113,7 +117,7 @@ pub struct Portion {
     /// Customers looked at.
     pub looked: u64,
     /// Those whose standing has changed or is not counted yet, at most [`limits::SORTED_AT_ONCE`].
-    pub changes: Vec<Sorted>,
+    pub changes: Vec<SegmentedCustomer>,
     /// Nobody comes behind it.
     pub is_last: bool,
     /// The log index of the entry with which the round began. Only the node that works the portion out needs it.
@@ -130,22 +134,23 @@ struct LastTouched {
 
 /// A step of sorting all customers. Decisions of the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum SortStep {
+#[serde(rename = "SortStep")]
+pub enum SegmentationStep {
     /// A round begins with the first customer.
     Begin {
         /// Its purpose.
-        round: SortingRound,
+        round: SegmentationRound,
         /// From which values on customers are among the best of their segments.
         thresholds: Thresholds,
     },
     /// It goes on.
-    Portion(Portion),
+    Portion(SegmentationBatch),
 }
 
-impl Portion {
+impl SegmentationBatch {
     /// Nothing yet, behind the customers that a round has passed. `applied` is the log index up to which the rows
     /// were written before the row of the round was read.
-    pub fn behind(row: &SortingRow, applied: u64) -> Self {
+    pub fn resume_from(row: &SegmentationRow, applied: u64) -> Self {
         Self {
             after: row.after.clone(),
             until: row.after.clone(),
@@ -174,10 +179,10 @@ impl Portion {
     /// Looks at the customers who come next, at most so many. True if the portion is complete: it takes no more
     /// changes, or nobody is left. `apply` has sorted those by the same rules to whom something has happened since the
     /// round began, such as thousands from a file: they are passed over.
-    pub fn go_on(
+    pub fn advance(
         &mut self,
         rows: &(impl RowsRead + ?Sized),
-        rules: &Rules<'_>,
+        rules: &SegmentationRules<'_>,
         now: TimeMs,
         most: usize,
     ) -> bool {
@@ -198,9 +203,9 @@ impl Portion {
             };
             let before = std::mem::take(&mut customer.standing);
             let is_counted = customer.touched > 0;
-            let standing = rules.standing(rows, customer, now);
+            let standing = rules.derive_profile(rows, customer, now);
             if standing != before || !is_counted {
-                self.changes.push(Sorted {
+                self.changes.push(SegmentedCustomer {
                     customer: id,
                     standing,
                 });
@@ -213,17 +218,17 @@ impl Portion {
 
 /// A look at the values of all customers before they are sorted: it finds who is among the best.
 #[derive(Clone, Debug, Default)]
-pub struct Weighing {
+pub struct ThresholdScan {
     after: Option<CustomerId>,
-    spreads: Spreads,
+    spreads: ValueDistributions,
 }
 
-impl Weighing {
+impl ThresholdScan {
     /// Looks at the customers who come next, at most so many. True if nobody is left.
-    pub fn go_on(
+    pub fn advance(
         &mut self,
         rows: &(impl RowsRead + ?Sized),
-        rules: &Rules<'_>,
+        rules: &SegmentationRules<'_>,
         now: TimeMs,
         most: usize,
     ) -> bool {
@@ -239,7 +244,7 @@ impl Weighing {
     }
 
     /// From which values on customers are among the best. Bounds that still do well stay as they were `before`.
-    pub fn thresholds(&self, rules: &Rules<'_>, before: &Thresholds) -> Thresholds {
+    pub fn thresholds(&self, rules: &SegmentationRules<'_>, before: &Thresholds) -> Thresholds {
         rules.thresholds(&self.spreads, before)
     }
 }
@@ -262,19 +267,22 @@ fn customers_behind(
 }
 
 /// Key of the row of the last look at all customers.
-pub fn sorting_key(tenant: &TenantId) -> Vec<u8> {
+pub fn segmentation_key(tenant: &TenantId) -> Vec<u8> {
     let mut key = keys::customers(tenant);
     key.push(SORTING);
     key
 }
 
 /// The last look at all customers; `None` if there was none yet.
-pub fn read_sorting(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> Option<SortingRow> {
-    decode_row(&rows.get(Table::Standing, &sorting_key(tenant))?)
+pub fn read_segmentation(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+) -> Option<SegmentationRow> {
+    decode_row(&rows.get(Table::Standing, &segmentation_key(tenant))?)
 }
 
 /// The log index up to which the rows are written. Later entries that are applied have changed no customer.
-pub fn applied(rows: &(impl RowsRead + ?Sized)) -> u64 {
+pub fn applied_index(rows: &(impl RowsRead + ?Sized)) -> u64 {
     let meta = rows.get(Table::Meta, META_KEY);
     let meta = meta.and_then(|row| decode_row::<MetaRow>(&row));
     meta.map_or(0, |meta| meta.index)

@@ -43,7 +43,7 @@ struct Spread {
 
 /// The values of customers for several segments, by their names.
 #[derive(Clone, Debug, Default)]
-pub struct Spreads(BTreeMap<String, Spread>);
+pub struct ValueDistributions(BTreeMap<String, Spread>);
 
 /// The class of a value. Greater values have greater classes.
 fn class_of(value: Number) -> i64 {
@@ -98,7 +98,7 @@ impl Spread {
     }
 }
 
-impl Spreads {
+impl ValueDistributions {
     /// Notes the value of a customer who comes into question for a segment; `None` if the customer has none.
     pub fn add(&mut self, segment: &str, value: Option<Number>) {
         if let Some(spread) = self.0.get_mut(segment) {
@@ -111,7 +111,7 @@ impl Spreads {
 
     /// The value from which on so many in a hundred of the customers are that come into question for a segment.
     /// `before` stays if it still does well. `None` if nobody is among the best.
-    pub fn least(&self, segment: &str, percent: u64, before: Option<Number>) -> Option<Number> {
+    pub fn cutoff(&self, segment: &str, percent: u64, before: Option<Number>) -> Option<Number> {
         self.0.get(segment)?.least(percent, before)
     }
 }
@@ -120,11 +120,11 @@ impl Spreads {
 mod tests {
     use super::*;
 
-    fn spreads(values: impl Iterator<Item = i64>) -> Spreads {
-        let mut spreads = Spreads::default();
+    fn spreads(values: impl Iterator<Item = i64>) -> ValueDistributions {
+        let mut spreads = ValueDistributions::default();
         for value in values {
             let value = Some(value).filter(|value| *value >= 0);
-            spreads.add("best", value.map(Number::whole));
+            spreads.add("best", value.map(Number::from_int));
         }
         spreads
     }
@@ -158,22 +158,22 @@ mod tests {
                 7..=7,
             ),
         ] {
-            let least = spreads(values.into_iter()).least("best", 20, None);
+            let least = spreads(values.into_iter()).cutoff("best", 20, None);
             let least = least.expect(what);
-            let is_wanted =
-                Number::whole(*wanted.start()) <= least && least <= Number::whole(*wanted.end());
+            let is_wanted = Number::from_int(*wanted.start()) <= least
+                && least <= Number::from_int(*wanted.end());
             assert!(is_wanted, "{what}: {least}");
         }
         let alike = spreads([3; 100].into_iter());
-        assert_eq!(alike.least("best", 20, None), None, "nobody is better");
+        assert_eq!(alike.cutoff("best", 20, None), None, "nobody is better");
     }
 
     #[test]
     fn the_bound_stays_while_it_does_well() {
-        let before = Some(Number::whole(800));
+        let before = Some(Number::from_int(800));
         let grown = spreads(1..=1_010);
-        assert_eq!(grown.least("best", 20, before), before);
-        let other = spreads(1..=2_000).least("best", 20, before);
-        assert!(other > Some(Number::whole(1_500)), "{other:?}");
+        assert_eq!(grown.cutoff("best", 20, before), before);
+        let other = spreads(1..=2_000).cutoff("best", 20, before);
+        assert!(other > Some(Number::from_int(1_500)), "{other:?}");
     }
 }

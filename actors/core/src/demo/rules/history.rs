@@ -2,19 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use crate::call::cdr::{CdrRow, record_of};
+use crate::call::cdr::{CdrRow, read_cdr};
 use crate::call::{Cause, Disposition};
 use crate::crm::Direction;
 use crate::demo::{DOMAIN, SyntheticCall, SyntheticDay};
-use crate::desktop::notes::Summary;
+use crate::desktop::notes::WrapUpSummary;
 use crate::ids::{CdrId, NodeId, QueueName};
 use crate::ports::{Rows, Table};
 use crate::quality::ReviewChange;
 use crate::recording::RecordingRow;
 use crate::site::{QueueSpec, Site};
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
-use crate::statistics::counted::Counted;
+use crate::state::command::{Rejection, Reply};
+use crate::statistics::counted::CountedFact;
 use crate::statistics::tally::{Fact, QUARTER_MS, Subject};
 use crate::targets::canary::CanaryMark;
 use crate::training::{Training, TrainingRow};
@@ -22,7 +22,7 @@ use crate::transcript::TranscriptRow;
 
 impl State {
     pub(crate) fn load_synthetic_day(&mut self, rows: &mut dyn Rows, day: SyntheticDay) -> Reply {
-        let refuse = |why: &str| Reply::Refused(Refusal::Conflict(why.to_owned()));
+        let refuse = |why: &str| Reply::Refused(Rejection::Conflict(why.to_owned()));
         let site = self
             .sites
             .values()
@@ -35,7 +35,7 @@ impl State {
             return refuse("only a queue of the demo site accepts synthetic history");
         };
         if day.calls.iter().any(|call| {
-            call.ended_at() > self.meta.now || record_of(&*rows, call.call_id()).is_some()
+            call.ended_at() > self.meta.now || read_cdr(&*rows, call.call_id()).is_some()
         }) {
             return refuse("these calls are loaded already, or end in the future");
         }
@@ -201,8 +201,8 @@ impl State {
     }
 }
 
-fn facts(queue: &QueueName, spec: &QueueSpec, call: &SyntheticCall) -> Vec<Counted> {
-    let counted = |at, agent, fact| Counted {
+fn facts(queue: &QueueName, spec: &QueueSpec, call: &SyntheticCall) -> Vec<CountedFact> {
+    let counted = |at, agent, fact| CountedFact {
         at,
         queue: Some(queue.clone()),
         agent,
@@ -276,7 +276,7 @@ fn abandoned_cdr(site: &Site, call: &SyntheticCall) -> CdrRow {
         menus: Vec::new(),
         survey: None,
         data: [("synthetic".to_owned(), "true".to_owned())].into(),
-        summary: Summary::default(),
+        summary: WrapUpSummary::default(),
         client: None,
         counted: Vec::new(),
         hindrance: None,

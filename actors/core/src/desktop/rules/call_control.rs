@@ -8,22 +8,24 @@
 //! Invariants: nobody lets the phone of somebody else answer, except administrators; a hold that the phone
 //! itself has begun is ended there.
 
-use crate::acd::agent::{Activity, AgentRow};
-use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow, Observed};
+use crate::acd::agent::{AgentActivity, AgentRow};
+use crate::call::{
+    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
+};
 use crate::ids::{AgentId, CallId, LegId, TenantId};
-use crate::pbx::rules::forward::rings;
+use crate::pbx::rules::forward::is_ringing_leg;
 use crate::state::State;
-use crate::state::command::{LegAction, Refusal};
+use crate::state::command::{LegAction, Rejection};
 
 impl CallRow {
     /// True while the leg that rang at the same phone before this one has not ended.
-    pub(crate) fn rings_before(&self, leg: &LegRow) -> bool {
+    pub(crate) fn has_live_predecessor(&self, leg: &LegRow) -> bool {
         let before = leg.after.and_then(|before| self.leg(before));
         before.is_some_and(LegRow::is_live)
     }
 
     /// True for a leg that is called anew, so that its phone answers by itself.
-    pub fn is_called_anew(&self, leg: LegId) -> bool {
+    pub fn is_auto_answer_redial(&self, leg: LegId) -> bool {
         self.legs.iter().any(|other| other.after == Some(leg))
     }
 }
@@ -31,15 +33,15 @@ impl CallRow {
 impl State {
     /// The call in which an agent is, or that rings for the agent. One of a queue comes first, then a talk,
     /// then the newest.
-    pub fn call_at(&self, agent: &AgentRow) -> Option<&CallRow> {
-        if let Activity::Offered(call) | Activity::Talking(call) = &agent.activity {
+    pub fn current_call_of(&self, agent: &AgentRow) -> Option<&CallRow> {
+        if let AgentActivity::Offered(call) | AgentActivity::Talking(call) = &agent.activity {
             return self.calls.get(call);
         }
         let station = (agent.tenant.clone(), agent.extension.clone()?);
         let calls = self.occupied.get(&station)?.iter();
         let calls = calls.filter_map(|call| self.calls.get(call));
         let own = calls.filter(|call| !call.is_over()).filter_map(|call| {
-            let leg = self.own_leg(call, agent)?;
+            let leg = self.live_agent_leg(call, agent)?;
             Some((leg.answered_at.is_some(), call))
         });
         let first = own.max_by_key(|(talks, call)| (*talks, call.id));
@@ -52,15 +54,15 @@ impl State {
         tenant: &TenantId,
         id: CallId,
         agent: Option<&AgentId>,
-    ) -> Result<(&CallRow, Option<&AgentRow>), Refusal> {
+    ) -> Result<(&CallRow, Option<&AgentRow>), Rejection> {
         // The answer is the same as for a call that never existed.
         let call = self.calls.get(&id).filter(|call| call.tenant == *tenant);
-        let call = call.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let Some(agent) = agent else {
             return Ok((call, None));
         };
         let row = self.agents.get(&(tenant.clone(), agent.clone()));
-        let row = row.ok_or_else(|| Refusal::NotFound(format!("agent {agent}")))?;
+        let row = row.ok_or_else(|| Rejection::NotFound(format!("agent {agent}")))?;
         Ok((call, Some(row)))
     }
 
@@ -69,10 +71,10 @@ impl State {
     fn ringing_phones(&self, call: &CallRow, row: Option<&AgentRow>) -> Vec<LegRow> {
         let is_meant = |leg: &&LegRow| {
             let is_own = match row {
-                Some(row) => self.is_at(call, leg, row),
+                Some(row) => self.is_agent_leg(call, leg, row),
                 None => matches!(leg.role, LegRole::Agent(_) | LegRole::Extension(_)),
             };
-            is_own && rings(leg) && leg.seen == Observed::Fresh
+            is_own && is_ringing_leg(leg) && leg.seen == ObservedLegState::Fresh
         };
         let Some(first) = call.legs.iter().find(is_meant) else {
             return Vec::new();
@@ -87,11 +89,11 @@ impl State {
         tenant: &TenantId,
         id: CallId,
         agent: Option<&AgentId>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (call, row) = self.call_and_agent(tenant, id, agent)?;
-        if call.is_preview() && row.is_none_or(|row| self.own_leg(call, row).is_some()) {
-            let rings = call.is_prompting()
-                && !call.asks_to_answer()
+        if call.is_preview() && row.is_none_or(|row| self.live_agent_leg(call, row).is_some()) {
+            let rings = call.is_originating()
+                && !call.requests_auto_answer()
                 && !row.is_some_and(|row| row.seated_by_other);
             self.dial_preview(id);
             return if rings {
@@ -102,14 +104,14 @@ impl State {
         }
         if row.is_some_and(|row| row.seated_by_other) {
             let what = "a supervisor has chosen this phone, so it is answered by hand";
-            return Err(Refusal::Conflict(what.to_owned()));
+            return Err(Rejection::Conflict(what.to_owned()));
         }
         self.answer_phones(id, self.ringing_phones(call, row))
     }
 
-    fn answer_phones(&mut self, id: CallId, rung: Vec<LegRow>) -> Result<(), Refusal> {
+    fn answer_phones(&mut self, id: CallId, rung: Vec<LegRow>) -> Result<(), Rejection> {
         let first = rung.first();
-        let first = first.ok_or_else(|| Refusal::Conflict(format!("no phone rings for {id}")))?;
+        let first = first.ok_or_else(|| Rejection::Conflict(format!("no phone rings for {id}")))?;
         if first.answers {
             return Ok(());
         }
@@ -123,7 +125,7 @@ impl State {
     fn call_anew(&mut self, id: CallId, before: LegRow) {
         self.mark_ending(id, before.id, Cause::ELSEWHERE);
         let leg = LegRow {
-            id: LegId(self.mint()),
+            id: LegId(self.mint_id()),
             started_at: self.meta.now,
             answers: true,
             after: Some(before.id),
@@ -142,17 +144,21 @@ impl State {
         tenant: &TenantId,
         id: CallId,
         (on, agent): (bool, Option<&AgentId>),
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (call, row) = self.call_and_agent(tenant, id, agent)?;
         let is_meant = |leg: &&LegRow| match row {
-            Some(row) => self.is_at(call, leg, row),
+            Some(row) => self.is_agent_leg(call, leg, row),
             None => match &leg.role {
                 LegRole::Agent(_) | LegRole::Extension(_) => true,
                 LegRole::Caller => call.from.extension.is_some(),
                 LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
             },
         };
-        let leg = call.talking().filter(is_meant).last().map(|leg| leg.id);
+        let leg = call
+            .connected_legs()
+            .filter(is_meant)
+            .last()
+            .map(|leg| leg.id);
         self.hold_leg(tenant, id, leg, on)
     }
 
@@ -162,27 +168,29 @@ impl State {
         id: CallId,
         leg: Option<LegId>,
         on: bool,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (call, _) = self.call_and_agent(tenant, id, None)?;
-        let is_up =
-            call.introducing().is_none() && call.talking().all(|leg| leg.answered_at.is_some());
-        let holds = call.talking().find(|one| is_up && Some(one.id) == leg);
+        let is_up = call.whisper_leg().is_none()
+            && call.connected_legs().all(|leg| leg.answered_at.is_some());
+        let holds = call
+            .connected_legs()
+            .find(|one| is_up && Some(one.id) == leg);
         let holds = holds.ok_or_else(|| {
-            Refusal::Conflict(format!("nobody talks in {id} who can hold the others"))
+            Rejection::Conflict(format!("nobody talks in {id} who can hold the others"))
         })?;
         if holds.held == on {
             return Ok(());
         }
         if !on && !holds.held_here {
             let what = "the phone itself holds: press its key to talk on";
-            return Err(Refusal::Conflict(what.to_owned()));
+            return Err(Rejection::Conflict(what.to_owned()));
         }
         let leg = holds.id;
         let row = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg));
         if let Some(row) = row {
             (row.held, row.held_here) = (on, on);
         }
-        self.hold_noted(id, leg, self.meta.now, true);
+        self.hold_updated(id, leg, self.meta.now, true);
         Ok(())
     }
 
@@ -193,7 +201,7 @@ impl State {
         tenant: &TenantId,
         id: CallId,
         agent: Option<&AgentId>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (call, row) = self.call_and_agent(tenant, id, agent)?;
         let rung = self.ringing_phones(call, row);
         self.decline_phones(tenant, id, &rung)
@@ -204,17 +212,17 @@ impl State {
         tenant: &TenantId,
         id: CallId,
         rung: &[LegRow],
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (call, _) = self.call_and_agent(tenant, id, None)?;
         let first = rung.first().cloned();
-        let first = first.ok_or_else(|| Refusal::Conflict(format!("no phone rings for {id}")))?;
+        let first = first.ok_or_else(|| Rejection::Conflict(format!("no phone rings for {id}")))?;
         let LegRole::Agent(own) = &first.role else {
             self.decline_at_extension(id, &first);
             return Ok(());
         };
         // A callback rings at agents before anybody has a place in the queue.
         if call.visit.is_none() {
-            self.callback_refused(id, own);
+            self.callback_offer_missed(id, own);
             return Ok(());
         }
         let call = call.clone();
@@ -223,7 +231,7 @@ impl State {
             self.mark_ending(id, leg.id, Cause::from_status(603));
         }
         self.end_offer(id, own);
-        self.offer_refused(&call, &(tenant.clone(), own.clone()), Cause::BUSY);
+        self.offer_rejected(&call, &(tenant.clone(), own.clone()), Cause::BUSY);
         Ok(())
     }
 
@@ -234,23 +242,24 @@ impl State {
         tenant: &TenantId,
         id: CallId,
         agent: &AgentId,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (call, row) = self.call_and_agent(tenant, id, Some(agent))?;
-        let own = row.and_then(|row| self.own_leg(call, row));
-        let own = own.ok_or_else(|| Refusal::Conflict(format!("agent {agent} is not in {id}")))?;
+        let own = row.and_then(|row| self.live_agent_leg(call, row));
+        let own =
+            own.ok_or_else(|| Rejection::Conflict(format!("agent {agent} is not in {id}")))?;
         if own.answered_at.is_some() {
-            let stays = (own.want == Desired::Answer).then_some(own.id);
+            let stays = (own.want == DesiredLegState::Answer).then_some(own.id);
             if let Some(leg) = stays {
                 self.mark_ending(id, leg, Cause::NORMAL);
             }
             return Ok(());
         }
         // The agent calls: from this phone, which is not connected yet, or by command.
-        let is_prompting = call.is_prompting();
+        let is_prompting = call.is_originating();
         if is_prompting || own.role == LegRole::Caller {
             if is_prompting {
                 // Otherwise the same call of a campaign would ring again and again.
-                self.task_untaken(id);
+                self.task_offer_missed(id);
             }
             return self.hang_up(tenant, id);
         }
@@ -264,30 +273,34 @@ impl State {
         (id, leg): (CallId, LegId),
         action: LegAction,
         agent: Option<&AgentId>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (call, agent_row) = self.call_and_agent(tenant, id, agent)?;
-        let is_active = |row: &&LegRow| row.is_live() && !matches!(row.want, Desired::End(_));
+        let is_active =
+            |row: &&LegRow| row.is_live() && !matches!(row.want, DesiredLegState::End(_));
         let row = call
             .leg(leg)
-            .filter(|row| !row.is_supervisors())
+            .filter(|row| !row.is_monitor())
             .filter(is_active);
-        let row = row.ok_or_else(|| Refusal::NotFound(leg.to_string()))?;
-        if agent_row.is_some_and(|agent| !self.is_at(call, row, agent)) {
-            return Err(Refusal::Conflict(format!("{leg} is another party's leg")));
+        let row = row.ok_or_else(|| Rejection::NotFound(leg.to_string()))?;
+        if agent_row.is_some_and(|agent| !self.is_agent_leg(call, row, agent)) {
+            return Err(Rejection::Conflict(format!("{leg} is another party's leg")));
         }
         let is_phone = matches!(row.role, LegRole::Agent(_) | LegRole::Extension(_));
         let is_ringing = |one: &&LegRow| {
-            is_phone && one.role == row.role && rings(one) && one.seen == Observed::Fresh
+            is_phone
+                && one.role == row.role
+                && is_ringing_leg(one)
+                && one.seen == ObservedLegState::Fresh
         };
         let rung: Vec<LegRow> = call.legs.iter().filter(is_ringing).cloned().collect();
-        let has_peer = call.peers(leg).next().is_some() || call.asking().is_some();
+        let has_peer = call.peers(leg).next().is_some() || call.consulting_leg().is_some();
         match action {
             LegAction::Answer if agent.is_some() || call.is_preview() => {
                 self.answer_by_command(tenant, id, agent)
             }
             LegAction::Answer => self.answer_phones(id, rung),
             LegAction::Hold | LegAction::Resume => {
-                let is_internal = is_phone || self.party(call, row).extension.is_some();
+                let is_internal = is_phone || self.party_at(call, row).extension.is_some();
                 self.hold_leg(
                     tenant,
                     id,
@@ -295,13 +308,13 @@ impl State {
                     action == LegAction::Hold,
                 )
             }
-            LegAction::Hangup if call.is_prompting() => {
-                self.task_untaken(id);
+            LegAction::Hangup if call.is_originating() => {
+                self.task_offer_missed(id);
                 self.hang_up(tenant, id)
             }
             LegAction::Hangup if !rung.is_empty() => self.decline_phones(tenant, id, &rung),
             LegAction::Hangup
-                if call.is_callers(row) && (!has_peer || row.answered_at.is_none()) =>
+                if call.is_caller_leg(row) && (!has_peer || row.answered_at.is_none()) =>
             {
                 self.hang_up(tenant, id)
             }
@@ -313,10 +326,10 @@ impl State {
         }
     }
 
-    pub(crate) fn hang_up(&mut self, tenant: &TenantId, call: CallId) -> Result<(), Refusal> {
+    pub(crate) fn hang_up(&mut self, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
         // The answer is the same as for a call that never existed.
         let Some(row) = self.calls.get(&call).filter(|row| row.tenant == *tenant) else {
-            return Err(Refusal::NotFound(call.to_string()));
+            return Err(Rejection::NotFound(call.to_string()));
         };
         let ending = match (&row.ending, row.answered_at) {
             (Some(ending), _) => *ending,

@@ -3,7 +3,7 @@
 //! The texts are no part of the state: the node that takes the command looks whether the site has the question. So a count
 //! costs the same for ten questions and for ten thousand.
 
-use crate::desktop::faq::{FaqRow, faq_key, faq_use, faqs};
+use crate::desktop::faq::{FaqRow, faq_key, faq_prefix, read_faq_usage};
 use crate::ids::TenantId;
 use crate::limits;
 use crate::ports::{Rows, Table};
@@ -19,7 +19,7 @@ impl State {
         tenant: &TenantId,
         question: &str,
     ) -> Reply {
-        let mut row = faq_use(rows, tenant, question);
+        let mut row = read_faq_usage(rows, tenant, question);
         let key = faq_key(tenant, question);
         if row.opened == 0 {
             self.forget_questions(rows, tenant, &key);
@@ -36,7 +36,12 @@ impl State {
     /// their turn.
     fn forget_questions(&mut self, rows: &mut dyn Rows, tenant: &TenantId, new: &[u8]) {
         let (now, kept_ms) = (self.retention_now(), FAQ.retention_ms(self, None, None));
-        let page = rows.scan(Table::Faq, &faqs(tenant), Some(new), limits::FAQS_LOOKED);
+        let page = rows.scan(
+            Table::Faq,
+            &faq_prefix(tenant),
+            Some(new),
+            limits::FAQS_LOOKED,
+        );
         let is_old = |row: &[u8]| {
             let row = decode_row::<FaqRow>(row);
             row.is_none_or(|row| now.since(row.last_at) > kept_ms)

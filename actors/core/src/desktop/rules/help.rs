@@ -1,32 +1,36 @@
 //! Agents and their supervisors: an agent calls for help, which stands until a supervisor reacts, and
 //! supervisors send messages to the screens of agents.
 
-use crate::acd::agent::Activity;
+use crate::acd::agent::AgentActivity;
 use crate::desktop::rules::outcomes::check_text;
-use crate::desktop::session::{HelpWanted, Memo};
+use crate::desktop::session::{HelpRequest, Memo};
 use crate::ids::AgentId;
 use crate::limits;
 use crate::operations::event::Value;
-use crate::pbx::rules::station::no_agent;
-use crate::state::command::Refusal;
-use crate::state::{Of, State};
+use crate::pbx::rules::station::unknown_agent;
+use crate::state::command::Rejection;
+use crate::state::{State, TenantKey};
 
 impl State {
     /// An agent calls for a supervisor. Another sentence takes the place of the one before.
-    pub(crate) fn call_for_help(&mut self, key: &Of<AgentId>, text: String) -> Result<(), Refusal> {
+    pub(crate) fn request_help(
+        &mut self,
+        key: &TenantKey<AgentId>,
+        text: String,
+    ) -> Result<(), Rejection> {
         check_text("the sentence", &text, limits::MEMO_BYTES)?;
         self.check_signed_in(key)?;
         let now = self.meta.now;
         let agent = self.agents.get_mut_quietly(key);
-        let agent = agent.ok_or_else(|| no_agent(key))?;
-        let is_busy = agent.activity != Activity::Idle;
+        let agent = agent.ok_or_else(|| unknown_agent(key))?;
+        let is_busy = agent.activity != AgentActivity::Idle;
         let queue = agent.serving.clone().filter(|_| is_busy);
         let since = agent.workplace.help.as_ref().map(|before| before.at);
         let fields = [
             ("text", Value::from(text.as_str())),
             ("queue", queue.as_ref().map(ToString::to_string).into()),
         ];
-        agent.workplace.help = Some(HelpWanted {
+        agent.workplace.help = Some(HelpRequest {
             at: since.unwrap_or(now),
             text,
             queue,
@@ -36,8 +40,8 @@ impl State {
     }
 
     /// Somebody looks after an agent who has called for help, or the agent needs none any more.
-    pub(crate) fn help_seen(&mut self, key: &Of<AgentId>) -> Result<(), Refusal> {
-        let agent = self.agents.get(key).ok_or_else(|| no_agent(key))?;
+    pub(crate) fn clear_help_request(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
+        let agent = self.agents.get(key).ok_or_else(|| unknown_agent(key))?;
         if agent.workplace.help.is_none() {
             return Ok(());
         }
@@ -49,10 +53,14 @@ impl State {
     }
 
     /// Sends an agent a message. It answers a call for help.
-    pub(crate) fn send_memo(&mut self, key: &Of<AgentId>, text: String) -> Result<(), Refusal> {
+    pub(crate) fn send_memo(
+        &mut self,
+        key: &TenantKey<AgentId>,
+        text: String,
+    ) -> Result<(), Rejection> {
         check_text("the message", &text, limits::MEMO_BYTES)?;
         if text.trim().is_empty() {
-            return Err(Refusal::Conflict("the message is empty".to_owned()));
+            return Err(Rejection::Conflict("the message is empty".to_owned()));
         }
         // An agent who is not at work would not read it: messages go with the sign-out.
         self.check_signed_in(key)?;
@@ -63,7 +71,7 @@ impl State {
             ("text", text.as_str().into()),
         ];
         let agent = self.agents.get_mut_quietly(key);
-        let agent = agent.ok_or_else(|| no_agent(key))?;
+        let agent = agent.ok_or_else(|| unknown_agent(key))?;
         let messages = &mut agent.workplace.messages;
         if messages.len() >= limits::MEMOS_PER_AGENT {
             messages.remove(0);
@@ -74,6 +82,6 @@ impl State {
             text,
         });
         self.event("agent.message", &key.1, fields);
-        self.help_seen(key)
+        self.clear_help_request(key)
     }
 }

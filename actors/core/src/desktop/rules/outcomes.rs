@@ -7,24 +7,26 @@
 //! Invariants: an agent writes only about own talks; what is written about a call that is over stands in
 //! its record and on the customer's timeline in the same commit.
 
-use crate::acd::agent::{Activity, AgentRow};
+use crate::acd::agent::{AgentActivity, AgentRow};
 use crate::call::cdr::CdrRow;
-pub use crate::call::cdr::record_of;
+pub use crate::call::cdr::read_cdr;
 use crate::call::{CallRow, LegRole, LegRow};
 use crate::crm::{Interaction, OfferResult, keys};
-use crate::desktop::notes::{ChosenOutcome, GuideWay, NONE_GIVEN, OfferAnswer, TalkNote, Written};
+use crate::desktop::notes::{
+    AgentScriptPath, ChosenOutcome, NONE_GIVEN, OfferAnswer, SummaryEntry, TalkNote,
+};
 use crate::desktop::session::LastTalk;
 use crate::encoding::decode_row;
 use crate::ids::{AgentId, CallId, ClientName, QueueName, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::outbound::task::CallTask;
-use crate::pbx::rules::station::no_agent;
+use crate::pbx::rules::station::unknown_agent;
 use crate::ports::{Rows, Table};
 use crate::security::access::Role;
 use crate::site::{ClientSpec, OutcomeRule};
-use crate::state::command::{Action, Refusal};
-use crate::state::{Deadline, Of, State};
+use crate::state::command::{Action, Rejection};
+use crate::state::{Deadline, State, TenantKey};
 
 /// Contacts of one customer that are looked through for a call: they began in the same millisecond.
 const CONTACTS_AT_ONCE: usize = 16;
@@ -32,9 +34,9 @@ const CONTACTS_AT_ONCE: usize = 16;
 impl State {
     /// The talk of an agent that ends now, with the wrap-up behind it: of so many ms, and longer if the
     /// queue wants an outcome that the agent has not chosen yet.
-    pub(crate) fn last_talk(
+    pub(crate) fn build_last_talk(
         &self,
-        key: &Of<AgentId>,
+        key: &TenantKey<AgentId>,
         call: &CallRow,
         (queue, wrap_ms): (Option<&QueueName>, u64),
     ) -> LastTalk {
@@ -60,7 +62,7 @@ impl State {
             .or(spec.map(|spec| spec.outcome));
         let is_forced = rule == Some(OutcomeRule::Forced);
         // Somebody who asked not to be shown is not shown here either.
-        let other = Some(self.served(call)).filter(|other| !other.hidden);
+        let other = Some(self.served_party(call)).filter(|other| !other.hidden);
         let number = other.as_ref().map(|other| match other.e164 {
             Some(number) => number.to_string(),
             None => other.number.clone(),
@@ -77,18 +79,18 @@ impl State {
             wraps_until: now.plus(wrap_ms),
             has_note: call.summary.note_of(&key.1).is_some(),
             task: task.cloned(),
-            is_proven: call.from.is_proven(),
+            is_proven: call.from.is_authenticated(),
             client,
         }
     }
 
     /// A leg has ended on which an agent may have talked without a queue. Nothing is wrapped up unless it was a call
     /// for a campaign, but the agent can call there again, and the last words of the note may still be on their way.
-    pub(crate) fn direct_talk_over(&mut self, id: CallId, leg: &LegRow) {
+    pub(crate) fn direct_call_ended(&mut self, id: CallId, leg: &LegRow) {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
-        let is_up = |one: &LegRow| one.answered_at.is_some() && !one.is_supervisors();
+        let is_up = |one: &LegRow| one.answered_at.is_some() && !one.is_monitor();
         let mut others = call.legs.iter().filter(|other| other.id != leg.id);
         let is_page = self
             .site(&call.tenant)
@@ -104,11 +106,11 @@ impl State {
         self.batch.cases.called.extend(called);
         let agent = self.agents.get(&key);
         // The talk that is being wrapped up stays the last one.
-        let is_free = |agent: &&AgentRow| agent.activity == Activity::Idle;
+        let is_free = |agent: &&AgentRow| agent.activity == AgentActivity::Idle;
         let agent = agent.filter(is_free);
         // An agent who has signed out during a call for a campaign has had that talk all the same.
         let is_own_task = call.task.as_ref().is_some_and(|task| task.agent == key.1);
-        if agent.is_none_or(|agent| !is_own_task && !self.is_at(call, leg, agent)) {
+        if agent.is_none_or(|agent| !is_own_task && !self.is_agent_leg(call, leg, agent)) {
             return;
         }
         let task = self.task_handled_by(call, &key.1, None);
@@ -117,7 +119,7 @@ impl State {
             return;
         }
         let wrap_ms = task.map_or(0, |_| self.wrap_up_ms(&key, call, None));
-        let mut last = self.last_talk(&key, call, (None, wrap_ms));
+        let mut last = self.build_last_talk(&key, call, (None, wrap_ms));
         if leg.role == LegRole::Caller {
             let number = last.task.as_ref().map(|task| task.number.to_string());
             let number = number.unwrap_or_else(|| call.to.clone());
@@ -129,7 +131,7 @@ impl State {
         if let Some(agent) = self.agents.get_mut_quietly(&key) {
             agent.workplace.last = Some(last);
         }
-        self.look_at_draft(&key);
+        self.mark_draft_pending(&key);
     }
 
     /// The campaign task on which an agent works: as its caller, or as a receiver unless the call came through `queue`.
@@ -149,7 +151,7 @@ impl State {
     /// The wrap-up time: the agent's own, else that of the queue or campaign.
     pub(crate) fn wrap_up_ms(
         &self,
-        key: &Of<AgentId>,
+        key: &TenantKey<AgentId>,
         call: &CallRow,
         queue: Option<&QueueName>,
     ) -> u64 {
@@ -167,25 +169,25 @@ impl State {
     }
 
     /// Starts the wrap-up of an idle agent, after a call that no queue has offered.
-    pub(crate) fn begin_wrap_up(&mut self, key: &Of<AgentId>, last: LastTalk) {
-        let until = last.ends_at();
+    pub(crate) fn begin_wrap_up(&mut self, key: &TenantKey<AgentId>, last: LastTalk) {
+        let until = last.wrap_up_ends_at();
         // The time so far does not belong to the queue of the last caller.
-        self.count_time(key);
+        self.count_agent_time(key);
         let Some(agent) = self.agents.get_mut(key) else {
             return;
         };
         agent.serving.clone_from(&last.queue);
         agent.workplace.last = Some(last);
         if until > self.meta.now && agent.signed_in {
-            agent.activity = Activity::WrapUp(until);
-            self.at(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+            agent.activity = AgentActivity::WrapUp(until);
+            self.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
         } else {
-            self.outcome_missing(key);
+            self.record_missing_outcome(key);
         }
     }
 
     /// Refuses an agent who would end the wrap-up without the outcome that the queue wants.
-    pub(crate) fn may_end_wrap_up(&self, key: &Of<AgentId>) -> Result<(), Refusal> {
+    pub(crate) fn check_can_end_wrap_up(&self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         let awaits = self
             .agents
             .get(key)
@@ -193,33 +195,33 @@ impl State {
         let leads = matches!(self.batch.role, Some(Role::Supervisor | Role::Admin));
         if awaits && !leads {
             let what = "the last call has no outcome yet: choose one first";
-            return Err(Refusal::Conflict(what.to_owned()));
+            return Err(Rejection::Conflict(what.to_owned()));
         }
         Ok(())
     }
 
     /// Ends the wrap-up of an agent. A pause that was to follow begins. Nothing changes if it is over: its time
     /// may have passed just now.
-    pub(crate) fn end_wrap_up(&mut self, key: &Of<AgentId>) -> Result<(), Refusal> {
-        self.may_end_wrap_up(key)?;
+    pub(crate) fn end_wrap_up(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
+        self.check_can_end_wrap_up(key)?;
         let now = self.meta.now;
-        let agent = self.agents.get(key).ok_or_else(|| no_agent(key))?;
-        if !matches!(agent.activity, Activity::WrapUp(_)) {
+        let agent = self.agents.get(key).ok_or_else(|| unknown_agent(key))?;
+        if !matches!(agent.activity, AgentActivity::WrapUp(_)) {
             return Ok(());
         }
         if let Some(agent) = self.agents.get_mut(key) {
-            agent.activity = Activity::Idle;
+            agent.activity = AgentActivity::Idle;
             agent.idle_since = now;
         }
-        self.outcome_missing(key);
+        self.record_missing_outcome(key);
         Ok(())
     }
 
     /// If wrap-up has ended while an outcome was missing, the record says that none was given.
-    pub(crate) fn outcome_missing(&mut self, key: &Of<AgentId>) {
-        self.look_at_draft(key);
+    pub(crate) fn record_missing_outcome(&mut self, key: &TenantKey<AgentId>) {
+        self.mark_draft_pending(key);
         let agent = self.agents.get(key);
-        let agent = agent.filter(|agent| !matches!(agent.activity, Activity::WrapUp(_)));
+        let agent = agent.filter(|agent| !matches!(agent.activity, AgentActivity::WrapUp(_)));
         let last = agent.and_then(|agent| agent.workplace.last.as_ref());
         let Some(last) = last.filter(|last| last.awaits_outcome).cloned() else {
             return;
@@ -238,15 +240,15 @@ impl State {
             credited_to: None,
         };
         let entry = if self.has_level(3) {
-            Written::MissingOutcome(outcome)
+            SummaryEntry::MissingOutcome(outcome)
         } else {
-            Written::Outcome(outcome)
+            SummaryEntry::Outcome(outcome)
         };
         self.write_about(last.call, entry);
     }
 
     /// An agent has an outcome for the last talk: wrap-up ends with its time, or now if that is over.
-    fn note_outcome(&mut self, key: &Of<AgentId>, call: CallId, name: &str) {
+    fn note_outcome(&mut self, key: &TenantKey<AgentId>, call: CallId, name: &str) {
         let now = self.meta.now;
         let Some(agent) = self.agents.get_mut(key) else {
             return;
@@ -258,16 +260,16 @@ impl State {
         last.outcome = Some(name.to_owned());
         let was_awaited = std::mem::take(&mut last.awaits_outcome);
         let until = last.wraps_until;
-        if !was_awaited || !matches!(agent.activity, Activity::WrapUp(_)) {
+        if !was_awaited || !matches!(agent.activity, AgentActivity::WrapUp(_)) {
             return;
         }
         if until > now {
-            agent.activity = Activity::WrapUp(until);
-            self.at(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+            agent.activity = AgentActivity::WrapUp(until);
+            self.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
         } else {
-            agent.activity = Activity::Idle;
+            agent.activity = AgentActivity::Idle;
             agent.idle_since = now;
-            self.look_at_draft(key);
+            self.mark_draft_pending(key);
         }
     }
 
@@ -279,7 +281,7 @@ impl State {
     }
 
     /// True for an agent who is in a call, whose last talk was there, or whom nobody has answered there just now.
-    pub fn has_talk(&self, key: &Of<AgentId>, id: CallId) -> bool {
+    pub fn is_agents_call(&self, key: &TenantKey<AgentId>, id: CallId) -> bool {
         let Some(agent) = self.agents.get(key) else {
             return false;
         };
@@ -290,18 +292,18 @@ impl State {
             || vain.is_some_and(|vain| vain.call == id)
             || call.is_some_and(|call| {
                 let mut legs = call.legs.iter().filter(|leg| leg.is_live());
-                legs.any(|leg| self.is_at(call, leg, agent))
+                legs.any(|leg| self.is_agent_leg(call, leg, agent))
             })
     }
 
     /// Refuses somebody who is no agent and would write about a call that the tenant never had, or about
     /// one whose record is deleted. The answer is the same for both.
-    pub(crate) fn may_write_about(
+    pub(crate) fn check_action_call(
         &self,
         rows: &dyn Rows,
         tenant: &TenantId,
         action: &Action,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (Action::Outcome { call, agent, .. }
         | Action::Note { call, agent, .. }
         | Action::Offer { call, agent, .. }
@@ -313,57 +315,59 @@ impl State {
         if agent.is_some() {
             return Ok(());
         }
-        self.knows_call(rows, tenant, *call)
+        self.check_call_exists(rows, tenant, *call)
     }
 
     /// Refuses a call that the tenant never had, or whose record is deleted.
-    pub(crate) fn knows_call(
+    pub(crate) fn check_call_exists(
         &self,
         rows: &dyn Rows,
         tenant: &TenantId,
         call: CallId,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let live = self.calls.get(&call).map(|row| row.tenant == *tenant);
         let is_theirs = live.unwrap_or_else(|| {
             let mut new = self.batch.cdrs.iter();
             match new.find(|cdr| cdr.call == call) {
                 Some(cdr) => cdr.tenant == *tenant,
-                None => record_of(rows, call).is_some_and(|cdr| cdr.tenant == *tenant),
+                None => read_cdr(rows, call).is_some_and(|cdr| cdr.tenant == *tenant),
             }
         });
         if is_theirs {
             Ok(())
         } else {
-            Err(Refusal::NotFound(call.to_string()))
+            Err(Rejection::NotFound(call.to_string()))
         }
     }
 
     /// Refuses an agent who would write about the talk of somebody else. Others were asked for in
-    /// [`Self::may_write_about`].
-    pub(crate) fn may_write(
+    /// [`Self::check_action_call`].
+    pub(crate) fn check_can_annotate(
         &self,
         tenant: &TenantId,
         (call, agent): (CallId, Option<&AgentId>),
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let key = agent.map(|agent| (tenant.clone(), agent.clone()));
-        if key.is_none_or(|key| self.has_talk(&key, call)) {
+        if key.is_none_or(|key| self.is_agents_call(&key, call)) {
             return Ok(());
         }
-        Err(Refusal::NotFound(format!("talk of yours in {call}")))
+        Err(Rejection::NotFound(format!("talk of yours in {call}")))
     }
 
     /// Refuses an outcome that is neither shared nor the client's.
-    pub(crate) fn knows_outcome(
+    pub(crate) fn check_outcome_exists(
         &self,
         tenant: &TenantId,
         client: Option<&ClientName>,
         name: &str,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let site = self.site(tenant);
         if site.is_some_and(|site| site.outcomes_for(client).any(|one| one == name)) {
             return Ok(());
         }
-        Err(Refusal::NotFound(format!("outcome \"{name}\" in the site")))
+        Err(Rejection::NotFound(format!(
+            "outcome \"{name}\" in the site"
+        )))
     }
 
     /// Notes the outcome of a talk, and a note with it.
@@ -373,20 +377,20 @@ impl State {
         (id, agent): (CallId, Option<AgentId>),
         client: Option<&ClientName>,
         (name, note): (String, Option<String>),
-    ) -> Result<(), Refusal> {
-        self.may_write(tenant, (id, agent.as_ref()))?;
-        self.knows_outcome(tenant, client, &name)?;
+    ) -> Result<(), Rejection> {
+        self.check_can_annotate(tenant, (id, agent.as_ref()))?;
+        self.check_outcome_exists(tenant, client, &name)?;
         if let Some(note) = &note {
             check_text("the note", note, limits::NOTE_BYTES)?;
         }
         let own = agent.as_ref().map(|agent| (tenant.clone(), agent.clone()));
-        let of_call = |(key, row): (&Of<AgentId>, &AgentRow)| {
+        let of_call = |(key, row): (&TenantKey<AgentId>, &AgentRow)| {
             let last = row.workplace.last.as_ref();
             let is_theirs = key.0 == *tenant && last.is_some_and(|last| last.call == id);
             is_theirs.then(|| key.clone())
         };
         // An outcome for the whole call is one for each agent who talked there.
-        let talked: Vec<Of<AgentId>> = match own {
+        let talked: Vec<TenantKey<AgentId>> = match own {
             Some(own) => vec![own],
             None => self.agents.iter().filter_map(of_call).collect(),
         };
@@ -427,7 +431,7 @@ impl State {
             at: self.meta.now,
             credited_to,
         };
-        self.write_about(id, Written::Outcome(outcome));
+        self.write_about(id, SummaryEntry::Outcome(outcome));
         if let Some(note) = note {
             self.write_about(id, note);
         }
@@ -435,18 +439,22 @@ impl State {
     }
 
     /// Notes the outcome that an agent has dialled: of the present talk, or else of the last one.
-    pub(crate) fn dial_outcome(&mut self, key: &Of<AgentId>, place: usize) -> Result<(), Refusal> {
+    pub(crate) fn dial_outcome(
+        &mut self,
+        key: &TenantKey<AgentId>,
+        place: usize,
+    ) -> Result<(), Rejection> {
         let (client, outcome) = self
             .outcome_at(key, place)
-            .ok_or_else(|| Refusal::NotFound(format!("outcome {place}")))?;
-        let agent = self.agents.get(key).ok_or_else(|| no_agent(key))?;
+            .ok_or_else(|| Rejection::NotFound(format!("outcome {place}")))?;
+        let agent = self.agents.get(key).ok_or_else(|| unknown_agent(key))?;
         let call = match &agent.activity {
-            Activity::Talking(call) => Some(*call),
-            Activity::Idle | Activity::Offered(_) | Activity::WrapUp(_) => {
+            AgentActivity::Talking(call) => Some(*call),
+            AgentActivity::Idle | AgentActivity::Offered(_) | AgentActivity::WrapUp(_) => {
                 agent.workplace.last.as_ref().map(|last| last.call)
             }
         };
-        let call = call.ok_or_else(|| Refusal::NotFound(String::from("talk yet")))?;
+        let call = call.ok_or_else(|| Rejection::NotFound(String::from("talk yet")))?;
         self.choose_outcome(
             &key.0,
             (call, Some(key.1.clone())),
@@ -458,15 +466,15 @@ impl State {
     /// The outcome at a 1-based position in the list for an agent's current or last call, with that call's client.
     pub(crate) fn outcome_at(
         &self,
-        key: &Of<AgentId>,
+        key: &TenantKey<AgentId>,
         place: usize,
     ) -> Option<(Option<ClientName>, String)> {
         let client = self
             .agents
             .get(key)
             .and_then(|agent| match &agent.activity {
-                Activity::Talking(call) => self.served_client(self.calls.get(call)?),
-                Activity::Idle | Activity::Offered(_) | Activity::WrapUp(_) => {
+                AgentActivity::Talking(call) => self.served_client(self.calls.get(call)?),
+                AgentActivity::Idle | AgentActivity::Offered(_) | AgentActivity::WrapUp(_) => {
                     self.last_client(&key.0, agent.workplace.last.as_ref()?)
                 }
             });
@@ -478,8 +486,8 @@ impl State {
     }
 
     /// A note of the present writer about the talk of an agent, or about the whole call.
-    fn note_of_writer(&self, agent: Option<AgentId>, text: String) -> Written {
-        Written::Note(TalkNote {
+    fn note_of_writer(&self, agent: Option<AgentId>, text: String) -> SummaryEntry {
+        SummaryEntry::Note(TalkNote {
             by: self.writer_name(agent.as_ref()),
             agent,
             at: self.meta.now,
@@ -493,8 +501,8 @@ impl State {
         tenant: &TenantId,
         (id, agent): (CallId, Option<AgentId>),
         text: String,
-    ) -> Result<(), Refusal> {
-        self.may_write(tenant, (id, agent.as_ref()))?;
+    ) -> Result<(), Rejection> {
+        self.check_can_annotate(tenant, (id, agent.as_ref()))?;
         check_text("the note", &text, limits::NOTE_BYTES)?;
         let live = self.calls.get(&id);
         let (own, by) = (agent.as_ref(), self.writer_name(agent.as_ref()));
@@ -513,13 +521,13 @@ impl State {
     }
 
     /// Notes how the customer has answered the offer on the card.
-    pub(crate) fn answer_offer(
+    pub(crate) fn record_offer_result(
         &mut self,
         tenant: &TenantId,
         (id, agent): (CallId, Option<AgentId>),
         result: OfferResult,
-    ) -> Result<(), Refusal> {
-        self.may_write(tenant, (id, agent.as_ref()))?;
+    ) -> Result<(), Rejection> {
+        self.check_can_annotate(tenant, (id, agent.as_ref()))?;
         let fields = [
             ("result", Value::from(result.as_str())),
             ("agent", agent.as_ref().map(ToString::to_string).into()),
@@ -531,52 +539,52 @@ impl State {
             agent,
             at: self.meta.now,
         };
-        self.write_about(id, Written::Answer(answer));
+        self.write_about(id, SummaryEntry::Answer(answer));
         Ok(())
     }
 
     /// Notes which way a talk took through a script of the site.
-    pub(crate) fn follow_guide(
+    pub(crate) fn record_script_path(
         &mut self,
         tenant: &TenantId,
         (id, agent): (CallId, Option<AgentId>),
         client: Option<&ClientName>,
         (guide, answers): (String, Vec<String>),
-    ) -> Result<(), Refusal> {
-        self.may_write(tenant, (id, agent.as_ref()))?;
+    ) -> Result<(), Rejection> {
+        self.check_can_annotate(tenant, (id, agent.as_ref()))?;
         if answers.len() > limits::GUIDE_ANSWERS {
             let (given, most) = (answers.len(), limits::GUIDE_ANSWERS);
             let why =
                 format!("{given} answers in a script, and {most} are kept: leave out the last");
-            return Err(Refusal::Conflict(why));
+            return Err(Rejection::Conflict(why));
         }
         let spec = self
             .site(tenant)
-            .filter(|site| site.may_use_script(client, &guide));
+            .filter(|site| site.can_use_script(client, &guide));
         let spec = spec.and_then(|site| site.workplace.guides.get(&guide));
         let spec =
-            spec.ok_or_else(|| Refusal::NotFound(format!("script \"{guide}\" in the site")))?;
-        if !spec.leads(&answers) {
+            spec.ok_or_else(|| Rejection::NotFound(format!("script \"{guide}\" in the site")))?;
+        if !spec.is_valid_path(&answers) {
             let why = format!("the script \"{guide}\" has no way with these answers");
-            return Err(Refusal::Conflict(why));
+            return Err(Rejection::Conflict(why));
         }
         let live = self.calls.get(&id);
         // The trail has the first answer, and not each further one.
         self.batch.is_continued =
-            live.is_some_and(|call| call.summary.has_way(agent.as_ref(), &guide));
-        let way = GuideWay {
+            live.is_some_and(|call| call.summary.has_script_path(agent.as_ref(), &guide));
+        let way = AgentScriptPath {
             guide,
             answers,
             by: self.writer_name(agent.as_ref()),
             agent,
             at: self.meta.now,
         };
-        self.write_about(id, Written::Guide(way));
+        self.write_about(id, SummaryEntry::Guide(way));
         Ok(())
     }
 
     /// Writes something about a call: into its row, or into its record once that is written.
-    fn write_about(&mut self, id: CallId, entry: Written) {
+    fn write_about(&mut self, id: CallId, entry: SummaryEntry) {
         let is_live = self.calls.get(&id).is_some_and(|call| !call.recorded);
         if !is_live {
             self.batch.written_later.push((id, entry));
@@ -589,7 +597,7 @@ impl State {
     }
 
     /// Brings the contact of a call in line with its record.
-    pub(crate) fn complete_contact(&mut self, rows: &mut dyn Rows, record: &CdrRow) {
+    pub(crate) fn update_interaction(&mut self, rows: &mut dyn Rows, record: &CdrRow) {
         let Some(customer) = &record.customer else {
             return;
         };
@@ -599,7 +607,7 @@ impl State {
         let mut contacts = page.into_iter().filter_map(read);
         let own = contacts.find(|(_, contact)| contact.call == Some(record.call));
         if let Some((key, mut contact)) = own {
-            contact.take_summary(&record.summary);
+            contact.apply_summary(&record.summary);
             self.writer(rows).put(Table::Interaction, &key, &contact);
         }
     }
@@ -621,7 +629,7 @@ impl State {
     }
 
     /// Notes that an agent may have left a talk. A draft about it is written at the end of the command.
-    pub(crate) fn look_at_draft(&mut self, key: &Of<AgentId>) {
+    pub(crate) fn mark_draft_pending(&mut self, key: &TenantKey<AgentId>) {
         let agent = self.agents.get(key);
         if agent.is_some_and(|agent| agent.workplace.draft.is_some()) {
             self.batch.cases.drafts.insert(key.clone());
@@ -630,15 +638,17 @@ impl State {
 }
 
 /// Refuses a text that is too long, or that has other control characters than new lines and tabs.
-pub(crate) fn check_text(what: &str, text: &str, most: usize) -> Result<(), Refusal> {
+pub(crate) fn check_text(what: &str, text: &str, most: usize) -> Result<(), Rejection> {
     if text.len() > most {
         let bytes = text.len();
         let why = format!("{what} has {bytes} bytes, and {most} are kept: write it shorter");
-        return Err(Refusal::Conflict(why));
+        return Err(Rejection::Conflict(why));
     }
     let is_odd = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\t');
     if text.chars().any(is_odd) {
-        return Err(Refusal::Conflict(format!("{what} has control characters")));
+        return Err(Rejection::Conflict(format!(
+            "{what} has control characters"
+        )));
     }
     Ok(())
 }

@@ -3,13 +3,13 @@
 //! Invariant: no number is kept here. The screen knows whom the agent has called.
 
 use crate::call::{Cause, Disposition, LegRole, LegRow};
-use crate::desktop::session::Unanswered;
+use crate::desktop::session::UnansweredCall;
 use crate::ids::{CallId, LegId};
 use crate::state::State;
 
 impl State {
     /// A call is about to end like this. If an agent has made it, and nobody has answered, the agent is told why.
-    pub(crate) fn ends_unanswered(&mut self, id: CallId, ending: (Disposition, Cause)) {
+    pub(crate) fn report_unanswered_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
@@ -34,12 +34,12 @@ impl State {
         let has_begun = call.answered_at.is_some() || !call.transfers.is_empty();
         let leg = call.legs.iter().find(calls).map(|leg| leg.id);
         if let Some(leg) = leg.filter(|_| is_vain && !has_begun) {
-            self.tell_unanswered(id, leg, ending.1);
+            self.report_unanswered_leg(id, leg, ending.1);
         }
     }
 
     /// Nobody has answered the party at this leg. If it is an agent, the agent is told why.
-    pub(crate) fn tell_unanswered(&mut self, id: CallId, leg: LegId, cause: Cause) {
+    pub(crate) fn report_unanswered_leg(&mut self, id: CallId, leg: LegId, cause: Cause) {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
@@ -52,7 +52,7 @@ impl State {
         });
         let at = self.meta.now;
         if let Some(agent) = key.and_then(|key| self.agents.get_mut_quietly(&key)) {
-            agent.workplace.unanswered = Some(Unanswered {
+            agent.workplace.unanswered = Some(UnansweredCall {
                 call: id,
                 cause,
                 at,

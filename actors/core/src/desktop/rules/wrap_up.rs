@@ -7,38 +7,38 @@ mod draft;
 mod next_call;
 
 use super::outcomes::check_text;
-use crate::call::cdr::{CdrRow, record_of};
-use crate::desktop::notes::{Summary, Written};
-use crate::desktop::rules::wrap_up::next_call::of_talk;
+use crate::call::cdr::{CdrRow, read_cdr};
+use crate::desktop::notes::{SummaryEntry, WrapUpSummary};
+use crate::desktop::rules::wrap_up::next_call::link_to_call;
 use crate::ids::TenantId;
 use crate::limits;
 use crate::ports::{Rows, Table};
 use crate::state::State;
-use crate::state::command::{Refusal, Reply, TalkEnd};
+use crate::state::command::{Rejection, Reply, WrapUpSubmission};
 
 impl State {
     /// Writes all that an agent has to say about a talk, or nothing.
-    pub(crate) fn write_talk_end(
+    pub(crate) fn submit_wrap_up(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        end: TalkEnd,
-    ) -> Result<Reply, Refusal> {
+        end: WrapUpSubmission,
+    ) -> Result<Reply, Rejection> {
         self.check_talk_end(rows, tenant, &end)?;
         let talk = (end.call, end.agent.clone());
-        let case = end.case.map(|change| of_talk(change, &talk));
-        let case = case.map(|change| self.known_case(rows, tenant, change));
+        let case = end.case.map(|change| link_to_call(change, &talk));
+        let case = case.map(|change| self.deduplicate_case(rows, tenant, change));
         let case = case.map(|change| self.plan_case(rows, tenant, change));
         let mut case = case.transpose()?;
         if let Some(planned) = &mut case {
-            planned.join_note(self.began(rows, end.call), end.agent.as_ref());
+            planned.merge_note(self.call_started_at(rows, end.call), end.agent.as_ref());
         }
         let next = end.next;
         let next = next.map(|wish| self.plan_next_call(rows, tenant, (end.call, wish)));
         let next = next.transpose()?;
 
         // From here on nothing is refused.
-        self.outdate_draft(tenant, &talk, (case.is_some(), next.is_some()));
+        self.supersede_draft(tenant, &talk, (case.is_some(), next.is_some()));
         let reply = match case {
             Some(planned) => {
                 let (id, version) = self.write_case(rows, planned, self.written_by());
@@ -54,7 +54,7 @@ impl State {
             self.choose_outcome(tenant, talk.clone(), client.as_ref(), (outcome, None))?;
         }
         if let Some(result) = end.offer {
-            self.answer_offer(tenant, talk.clone(), result)?;
+            self.record_offer_result(tenant, talk.clone(), result)?;
         }
         if let Some(note) = end.note {
             self.write_note(tenant, talk, note)?;
@@ -71,32 +71,32 @@ impl State {
         &self,
         rows: &dyn Rows,
         tenant: &TenantId,
-        end: &TalkEnd,
-    ) -> Result<(), Refusal> {
+        end: &WrapUpSubmission,
+    ) -> Result<(), Rejection> {
         match &end.agent {
-            Some(agent) => self.may_write(tenant, (end.call, Some(agent)))?,
-            None => self.knows_call(rows, tenant, end.call)?,
+            Some(agent) => self.check_can_annotate(tenant, (end.call, Some(agent)))?,
+            None => self.check_call_exists(rows, tenant, end.call)?,
         }
         if let Some(outcome) = &end.outcome {
             let client = self.talk_client(rows, tenant, (end.call, end.agent.as_ref()));
-            self.knows_outcome(tenant, client.as_ref(), outcome)?;
+            self.check_outcome_exists(tenant, client.as_ref(), outcome)?;
         }
         if let Some(note) = &end.note {
             check_text("the note", note, limits::NOTE_BYTES)?;
         }
         if end.offer.is_some() {
-            self.has_offer(rows, end.call)?;
+            self.check_call_has_offer(rows, end.call)?;
         }
         if end.is_done {
             let what = "only an agent has a wrap-up that could end";
             let agent = end.agent.clone();
-            let agent = agent.ok_or_else(|| Refusal::Conflict(what.to_owned()))?;
+            let agent = agent.ok_or_else(|| Rejection::Conflict(what.to_owned()))?;
             let key = (tenant.clone(), agent);
             let last = self.agents.get(&key);
             let last = last.and_then(|agent| agent.workplace.last.as_ref());
             let is_last = last.is_some_and(|last| last.call == end.call);
             if end.outcome.is_none() || !is_last {
-                self.may_end_wrap_up(&key)?;
+                self.check_can_end_wrap_up(&key)?;
             }
         }
         Ok(())
@@ -104,17 +104,18 @@ impl State {
 
     /// Adds to the records of calls that are over what was written about them with this command. They
     /// and the contacts of their customers are there by now.
-    pub(crate) fn complete_records(&mut self, rows: &mut dyn Rows) {
+    pub(crate) fn update_cdr_summaries(&mut self, rows: &mut dyn Rows) {
         for (id, mut entry) in std::mem::take(&mut self.batch.written_later) {
-            if let Written::Outcome(outcome) = &mut entry
+            if let SummaryEntry::Outcome(outcome) = &mut entry
                 && outcome.owner().is_none()
                 && self.has_level(3)
-                && let Some(cdr) = self.ended_call(&*rows, id)
+                && let Some(cdr) = self.ended_call_cdr(&*rows, id)
                 && cdr.first_answered_at().is_some()
             {
                 outcome.credited_to = cdr.attribution().agents().last().cloned();
             }
-            let result = |summary: &Summary| summary.answer.as_ref().map(|answer| answer.result);
+            let result =
+                |summary: &WrapUpSummary| summary.answer.as_ref().map(|answer| answer.result);
             let told = |cdr: &CdrRow| (result(&cdr.summary), cdr.counted_outcomes());
             let mut new = self.batch.cdrs.iter_mut();
             let (record, before, is_other) = match new.find(|cdr| cdr.call == id) {
@@ -125,9 +126,10 @@ impl State {
                 }
                 None => {
                     // The person was erased while the agent was writing about the call.
-                    let is_personal = matches!(entry, Written::Note(_) | Written::Guide(_));
+                    let is_personal =
+                        matches!(entry, SummaryEntry::Note(_) | SummaryEntry::Guide(_));
                     let is_too_late = |cdr: &CdrRow| cdr.is_erased && is_personal;
-                    let cdr = record_of(rows, id).filter(|cdr| !is_too_late(cdr));
+                    let cdr = read_cdr(rows, id).filter(|cdr| !is_too_late(cdr));
                     let Some(mut cdr) = cdr else { continue };
                     let before = told(&cdr);
                     let is_other = cdr.summary.write(entry);
@@ -141,9 +143,9 @@ impl State {
             if is_other {
                 let (answer, outcomes) = before;
                 self.count_outcome(&record, &outcomes);
-                self.complete_contact(rows, &record);
+                self.update_interaction(rows, &record);
                 self.contact_written(&record, answer);
-                self.follow_outcome(rows, &record);
+                self.apply_task_outcome(rows, &record);
                 self.batch
                     .reviews
                     .finished

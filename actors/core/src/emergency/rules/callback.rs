@@ -9,7 +9,7 @@ use crate::limits;
 use crate::operations::event::Value;
 use crate::security::usage::UsageRow;
 use crate::site::Site;
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, State, TenantKey};
 use crate::time::TimeMs;
 
 impl State {
@@ -19,7 +19,7 @@ impl State {
         let fields = [("service", Value::from(number.as_str()))];
         self.event("call.emergency", id, fields);
         if let Some(key) = self.extension_of_caller(id) {
-            self.let_call_back(&key);
+            self.open_emergency_window(&key);
         }
         if let Some(call) = self.calls.get_mut(&id) {
             call.stage = Stage::ringing(until);
@@ -31,20 +31,20 @@ impl State {
         }
         self.emergencies.insert(id);
         self.undialled.insert(id);
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
         if let Some(key) = self.extension_of_caller(id) {
-            self.watch_emergencies(&key);
+            self.check_emergency_usage(&key);
         }
     }
 
     /// The extension from which a call comes.
-    fn extension_of_caller(&self, id: CallId) -> Option<Of<Extension>> {
+    fn extension_of_caller(&self, id: CallId) -> Option<TenantKey<Extension>> {
         let call = self.calls.get(&id)?;
         Some((call.tenant.clone(), call.from.extension.clone()?))
     }
 
     /// The emergency service may call back: the phones of the caller ring then, whatever was set.
-    pub(crate) fn let_call_back(&mut self, key: &Of<Extension>) {
+    pub(crate) fn open_emergency_window(&mut self, key: &TenantKey<Extension>) {
         if let Some(mut row) = self.forwarding.get(key).cloned() {
             (row.do_not_disturb, row.always, row.busy) = (false, None, None);
             self.store_forwarding(row);
@@ -55,22 +55,22 @@ impl State {
     }
 
     /// A call of this extension to an emergency service ends.
-    pub(crate) fn note_emergency(&mut self, key: Of<Extension>) {
+    pub(crate) fn emergency_call_ended(&mut self, key: TenantKey<Extension>) {
         let now = self.meta.now;
         let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);
         self.usage.get_or_insert_with(&key, new).emergency_at = Some(now);
     }
 
     /// True while the emergency service that an extension has called may call back.
-    pub(crate) fn awaits_help(&self, key: &Of<Extension>) -> bool {
+    pub(crate) fn awaits_emergency_callback(&self, key: &TenantKey<Extension>) -> bool {
         let called_at = self.usage.get(key).and_then(|row| row.emergency_at);
         let called_ms = called_at.map(|at| self.meta.now.since(at));
         called_ms.is_some_and(|ms| ms < limits::EMERGENCY_CALLED_BACK_MS)
-            || self.emergencies_of(key).next().is_some()
+            || self.emergency_calls_of(key).next().is_some()
     }
 
     /// The extensions that an emergency service may call back at `now`.
-    pub fn awaiting_callback(&self, now: TimeMs) -> impl Iterator<Item = &UsageRow> {
+    pub fn recent_emergency_callers(&self, now: TimeMs) -> impl Iterator<Item = &UsageRow> {
         let is_recent = move |at: TimeMs| now.since(at) < limits::EMERGENCY_CALLED_BACK_MS;
         self.usage
             .values()
@@ -83,7 +83,7 @@ impl State {
         let is_recent = |ended: TimeMs| at.since(ended) < limits::EMERGENCY_CALLED_BACK_MS;
         !self.emergencies.is_empty()
             || self.meta.relayed_emergency_at.is_some_and(is_recent)
-            || self.awaiting_callback(at).next().is_some()
+            || self.recent_emergency_callers(at).next().is_some()
     }
 
     /// The latest emergency caller that presented this emergency caller ID, while it awaits a callback.
@@ -97,19 +97,19 @@ impl State {
             let own = site.emergency_caller_id(&row.extension);
             row.tenant == site.tenant
                 && own.is_some_and(|own| {
-                    let own = site.whole_number(own);
-                    own == site.whole_number(number) || own.strip_prefix('+') == Some(number)
+                    let own = site.normalize_number(own);
+                    own == site.normalize_number(number) || own.strip_prefix('+') == Some(number)
                 })
         };
-        self.awaiting_callback(now)
+        self.recent_emergency_callers(now)
             .filter(presented)
             .max_by_key(|row| row.emergency_at)
     }
 
     /// True for a call that may be that of the service: one from outside.
-    pub(crate) fn may_be_help(&self, id: CallId, key: &Of<Extension>) -> bool {
-        let party = self.calls.get(&id).map(|call| self.served(call));
+    pub(crate) fn may_be_emergency_callback(&self, id: CallId, key: &TenantKey<Extension>) -> bool {
+        let party = self.calls.get(&id).map(|call| self.served_party(call));
         let is_outside = party.is_some_and(|party| party.trunk.is_some());
-        is_outside && self.awaits_help(key)
+        is_outside && self.awaits_emergency_callback(key)
     }
 }

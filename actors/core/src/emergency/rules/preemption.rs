@@ -20,15 +20,17 @@
 //! After every command the state looks at the emergency calls that have to be dialled, so one place
 //! decides what is done next, whatever happened to their legs.
 
-use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow, LegTarget, Observed};
+use crate::call::{
+    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, LegTarget, ObservedLegState,
+};
 use crate::ids::{CallId, Extension, TrunkName};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::security::usage::UsageRow;
 use crate::site::{Site, uri_at};
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, State, TenantKey};
 use crate::time::TimeMs;
-use crate::trunk::in_order;
+use crate::trunk::weighted_order;
 
 /// Pairs of RTP ports that a call needs, one for each leg.
 const PORTS_OF_CALL: usize = 2;
@@ -48,9 +50,11 @@ struct Way {
 impl CallRow {
     /// True for an emergency call that has to be dialled: nobody is rung for it, or another call was
     /// ended so that it can be.
-    pub(crate) fn is_undialled(&self) -> bool {
+    pub(crate) fn needs_emergency_dial(&self) -> bool {
         let rung = |leg: &LegRow| {
-            leg.role != LegRole::Caller && leg.is_live() && !matches!(leg.want, Desired::End(_))
+            leg.role != LegRole::Caller
+                && leg.is_live()
+                && !matches!(leg.want, DesiredLegState::End(_))
         };
         let emergency = self.emergency.as_ref();
         emergency.is_some_and(|emergency| {
@@ -64,7 +68,7 @@ impl State {
     /// True for the oldest live emergency calls of an extension, or of all callers over a trunk:
     /// [`limits::EMERGENCY_CALLS`] of them get the last ports of an address, may end other calls, and are not ended
     /// for others.
-    pub fn has_precedence(&self, call: &CallRow) -> bool {
+    pub fn has_emergency_precedence(&self, call: &CallRow) -> bool {
         let is_same_line = |other: &CallRow| {
             other.tenant == call.tenant
                 && other.from.extension == call.from.extension
@@ -77,13 +81,18 @@ impl State {
     }
 
     /// Rings the emergency service for every call that wants it and has nobody ringing.
-    pub(crate) fn serve_emergencies(&mut self) {
+    pub(crate) fn dial_pending_emergencies(&mut self) {
         if self.undialled.is_empty() {
             return;
         }
         let now = self.meta.now;
         for id in self.undialled.clone() {
-            let undialled = |state: &Self| state.calls.get(&id).is_some_and(CallRow::is_undialled);
+            let undialled = |state: &Self| {
+                state
+                    .calls
+                    .get(&id)
+                    .is_some_and(CallRow::needs_emergency_dial)
+            };
             let call = self.calls.get(&id);
             let again_at = call.and_then(|call| call.emergency.as_ref().map(|one| one.again_at));
             if undialled(self) && again_at.is_some_and(|at| at <= now) {
@@ -123,7 +132,7 @@ impl State {
         let mut ways = ways_out(&site, call, &number);
         let last = call.legs.iter().map(|leg| leg.started_at).max();
         let Some(least) = ways.iter().map(|way| way.tries).min() else {
-            return self.far_legs_failed(id);
+            return self.callee_legs_failed(id);
         };
         // Room that was made is used at once.
         let begins_again =
@@ -136,7 +145,7 @@ impl State {
         // Destinations known to be down come last.
         ways.sort_by_key(|way| {
             let trunk = (tenant.clone(), way.trunk.clone());
-            self.is_way_avoided(&site, &trunk, &way.host)
+            self.is_destination_avoided(&site, &trunk, &way.host)
         });
         // Destinations that ring, or have not answered yet, are not called a second time.
         ways.retain(|way| way.tries == least && !way.is_tried_now);
@@ -147,7 +156,7 @@ impl State {
         let Some(way) = ways.iter().find(is_free).or(ways.first()) else {
             return;
         };
-        let trunk: Of<TrunkName> = (tenant.clone(), way.trunk.clone());
+        let trunk: TenantKey<TrunkName> = (tenant.clone(), way.trunk.clone());
         if !is_free(&way) {
             match cleared_at {
                 None if self.end_others(id, |state| state.end_youngest_on(id, &trunk)) => return,
@@ -166,7 +175,7 @@ impl State {
         if let Some(emergency) = call.and_then(|call| call.emergency.as_mut()) {
             emergency.cleared_at = None;
         }
-        self.seize(&site, &trunk, leg);
+        self.seize_channel(&site, &trunk, leg);
     }
 
     /// An emergency call is dialled at this time, and not before.
@@ -175,7 +184,7 @@ impl State {
         if let Some(emergency) = call.and_then(|call| call.emergency.as_mut()) {
             emergency.again_at = at;
         }
-        self.at(at, Deadline::Call(id));
+        self.set_deadline(at, Deadline::Call(id));
     }
 
     /// True while so many emergency calls of the same extension have gone out that this one waits for their end.
@@ -189,8 +198,8 @@ impl State {
             let has_leg = legs.any(|leg| matches!(leg.role, LegRole::Trunk(..)) && leg.is_live());
             other.id != call.id && has_leg
         };
-        let out = self.emergencies_of(&key).filter(is_out).count();
-        out >= limits::EMERGENCY_CALLS_OUT && !self.has_precedence(call)
+        let out = self.emergency_calls_of(&key).filter(is_out).count();
+        out >= limits::EMERGENCY_CALLS_OUT && !self.has_emergency_precedence(call)
     }
 
     /// Lets the oldest attempts go that have failed, so that the row of a call has its bound however
@@ -204,7 +213,7 @@ impl State {
         if let Some(call) = self.calls.get_mut(&id) {
             call.legs.retain(|leg| {
                 let is_attempt = matches!(leg.role, LegRole::Trunk(..));
-                let goes = excess > 0 && is_attempt && leg.seen == Observed::Ended;
+                let goes = excess > 0 && is_attempt && leg.seen == ObservedLegState::Ended;
                 excess -= usize::from(goes);
                 !goes
             });
@@ -214,7 +223,7 @@ impl State {
     /// Ends other calls by `end`, if this emergency call may do that. True when it has.
     fn end_others(&mut self, id: CallId, end: impl FnOnce(&mut Self) -> bool) -> bool {
         let call = self.calls.get(&id);
-        let call = call.filter(|call| self.has_precedence(call));
+        let call = call.filter(|call| self.has_emergency_precedence(call));
         let Some((tenant, from)) = call.map(|call| (call.tenant.clone(), call.from.clone())) else {
             return false;
         };
@@ -225,30 +234,32 @@ impl State {
                 return false;
             }
             let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);
-            self.usage.get_or_insert_with(&key, new).note_cleared(now);
+            self.usage
+                .get_or_insert_with(&key, new)
+                .record_preemption(now);
             return true;
         }
         let Some(trunk) = from.trunk.map(|trunk| (tenant, trunk)) else {
             return false;
         };
         let row = self.trunks.get(&trunk);
-        let cleared = row.map_or(0, |row| row.cleared_lately(now));
+        let cleared = row.map_or(0, |row| row.recent_preemptions(now));
         if cleared >= limits::EMERGENCY_ROOM || !end(self) {
             return false;
         }
-        self.trunk_row(&trunk).note_cleared(now);
+        self.trunk_row_mut(&trunk).record_preemption(now);
         true
     }
 
     /// How often emergency calls of an extension have ended other calls within the hour; for a fixed device, those
     /// of all such devices.
-    fn cleared_for(&self, key: &Of<Extension>) -> u32 {
+    fn cleared_for(&self, key: &TenantKey<Extension>) -> u32 {
         let is_device = self.is_fixed_device(key);
-        let shares = |other: &Of<Extension>| {
+        let shares = |other: &TenantKey<Extension>| {
             other == key || (is_device && other.0 == key.0 && self.is_fixed_device(other))
         };
         let sharing = self.usage.iter().filter(|(other, _)| shares(other));
-        let cleared = sharing.map(|(_, row)| row.cleared_lately(self.meta.now));
+        let cleared = sharing.map(|(_, row)| row.recent_preemptions(self.meta.now));
         cleared.sum()
     }
 
@@ -263,7 +274,7 @@ impl State {
             let legs = call
                 .legs
                 .iter()
-                .filter(|leg| leg.seen == Observed::Answered);
+                .filter(|leg| leg.seen == ObservedLegState::Answered);
             legs.count()
         };
         let mut freed = 0;
@@ -279,7 +290,7 @@ impl State {
     }
 
     /// Ends the youngest call over a trunk that may be ended; false when there is none.
-    fn end_youngest_on(&mut self, id: CallId, trunk: &Of<TrunkName>) -> bool {
+    fn end_youngest_on(&mut self, id: CallId, trunk: &TenantKey<TrunkName>) -> bool {
         let is_on_trunk = |call: &CallRow| {
             let mut legs = call.legs.iter().filter(|leg| leg.is_live());
             legs.any(|leg| Self::trunk_of(call, leg).as_ref() == Some(trunk))
@@ -306,7 +317,8 @@ impl State {
             calls.filter(move |call| call.id != id && !call.is_over() && is_meant(call))
         };
         let ordinary = others().find(|call| call.emergency.is_none());
-        let may_end = |call: &&CallRow| call.answered_at.is_none() && !self.has_precedence(call);
+        let may_end =
+            |call: &&CallRow| call.answered_at.is_none() && !self.has_emergency_precedence(call);
         let youngest = ordinary.or_else(|| others().find(may_end));
         let youngest = youngest.map(|call| (call.id, call.answered_at))?;
         let ending = match youngest.1 {
@@ -327,7 +339,7 @@ impl State {
             emergency.cleared_at = Some(now);
         }
         self.undialled.insert(id);
-        self.at(now.plus(limits::EMERGENCY_WAIT_MS), Deadline::Call(id));
+        self.set_deadline(now.plus(limits::EMERGENCY_WAIT_MS), Deadline::Call(id));
         Some(youngest.0)
     }
 }
@@ -353,7 +365,7 @@ fn lacks_ports(call: &CallRow) -> bool {
 fn ways_out(site: &Site, call: &CallRow, number: &str) -> Vec<Way> {
     let fits = |prefix: &str| call.to.starts_with(prefix) || number.starts_with(prefix);
     let route = site.routes.iter().find(|route| fits(&route.prefix));
-    let first = route.map(|route| in_order(&route.trunks, call.id.0));
+    let first = route.map(|route| weighted_order(&route.trunks, call.id.0));
     let mut trunks: Vec<&TrunkName> = first.unwrap_or_default();
     for name in site.trunks.keys() {
         if !trunks.contains(&name) {
@@ -367,7 +379,7 @@ fn ways_out(site: &Site, call: &CallRow, number: &str) -> Vec<Way> {
         let Some(spec) = site.trunks.get(name) else {
             continue;
         };
-        for host in in_order(&spec.destinations, call.id.0) {
+        for host in weighted_order(&spec.destinations, call.id.0) {
             let uri = uri_at(host, number);
             // A host with further addresses has not had its whole turn yet.
             let tried = |leg: &&LegRow| {

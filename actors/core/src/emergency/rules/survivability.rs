@@ -1,12 +1,12 @@
 //! Emergency calls without quorum.
 //!
-//! A node that is cut off runs a private copy of the state machine, seeded by [`State::local_rows`], so that
+//! A node that is cut off runs a private copy of the state machine, seeded by [`State::survivability_rows`], so that
 //! emergency routing has one implementation. Only the CDRs of its calls come back to the replicated state.
 
 use std::sync::Arc;
 
 use crate::call::Caller;
-use crate::call::cdr::{CdrRow, record_of};
+use crate::call::cdr::{CdrRow, read_cdr};
 use crate::cluster::meta::META_KEY;
 use crate::crm::Direction;
 use crate::ids::{CdrId, Extension, NodeId};
@@ -31,7 +31,7 @@ impl State {
     }
 
     /// The rows of a private copy: this node alone, with the addresses that it holds, and no calls.
-    pub fn local_rows(&self, node: NodeId) -> Vec<(Table, Row)> {
+    pub fn survivability_rows(&self, node: NodeId) -> Vec<(Table, Row)> {
         fn stored<R: StateRow>(row: &R) -> (Table, Row) {
             (R::TABLE, (row.stored_key(), encode_row(row)))
         }
@@ -57,7 +57,7 @@ impl State {
     /// That is the dialled one, or the one with that emergency caller ID.
     /// If the trunk presents one number for all extensions, the service knows no
     /// other, so any call goes to the last emergency caller.
-    pub fn emergency_callback(
+    pub fn emergency_callback_target(
         &self,
         site: &Site,
         (from, to): (&Caller, &str),
@@ -69,12 +69,12 @@ impl State {
             _ => to,
         };
         let waiting = || {
-            self.awaiting_callback(now)
+            self.recent_emergency_callers(now)
                 .filter(|row| row.tenant == site.tenant)
         };
         let direct = waiting().find(|row| row.extension.as_str() == dialled);
         let last = waiting()
-            .filter(|_| !trunk.caller_id.changes_numbers())
+            .filter(|_| !trunk.caller_id.rewrites_numbers())
             .max_by_key(|row| row.emergency_at);
         direct
             .or_else(|| self.emergency_caller_at(site, to, now))
@@ -85,10 +85,10 @@ impl State {
     /// Stores the CDR of a call that was connected without quorum, unless it is stored already.
     pub(crate) fn local_call_ended(&mut self, rows: &dyn Rows, mut cdr: CdrRow) -> Reply {
         let call = cdr.call;
-        if self.batch.cdrs.iter().any(|new| new.call == call) || record_of(rows, call).is_some() {
+        if self.batch.cdrs.iter().any(|new| new.call == call) || read_cdr(rows, call).is_some() {
             return Reply::Done;
         }
-        (cdr.id, cdr.committed_at) = (CdrId(self.mint()), Some(self.meta.now));
+        (cdr.id, cdr.committed_at) = (CdrId(self.mint_id()), Some(self.meta.now));
         self.event(
             "call.arrived",
             call,
@@ -104,7 +104,7 @@ impl State {
         {
             self.event("call.emergency", call, [("service", Value::from(service))]);
             if cdr.direction == Direction::Out {
-                self.let_call_back(&(cdr.tenant.clone(), cdr.from.as_str().into()));
+                self.open_emergency_window(&(cdr.tenant.clone(), cdr.from.as_str().into()));
             }
         }
         self.store_cdr(cdr);
@@ -112,7 +112,7 @@ impl State {
     }
 
     /// Returns pinned addresses to their nodes. They may have moved before the node could report them.
-    pub(crate) fn return_pinned(&mut self) {
+    pub(crate) fn return_pinned_addresses(&mut self) {
         let nodes = self.nodes.values().filter(|node| node.is_serving());
         let pins =
             nodes.flat_map(|node| node.host.pinned.iter().map(|address| (*address, node.id)));

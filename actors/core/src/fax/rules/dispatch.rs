@@ -5,17 +5,18 @@ use crate::call::stage::Stage;
 use crate::call::{Caller, Cause, Disposition, LegRole};
 use crate::conversation::rules::outbox::outbox_page;
 use crate::conversation::{
-    ConversationRow, Inbound, Medium, Message, MessageId, Routing, Status, read,
+    ConversationRow, InboundMessage, InboundRouting, Medium, Message, MessageId, MessageStatus,
+    read,
 };
 use crate::fax::{FaxAttempt, FaxCall, FaxChange, FaxMailRow, header};
 use crate::ids::{AccountId, CallId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::ports::Rows;
-use crate::state::command::{CallArrived, Refusal, Reply};
+use crate::state::command::{CallArrived, Rejection, Reply};
 use crate::state::{Deadline, State};
 use crate::time::TimeMs;
-use crate::trunk::rules::channels::NoWay;
+use crate::trunk::rules::channels::DialOutError;
 
 type Fax = (ConversationRow, Message);
 
@@ -25,7 +26,7 @@ impl State {
         rows: &mut dyn Rows,
         tenant: TenantId,
         change: FaxChange,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         match change {
             FaxChange::Received(new) => self.store_fax(rows, tenant, *new)?,
             FaxChange::Transmitted {
@@ -68,14 +69,14 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         tenant: TenantId,
-        mut new: Inbound,
-    ) -> Result<(), Refusal> {
+        mut new: InboundMessage,
+    ) -> Result<(), Rejection> {
         let line = new.account.name().to_owned();
         let spec = self.fax_line(&tenant, &line).cloned().unwrap_or_default();
         new.routing = if spec.queue.is_some() {
-            Routing::Queue
+            InboundRouting::Queue
         } else {
-            Routing::Store
+            InboundRouting::Store
         };
         let stored = self.receive_message(rows, &tenant, new)?;
         if !stored.duplicate && !spec.email.is_empty() {
@@ -101,7 +102,7 @@ impl State {
         fax.1.content.headers.extend(details);
         match error {
             // However late it comes, success ends the retries.
-            None => self.set_fax_status(rows, fax, (Status::Sent, None), None),
+            None => self.set_fax_status(rows, fax, (MessageStatus::Sent, None), None),
             Some(error) if is_current(&fax.1, attempt) => {
                 fax.1.content.headers.insert(
                     header::FAILURES.to_owned(),
@@ -125,7 +126,7 @@ impl State {
                 None => self.set_fax_status(
                     rows,
                     fax,
-                    (Status::Sending, Some(limits::FAX_RESULT_MS)),
+                    (MessageStatus::Sending, Some(limits::FAX_RESULT_MS)),
                     None,
                 ),
                 Some((
@@ -177,15 +178,15 @@ impl State {
                 continue;
             };
             match (
-                fax.1.status == Status::Sending,
+                fax.1.status == MessageStatus::Sending,
                 live.contains(&id),
                 channels,
-                self.anchor(),
+                self.pick_anchor(),
             ) {
                 (true, true, ..) => self.set_fax_status(
                     rows,
                     fax,
-                    (Status::Sending, Some(limits::FAX_LEASE_MS)),
+                    (MessageStatus::Sending, Some(limits::FAX_LEASE_MS)),
                     None,
                 ),
                 (true, false, ..) => {
@@ -211,7 +212,7 @@ impl State {
                 (false, _, _, None) => {}
             }
             // More may be due than one batch, or than the calls that failed at once.
-            self.at(now.plus(1_000), Deadline::Fax);
+            self.set_deadline(now.plus(1_000), Deadline::Fax);
         }
     }
 
@@ -282,14 +283,14 @@ impl State {
         call.client.clone_from(&row.client);
         self.calls.insert(call);
         self.event("call.dialled", id, fields);
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
         if let Err(cause) = self.ring_fax_recipient(id, &row.tenant, &to) {
             self.close_call(id, (Disposition::Failed, cause));
         }
         self.set_fax_status(
             rows,
             (row, message),
-            (Status::Sending, Some(limits::FAX_LEASE_MS)),
+            (MessageStatus::Sending, Some(limits::FAX_LEASE_MS)),
             None,
         );
     }
@@ -302,8 +303,8 @@ impl State {
             .is_some_and(|site| site.extensions.contains_key(&extension.1))
         {
             return self.dial_out(id, None).map_err(|no_way| match no_way {
-                NoWay::Limited(limit) => limit.cause(),
-                NoWay::Full | NoWay::Tried => Cause::CONGESTION,
+                DialOutError::Limited(limit) => limit.cause(),
+                DialOutError::Full | DialOutError::Tried => Cause::CONGESTION,
             });
         }
         if targets.is_empty() {
@@ -321,18 +322,21 @@ impl State {
             .filter(|spec| fax.1.attempts < spec.attempts)
             .map(|spec| spec.retry_ms)
         {
-            Some(pause_ms) => {
-                self.set_fax_status(rows, fax, (Status::Queued, Some(pause_ms)), Some(error))
-            }
+            Some(pause_ms) => self.set_fax_status(
+                rows,
+                fax,
+                (MessageStatus::Queued, Some(pause_ms)),
+                Some(error),
+            ),
             None => self.abandon_fax(rows, fax, error),
         }
     }
 
     fn abandon_fax(&mut self, rows: &mut dyn Rows, fax: Fax, error: String) {
         let status = if fax.1.content.headers.contains_key(header::UNCONFIRMED) {
-            Status::Unknown
+            MessageStatus::Unknown
         } else {
-            Status::Failed
+            MessageStatus::Failed
         };
         self.set_fax_status(rows, fax, (status, None), Some(error));
     }
@@ -341,7 +345,7 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         (row, message): Fax,
-        (status, due_ms): (Status, Option<u64>),
+        (status, due_ms): (MessageStatus, Option<u64>),
         error: Option<String>,
     ) {
         let due = due_ms.map(|ms| self.meta.now.plus(ms));
@@ -358,5 +362,5 @@ impl State {
 }
 
 fn is_current(message: &Message, attempt: FaxAttempt) -> bool {
-    message.status == Status::Sending && message.attempts == attempt.number
+    message.status == MessageStatus::Sending && message.attempts == attempt.number
 }

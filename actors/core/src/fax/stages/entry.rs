@@ -1,9 +1,9 @@
 //! Entering and leaving the fax stage.
 
-use crate::call::rules::parties::known_number;
+use crate::call::rules::parties::lookup_number;
 use crate::call::stage::Stage;
-use crate::call::{CallRow, Caller, Cause, Desired, Disposition};
-use crate::conversation::Party;
+use crate::call::{CallRow, Caller, Cause, DesiredLegState, Disposition};
+use crate::conversation::ConversationParty;
 use crate::fax::{FaxAttempt, FaxCall};
 use crate::ids::{CallId, LegId, TenantId};
 use crate::limits;
@@ -45,21 +45,21 @@ impl State {
     }
 
     /// The sender of an inbound fax. A guest's number is only a claim, and a withheld one is not stored.
-    pub fn fax_sender(&self, call: &CallRow) -> Party {
-        let caller = self.served(call);
+    pub fn fax_sender(&self, call: &CallRow) -> ConversationParty {
+        let caller = self.served_party(call);
         let claimed = if caller.hidden {
             String::new()
         } else {
             caller.number.clone()
         };
-        match known_number(caller) {
-            Some(address) => Party {
+        match lookup_number(caller) {
+            Some(address) => ConversationParty {
                 address,
-                ..Party::default()
+                ..ConversationParty::default()
             },
-            None => Party {
+            None => ConversationParty {
                 claimed,
-                ..Party::default()
+                ..ConversationParty::default()
             },
         }
     }
@@ -79,7 +79,7 @@ impl State {
         if receiving.count() >= spec.channels as usize {
             return Some((Disposition::Busy, Cause::BUSY));
         }
-        self.transfer_taken(id);
+        self.transfer_succeeded(id);
         self.connect_modem(id, leg, line, None);
         None
     }
@@ -104,16 +104,16 @@ impl State {
         call.answered_at.get_or_insert(now);
         for one in call.legs.iter_mut().filter(|one| one.is_live()) {
             if one.id == leg {
-                one.want = Desired::Answer;
-            } else if one.want == Desired::Alert {
-                one.want = Desired::End(Cause::ELSEWHERE);
+                one.want = DesiredLegState::Answer;
+            } else if one.want == DesiredLegState::Alert {
+                one.want = DesiredLegState::End(Cause::ELSEWHERE);
             }
         }
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
     }
 
     /// Notes the end of a call for the outbox, if it was an outbound fax.
-    pub(crate) fn note_fax_end(&mut self, id: CallId, ending: (Disposition, Cause)) {
+    pub(crate) fn record_fax_end(&mut self, id: CallId, ending: (Disposition, Cause)) {
         if let Some(fax) = self.calls.get(&id).and_then(CallRow::fax)
             && let Some(attempt) = fax.attempt
         {

@@ -1,7 +1,7 @@
 //! A fax call: the recipient rings, or one leg is connected to the modem.
 
 use crate::call::reconcile::{Audio, CallObserved};
-use crate::call::stages::Step;
+use crate::call::stages::StageHandler;
 use crate::call::stages::playback::ANSWERED;
 use crate::call::{CallRow, Cause, Disposition, LegRow};
 use crate::call_state::CallState;
@@ -9,7 +9,7 @@ use crate::fax::FaxCall;
 use crate::ids::{CallId, LegId};
 use crate::state::State;
 
-impl Step for FaxCall {
+impl StageHandler for FaxCall {
     fn state(&self, _call: &CallRow) -> CallState {
         if self.leg.is_some() {
             CallState::Announcing
@@ -27,7 +27,7 @@ impl Step for FaxCall {
     }
 
     /// The modem's state is lost with its node.
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         false
     }
 
@@ -35,18 +35,18 @@ impl Step for FaxCall {
         (!call.leg(self.leg?).is_some_and(LegRow::is_live)).then_some("fax machine")
     }
 
-    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_answer(&self, state: &mut State, call: CallId, leg: &LegRow) {
         match self.leg {
             None => state.connect_modem(call, leg.id, self.line.clone(), self.attempt),
             Some(_) => state.mark_ending(call, leg.id, Cause::ELSEWHERE),
         }
     }
 
-    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
         Some(ANSWERED)
     }
 
-    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_leg_ended(&self, state: &mut State, call: CallId, leg: &LegRow) {
         if self.leg == Some(leg.id) {
             state.clear_call(call, ANSWERED);
         } else if self.leg.is_none() {
@@ -58,7 +58,7 @@ impl Step for FaxCall {
         }
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         if self.until <= state.meta.now {
             state.clear_call(
                 call,
@@ -71,11 +71,11 @@ impl Step for FaxCall {
         }
     }
 
-    fn silent(&self, state: &mut State, call: CallId, leg: LegId) {
-        state.attempt_silent(call, leg);
+    fn on_no_response(&self, state: &mut State, call: CallId, leg: LegId) {
+        state.attempt_timed_out(call, leg);
     }
 
-    fn played(&self, state: &mut State, call: CallId) {
+    fn on_playback_finished(&self, state: &mut State, call: CallId) {
         state.clear_call(call, ANSWERED);
     }
 }

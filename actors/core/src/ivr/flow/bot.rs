@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{By, IsOpen, MenuVisit, Next, Present, ScriptRun};
+use super::{By, IsOpen, IvrAction, MenuVisit, Present, ScriptRun};
 use crate::call::data::Variables;
 use crate::site::{BotStep, FlowStep, Script, Site};
 
@@ -126,7 +126,7 @@ impl ScriptRun {
         is_open: IsOpen<'_>,
         bot: &str,
         report: BotReport,
-    ) -> (BotStatus, Option<Next>) {
+    ) -> (BotStatus, Option<IvrAction>) {
         let BotReport {
             mut data,
             mut status,
@@ -150,7 +150,7 @@ impl ScriptRun {
         }
         let next = match (&status, step) {
             (BotStatus::Connecting | BotStatus::Active, _) => None,
-            (_, None) => Some(self.begin_anew(site, is_open).next),
+            (_, None) => Some(self.restart(site, is_open).next),
             (BotStatus::Completed, Some(_)) => Some(self.pass(site, is_open)),
             (BotStatus::Handover(_) | BotStatus::Failed(_), Some(step)) => {
                 Some(self.lead(chosen.unwrap_or(&step.otherwise), By::Rule, site, is_open))

@@ -7,8 +7,8 @@
 use std::collections::VecDeque;
 
 use super::secure_dtmf::SecretDigits;
-use super::{Expects, MenuAnswer};
-use crate::ivr::speech::Key;
+use super::{ExpectedInput, MenuAnswer};
+use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 
 /// Ends an answer of several digits before the pause that would end it, and the words of a caller who is
@@ -20,14 +20,14 @@ const NO_CODE: &str = "";
 
 /// The thing that a caller has given by keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Given {
+pub enum CollectedInput {
     /// An answer, which is committed.
     Answer(MenuAnswer),
     /// Secret digits. They are checked, and only the result is committed.
     Secret(SecretDigits),
 }
 
-impl From<MenuAnswer> for Given {
+impl From<MenuAnswer> for CollectedInput {
     fn from(answer: MenuAnswer) -> Self {
         Self::Answer(answer)
     }
@@ -46,7 +46,7 @@ enum Use<'c> {
 
 /// The keys of a caller that are no answer yet.
 #[derive(Debug, Default)]
-pub struct Answering {
+pub struct DigitCollector {
     /// The present prompt has its answer.
     is_done: bool,
     /// The digits of the answer so far.
@@ -56,12 +56,12 @@ pub struct Answering {
     /// The last digit was the last possible one, and many press # behind it all the same.
     is_full: bool,
     /// Keys that came before their question.
-    early: VecDeque<Key>,
+    early: VecDeque<DtmfDigit>,
     /// The answer was secret. Keys behind it may belong to it, so that no later question gets them.
     hides_more: bool,
 }
 
-impl Answering {
+impl DigitCollector {
     /// The caller hears another prompt.
     pub fn next_prompt(&mut self) {
         (self.is_done, self.hides_more) = (false, false);
@@ -71,17 +71,17 @@ impl Answering {
 
     /// The caller had typed these digits when another node took the call over, and hears the question
     /// again.
-    pub fn go_on(&mut self, kept: &str) {
+    pub fn resume(&mut self, kept: &str) {
         kept.clone_into(&mut self.kept);
     }
 
     /// True if the caller has begun an answer of several digits.
-    pub fn is_begun(&self) -> bool {
+    pub fn has_partial_input(&self) -> bool {
         !self.digits.is_empty()
     }
 
     /// How many digits the caller has typed since the question was put.
-    pub fn typed(&self) -> usize {
+    pub fn digit_count(&self) -> usize {
         self.digits.len()
     }
 
@@ -98,54 +98,60 @@ impl Answering {
     }
 
     /// The caller has heard the whole prompt: # belongs to its answer from now on.
-    pub fn heard_all(&mut self) {
+    pub fn prompt_finished(&mut self) {
         self.is_full = false;
     }
 
     /// Takes in a key. Returns the answer that it completes. `expects` is `None` while it is not known
     /// which question comes next.
-    pub fn press(&mut self, key: Key, expects: Option<&Expects>) -> Option<Given> {
+    pub fn push_digit(
+        &mut self,
+        key: DtmfDigit,
+        expects: Option<&ExpectedInput>,
+    ) -> Option<CollectedInput> {
         let is_surplus = std::mem::take(&mut self.is_full) && key.as_char() == COMPLETE;
         if is_surplus || self.hides_more {
             return None;
         }
         match expects.filter(|_| !self.is_done) {
-            None | Some(Expects::LookUp) => {
+            None | Some(ExpectedInput::LookUp) => {
                 self.keep(key);
                 None
             }
             // The key ends what the caller hears, and answers the next question.
-            Some(Expects::Nothing) => {
+            Some(ExpectedInput::Nothing) => {
                 self.keep(key);
                 Some(self.done(MenuAnswer::Silence))
             }
-            Some(Expects::Key) => Some(self.done(MenuAnswer::Key(key))),
-            Some(Expects::Only(wanted)) => {
+            Some(ExpectedInput::Key) => Some(self.done(MenuAnswer::Key(key))),
+            Some(ExpectedInput::Only(wanted)) => {
                 (*wanted == Some(key)).then(|| self.done(MenuAnswer::Key(key)))
             }
-            Some(Expects::Digits(most)) => self.type_digit(key, *most, Use::Value),
-            Some(Expects::Code(code)) => self.type_digit(key, code.len(), Use::Code(code)),
-            Some(Expects::Secret(asked)) => self.type_digit(key, asked.check.most, Use::Secret),
-            Some(Expects::Outdated) => {
+            Some(ExpectedInput::Digits(most)) => self.type_digit(key, *most, Use::Value),
+            Some(ExpectedInput::Code(code)) => self.type_digit(key, code.len(), Use::Code(code)),
+            Some(ExpectedInput::Secret(asked)) => {
+                self.type_digit(key, asked.check.most, Use::Secret)
+            }
+            Some(ExpectedInput::Outdated) => {
                 self.type_digit(key, limits::ANSWER_DIGITS, Use::Code(NO_CODE))
             }
         }
     }
 
     /// The answer that keys make which came before this question.
-    pub fn catch_up(&mut self, expects: &Expects) -> Option<Given> {
-        if *expects == Expects::Nothing {
+    pub fn drain_type_ahead(&mut self, expects: &ExpectedInput) -> Option<CollectedInput> {
+        if *expects == ExpectedInput::Nothing {
             let skips = !self.early.is_empty();
             return skips.then(|| self.done(MenuAnswer::Silence));
         }
-        if *expects == Expects::LookUp {
+        if *expects == ExpectedInput::LookUp {
             return None;
         }
-        if let Expects::Only(_) = expects {
+        if let ExpectedInput::Only(_) = expects {
             self.early.clear();
         }
         while let Some(key) = self.early.pop_front() {
-            let answer = self.press(key, Some(expects));
+            let answer = self.push_digit(key, Some(expects));
             if answer.is_some() {
                 return answer;
             }
@@ -155,28 +161,28 @@ impl Answering {
 
     /// Nothing was pressed for as long as the caller may take. Returns `None` if the present prompt has
     /// its answer.
-    pub fn pause(&mut self, expects: &Expects) -> Option<Given> {
+    pub fn on_timeout(&mut self, expects: &ExpectedInput) -> Option<CollectedInput> {
         let (most, used) = match expects {
-            Expects::Digits(most) => (*most, Use::Value),
-            Expects::Code(code) => (code.len(), Use::Code(code)),
-            Expects::Secret(asked) => (asked.check.most, Use::Secret),
+            ExpectedInput::Digits(most) => (*most, Use::Value),
+            ExpectedInput::Code(code) => (code.len(), Use::Code(code)),
+            ExpectedInput::Secret(asked) => (asked.check.most, Use::Secret),
             // Digits were typed for another question, which may have been for a code.
-            Expects::Nothing
-            | Expects::Key
-            | Expects::Only(_)
-            | Expects::Outdated
-            | Expects::LookUp => (limits::ANSWER_DIGITS, Use::Code(NO_CODE)),
+            ExpectedInput::Nothing
+            | ExpectedInput::Key
+            | ExpectedInput::Only(_)
+            | ExpectedInput::Outdated
+            | ExpectedInput::LookUp => (limits::ANSWER_DIGITS, Use::Code(NO_CODE)),
         };
         (!self.is_done).then(|| self.complete(most, used))
     }
 
-    fn keep(&mut self, key: Key) {
+    fn keep(&mut self, key: DtmfDigit) {
         if self.early.len() < limits::EARLY_KEYS {
             self.early.push_back(key);
         }
     }
 
-    fn type_digit(&mut self, key: Key, most: usize, used: Use<'_>) -> Option<Given> {
+    fn type_digit(&mut self, key: DtmfDigit, most: usize, used: Use<'_>) -> Option<CollectedInput> {
         let key = key.as_char();
         if key == COMPLETE {
             return Some(self.complete(most, used));
@@ -198,7 +204,7 @@ impl Answering {
     }
 
     /// The answer of the digits so far.
-    fn complete(&mut self, most: usize, used: Use<'_>) -> Given {
+    fn complete(&mut self, most: usize, used: Use<'_>) -> CollectedInput {
         let digits = self.digits(most);
         self.digits.clear();
         self.kept.clear();
@@ -206,7 +212,7 @@ impl Answering {
             _ if digits.is_empty() => MenuAnswer::Silence,
             Use::Secret => {
                 (self.is_done, self.hides_more) = (true, true);
-                return Given::Secret(digits.into());
+                return CollectedInput::Secret(digits.into());
             }
             Use::Code(code) => MenuAnswer::Code {
                 is_right: digits == code,
@@ -216,7 +222,7 @@ impl Answering {
         self.done(answer)
     }
 
-    fn done(&mut self, answer: MenuAnswer) -> Given {
+    fn done(&mut self, answer: MenuAnswer) -> CollectedInput {
         self.is_done = true;
         answer.into()
     }
@@ -227,43 +233,55 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::ivr::flow::secure_dtmf::SecretAsked;
-    use crate::site::SecretCheck;
+    use crate::ivr::flow::secure_dtmf::SecureDtmfPrompt;
+    use crate::site::SecureDtmfCheck;
 
     /// Presses these keys. Returns the answers that they complete.
-    fn press(answering: &mut Answering, keys: &str, expects: &Expects) -> Vec<Given> {
-        let keys = keys.chars().filter_map(Key::parse);
-        let answers = keys.filter_map(|key| answering.press(key, Some(expects)));
+    fn press(
+        answering: &mut DigitCollector,
+        keys: &str,
+        expects: &ExpectedInput,
+    ) -> Vec<CollectedInput> {
+        let keys = keys.chars().filter_map(DtmfDigit::parse);
+        let answers = keys.filter_map(|key| answering.push_digit(key, Some(expects)));
         answers.collect()
     }
 
-    fn digits(text: &str) -> Given {
+    fn digits(text: &str) -> CollectedInput {
         MenuAnswer::Digits(text.to_owned()).into()
     }
 
-    fn silence() -> Option<Given> {
+    fn silence() -> Option<CollectedInput> {
         Some(MenuAnswer::Silence.into())
     }
 
     #[test]
     fn digits_are_complete_when_full_by_hash_or_a_pause() {
-        let expects = Expects::Digits(4);
-        let mut answering = Answering::default();
+        let expects = ExpectedInput::Digits(4);
+        let mut answering = DigitCollector::default();
         assert_eq!(press(&mut answering, "12*34#", &expects), [digits("1234")]);
         answering.next_prompt();
-        assert_eq!(answering.catch_up(&expects), None, "# was no answer");
+        assert_eq!(
+            answering.drain_type_ahead(&expects),
+            None,
+            "# was no answer"
+        );
         assert_eq!(press(&mut answering, "56#", &expects), [digits("56")]);
         answering.next_prompt();
-        assert!(press(&mut answering, "7", &expects).is_empty() && answering.is_begun());
-        assert_eq!(answering.pause(&expects), Some(digits("7")));
-        assert_eq!(answering.pause(&expects), None, "one answer for a prompt");
+        assert!(press(&mut answering, "7", &expects).is_empty() && answering.has_partial_input());
+        assert_eq!(answering.on_timeout(&expects), Some(digits("7")));
+        assert_eq!(
+            answering.on_timeout(&expects),
+            None,
+            "one answer for a prompt"
+        );
         answering.next_prompt();
-        assert_eq!(answering.pause(&expects), silence());
+        assert_eq!(answering.on_timeout(&expects), silence());
     }
 
     #[test]
     fn callers_go_on_after_a_takeover_or_begin_again() {
-        let expects = Expects::Digits(4);
+        let expects = ExpectedInput::Digits(4);
         for (kept, keys, wanted) in [
             ("12", "34", "1234"),
             ("12", "1234", "1234"),
@@ -277,10 +295,10 @@ mod tests {
             ("123", "1245", "1245"),
             ("1231", "4", "4"),
         ] {
-            let mut answering = Answering::default();
-            answering.go_on(kept);
+            let mut answering = DigitCollector::default();
+            answering.resume(kept);
             let answers = press(&mut answering, keys, &expects);
-            let paused = answering.pause(&expects);
+            let paused = answering.on_timeout(&expects);
             let answers: Vec<_> = answers.into_iter().chain(paused).collect();
             assert_eq!(answers, [digits(wanted)], "{kept} {keys}");
         }
@@ -288,12 +306,12 @@ mod tests {
 
     #[test]
     fn of_a_code_it_is_told_only_whether_it_was_right() {
-        let expects = Expects::Code("4711".to_owned());
+        let expects = ExpectedInput::Code("4711".to_owned());
         for (keys, is_right) in [("4711", true), ("4712", false), ("47#", false)] {
-            let answers = press(&mut Answering::default(), keys, &expects);
+            let answers = press(&mut DigitCollector::default(), keys, &expects);
             assert_eq!(
                 answers,
-                [Given::from(MenuAnswer::Code { is_right })],
+                [CollectedInput::from(MenuAnswer::Code { is_right })],
                 "{keys}"
             );
         }
@@ -301,97 +319,108 @@ mod tests {
 
     #[test]
     fn secret_digits_are_given_whole_to_be_checked() {
-        let expects = Expects::Secret(SecretAsked {
-            check: SecretCheck {
+        let expects = ExpectedInput::Secret(SecureDtmfPrompt {
+            check: SecureDtmfCheck {
                 least: 4,
                 most: 6,
-                ..SecretCheck::default()
+                ..SecureDtmfCheck::default()
             },
             values: BTreeMap::new(),
             wants_values: false,
         });
-        let secret = |digits: &str| Given::Secret(digits.to_owned().into());
+        let secret = |digits: &str| CollectedInput::Secret(digits.to_owned().into());
         for (keys, wanted) in [("4711#", "4711"), ("471100", "471100")] {
-            let given = press(&mut Answering::default(), keys, &expects);
+            let given = press(&mut DigitCollector::default(), keys, &expects);
             assert_eq!(given, [secret(wanted)], "{keys}");
         }
-        let mut answering = Answering::default();
+        let mut answering = DigitCollector::default();
         assert!(press(&mut answering, "47", &expects).is_empty());
-        assert_eq!(answering.pause(&expects), Some(secret("47")));
+        assert_eq!(answering.on_timeout(&expects), Some(secret("47")));
         // The rest comes while they are checked.
         assert!(press(&mut answering, "11", &expects).is_empty());
         answering.next_prompt();
-        assert_eq!(answering.catch_up(&Expects::Digits(2)), None);
-        assert_eq!(answering.pause(&expects), silence());
+        assert_eq!(answering.drain_type_ahead(&ExpectedInput::Digits(2)), None);
+        assert_eq!(answering.on_timeout(&expects), silence());
     }
 
     #[test]
     fn digits_for_a_question_that_is_gone_are_not_told() {
-        let mut answering = Answering::default();
-        assert!(press(&mut answering, "47", &Expects::Code("4711".to_owned())).is_empty());
-        for expects in [Expects::Outdated, Expects::Nothing] {
+        let mut answering = DigitCollector::default();
+        assert!(
+            press(
+                &mut answering,
+                "47",
+                &ExpectedInput::Code("4711".to_owned())
+            )
+            .is_empty()
+        );
+        for expects in [ExpectedInput::Outdated, ExpectedInput::Nothing] {
             answering.next_prompt();
-            assert!(press(&mut answering, "47", &Expects::Outdated).is_empty());
-            let told = answering.pause(&expects);
+            assert!(press(&mut answering, "47", &ExpectedInput::Outdated).is_empty());
+            let told = answering.on_timeout(&expects);
             assert_eq!(told, Some(MenuAnswer::Code { is_right: false }.into()));
         }
     }
 
     #[test]
     fn hash_is_an_answer_once_a_prompt_was_heard() {
-        let hash = Key::parse('#').map(MenuAnswer::Key).expect("a key");
-        let hash = Given::from(hash);
-        let mut answering = Answering::default();
+        let hash = DtmfDigit::parse('#').map(MenuAnswer::Key).expect("a key");
+        let hash = CollectedInput::from(hash);
+        let mut answering = DigitCollector::default();
         assert_eq!(
-            press(&mut answering, "12", &Expects::Digits(2)),
+            press(&mut answering, "12", &ExpectedInput::Digits(2)),
             [digits("12")]
         );
         answering.next_prompt();
-        answering.heard_all();
-        assert_eq!(press(&mut answering, "#", &Expects::Key), [hash]);
+        answering.prompt_finished();
+        assert_eq!(press(&mut answering, "#", &ExpectedInput::Key), [hash]);
     }
 
     #[test]
     fn a_caller_who_speaks_ends_with_one_key_alone() {
-        let hash = Key::parse('#').expect("a key");
-        let speaks = Expects::Only(Some(hash));
-        let mut answering = Answering::default();
-        assert_eq!(press(&mut answering, "1#", &Expects::Key).len(), 1);
+        let hash = DtmfDigit::parse('#').expect("a key");
+        let speaks = ExpectedInput::Only(Some(hash));
+        let mut answering = DigitCollector::default();
+        assert_eq!(press(&mut answering, "1#", &ExpectedInput::Key).len(), 1);
         answering.next_prompt();
-        let early = answering.catch_up(&speaks);
+        let early = answering.drain_type_ahead(&speaks);
         assert_eq!(early, None, "# came before the tone");
         assert!(press(&mut answering, "123*", &speaks).is_empty());
         let ends = press(&mut answering, "#1", &speaks);
-        assert_eq!(ends, [Given::from(MenuAnswer::Key(hash))]);
+        assert_eq!(ends, [CollectedInput::from(MenuAnswer::Key(hash))]);
         answering.next_prompt();
-        let told = Expects::Only(None);
-        assert_eq!(answering.catch_up(&told), None);
+        let told = ExpectedInput::Only(None);
+        assert_eq!(answering.drain_type_ahead(&told), None);
         assert!(press(&mut answering, "1#", &told).is_empty());
-        assert_eq!(answering.pause(&told), silence());
+        assert_eq!(answering.on_timeout(&told), silence());
     }
 
     #[test]
     fn early_keys_answer_the_questions_that_follow() {
-        let mut answering = Answering::default();
-        let one = Given::from(MenuAnswer::Key(Key::parse('1').expect("a key")));
-        assert_eq!(press(&mut answering, "1234", &Expects::Key), [one]);
+        let mut answering = DigitCollector::default();
+        let one = CollectedInput::from(MenuAnswer::Key(DtmfDigit::parse('1').expect("a key")));
+        assert_eq!(press(&mut answering, "1234", &ExpectedInput::Key), [one]);
         answering.next_prompt();
-        let skipped = answering.catch_up(&Expects::Nothing);
+        let skipped = answering.drain_type_ahead(&ExpectedInput::Nothing);
         assert_eq!(skipped, silence(), "an announcement");
         answering.next_prompt();
-        let next = answering.catch_up(&Expects::Digits(3));
+        let next = answering.drain_type_ahead(&ExpectedInput::Digits(3));
         assert_eq!(next, Some(digits("234")));
         answering.next_prompt();
-        assert_eq!(answering.catch_up(&Expects::Key), None, "none are left");
+        assert_eq!(
+            answering.drain_type_ahead(&ExpectedInput::Key),
+            None,
+            "none are left"
+        );
     }
 
     #[test]
     fn keys_wait_while_something_is_looked_up() {
-        let mut answering = Answering::default();
-        assert!(press(&mut answering, "12", &Expects::LookUp).is_empty());
-        assert_eq!(answering.catch_up(&Expects::LookUp), None);
+        let mut answering = DigitCollector::default();
+        assert!(press(&mut answering, "12", &ExpectedInput::LookUp).is_empty());
+        assert_eq!(answering.drain_type_ahead(&ExpectedInput::LookUp), None);
         answering.next_prompt();
-        let next = answering.catch_up(&Expects::Digits(2));
+        let next = answering.drain_type_ahead(&ExpectedInput::Digits(2));
         assert_eq!(next, Some(digits("12")));
     }
 }

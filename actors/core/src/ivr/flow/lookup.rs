@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{MenuAnswer, Present, ScriptRun};
 use crate::ids::LookUpName;
 use crate::limits;
-use crate::site::{FlowStep, LookUpStep, Onward, SecretCheck, Site};
+use crate::site::{FlowStep, IvrTarget, LookupStep, SecureDtmfCheck, Site};
 
 /// The value that each caller who has proved a number brings along: this number.
 pub const CALLER: &str = "caller";
@@ -20,7 +20,8 @@ pub const CUSTOMER: &str = "customer";
 
 /// Something that is looked up for a caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Question {
+#[serde(rename = "Question")]
+pub struct LookupRequest {
     /// Where, by its name in the site.
     pub look_up: LookUpName,
     /// The key, such as an order number.
@@ -30,18 +31,18 @@ pub struct Question {
 }
 
 /// The names of the values in a text such as `{order}`, and `None` for a bracket that does not close.
-pub fn names_in(text: &str) -> impl Iterator<Item = Option<&str>> {
+pub fn placeholders(text: &str) -> impl Iterator<Item = Option<&str>> {
     let opened = text.split('{').skip(1);
     opened.map(|rest| rest.split_once('}').map(|(name, _)| name))
 }
 
 /// The text with these values in it; `None` if one of them is not set, or the text would be too long.
-pub(super) fn filled(text: &str, values: &BTreeMap<String, String>) -> Option<String> {
-    expanded(text, values).filter(|full| full.len() <= limits::LOOK_UP_KEY_BYTES)
+pub(super) fn expand_bounded(text: &str, values: &BTreeMap<String, String>) -> Option<String> {
+    expand(text, values).filter(|full| full.len() <= limits::LOOK_UP_KEY_BYTES)
 }
 
 /// The same without a length limit.
-pub(super) fn expanded(text: &str, values: &BTreeMap<String, String>) -> Option<String> {
+pub(super) fn expand(text: &str, values: &BTreeMap<String, String>) -> Option<String> {
     let mut pieces = text.split('{');
     let mut full = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
@@ -54,34 +55,34 @@ pub(super) fn expanded(text: &str, values: &BTreeMap<String, String>) -> Option<
 
 impl ScriptRun {
     /// The question that is asked for the caller now, if there is one.
-    pub fn asks(&self, site: &Site) -> Option<Question> {
+    pub fn pending_lookup(&self, site: &Site) -> Option<LookupRequest> {
         match self.present(site)? {
-            Present::Step(FlowStep::LookUp(step)) => self.question(step),
+            Present::Step(FlowStep::LookUp(step)) => self.lookup_request(step),
             Present::Step(_) | Present::Menu(_) => None,
         }
     }
 
     /// The question of this step; `None` if a value in its key is missing.
-    pub(super) fn question(&self, step: &LookUpStep) -> Option<Question> {
-        Some(Question {
+    pub(super) fn lookup_request(&self, step: &LookupStep) -> Option<LookupRequest> {
+        Some(LookupRequest {
             look_up: step.look_up.clone(),
-            key: filled(&step.key, &self.values)?,
+            key: expand_bounded(&step.key, &self.values)?,
             timeout_ms: step.timeout_ms,
         })
     }
 
     /// Takes in the answer to the question of a step. Returns where it leads, if that is not the next
     /// step.
-    pub(super) fn take_found<'s>(
+    pub(super) fn apply_lookup_result<'s>(
         &mut self,
         site: &Site,
-        step: &'s LookUpStep,
+        step: &'s LookupStep,
         answer: &MenuAnswer,
-    ) -> Option<&'s Onward> {
-        self.forget_found(site, &step.look_up);
+    ) -> Option<&'s IvrTarget> {
+        self.clear_lookup_values(site, &step.look_up);
         let found = match answer {
             MenuAnswer::Found(found) => found,
-            MenuAnswer::Unknown => return Some(step.if_unknown()),
+            MenuAnswer::Unknown => return Some(step.not_found_target()),
             MenuAnswer::Silence
             | MenuAnswer::Key(_)
             | MenuAnswer::Digits(_)
@@ -95,23 +96,23 @@ impl ScriptRun {
     }
 
     /// Takes in the values that were found with secret digits.
-    pub(super) fn take_checked(
+    pub(super) fn apply_secret_check(
         &mut self,
         site: &Site,
-        check: &SecretCheck,
+        check: &SecureDtmfCheck,
         found: &BTreeMap<String, String>,
     ) {
         let place = check.look_up.as_ref().map(|place| &place.look_up);
         let spec = place.and_then(|place| site.look_ups.get(place));
         if let Some((place, spec)) = place.zip(spec) {
-            self.forget_found(site, place);
+            self.clear_lookup_values(site, place);
             self.values.extend(spec.values(found));
         }
     }
 
     /// Forgets what was found at this place before: values of an earlier key must not be taken for those of
     /// another one, whatever comes of that.
-    pub(super) fn forget_found(&mut self, site: &Site, place: &LookUpName) {
+    pub(super) fn clear_lookup_values(&mut self, site: &Site, place: &LookUpName) {
         if let Some(spec) = site.look_ups.get(place) {
             self.values.retain(|name, _| !spec.fields.contains(name));
         }
@@ -137,9 +138,9 @@ mod tests {
             ("{order", None),
             (long.as_str(), None),
         ] {
-            assert_eq!(filled(text, &values).as_deref(), wanted, "{text}");
+            assert_eq!(expand_bounded(text, &values).as_deref(), wanted, "{text}");
         }
-        let names: Vec<_> = names_in("{year}-{order").collect();
+        let names: Vec<_> = placeholders("{year}-{order").collect();
         assert_eq!(names, [Some("year"), None]);
     }
 }

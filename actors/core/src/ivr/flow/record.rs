@@ -7,9 +7,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::dtmf::COMPLETE;
-use super::{Answered, By, Expects, IsOpen, MenuAnswer, Next, Present, ScriptRun};
+use super::{By, ExpectedInput, IsOpen, IvrAction, IvrTransition, MenuAnswer, Present, ScriptRun};
 use crate::ids::RecordingId;
-use crate::ivr::speech::Key;
+use crate::ivr::speech::DtmfDigit;
 use crate::site::{FlowStep, Prompt, RecordStep, Site};
 
 /// Lets a caller hear what was recorded.
@@ -19,7 +19,8 @@ const ANEW: char = '2';
 
 /// How far a caller has come at a step that records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Take {
+#[serde(rename = "Take")]
+pub enum RecordPhase {
     /// The caller hears the question.
     #[default]
     Asked,
@@ -35,7 +36,7 @@ pub enum Take {
 
 /// The end of a recording.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Taken {
+pub enum RecordResult {
     /// This recording stays.
     Kept(RecordingId),
     /// The caller has said nothing.
@@ -44,10 +45,10 @@ pub enum Taken {
     NoRoom,
 }
 
-impl Take {
+impl RecordPhase {
     /// The prompt that the caller hears, and how long the exchange waits for a key behind it, ms. `None`
     /// while the caller hears none.
-    pub(super) fn heard(self, step: &RecordStep) -> Option<(&Prompt, u64)> {
+    pub(super) fn current_prompt(self, step: &RecordStep) -> Option<(&Prompt, u64)> {
         match self {
             Self::Asked => Some((&step.prompt, 0)),
             Self::Chooses => Some((step.again.as_ref()?, step.wait_ms)),
@@ -56,19 +57,19 @@ impl Take {
     }
 
     /// The keys that change something. Somebody may press others while speaking, as often as they like.
-    pub(super) fn expects(self) -> Expects {
+    pub(super) fn expected_input(self) -> ExpectedInput {
         match self {
-            Self::Asked => Expects::Nothing,
-            Self::Speaks => Expects::Only(Key::parse(COMPLETE)),
-            Self::Saves => Expects::Only(None),
-            Self::Chooses | Self::Hears => Expects::Key,
+            Self::Asked => ExpectedInput::Nothing,
+            Self::Speaks => ExpectedInput::Only(DtmfDigit::parse(COMPLETE)),
+            Self::Saves => ExpectedInput::Only(None),
+            Self::Chooses | Self::Hears => ExpectedInput::Key,
         }
     }
 }
 
 impl ScriptRun {
     /// The present step, if it is one that records.
-    pub fn records<'s>(&self, site: &'s Site) -> Option<&'s RecordStep> {
+    pub fn record_step<'s>(&self, site: &'s Site) -> Option<&'s RecordStep> {
         match self.present(site)? {
             Present::Step(FlowStep::Record(step)) => Some(step),
             Present::Step(_) | Present::Menu(_) => None,
@@ -76,12 +77,12 @@ impl ScriptRun {
     }
 
     /// The caller has pressed a key at a step that records, or has let something pass.
-    pub(super) fn goes_on(
+    pub(super) fn handle_record_input(
         &mut self,
         site: &Site,
         is_open: IsOpen<'_>,
         answer: &MenuAnswer,
-    ) -> Next {
+    ) -> IvrAction {
         let key = match answer {
             MenuAnswer::Key(key) => Some(key.as_char()),
             MenuAnswer::Silence
@@ -92,38 +93,43 @@ impl ScriptRun {
             | MenuAnswer::Unchecked => None,
         };
         self.take = match (self.take, key) {
-            (Take::Asked, _) | (Take::Chooses, Some(ANEW)) => Take::Speaks,
-            (Take::Speaks, Some(key)) if key != COMPLETE => Take::Speaks,
-            (Take::Speaks | Take::Saves, _) => Take::Saves,
-            (Take::Chooses, Some(HEAR)) => Take::Hears,
-            (Take::Chooses, _) => return self.pass(site, is_open),
-            (Take::Hears, _) => Take::Chooses,
+            (RecordPhase::Asked, _) | (RecordPhase::Chooses, Some(ANEW)) => RecordPhase::Speaks,
+            (RecordPhase::Speaks, Some(key)) if key != COMPLETE => RecordPhase::Speaks,
+            (RecordPhase::Speaks | RecordPhase::Saves, _) => RecordPhase::Saves,
+            (RecordPhase::Chooses, Some(HEAR)) => RecordPhase::Hears,
+            (RecordPhase::Chooses, _) => return self.pass(site, is_open),
+            (RecordPhase::Hears, _) => RecordPhase::Chooses,
         };
-        self.stop(if self.take == Take::Chooses {
-            Next::Hears
+        self.stop(if self.take == RecordPhase::Chooses {
+            IvrAction::Hears
         } else {
-            Next::Speaks
+            IvrAction::Speaks
         })
     }
 
     /// A recording has come to its end.
-    pub fn taken(&mut self, site: &Site, is_open: IsOpen<'_>, taken: Taken) -> Answered {
-        let Some(step) = self.records(site) else {
-            return self.begin_anew(site, is_open);
+    pub fn finish_recording(
+        &mut self,
+        site: &Site,
+        is_open: IsOpen<'_>,
+        taken: RecordResult,
+    ) -> IvrTransition {
+        let Some(step) = self.record_step(site) else {
+            return self.restart(site, is_open);
         };
         let next = match taken {
-            Taken::Kept(id) => {
+            RecordResult::Kept(id) => {
                 self.values.insert(step.into.clone(), id.to_string());
                 if step.again.is_some() {
-                    self.take = Take::Chooses;
-                    self.stop(Next::Hears)
+                    self.take = RecordPhase::Chooses;
+                    self.stop(IvrAction::Hears)
                 } else {
                     self.pass(site, is_open)
                 }
             }
-            Taken::Nothing => self.fail(step.tries, &step.otherwise, site, is_open),
-            Taken::NoRoom => self.lead(&step.otherwise, By::Rule, site, is_open),
+            RecordResult::Nothing => self.fail(step.tries, &step.otherwise, site, is_open),
+            RecordResult::NoRoom => self.lead(&step.otherwise, By::Rule, site, is_open),
         };
-        Answered { chosen: None, next }
+        IvrTransition { chosen: None, next }
     }
 }

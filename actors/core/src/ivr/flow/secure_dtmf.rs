@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::MenuAnswer;
-use super::lookup::filled;
+use super::lookup::expand_bounded;
 use crate::ids::LookUpName;
-use crate::site::SecretCheck;
+use crate::site::SecureDtmfCheck;
 
 /// Stands for the digits in the key of a look-up.
 pub const DIGITS: &str = "digits";
@@ -39,9 +39,9 @@ impl fmt::Debug for SecretDigits {
 
 /// A question that a caller answers with secret digits now.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SecretAsked {
+pub struct SecureDtmfPrompt {
     /// Which ones are right.
-    pub check: SecretCheck,
+    pub check: SecureDtmfCheck,
     /// Values for the key of the look-up, such as the number of the caller's account.
     pub values: BTreeMap<String, String>,
     /// Whether the values that are found with the digits are of use to somebody.
@@ -50,7 +50,7 @@ pub struct SecretAsked {
 
 /// A question to another system about secret digits.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SecretQuestion {
+pub struct SecretCheckRequest {
     /// The place, by its name in the site.
     pub look_up: LookUpName,
     /// The key with the digits in it.
@@ -61,37 +61,37 @@ pub struct SecretQuestion {
 
 /// The first judgement about typed digits.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Judged {
+pub enum SecretVerdict {
     /// Whether they are right.
     Known(MenuAnswer),
     /// Only another system can tell.
-    Asks(SecretQuestion),
+    Asks(SecretCheckRequest),
 }
 
-impl SecretAsked {
+impl SecureDtmfPrompt {
     /// Judges digits as far as they themselves tell whether they are right.
-    pub fn judge(&self, digits: &SecretDigits) -> Judged {
+    pub fn validate(&self, digits: &SecretDigits) -> SecretVerdict {
         let (check, typed) = (&self.check, digits.reveal());
         let has_length = (check.least..=check.most).contains(&typed.len());
         let fits = has_length && (!check.has_check_digit || ends_rightly(typed));
         let Some(place) = check.look_up.as_ref().filter(|_| fits) else {
-            return Judged::Known(MenuAnswer::Code { is_right: fits });
+            return SecretVerdict::Known(MenuAnswer::Code { is_right: fits });
         };
         let mut values = self.values.clone();
         values.insert(DIGITS.to_owned(), typed.to_owned());
-        match filled(&place.key, &values) {
-            Some(key) => Judged::Asks(SecretQuestion {
+        match expand_bounded(&place.key, &values) {
+            Some(key) => SecretVerdict::Asks(SecretCheckRequest {
                 look_up: place.look_up.clone(),
                 key: key.into(),
                 timeout_ms: place.timeout_ms,
             }),
             // Such as the number of a caller who hides it.
-            None => Judged::Known(MenuAnswer::Unchecked),
+            None => SecretVerdict::Known(MenuAnswer::Unchecked),
         }
     }
 
     /// The answer of that system as it is committed: without values that nobody uses.
-    pub fn kept(&self, answer: MenuAnswer) -> MenuAnswer {
+    pub fn filter_response(&self, answer: MenuAnswer) -> MenuAnswer {
         match answer {
             MenuAnswer::Found(_) if !self.wants_values => MenuAnswer::Code { is_right: true },
             MenuAnswer::Unknown => MenuAnswer::Code { is_right: false },
@@ -121,15 +121,15 @@ fn ends_rightly(digits: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::site::SecretLookUp;
+    use crate::site::SecureDtmfLookup;
 
-    fn asked(has_check_digit: bool, key: Option<&str>) -> SecretAsked {
-        SecretAsked {
-            check: SecretCheck {
+    fn asked(has_check_digit: bool, key: Option<&str>) -> SecureDtmfPrompt {
+        SecureDtmfPrompt {
+            check: SecureDtmfCheck {
                 least: 4,
                 most: 19,
                 has_check_digit,
-                look_up: key.map(|key| SecretLookUp {
+                look_up: key.map(|key| SecureDtmfLookup {
                     look_up: "pins".into(),
                     key: key.to_owned(),
                     timeout_ms: 800,
@@ -140,8 +140,8 @@ mod tests {
         }
     }
 
-    fn judged(asked: &SecretAsked, digits: &str) -> Judged {
-        asked.judge(&digits.to_owned().into())
+    fn judged(asked: &SecureDtmfPrompt, digits: &str) -> SecretVerdict {
+        asked.validate(&digits.to_owned().into())
     }
 
     #[test]
@@ -155,7 +155,7 @@ mod tests {
             ("0000000000000000", false),
             ("411", false),
         ] {
-            let wanted = Judged::Known(MenuAnswer::Code { is_right });
+            let wanted = SecretVerdict::Known(MenuAnswer::Code { is_right });
             assert_eq!(judged(&card, digits), wanted, "{digits}");
         }
     }
@@ -163,14 +163,14 @@ mod tests {
     #[test]
     fn another_system_is_asked_only_about_possible_digits() {
         let pin = asked(false, Some("{account}/{digits}"));
-        let Judged::Asks(question) = judged(&pin, "4711") else {
+        let SecretVerdict::Asks(question) = judged(&pin, "4711") else {
             panic!("nobody is asked");
         };
         assert_eq!(question.key.reveal(), "C7/4711");
-        let wrong = Judged::Known(MenuAnswer::Code { is_right: false });
+        let wrong = SecretVerdict::Known(MenuAnswer::Code { is_right: false });
         assert_eq!(judged(&pin, "47"), wrong);
         let unknown = asked(false, Some("{caller}/{digits}"));
-        let nobody = Judged::Known(MenuAnswer::Unchecked);
+        let nobody = SecretVerdict::Known(MenuAnswer::Unchecked);
         assert_eq!(judged(&unknown, "4711"), nobody, "the caller hides it");
     }
 
@@ -185,12 +185,15 @@ mod tests {
         assert!(!shown.contains("4711"), "{shown}");
         let found = MenuAnswer::Found([("state".to_owned(), "open".to_owned())].into());
         let right = MenuAnswer::Code { is_right: true };
-        assert_eq!(pin.kept(found.clone()), right);
-        assert_eq!(pin.kept(MenuAnswer::Silence), MenuAnswer::Unchecked);
-        let flow = SecretAsked {
+        assert_eq!(pin.filter_response(found.clone()), right);
+        assert_eq!(
+            pin.filter_response(MenuAnswer::Silence),
+            MenuAnswer::Unchecked
+        );
+        let flow = SecureDtmfPrompt {
             wants_values: true,
             ..pin
         };
-        assert_eq!(flow.kept(found.clone()), found);
+        assert_eq!(flow.filter_response(found.clone()), found);
     }
 }

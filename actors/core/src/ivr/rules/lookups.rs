@@ -3,11 +3,11 @@
 use crate::cluster::rules::nodes::RemovalMode;
 use crate::site::Site;
 use crate::state::State;
-use crate::state::engine::store::look_up_secret;
+use crate::state::engine::store::lookup_secret;
 
 impl State {
     /// Forgets the secrets for hosts that leave with a change of the site.
-    pub(crate) fn site_look_ups(
+    pub(crate) fn reconcile_lookup_secrets(
         &mut self,
         before: Option<&Site>,
         site: &Site,
@@ -24,7 +24,7 @@ impl State {
                 RemovalMode::Kept => new.is_some_and(|new| new != old),
             };
             if is_void {
-                let secret = (site.tenant.clone(), look_up_secret(name));
+                let secret = (site.tenant.clone(), lookup_secret(name));
                 self.batch.secrets.push((secret, None));
             }
         }

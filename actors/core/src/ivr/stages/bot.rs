@@ -11,7 +11,7 @@ use crate::state::State;
 impl CallRow {
     /// Records the start of a session, if the caller has just reached a bot step.
     pub(crate) fn open_bot_session(&mut self) {
-        let bot = self.guided().and_then(|ivr| ivr.bot.clone());
+        let bot = self.ivr().and_then(|ivr| ivr.bot.clone());
         if let Some((bot, visit)) = bot.zip(self.menus.last_mut()) {
             if visit.bots.len() >= limits::ANSWERS_PER_MENU {
                 visit.bots.remove(0);
@@ -36,7 +36,7 @@ impl State {
             .calls
             .get(&id)
             .filter(|call| call.caller().is_some_and(|caller| caller.id == leg))?;
-        let ivr = call.guided().filter(|ivr| ivr.run.prompt == prompt)?;
+        let ivr = call.ivr().filter(|ivr| ivr.run.prompt == prompt)?;
         let (bot, mut run) = (ivr.bot.clone()?, ivr.run.clone());
         let is_open = |hours: &HoursName| self.is_open(&call.tenant, hours);
         run.canaries = self.canary_choices(id);
@@ -52,7 +52,7 @@ impl State {
                 id,
                 [("bot", Value::from(bot)), ("outcome", outcome.into())],
             );
-            let ending = self.goes_on(id, run, next)?;
+            let ending = self.advance_ivr(id, run, next)?;
             self.clear_call(id, ending);
         } else {
             self.attach_flow_data(id, &mut run);

@@ -6,21 +6,21 @@
 //! what is looked up while the caller waits.
 
 use crate::call::reconcile::{Audio, CallObserved};
-use crate::call::stage::{Ivr, Speaking, SpokenAnswer, Stage};
-use crate::call::stages::{Step, unanswered};
+use crate::call::stage::{Ivr, SpokenAnswer, Stage, VoiceCapture};
+use crate::call::stages::{StageHandler, unanswered_ending};
 use crate::call::{CallRow, Cause, Disposition, LegRow};
 use crate::call_state::CallState;
 use crate::ids::{BlobId, CallId, HoursName, LegId, RecordingId};
-use crate::ivr::flow::record::{Take, Taken};
-use crate::ivr::flow::{Answered, Expects, MenuAnswer, MenuVisit, Next, ScriptRun};
+use crate::ivr::flow::record::{RecordPhase, RecordResult};
+use crate::ivr::flow::{ExpectedInput, IvrAction, IvrTransition, MenuAnswer, MenuVisit, ScriptRun};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::site::{Script, Site};
 use crate::state::State;
 use crate::time::TimeMs;
-use crate::voicemail::mailbox::MailSound;
+use crate::voicemail::mailbox::MailboxAudio;
 
-impl Step for Ivr {
+impl StageHandler for Ivr {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Menu
     }
@@ -29,61 +29,63 @@ impl Step for Ivr {
         // The first key ends the prompt.
         let prompt = self.run.prompt;
         let is_answered = observed.answering == Some(prompt);
-        if !call.is_callers(leg) || is_answered || self.asks.is_some() {
+        if !call.is_caller_leg(leg) || is_answered || self.asks.is_some() {
             return Audio::Silence;
         }
         if self.bot.is_some() {
             return Audio::Bot(prompt);
         }
         match (self.run.take, &self.spoken, &self.text) {
-            (Take::Speaks, ..) => Audio::Mailbox(MailSound::Tone, prompt),
-            (Take::Saves, ..) => Audio::Silence,
-            (Take::Hears, Some(spoken), _) => {
-                Audio::Mailbox(MailSound::Spoken(spoken.recording()), prompt)
+            (RecordPhase::Speaks, ..) => Audio::Mailbox(MailboxAudio::Tone, prompt),
+            (RecordPhase::Saves, ..) => Audio::Silence,
+            (RecordPhase::Hears, Some(spoken), _) => {
+                Audio::Mailbox(MailboxAudio::Spoken(spoken.recording()), prompt)
             }
-            (Take::Asked | Take::Chooses | Take::Hears, _, Some(text)) => {
+            (RecordPhase::Asked | RecordPhase::Chooses | RecordPhase::Hears, _, Some(text)) => {
                 Audio::Text(text.clone(), prompt)
             }
-            (Take::Asked | Take::Chooses | Take::Hears, _, None) => {
+            (RecordPhase::Asked | RecordPhase::Chooses | RecordPhase::Hears, _, None) => {
                 Audio::MenuPrompt(self.sound, prompt)
             }
         }
     }
 
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         true
     }
 
-    fn caller_left(&self, cause: Cause) -> Option<(Disposition, Cause)> {
-        Some(unanswered(cause))
+    fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered_ending(cause))
     }
 
-    fn due(&self, _state: &mut State, _call: CallId) {}
+    fn on_deadline(&self, _state: &mut State, _call: CallId) {}
 }
 
 impl Ivr {
     /// The stay of a caller at the step that the run has reached; `None` if the caller does not stay.
-    pub(crate) fn at(
+    pub(crate) fn from_run(
         run: &ScriptRun,
-        next: &Next,
+        next: &IvrAction,
         spoken: Option<SpokenAnswer>,
         site: &Site,
     ) -> Option<Self> {
         let (prompt, wait_ms, asks) = match next {
-            Next::Hears => {
-                let (prompt, wait_ms) = run.heard(site)?;
+            IvrAction::Hears => {
+                let (prompt, wait_ms) = run.current_prompt(site)?;
                 (Some(prompt), wait_ms, None)
             }
-            Next::LooksUp => (None, 0, Some(run.asks(site)?)),
-            Next::Speaks if run.take == Take::Speaks => (None, run.records(site)?.longest_ms, None),
-            Next::Speaks | Next::Bot => (None, 0, None),
-            Next::Leaves(_) | Next::Ends | Next::Gone => return None,
+            IvrAction::LooksUp => (None, 0, Some(run.pending_lookup(site)?)),
+            IvrAction::Speaks if run.take == RecordPhase::Speaks => {
+                (None, run.record_step(site)?.longest_ms, None)
+            }
+            IvrAction::Speaks | IvrAction::Bot => (None, 0, None),
+            IvrAction::Leaves(_) | IvrAction::Ends | IvrAction::Gone => return None,
         };
         Some(Self {
             run: run.clone(),
             sound: prompt.map_or(BlobId([0; 32]), |prompt| prompt.sound),
             wait_ms,
-            text: prompt.and_then(|prompt| prompt.spoken(&run.values)),
+            text: prompt.and_then(|prompt| prompt.tts_text(&run.values)),
             asks,
             typed: String::new(),
             spoken,
@@ -94,20 +96,20 @@ impl Ivr {
     /// True while the site still has at this place what the caller hears, or what is looked up.
     fn is_present(&self, site: &Site) -> bool {
         if self.asks.is_some() {
-            return self.run.asks(site) == self.asks;
+            return self.run.pending_lookup(site) == self.asks;
         }
         if let Some(spoken) = &self.spoken {
-            let step = self.run.records(site);
-            return step.is_some_and(|step| spoken.answers(step));
+            let step = self.run.record_step(site);
+            return step.is_some_and(|step| spoken.is_for_step(step));
         }
-        let heard = self.run.heard(site);
+        let heard = self.run.current_prompt(site);
         heard.is_some_and(|(prompt, _)| prompt.sound == self.sound)
     }
 }
 
 impl CallRow {
     /// The menu or flow in which the caller is now.
-    pub fn guided(&self) -> Option<&Ivr> {
+    pub fn ivr(&self) -> Option<&Ivr> {
         match &self.stage {
             Stage::Ivr(guided) => Some(guided),
             _ => None,
@@ -116,7 +118,7 @@ impl CallRow {
 
     /// True where the keys of the caller are answers, which may be secret: in a menu, flow or mailbox, at the door
     /// of a conference room, and while a party of a talk types secret digits.
-    pub(crate) fn asks_for_keys(&self) -> bool {
+    pub(crate) fn is_collecting_digits(&self) -> bool {
         let is_asked = matches!(
             self.stage,
             Stage::Ivr(_) | Stage::ConferencePin(_) | Stage::SecureDtmf(_)
@@ -126,7 +128,7 @@ impl CallRow {
 
     /// How many queues the caller has left by rule since the last choice in a menu or flow. With a
     /// choice each time, callers may come back as often as they like.
-    pub(crate) fn exits_in_a_row(&self) -> usize {
+    pub(crate) fn consecutive_overflows(&self) -> usize {
         let chosen = self.menus.iter().rev().find(|visit| visit.has_input());
         let since = chosen.and_then(|visit| visit.to).unwrap_or_default();
         self.exits.iter().filter(|exit| exit.at >= since).count()
@@ -134,7 +136,7 @@ impl CallRow {
 
     /// The caller hears a prompt of a menu, flow or mailbox, or has left (`None`). True if the caller has
     /// just come there.
-    pub(crate) fn note_menu(&mut self, script: Option<&Script>, now: TimeMs) -> bool {
+    pub(crate) fn track_menu_visit(&mut self, script: Option<&Script>, now: TimeMs) -> bool {
         let last = self.menus.last_mut().filter(|last| last.to.is_none());
         if let Some(last) = last {
             if Some(&last.script) == script {
@@ -164,43 +166,43 @@ impl CallRow {
 
 impl State {
     /// The keys that the caller can press now in a menu, flow or mailbox, or a party that types secret digits.
-    pub fn expects(&self, call: &CallRow) -> Option<Expects> {
-        let Some(guided) = call.guided() else {
-            let secret = self.secret_expected(call);
+    pub fn expected_input(&self, call: &CallRow) -> Option<ExpectedInput> {
+        let Some(guided) = call.ivr() else {
+            let secret = self.expected_secure_dtmf(call);
             return secret.or_else(|| self.mailbox_expects(call));
         };
         // DTMF goes to the bot, even if the flow has changed.
         if guided.bot.is_some() {
-            return Some(Expects::Only(None));
+            return Some(ExpectedInput::Only(None));
         }
         let site = self.site(&call.tenant)?;
         Some(if guided.is_present(site) {
-            guided.run.expects(site)
+            guided.run.expected_input(site)
         } else {
-            Expects::Outdated
+            ExpectedInput::Outdated
         })
     }
 
     /// The caller has answered a prompt, or has let it pass; or something was looked up.
-    pub(crate) fn menu_answered(
+    pub(crate) fn handle_menu_input(
         &mut self,
         id: CallId,
         (leg, prompt): (LegId, u32),
         answer: &MenuAnswer,
     ) {
-        let is_elsewhere = self.secret_given(id, (leg, prompt), answer)
+        let is_elsewhere = self.handle_secure_dtmf_input(id, (leg, prompt), answer)
             || self.mailbox_answered(id, (leg, prompt), answer);
         if is_elsewhere {
             return;
         }
         let call = self.calls.get(&id);
         let call = call.filter(|call| call.caller().is_some_and(|first| first.id == leg));
-        let Some((call, guided)) = call.and_then(|call| Some((call, call.guided()?))) else {
+        let Some((call, guided)) = call.and_then(|call| Some((call, call.ivr()?))) else {
             return;
         };
         // An answer to an earlier prompt may come twice. While the second copy of a recording is awaited, no
         // key changes that.
-        if guided.run.prompt != prompt || guided.run.take == Take::Saves {
+        if guided.run.prompt != prompt || guided.run.take == RecordPhase::Saves {
             return;
         }
         let (tenant, mut run) = (call.tenant.clone(), guided.run.clone());
@@ -210,13 +212,13 @@ impl State {
             return;
         };
         let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
-        let Answered { chosen, next } = if guided.is_present(&site) {
-            run.answer(&site, &is_open, answer)
+        let IvrTransition { chosen, next } = if guided.is_present(&site) {
+            run.handle_input(&site, &is_open, answer)
         } else {
-            run.begin_anew(&site, &is_open)
+            run.restart(&site, &is_open)
         };
         if let Some(keys) = chosen {
-            self.note_choice(id, keys);
+            self.record_menu_choice(id, keys);
         }
         if let Some(look_up) = asked {
             let outcome = match answer {
@@ -234,13 +236,18 @@ impl State {
             ];
             self.event("call.looked_up", id, fields);
         }
-        if let Some(ending) = self.goes_on(id, run, next) {
+        if let Some(ending) = self.advance_ivr(id, run, next) {
             self.clear_call(id, ending);
         }
     }
 
     /// The caller has typed a part of an answer. Another node goes on with it if this one dies.
-    pub(crate) fn digits_typed(&mut self, id: CallId, (leg, prompt): (LegId, u32), digits: String) {
+    pub(crate) fn save_partial_digits(
+        &mut self,
+        id: CallId,
+        (leg, prompt): (LegId, u32),
+        digits: String,
+    ) {
         let Some(call) = self.calls.get_mut_quietly(&id) else {
             return;
         };
@@ -255,11 +262,11 @@ impl State {
     }
 
     /// The keys that answer the present prompt of a mailbox.
-    fn mailbox_expects(&self, call: &CallRow) -> Option<Expects> {
+    fn mailbox_expects(&self, call: &CallRow) -> Option<ExpectedInput> {
         match &call.stage {
-            Stage::VoicemailDeposit(leaving) => Some(leaving.expects()),
+            Stage::VoicemailDeposit(leaving) => Some(leaving.expected_digits()),
             Stage::VoicemailRetrieval(collecting) => {
-                Some(self.collecting_expects(call, collecting))
+                Some(self.retrieval_expected_digits(call, collecting))
             }
             _ => None,
         }
@@ -280,9 +287,9 @@ impl State {
         // An answer to an earlier prompt may come twice.
         if is_callers && call.prompts == prompt {
             match call.stage.clone() {
-                Stage::VoicemailDeposit(leaving) => self.leaving_answered(id, leaving, answer),
+                Stage::VoicemailDeposit(leaving) => self.handle_deposit_input(id, leaving, answer),
                 Stage::VoicemailRetrieval(collecting) => {
-                    self.collecting_answered(id, collecting, answer)
+                    self.handle_retrieval_input(id, collecting, answer)
                 }
                 _ => {}
             }
@@ -292,20 +299,22 @@ impl State {
 
     /// Two nodes have what the caller has spoken, or that could not be reached in time. `is_silent` says that
     /// the caller of a flow has said nothing.
-    pub(crate) fn sound_kept(
+    pub(crate) fn audio_replicated(
         &mut self,
         id: CallId,
         recording: RecordingId,
         (is_safe, is_silent): (bool, bool),
     ) {
         let call = self.calls.get(&id).filter(|call| {
-            let saves = call.saves();
+            let saves = call.replicating_recording();
             saves.is_some_and(|spoken| spoken.recording == recording)
         });
         match call.map(|call| call.stage.clone()) {
-            Some(Stage::VoicemailDeposit(leaving)) => self.message_kept(id, leaving, is_safe),
+            Some(Stage::VoicemailDeposit(leaving)) => {
+                self.announce_deposit_result(id, leaving, is_safe)
+            }
             Some(Stage::VoicemailRetrieval(collecting)) => {
-                self.greeting_kept(id, collecting, is_safe)
+                self.announce_greeting_result(id, collecting, is_safe)
             }
             Some(Stage::Ivr(guided)) => self.words_kept(id, *guided, is_silent),
             _ => {}
@@ -313,15 +322,15 @@ impl State {
     }
 
     /// A deadline of a caller who speaks may have passed.
-    pub(crate) fn speaking_due(&mut self, id: CallId, speaking: Option<Speaking>) {
+    pub(crate) fn voice_capture_due(&mut self, id: CallId, speaking: Option<VoiceCapture>) {
         let due = speaking.filter(|speaking| speaking.until <= self.meta.now);
         let call = self.calls.get(&id);
         let at = call.and_then(|call| Some((call.caller()?.id, call.prompts)));
         match due.zip(at) {
             Some((speaking, _)) if speaking.is_done => {
-                self.sound_kept(id, speaking.spoken.recording, (false, false));
+                self.audio_replicated(id, speaking.spoken.recording, (false, false));
             }
-            Some((_, at)) => self.menu_answered(id, at, &MenuAnswer::Silence),
+            Some((_, at)) => self.handle_menu_input(id, at, &MenuAnswer::Silence),
             None => {}
         }
     }
@@ -333,16 +342,16 @@ impl State {
             return;
         };
         let taken = if is_silent {
-            Taken::Nothing
+            RecordResult::Nothing
         } else {
-            Taken::Kept(spoken.recording())
+            RecordResult::Kept(spoken.recording())
         };
-        if is_silent && let Some(spoken) = self.take_words(id) {
-            self.drop_words(&spoken);
+        if is_silent && let Some(spoken) = self.take_spoken_answer(id) {
+            self.discard_spoken_answer(&spoken);
         }
         let mut run = guided.run;
-        let next = self.after_words(id, &mut run, taken);
-        if let Some(ending) = self.goes_on(id, run, next) {
+        let next = self.finish_record_step(id, &mut run, taken);
+        if let Some(ending) = self.advance_ivr(id, run, next) {
             self.clear_call(id, ending);
         }
     }

@@ -8,24 +8,24 @@
 //! one dies; if one of the two hangs up, the call ends as any talk does.
 
 use crate::call::reconcile::{Audio, CallObserved};
-use crate::call::rules::parties::known_number;
+use crate::call::rules::parties::lookup_number;
 use crate::call::stage::{Bridged, SecureDtmf, Stage};
-use crate::call::stages::Step;
-use crate::call::{CallRow, Cause, Confirmation, Disposition, LegRole, LegRow};
+use crate::call::stages::StageHandler;
+use crate::call::{CallRow, Cause, ConfirmationTone, Disposition, LegRole, LegRow};
 use crate::call_state::CallState;
-use crate::desktop::notes::{GivenSecret, SecretOutcome};
+use crate::desktop::notes::{SecureDtmfCapture, SecureDtmfOutcome};
 use crate::ids::{AgentId, CallId, LegId, TenantId};
 use crate::ivr::flow::lookup::{CALLER, CUSTOMER};
-use crate::ivr::flow::secure_dtmf::SecretAsked;
-use crate::ivr::flow::{Expects, MenuAnswer};
+use crate::ivr::flow::secure_dtmf::SecureDtmfPrompt;
+use crate::ivr::flow::{ExpectedInput, MenuAnswer};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::site::SecretSpec;
-use crate::state::command::Refusal;
+use crate::site::SecureDtmfSpec;
+use crate::state::command::Rejection;
 use crate::state::{Deadline, State};
 use crate::time::TimeMs;
 
-impl Step for SecureDtmf {
+impl StageHandler for SecureDtmf {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Held
     }
@@ -40,41 +40,41 @@ impl Step for SecureDtmf {
             None if leg.id == self.types => Audio::MenuPrompt(self.sound, prompt),
             None => music(),
             Some(_) if leg.id == self.types => Audio::Silence,
-            Some(SecretOutcome::Valid) => Audio::Tone(Confirmation::Done),
-            Some(_) => Audio::Tone(Confirmation::Refused),
+            Some(SecureDtmfOutcome::Valid) => Audio::Tone(ConfirmationTone::Done),
+            Some(_) => Audio::Tone(ConfirmationTone::Refused),
         }
     }
 
-    fn survives_takeover(&self, call: &CallRow) -> bool {
+    fn survives_failover(&self, call: &CallRow) -> bool {
         call.leg(self.far).is_some_and(LegRow::is_resumable)
     }
 
     fn missing_party(&self, call: &CallRow) -> Option<&'static str> {
-        let here = call.apart().filter(|leg| leg.is_live()).count();
+        let here = call.secure_dtmf_legs().filter(|leg| leg.is_live()).count();
         (here < 2).then_some("party of the talk")
     }
 
-    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
         None
     }
 
-    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_leg_ended(&self, state: &mut State, call: CallId, leg: &LegRow) {
         let row = state.calls.get(&call);
         if row.is_some_and(|row| self.is_party(row, leg.id)) {
-            state.talk_on(call);
-            state.leaves_talk(call, leg);
+            state.end_secure_dtmf(call);
+            state.bridged_leg_ended(call, leg);
         }
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         if self.outcome.is_some() && self.until <= state.meta.now {
-            state.talk_on(call);
+            state.end_secure_dtmf(call);
         }
     }
 
-    fn played(&self, state: &mut State, call: CallId) {
+    fn on_playback_finished(&self, state: &mut State, call: CallId) {
         if self.outcome.is_some() {
-            state.talk_on(call);
+            state.end_secure_dtmf(call);
         }
     }
 }
@@ -85,7 +85,7 @@ impl SecureDtmf {
     }
 
     /// How long the exchange waits for a key behind the question, ms. `None` once there is a result.
-    pub(crate) fn awaits(&self) -> Option<u64> {
+    pub(crate) fn digit_timeout_ms(&self) -> Option<u64> {
         self.outcome.is_none().then_some(self.wait_ms)
     }
 }
@@ -99,50 +99,52 @@ impl CallRow {
     }
 
     /// The two whose talk goes on as soon as one of them has typed secret digits.
-    pub fn apart(&self) -> impl Iterator<Item = &LegRow> {
+    pub fn secure_dtmf_legs(&self) -> impl Iterator<Item = &LegRow> {
         let far = self.confiding().map(|confiding| confiding.far);
         let first = self.caller().filter(|_| far.is_some());
         first.into_iter().chain(far.and_then(|far| self.leg(far)))
     }
 
     /// The leg of the party that has asked for secret digits, while the other one types them.
-    pub fn awaits_secret(&self) -> Option<LegId> {
+    pub fn secure_dtmf_requester(&self) -> Option<LegId> {
         let confiding = self.confiding()?;
-        let mut both = self.apart().map(|leg| leg.id);
+        let mut both = self.secure_dtmf_legs().map(|leg| leg.id);
         both.find(|leg| *leg != confiding.types)
     }
 
     /// The secret digits that a party types now, by their name in the site.
-    pub fn secret_typed(&self) -> Option<&str> {
+    pub fn secure_dtmf_name(&self) -> Option<&str> {
         let confiding = self.confiding()?;
         let is_typed = confiding.outcome.is_none();
         is_typed.then_some(confiding.secret.as_str())
     }
 
     /// The leg whose keys answer the present prompt: that of the caller, or of a party that types secret digits.
-    pub fn prompted(&self) -> Option<LegId> {
+    pub fn prompted_leg(&self) -> Option<LegId> {
         let types = self.confiding().map(|confiding| confiding.types);
         types.or_else(|| self.caller().map(|first| first.id))
     }
 }
 
 impl State {
-    fn secret_spec(&self, call: &CallRow, name: &str) -> Option<&SecretSpec> {
+    fn secret_spec(&self, call: &CallRow, name: &str) -> Option<&SecureDtmfSpec> {
         self.site(&call.tenant)?.workplace.secrets.get(name)
     }
 
     /// The secret digits that a party of a talk types now. `None` if none does.
-    pub(crate) fn secret_expected(&self, call: &CallRow) -> Option<Expects> {
+    pub(crate) fn expected_secure_dtmf(&self, call: &CallRow) -> Option<ExpectedInput> {
         let confiding = call.confiding()?;
         let Some(spec) = self.secret_spec(call, &confiding.secret) else {
-            return Some(Expects::Outdated);
+            return Some(ExpectedInput::Outdated);
         };
-        let party = call.leg(confiding.types).map(|leg| self.party(call, leg));
-        let number = party.and_then(known_number);
+        let party = call
+            .leg(confiding.types)
+            .map(|leg| self.party_at(call, leg));
+        let number = party.and_then(lookup_number);
         let customer = call.customer.as_ref().map(ToString::to_string);
         let values = [(CALLER, number), (CUSTOMER, customer)].into_iter();
         let values = values.filter_map(|(name, value)| Some((name.to_owned(), value?)));
-        Some(Expects::Secret(SecretAsked {
+        Some(ExpectedInput::Secret(SecureDtmfPrompt {
             check: spec.check.clone(),
             values: values.collect(),
             wants_values: false,
@@ -150,8 +152,8 @@ impl State {
     }
 
     /// True if the far end of a leg can ask the party with whom it talks for secret digits: somebody of the house.
-    pub fn may_ask_for_secret(&self, call: &CallRow, leg: LegId) -> bool {
-        let is_talk = matches!(call.stage, Stage::Bridged(_)) && call.introducing().is_none();
+    pub fn can_request_secure_dtmf(&self, call: &CallRow, leg: LegId) -> bool {
+        let is_talk = matches!(call.stage, Stage::Bridged(_)) && call.whisper_leg().is_none();
         let is_ours = call.leg(leg).is_some_and(|leg| match &leg.role {
             LegRole::Caller => call.from.extension.is_some(),
             LegRole::Extension(_) | LegRole::Agent(_) => true,
@@ -160,25 +162,25 @@ impl State {
         // A hold by command ends by itself, and one of a phone only there.
         let is_open = |one: &LegRow| !one.held || one.held_here && one.id == leg;
         let talks = |one: &LegRow| one.answered_at.is_some() && is_open(one);
-        let has_other = call.peers(leg).count() == 1 && call.talking().all(talks);
+        let has_other = call.peers(leg).count() == 1 && call.connected_legs().all(talks);
         is_talk && is_ours && has_other && call.emergency.is_none()
     }
 
     /// The codes with which the phone of a leg asks for secret digits now, or takes the question back.
-    pub(crate) fn secret_codes(&self, call: &CallRow, leg: LegId) -> Vec<String> {
+    pub(crate) fn secure_dtmf_codes(&self, call: &CallRow, leg: LegId) -> Vec<String> {
         let Some(site) = self.site(&call.tenant) else {
             return Vec::new();
         };
         let secrets = site.workplace.secrets.iter();
         let secrets = secrets.filter(|(_, spec)| !spec.code.is_empty());
         let asked = call.confiding().filter(|one| one.outcome.is_none());
-        let codes = |(_, spec): (&String, &SecretSpec)| spec.code.clone();
-        if let Some(asked) = asked.filter(|_| call.awaits_secret() == Some(leg)) {
+        let codes = |(_, spec): (&String, &SecureDtmfSpec)| spec.code.clone();
+        if let Some(asked) = asked.filter(|_| call.secure_dtmf_requester() == Some(leg)) {
             let own = secrets.filter(|(name, _)| **name == asked.secret);
             return own.map(codes).collect();
         }
         let mut secrets = secrets.peekable();
-        if secrets.peek().is_none() || !self.may_ask_for_secret(call, leg) {
+        if secrets.peek().is_none() || !self.can_request_secure_dtmf(call, leg) {
             return Vec::new();
         }
         secrets.map(codes).collect()
@@ -186,10 +188,10 @@ impl State {
 
     /// A phone has dialled a code in a talk. If it belongs to secret digits, the other party is asked for them, or
     /// the question is taken back.
-    pub(crate) fn secret_dialled(&mut self, id: CallId, leg: LegId, code: &str) {
+    pub(crate) fn handle_secure_dtmf_code(&mut self, id: CallId, leg: LegId, code: &str) {
         let call = self.calls.get(&id);
-        if call.is_some_and(|call| call.awaits_secret() == Some(leg)) {
-            return self.talk_on(id);
+        if call.is_some_and(|call| call.secure_dtmf_requester() == Some(leg)) {
+            return self.end_secure_dtmf(id);
         }
         let site = call.and_then(|call| self.site(&call.tenant));
         let mut secrets = site.into_iter().flat_map(|site| &site.workplace.secrets);
@@ -201,18 +203,22 @@ impl State {
 
     /// An agent asks for secret digits by command; without one, the called party does rather than the caller.
     /// Without a name, the only ones of the site are meant.
-    pub(crate) fn secret_by_command(
+    pub(crate) fn secure_dtmf_by_command(
         &mut self,
         tenant: &TenantId,
         id: CallId,
         (name, agent): (Option<String>, Option<&AgentId>),
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (call, row) = self.call_and_agent(tenant, id, agent)?;
         let is_meant = |leg: &&LegRow| {
-            let is_own = row.is_none_or(|row| self.is_at(call, leg, row));
-            is_own && self.may_ask_for_secret(call, leg.id)
+            let is_own = row.is_none_or(|row| self.is_agent_leg(call, leg, row));
+            is_own && self.can_request_secure_dtmf(call, leg.id)
         };
-        let asks = call.talking().filter(is_meant).last().map(|leg| leg.id);
+        let asks = call
+            .connected_legs()
+            .filter(is_meant)
+            .last()
+            .map(|leg| leg.id);
         let site = self.site(tenant);
         let known: Vec<&String> = site.map_or_else(Vec::new, |site| {
             let names = site.workplace.secrets.keys();
@@ -220,20 +226,20 @@ impl State {
         });
         let name = match (name, known.as_slice()) {
             (Some(name), _) if known.contains(&&name) => name,
-            (Some(name), _) => return Err(Refusal::NotFound(format!("secret {name}"))),
+            (Some(name), _) => return Err(Rejection::NotFound(format!("secret {name}"))),
             (None, [only]) => (*only).clone(),
             (None, []) => {
                 let what = "the site asks for no secret digits; add [[secret]]";
-                return Err(Refusal::Conflict(what.to_owned()));
+                return Err(Rejection::Conflict(what.to_owned()));
             }
             (None, several) => {
                 let names: Vec<&str> = several.iter().map(|name| name.as_str()).collect();
                 let what = format!("say which secret digits: {}", names.join(", "));
-                return Err(Refusal::Conflict(what));
+                return Err(Rejection::Conflict(what));
             }
         };
         let asks = asks.ok_or_else(|| {
-            Refusal::Conflict(format!(
+            Rejection::Conflict(format!(
                 "nobody talks in {id} who can ask for secret digits"
             ))
         })?;
@@ -243,20 +249,23 @@ impl State {
 
     fn ask_for_secret(&mut self, id: CallId, leg: LegId, name: String) {
         let call = self.calls.get(&id);
-        let call = call.filter(|call| self.may_ask_for_secret(call, leg));
+        let call = call.filter(|call| self.can_request_secure_dtmf(call, leg));
         let asked = call.and_then(|call| {
             let spec = self.secret_spec(call, &name)?;
             let types = call.peers(leg).next()?.id;
             // If there is never a result, the record says at least that somebody has asked.
-            let entry =
-                self.secret_entry(call, (Some(leg), name.as_str()), SecretOutcome::Unfinished);
+            let entry = self.secret_entry(
+                call,
+                (Some(leg), name.as_str()),
+                SecureDtmfOutcome::Unfinished,
+            );
             Some((types, spec.sound, spec.wait_ms, entry))
         });
         let Some((types, sound, wait_ms, entry)) = asked else {
             return;
         };
-        self.add_nobody(id);
-        self.end_own_hold(id, leg);
+        self.cancel_conference_invites(id);
+        self.release_command_hold(id, leg);
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
@@ -274,12 +283,12 @@ impl State {
             outcome: None,
             until: TimeMs::default(),
         });
-        call.summary.note_secret(entry);
+        call.summary.record_secure_dtmf(entry);
         self.event("call.secret_asked", id, [("secret", Value::from(name))]);
     }
 
     /// A party has typed secret digits, or nothing. False if none was asked for them.
-    pub(crate) fn secret_given(
+    pub(crate) fn handle_secure_dtmf_input(
         &mut self,
         id: CallId,
         (leg, prompt): (LegId, u32),
@@ -294,16 +303,19 @@ impl State {
             return true;
         }
         let outcome = match answer {
-            MenuAnswer::Code { is_right: true } | MenuAnswer::Found(_) => SecretOutcome::Valid,
-            MenuAnswer::Unchecked => SecretOutcome::Unchecked,
-            MenuAnswer::Silence => SecretOutcome::Missing,
+            MenuAnswer::Code { is_right: true } | MenuAnswer::Found(_) => SecureDtmfOutcome::Valid,
+            MenuAnswer::Unchecked => SecureDtmfOutcome::Unchecked,
+            MenuAnswer::Silence => SecureDtmfOutcome::Missing,
             MenuAnswer::Code { is_right: false }
             | MenuAnswer::Key(_)
             | MenuAnswer::Digits(_)
-            | MenuAnswer::Unknown => SecretOutcome::Invalid,
+            | MenuAnswer::Unknown => SecureDtmfOutcome::Invalid,
         };
         // Nobody can say more about unchecked digits if they are typed again.
-        let is_asked_again = matches!(outcome, SecretOutcome::Missing | SecretOutcome::Invalid);
+        let is_asked_again = matches!(
+            outcome,
+            SecureDtmfOutcome::Missing | SecureDtmfOutcome::Invalid
+        );
         let spec = self.secret_spec(call, &confiding.secret);
         let tries = spec.map_or(0, |spec| spec.tries);
         let failed = confiding.failed + 1;
@@ -325,14 +337,14 @@ impl State {
         &self,
         call: &CallRow,
         (asks, name): (Option<LegId>, &str),
-        outcome: SecretOutcome,
-    ) -> GivenSecret {
+        outcome: SecureDtmfOutcome,
+    ) -> SecureDtmfCapture {
         let title = self
             .secret_spec(call, name)
             .map(|spec| spec.title.as_str())
             .filter(|title| !title.is_empty());
         let asks = asks.and_then(|leg| call.leg(leg));
-        GivenSecret {
+        SecureDtmfCapture {
             secret: title.unwrap_or(name).to_owned(),
             outcome,
             agent: asks.and_then(|leg| self.agent_of_leg(call, leg)),
@@ -341,10 +353,13 @@ impl State {
     }
 
     /// It is known whether secret digits were right. The party that has asked for them is told by a tone.
-    fn secret_known(&mut self, id: CallId, outcome: SecretOutcome) {
+    fn secret_known(&mut self, id: CallId, outcome: SecureDtmfOutcome) {
         let until = self.meta.now.plus(limits::SECRET_TOLD_MS);
         let entry = self.calls.get(&id).and_then(|call| {
-            let asked = (call.awaits_secret(), call.confiding()?.secret.as_str());
+            let asked = (
+                call.secure_dtmf_requester(),
+                call.confiding()?.secret.as_str(),
+            );
             Some(self.secret_entry(call, asked, outcome))
         });
         let Some((call, entry)) = self.calls.get_mut(&id).zip(entry) else {
@@ -360,21 +375,21 @@ impl State {
             ("outcome", outcome.as_str().into()),
             ("agent", agent.into()),
         ];
-        call.summary.note_secret(entry);
-        self.at(until, Deadline::Call(id));
+        call.summary.record_secure_dtmf(entry);
+        self.set_deadline(until, Deadline::Call(id));
         self.event("call.secret_given", id, fields);
     }
 
     /// The two hear each other again: secret digits were typed, or nobody waits for them any more.
-    pub(crate) fn talk_on(&mut self, id: CallId) {
+    pub(crate) fn end_secure_dtmf(&mut self, id: CallId) {
         let now = self.meta.now;
         if let Some(call) = self.calls.get_mut(&id)
             && let Stage::SecureDtmf(confiding) = &call.stage
         {
             call.stage = Stage::bridged(confiding.far);
             // A phone may have begun to hold meanwhile.
-            call.note_hold(now);
-            self.limit_hold(id);
+            call.update_hold_time(now);
+            self.arm_hold_timeout(id);
         }
     }
 }

@@ -5,17 +5,17 @@
 //! that; a mailbox gets the message once the caller has left the step, and not before.
 
 use crate::call::CallRow;
-use crate::call::stage::{Ivr, Speaking, SpokenAnswer, Stage};
+use crate::call::stage::{Ivr, SpokenAnswer, Stage, VoiceCapture};
 use crate::ids::{CallId, HoursName, RecordingId};
-use crate::ivr::flow::record::{Take, Taken};
-use crate::ivr::flow::{Next, ScriptRun};
+use crate::ivr::flow::record::{RecordPhase, RecordResult};
+use crate::ivr::flow::{IvrAction, ScriptRun};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::recording::RecordingRow;
 use crate::site::{RecordStep, RecordingOwner};
 use crate::state::{Deadline, State};
 use crate::time::TimeMs;
-use crate::voicemail::mailbox::{MessageRow, Spoken};
+use crate::voicemail::mailbox::{CallerRecording, VoicemailRow};
 
 impl SpokenAnswer {
     /// The recording.
@@ -24,7 +24,7 @@ impl SpokenAnswer {
     }
 
     /// True if the caller has answered this step.
-    pub(crate) fn answers(&self, step: &RecordStep) -> bool {
+    pub(crate) fn is_for_step(&self, step: &RecordStep) -> bool {
         self.into == step.into && self.owner == step.owner
     }
 
@@ -53,8 +53,8 @@ impl SpokenAnswer {
 
 impl Ivr {
     /// The words that the caller speaks now, or has spoken while two nodes do not have them yet.
-    pub(crate) fn speaking(&self) -> Option<&Speaking> {
-        let speaks = matches!(self.run.take, Take::Speaks | Take::Saves);
+    pub(crate) fn voice_capture(&self) -> Option<&VoiceCapture> {
+        let speaks = matches!(self.run.take, RecordPhase::Speaks | RecordPhase::Saves);
         let spoken = self.spoken.as_ref().filter(|_| speaks);
         spoken.map(|spoken| &spoken.speaking)
     }
@@ -62,8 +62,8 @@ impl Ivr {
 
 impl CallRow {
     /// The silence that ends what the caller speaks into a mailbox or flow, ms.
-    pub(crate) fn ending_silence_ms(&self) -> u64 {
-        let spoken = self.guided().and_then(|guided| guided.spoken.as_ref());
+    pub(crate) fn silence_timeout_ms(&self) -> u64 {
+        let spoken = self.ivr().and_then(|guided| guided.spoken.as_ref());
         spoken.map_or(limits::MESSAGE_SILENCE_MS, |spoken| spoken.silence_ms)
     }
 }
@@ -71,65 +71,70 @@ impl CallRow {
 impl State {
     /// The caller has gone on in a flow: begins or ends the recording of a step, if that is due. Returns
     /// how the caller goes on, which is another way if there is nothing to record.
-    pub(crate) fn follow_words(
+    pub(crate) fn sync_record_step(
         &mut self,
         id: CallId,
         mut run: ScriptRun,
-        next: Next,
-    ) -> (ScriptRun, Next, Option<SpokenAnswer>) {
-        let before = self.take_words(id);
-        let stays = matches!(next, Next::Hears | Next::Speaks);
-        let take = if stays { run.take } else { Take::Asked };
+        next: IvrAction,
+    ) -> (ScriptRun, IvrAction, Option<SpokenAnswer>) {
+        let before = self.take_spoken_answer(id);
+        let stays = matches!(next, IvrAction::Hears | IvrAction::Speaks);
+        let take = if stays { run.take } else { RecordPhase::Asked };
         let taken = match (take, before) {
-            (Take::Asked, before) => {
+            (RecordPhase::Asked, before) => {
                 if let Some(spoken) = before {
                     self.keep_words(id, spoken);
                 }
                 return (run, next, None);
             }
             // Another key than # was pressed.
-            (Take::Speaks, Some(spoken)) if !spoken.speaking.is_done => {
+            (RecordPhase::Speaks, Some(spoken)) if !spoken.speaking.is_done => {
                 return (run, next, Some(spoken));
             }
-            (Take::Speaks, before) => {
+            (RecordPhase::Speaks, before) => {
                 if let Some(spoken) = before {
-                    self.drop_words(&spoken);
+                    self.discard_spoken_answer(&spoken);
                     run.values.remove(&spoken.into);
                 }
                 match self.begin_words(id, &run) {
                     Some(spoken) => return (run, next, Some(spoken)),
-                    None => Taken::NoRoom,
+                    None => RecordResult::NoRoom,
                 }
             }
-            (Take::Saves, before) => {
+            (RecordPhase::Saves, before) => {
                 match before.and_then(|spoken| self.finish_words(id, spoken)) {
                     Some(spoken) => return (run, next, Some(spoken)),
-                    None => Taken::Nothing,
+                    None => RecordResult::Nothing,
                 }
             }
-            (Take::Chooses | Take::Hears, before) => return (run, next, before),
+            (RecordPhase::Chooses | RecordPhase::Hears, before) => return (run, next, before),
         };
-        let next = self.after_words(id, &mut run, taken);
+        let next = self.finish_record_step(id, &mut run, taken);
         (run, next, None)
     }
 
     /// The next thing for a caller whose words have come to their end.
-    pub(crate) fn after_words(&self, id: CallId, run: &mut ScriptRun, taken: Taken) -> Next {
+    pub(crate) fn finish_record_step(
+        &self,
+        id: CallId,
+        run: &mut ScriptRun,
+        taken: RecordResult,
+    ) -> IvrAction {
         let tenant = self.calls.get(&id).map(|call| call.tenant.clone());
         let found = tenant.and_then(|tenant| Some((self.site(&tenant)?, tenant)));
         let Some((site, tenant)) = found else {
-            return Next::Gone;
+            return IvrAction::Gone;
         };
         let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
         if run.canaries.is_empty() {
             run.canaries = self.canary_choices(id);
         }
-        run.taken(site, &is_open, taken).next
+        run.finish_recording(site, &is_open, taken).next
     }
 
     /// Takes the words of a caller out of the row.
-    pub(crate) fn take_words(&mut self, id: CallId) -> Option<SpokenAnswer> {
-        self.calls.get(&id)?.guided()?.spoken.as_ref()?;
+    pub(crate) fn take_spoken_answer(&mut self, id: CallId) -> Option<SpokenAnswer> {
+        self.calls.get(&id)?.ivr()?.spoken.as_ref()?;
         match &mut self.calls.get_mut(&id)?.stage {
             Stage::Ivr(guided) => guided.spoken.take(),
             _ => None,
@@ -139,7 +144,7 @@ impl State {
     /// True while there is room for what the caller is about to say.
     fn takes_words_of(&self, id: CallId, step: &RecordStep) -> bool {
         let call = self.calls.get(&id);
-        let is_proven = call.is_some_and(|call| self.served(call).is_proven());
+        let is_proven = call.is_some_and(|call| self.served_party(call).is_authenticated());
         let percent = if is_proven {
             100
         } else {
@@ -149,7 +154,7 @@ impl State {
         has_room
             && self.can_store_audio()
             && match &step.owner {
-                Some(RecordingOwner::Mailbox(mailbox)) => self.takes_message_of(id, mailbox),
+                Some(RecordingOwner::Mailbox(mailbox)) => self.accepts_voicemail_from(id, mailbox),
                 Some(RecordingOwner::Queue(_)) | None => true,
             }
     }
@@ -158,17 +163,17 @@ impl State {
     fn begin_words(&mut self, id: CallId, run: &ScriptRun) -> Option<SpokenAnswer> {
         let tenant = self.calls.get(&id)?.tenant.clone();
         let site = self.site(&tenant).cloned()?;
-        let step = run.records(&site)?;
+        let step = run.record_step(&site)?;
         if !self.takes_words_of(id, step) {
             return None;
         }
-        let (now, recording) = (self.meta.now, RecordingId(self.mint()));
+        let (now, recording) = (self.meta.now, RecordingId(self.mint_id()));
         let until = now.plus(step.longest_ms);
         let spoken = SpokenAnswer {
             into: step.into.clone(),
             owner: step.owner.clone(),
-            speaking: Speaking {
-                spoken: Spoken {
+            speaking: VoiceCapture {
+                spoken: CallerRecording {
                     recording,
                     since: now,
                 },
@@ -181,7 +186,7 @@ impl State {
         self.meta.spoken_ms = self.meta.spoken_ms.saturating_add(spoken.room_ms);
         let row = spoken.row(self.calls.get(&id)?, None);
         self.batch.recordings.push(row);
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
         Some(spoken)
     }
 
@@ -194,15 +199,15 @@ impl State {
         let now = self.meta.now;
         let lasts_ms = now.since(spoken.speaking.spoken.since);
         if lasts_ms < limits::SPOKEN_MS_MIN {
-            self.drop_words(&spoken);
+            self.discard_spoken_answer(&spoken);
             return None;
         }
-        self.free_words(spoken.room_ms);
+        self.release_flow_recording_quota(spoken.room_ms);
         self.meta.spoken_ms = self.meta.spoken_ms.saturating_add(lasts_ms);
         let until = now.plus(limits::MESSAGE_SAVED_MS);
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
         let spoken = SpokenAnswer {
-            speaking: Speaking {
+            speaking: VoiceCapture {
                 is_done: true,
                 until,
                 ..spoken.speaking
@@ -215,15 +220,15 @@ impl State {
         Some(spoken)
     }
 
-    pub(crate) fn drop_words(&mut self, spoken: &SpokenAnswer) {
+    pub(crate) fn discard_spoken_answer(&mut self, spoken: &SpokenAnswer) {
         self.batch.unrecorded.push(spoken.recording());
-        self.free_words(spoken.room_ms);
+        self.release_flow_recording_quota(spoken.room_ms);
     }
 
     /// The call ends while the caller is at a step that records. The words are kept as far as they were
     /// spoken.
-    pub(crate) fn stop_words(&mut self, id: CallId) {
-        if let Some(spoken) = self.take_words(id) {
+    pub(crate) fn stop_spoken_answer(&mut self, id: CallId) {
+        if let Some(spoken) = self.take_spoken_answer(id) {
             self.keep_words(id, spoken);
         }
     }
@@ -243,19 +248,19 @@ impl State {
             let answers = &mut survey.answers;
             answers.insert(spoken.into.clone(), recording.to_string());
         }
-        self.keep_spoken_response(id, &spoken.into, recording.to_string());
-        self.note_choice(id, recording.to_string());
+        self.store_spoken_response(id, &spoken.into, recording.to_string());
+        self.record_menu_choice(id, recording.to_string());
         let (Some(RecordingOwner::Mailbox(mailbox)), Some(call)) =
             (&spoken.owner, self.calls.get(&id))
         else {
             return;
         };
         let since = spoken.speaking.spoken.since;
-        let message = MessageRow {
+        let message = VoicemailRow {
             id: recording,
             tenant: call.tenant.clone(),
             mailbox: mailbox.clone(),
-            from: self.served(call),
+            from: self.served_party(call),
             to: call.to.clone(),
             customer: call.customer.clone(),
             call: id,
@@ -267,13 +272,13 @@ impl State {
             is_lost: false,
             removal: None,
         };
-        if self.put_message(message) {
-            self.free_words(spoken.room_ms);
+        if self.store_voicemail(message) {
+            self.release_flow_recording_quota(spoken.room_ms);
         }
     }
 
     /// Notes the keys that a caller has chosen, or what was spoken, for the record and as an event.
-    pub(crate) fn note_choice(&mut self, id: CallId, keys: String) {
+    pub(crate) fn record_menu_choice(&mut self, id: CallId, keys: String) {
         let call = self.calls.get_mut(&id);
         let Some(last) = call.and_then(|call| call.menus.last_mut()) else {
             return;

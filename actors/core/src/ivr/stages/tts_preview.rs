@@ -3,10 +3,10 @@
 use crate::call::CallRow;
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::TtsPreview;
-use crate::call::stages::playback::Announces;
+use crate::call::stages::playback::PlaybackStage;
 
-impl Announces for TtsPreview {
-    fn sound(&self, _call: &CallRow, _observed: &CallObserved) -> Audio {
+impl PlaybackStage for TtsPreview {
+    fn playback_audio(&self, _call: &CallRow, _observed: &CallObserved) -> Audio {
         Audio::Text(self.text.clone(), 0)
     }
 }

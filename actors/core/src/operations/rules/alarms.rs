@@ -3,35 +3,35 @@
 use crate::ids::NodeId;
 use crate::limits;
 use crate::operations::alarm::AcknowledgementRow;
-use crate::operations::condition::Condition;
+use crate::operations::condition::NodeAlarm;
 use crate::operations::event::Value;
 use crate::operations::quarantine::QUARANTINE_ALARM;
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 
 impl State {
     /// A node has reported its conditions. A condition that it reported before keeps its time.
-    pub(crate) fn conditions_told(
+    pub(crate) fn node_alarms_reported(
         &mut self,
         id: NodeId,
         incarnation: u64,
-        told: Vec<Condition>,
+        told: Vec<NodeAlarm>,
     ) -> Reply {
         let now = self.meta.now;
         let Some(node) = self.nodes.get(&id) else {
-            return Reply::Refused(Refusal::NotFound(id.to_string()));
+            return Reply::Refused(Rejection::NotFound(id.to_string()));
         };
         if !node.up || node.incarnation != incarnation {
-            return Reply::Refused(Refusal::Stale);
+            return Reply::Refused(Rejection::Stale);
         }
         let before = node.conditions.clone();
-        let mut after: Vec<Condition> = Vec::new();
+        let mut after: Vec<NodeAlarm> = Vec::new();
         for one in told.into_iter().take(limits::CONDITIONS_MAX) {
-            let mut one = one.bounded();
-            if after.iter().any(|known| known.is_same(&one)) {
+            let mut one = one.truncated();
+            if after.iter().any(|known| known.has_same_key(&one)) {
                 continue;
             }
-            let known = before.iter().find(|known| known.is_same(&one));
+            let known = before.iter().find(|known| known.has_same_key(&one));
             one.since = known.map_or(now, |known| known.since);
             after.push(one);
         }
@@ -41,12 +41,13 @@ impl State {
         if let Some(node) = self.nodes.get_mut(&id) {
             node.conditions.clone_from(&after);
         }
-        let is_in = |list: &[Condition], one: &Condition| list.iter().any(|it| it.is_same(one));
+        let is_in =
+            |list: &[NodeAlarm], one: &NodeAlarm| list.iter().any(|it| it.has_same_key(one));
         let reports_severity = self.has_level(2);
-        let is_known = |one: &Condition| {
-            before
-                .iter()
-                .any(|it| it.is_same(one) && (it.severity == one.severity || !reports_severity))
+        let is_known = |one: &NodeAlarm| {
+            before.iter().any(|it| {
+                it.has_same_key(one) && (it.severity == one.severity || !reports_severity)
+            })
         };
         for one in after.iter().filter(|one| !is_known(one)) {
             self.condition_event("alarm.raised", id, one);
@@ -61,10 +62,10 @@ impl State {
     pub(crate) fn change_alarms(
         &mut self,
         node: NodeId,
-        raised: Vec<Condition>,
+        raised: Vec<NodeAlarm>,
         cleared: &[(String, String)],
     ) -> Reply {
-        for alarm in raised.into_iter().map(Condition::bounded) {
+        for alarm in raised.into_iter().map(NodeAlarm::truncated) {
             let known = self.alarms.get(&(alarm.code.clone(), alarm.key.clone()));
             if known.is_none_or(|known| known.severity != alarm.severity) {
                 self.condition_event("alarm.raised", node, &alarm);
@@ -93,7 +94,7 @@ impl State {
         Reply::Done
     }
 
-    fn condition_event(&mut self, kind: &str, id: NodeId, one: &Condition) {
+    fn condition_event(&mut self, kind: &str, id: NodeId, one: &NodeAlarm) {
         let fields = [
             ("code", Value::from(one.code.clone())),
             ("severity", one.severity.as_str().to_owned().into()),

@@ -1,12 +1,12 @@
 //! Rules of the dead-letter list: rejection and resending.
 
-use crate::call::cdr::record_of;
+use crate::call::cdr::read_cdr;
 use crate::ids::TenantId;
 use crate::operations::dead_letter::{DEAD_LETTERS_MAX, DeadLetterChange, DeadLetterRow, Delivery};
 use crate::ports::Rows;
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
-use crate::state::engine::store::cut;
+use crate::state::command::{Rejection, Reply};
+use crate::state::engine::store::truncate_for_audit;
 
 impl State {
     pub(crate) fn change_dead_letters(
@@ -16,7 +16,7 @@ impl State {
     ) -> Reply {
         match change {
             DeadLetterChange::Rejected(tenant, delivery, reason) => {
-                return self.add_dead_letter(tenant, *delivery, cut(reason));
+                return self.add_dead_letter(tenant, *delivery, truncate_for_audit(reason));
             }
             DeadLetterChange::Resend(ids) => ids
                 .into_iter()
@@ -37,9 +37,11 @@ impl State {
             .find(|row| row.delivery == delivery)
             .map(|row| (row.id, row.at));
         if known.is_none() && listed.count() >= DEAD_LETTERS_MAX {
-            return Reply::Refused(Refusal::Conflict("its dead-letter list is full".to_owned()));
+            return Reply::Refused(Rejection::Conflict(
+                "its dead-letter list is full".to_owned(),
+            ));
         }
-        let (id, at) = known.unwrap_or_else(|| (self.mint(), self.meta.now));
+        let (id, at) = known.unwrap_or_else(|| (self.mint_id(), self.meta.now));
         self.dead_letters.insert(DeadLetterRow {
             id,
             tenant,
@@ -83,7 +85,7 @@ impl State {
             }),
             Delivery::Call { crm, call } => {
                 self.dead_letters.remove(&id);
-                if let Some(cdr) = record_of(&*rows, *call).filter(|cdr| !cdr.is_erased) {
+                if let Some(cdr) = read_cdr(&*rows, *call).filter(|cdr| !cdr.is_erased) {
                     self.queue_crm_write(rows, crm, &cdr);
                 }
             }

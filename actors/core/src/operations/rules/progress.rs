@@ -3,33 +3,33 @@
 use crate::cluster::rules::nodes::RemovalMode;
 use crate::ids::{NodeId, TenantId};
 use crate::operations::event::Value;
-use crate::operations::progress::{Duty, ProgressRow};
+use crate::operations::progress::{ClusterJob, JobCursor};
 use crate::site::Site;
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::state::engine::store::webhook_secret;
 use crate::time::TimeMs;
 
 /// The duties that a site gives the cluster.
-pub(crate) fn duties(site: &Site) -> impl Iterator<Item = Duty> {
-    let reports = site.reports.keys().cloned().map(Duty::Report);
-    let webhooks = site.webhooks.keys().cloned().map(Duty::Webhook);
+pub(crate) fn site_jobs(site: &Site) -> impl Iterator<Item = ClusterJob> {
+    let reports = site.reports.keys().cloned().map(ClusterJob::Report);
+    let webhooks = site.webhooks.keys().cloned().map(ClusterJob::Webhook);
     reports.chain(webhooks)
 }
 
 impl State {
     /// A duty has come further. One that the site does not have any more is refused, and progress never
     /// goes back: the node that reports it may not lead any more.
-    pub(crate) fn duty_done(&mut self, row: ProgressRow) -> Reply {
+    pub(crate) fn advance_job(&mut self, row: JobCursor) -> Reply {
         let site = self.site(&row.tenant);
-        if !site.is_some_and(|site| duties(site).any(|duty| duty == row.duty)) {
-            return Reply::Refused(Refusal::NotFound(format!("duty {}", row.duty)));
+        if !site.is_some_and(|site| site_jobs(site).any(|duty| duty == row.duty)) {
+            return Reply::Refused(Rejection::NotFound(format!("duty {}", row.duty)));
         }
         let before = self.progress.get(&row.key());
         if before.is_some_and(|before| (before.done, before.part) >= (row.done, row.part)) {
             return Reply::Done;
         }
-        if let Duty::Report(name) = &row.duty {
+        if let ClusterJob::Report(name) = &row.duty {
             let fields = [
                 ("until", Value::from(TimeMs(row.done).rfc3339())),
                 ("node", row.node.to_string().into()),
@@ -42,7 +42,12 @@ impl State {
 
     /// A site is put in force. New duties begin now: no report covers the time before, and no event of
     /// the past is sent. The secrets of webhooks leave with them.
-    pub(crate) fn site_duties(&mut self, before: Option<&Site>, site: &Site, leaving: RemovalMode) {
+    pub(crate) fn reconcile_jobs(
+        &mut self,
+        before: Option<&Site>,
+        site: &Site,
+        leaving: RemovalMode,
+    ) {
         let tenant = &site.tenant;
         let left = before.into_iter().flat_map(|before| before.webhooks.keys());
         let left = left.filter(|name| !site.webhooks.contains_key(name));
@@ -51,19 +56,19 @@ impl State {
             self.batch.secrets.push((secret, None));
         }
         let gone = self.progress.keys().filter(|(of, duty)| {
-            let mut all = duties(site);
+            let mut all = site_jobs(site);
             of == tenant && !all.any(|one| one == *duty)
         });
-        let gone: Vec<(TenantId, Duty)> = gone.cloned().collect();
+        let gone: Vec<(TenantId, ClusterJob)> = gone.cloned().collect();
         for key in gone {
             self.progress.remove(&key);
         }
-        for duty in duties(site) {
+        for duty in site_jobs(site) {
             let (done, part) = match &duty {
-                Duty::Report(_) => (self.meta.now.0, 0),
-                Duty::Webhook(_) => (self.meta.index, u32::MAX),
+                ClusterJob::Report(_) => (self.meta.now.0, 0),
+                ClusterJob::Webhook(_) => (self.meta.index, u32::MAX),
             };
-            let row = ProgressRow {
+            let row = JobCursor {
                 tenant: tenant.clone(),
                 duty,
                 done,
@@ -77,9 +82,9 @@ impl State {
     }
 
     /// The cluster was founded from a backup: its log counts anew, and no event from before is sent.
-    pub(crate) fn refounded_duties(&mut self) {
+    pub(crate) fn reset_jobs_after_restore(&mut self) {
         let index = self.meta.index;
-        let sends = |row: &ProgressRow| matches!(row.duty, Duty::Webhook(_));
+        let sends = |row: &JobCursor| matches!(row.duty, ClusterJob::Webhook(_));
         for row in self.progress.iter_mut_if(sends) {
             (row.done, row.part) = (index, u32::MAX);
         }

@@ -6,7 +6,7 @@
 use crate::cluster::rules::nodes::RemovalMode;
 use crate::ids::{Extension, TenantId};
 use crate::operations::removed::{Removal, RemovedContent, RemovedRow};
-use crate::operations::rules::progress::duties;
+use crate::operations::rules::progress::site_jobs;
 use crate::pbx::forwarding::ForwardingRow;
 use crate::ports::Rows;
 use crate::security::access::TokenSpec;
@@ -14,7 +14,7 @@ use crate::security::tenure::{NameHandover, NameKind, Tenures};
 use crate::site::Site;
 use crate::state::engine::store::phone_secret;
 use crate::state::{Deadline, State};
-use crate::voicemail::mailbox::MessageRow;
+use crate::voicemail::mailbox::VoicemailRow;
 
 impl RemovedContent {
     /// True if `site` has every object to which the row belongs.
@@ -26,7 +26,7 @@ impl RemovedContent {
             Self::Phone(row, _) => row.spec.extensions.iter().all(has),
             Self::Token(row) => row.spec.has_owner_in(site),
             Self::User(row) => row.access.has_owner_in(site),
-            Self::Progress(row) => duties(site).any(|duty| duty == row.duty),
+            Self::Progress(row) => site_jobs(site).any(|duty| duty == row.duty),
             Self::Hours(row) => site.hours.contains_key(&row.times.name),
         }
     }
@@ -111,7 +111,7 @@ impl State {
                     .iter()
                     .any(|line| site.extensions.contains_key(line))
             {
-                *secret = self.secret(rows, &(tenant.clone(), phone_secret(row.spec.mac)));
+                *secret = self.sealed_secret(rows, &(tenant.clone(), phone_secret(row.spec.mac)));
             }
             self.retain_row(tenant, removal, content);
         }
@@ -125,8 +125,8 @@ impl State {
         removal: Removal,
     ) {
         let messages: Vec<_> = self
-            .handed_over_messages(tenant, handover)
-            .map(MessageRow::key)
+            .handed_over_voicemails(tenant, handover)
+            .map(VoicemailRow::key)
             .collect();
         for key in messages {
             if let Some(row) = self.messages.get_mut(&key) {
@@ -161,7 +161,7 @@ impl State {
 
     /// Restores what was removed after `version`, to which the site is being rolled back.
     pub(crate) fn restore_removed(&mut self, site: &Site, version: u64) {
-        self.restore_messages(site, version);
+        self.restore_voicemails(site, version);
         let tenures = self.tenures(&site.tenant);
         let returning = self.removed.values().filter(|row| {
             row.tenant == site.tenant
@@ -201,7 +201,7 @@ impl State {
                     return;
                 }
                 if let Some(end) = row.ends_at {
-                    self.at(end, Deadline::Token(row.id));
+                    self.set_deadline(end, Deadline::Token(row.id));
                 }
                 self.event(
                     "token.restored",
@@ -226,7 +226,7 @@ impl State {
     }
 
     /// After a restore the cluster has new keys and a new log, so sealed passwords and positions are void.
-    pub(crate) fn refounded_removed(&mut self) {
+    pub(crate) fn reset_removed_after_restore(&mut self) {
         for id in self.removed.keys().copied().collect::<Vec<_>>() {
             match self.removed.get_mut(&id).map(|row| &mut row.content) {
                 Some(RemovedContent::Phone(row, secret)) => row.is_due |= secret.take().is_some(),

@@ -3,7 +3,7 @@
 use crate::acd::callback::CallbackState;
 use crate::conversation::Medium;
 use crate::ids::CallId;
-use crate::operations::progress::{Duty, ProgressRow};
+use crate::operations::progress::{ClusterJob, JobCursor};
 use crate::operations::restore_hold::{HeldWork, RestoreHold, RestoreHoldChange};
 use crate::state::command::{Command, Reply};
 use crate::state::{FEATURE_LEVEL, State, Wake};
@@ -51,7 +51,7 @@ impl State {
             }
             RestoreHoldChange::DiscardCallbacks => {
                 for id in self.held_callbacks() {
-                    self.take_callback_back(id, None);
+                    self.cancel_callback(id, None);
                 }
                 self.resume_work(&HeldWork::Callbacks);
             }
@@ -76,12 +76,12 @@ impl State {
         for site in &sites {
             let tenant = &site.tenant;
             for name in site.records.campaigns.keys() {
-                let row = self.campaign_row(&(tenant.clone(), name.clone()));
+                let row = self.campaign_row_mut(&(tenant.clone(), name.clone()));
                 let held = HeldWork::Campaign(tenant.clone(), name.clone());
                 if !std::mem::replace(&mut row.is_paused, true) {
                     self.campaign_event("campaign.paused", tenant, name, []);
                     work.insert(held);
-                } else if row.counts.left() > 0 && work.insert(held.clone()) {
+                } else if row.counts.remaining() > 0 && work.insert(held.clone()) {
                     paused.insert(held);
                 }
             }
@@ -135,7 +135,7 @@ impl State {
                 }
             }
             HeldWork::Account(_, id) => {
-                let outbox = crate::conversation::Topic::Outbox(id.clone());
+                let outbox = crate::conversation::WakeTopic::Outbox(id.clone());
                 self.batch.wakes.push(Wake::Conversation(outbox));
             }
             HeldWork::Callbacks => callbacks.into_iter().for_each(|id| self.callback_due(id)),
@@ -159,8 +159,8 @@ impl State {
             self.fax_mail.remove(&id.0);
         }
         let sites = &self.sites;
-        let is_mailed = |row: &ProgressRow| {
-            let (Duty::Report(name), Some(own)) = (&row.duty, sites.get(&row.tenant)) else {
+        let is_mailed = |row: &JobCursor| {
+            let (ClusterJob::Report(name), Some(own)) = (&row.duty, sites.get(&row.tenant)) else {
                 return false;
             };
             own.site

@@ -16,7 +16,7 @@ use crate::scan::scan_all;
 use crate::state::{Deadline, State, decode_row};
 use crate::tables::acd::TASK;
 use crate::tables::{self, Age, AnyTable, RowRef};
-use crate::voicemail::mailbox::MessageRow;
+use crate::voicemail::mailbox::VoicemailRow;
 
 /// The order in which sealed levels hash the deletions. Other tables follow.
 const SEALED_ORDER: &[Table] = &[
@@ -33,12 +33,12 @@ const SEALED_ORDER: &[Table] = &[
 /// The last deleted keys. They save reading over tombstones and change no result, so they differ between nodes and are
 /// not shown with the state.
 #[derive(Default)]
-pub(crate) struct Pruned {
+pub(crate) struct PruneCursors {
     tables: BTreeMap<Table, Vec<u8>>,
     tasks: BTreeMap<TenantId, Vec<u8>>,
 }
 
-impl fmt::Debug for Pruned {
+impl fmt::Debug for PruneCursors {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str("Pruned")
     }
@@ -57,7 +57,7 @@ impl State {
     }
 
     /// Finds the expired rows on disk, and schedules the next sweep.
-    pub(crate) fn find_old(&mut self, rows: &dyn Rows, mut has_backlog: bool) -> Vec<RowRef> {
+    pub(crate) fn find_expired(&mut self, rows: &dyn Rows, mut has_backlog: bool) -> Vec<RowRef> {
         let (mut old, mut next) = (Vec::new(), limits::EVENTS_PRUNE_EVERY_MS);
         for declared in tables::starting_with(SEALED_ORDER) {
             let has_more = declared.is_swept() && self.sweep_table(rows, declared, &mut old);
@@ -72,7 +72,7 @@ impl State {
         if has_backlog {
             next = limits::RECORDS_PRUNE_AGAIN_MS;
         }
-        self.at(self.meta.now.plus(next), Deadline::Events);
+        self.set_deadline(self.meta.now.plus(next), Deadline::Events);
         old
     }
 
@@ -101,7 +101,8 @@ impl State {
                     }
                     if table == Table::HistoryByAge {
                         old.extend(
-                            keys::aged(&key).map(|(.., key)| (Table::History, key.to_vec())),
+                            keys::parse_by_age(&key)
+                                .map(|(.., key)| (Table::History, key.to_vec())),
                         );
                     }
                     self.release_expired(table, &value);
@@ -125,8 +126,10 @@ impl State {
                 let ended_at = self.meta.clock.written_at(Some(cdr.id.0), cdr.ended_at);
                 self.meta.records_deleted_to = self.meta.records_deleted_to.max(ended_at);
             }
-            Table::Recording => self.free_words(decode_row::<RecordingRow>(value)?.spoken_ms()),
-            Table::Message => self.drop_message(&decode_row::<MessageRow>(value)?.key()),
+            Table::Recording => {
+                self.release_flow_recording_quota(decode_row::<RecordingRow>(value)?.spoken_ms())
+            }
+            Table::Message => self.delete_voicemail(&decode_row::<VoicemailRow>(value)?.key()),
             Table::Removed => {
                 if let RemovedContent::User(user) = decode_row::<RemovedRow>(value)?.content {
                     self.batch.secrets.push((user.totp_secret(), None));

@@ -6,31 +6,31 @@ use crate::call::{CallRow, Disposition, LegRole};
 use crate::encoding::decode_row;
 use crate::ids::{AgentId, CallId, CampaignName};
 use crate::limits;
-use crate::outbound::compliance::{ComplianceRow, Fate, compliance_key};
+use crate::outbound::compliance::{ComplianceRow, PredictiveCallStatus, compliance_key};
 use crate::outbound::task::CallTask;
 use crate::ports::{Rows, Table};
 use crate::site::{CampaignSpec, DialerSpec};
-use crate::state::{Of, State};
+use crate::state::{State, TenantKey};
 
 impl CallRow {
     /// How it counts for the abandon limit.
-    pub fn fate(&self) -> Option<Fate> {
+    pub fn pacing_result(&self) -> Option<PredictiveCallStatus> {
         self.task.as_ref()?.fate
     }
 
-    pub(crate) fn campaign_key(&self) -> Option<Of<CampaignName>> {
+    pub(crate) fn campaign_key(&self) -> Option<TenantKey<CampaignName>> {
         Some((self.tenant.clone(), self.task.as_ref()?.campaign.clone()))
     }
 }
 
 impl State {
     /// A campaign's configuration.
-    pub fn campaign_spec(&self, (tenant, name): &Of<CampaignName>) -> Option<&CampaignSpec> {
+    pub fn campaign_spec(&self, (tenant, name): &TenantKey<CampaignName>) -> Option<&CampaignSpec> {
         self.site(tenant)?.campaign(name)
     }
 
     /// How many more surplus calls a campaign may start now.
-    pub fn surplus_allowance(&self, key: &Of<CampaignName>) -> u64 {
+    pub fn surplus_allowance(&self, key: &TenantKey<CampaignName>) -> u64 {
         let (Some(site), Some(spec), Some(row)) = (
             self.site(&key.0),
             self.campaign_spec(key),
@@ -39,7 +39,7 @@ impl State {
             return 0;
         };
         let latest_end = self.meta.now.plus(limits::PERIOD_GUARD_MS);
-        row.dialer.allowance(
+        row.dialer.abandon_budget(
             spec.dialer.abandon_max_percent,
             site.tariff.periods(latest_end).day,
         )
@@ -48,9 +48,9 @@ impl State {
     /// The surplus calls, of any campaign, that may still need one of these agents.
     pub(crate) fn surplus_calls_for<'a>(
         &'a self,
-        agents: &'a [Of<AgentId>],
+        agents: &'a [TenantKey<AgentId>],
     ) -> impl Iterator<Item = &'a CallRow> {
-        let invites = move |key: &Of<CampaignName>, agent: &Of<AgentId>| {
+        let invites = move |key: &TenantKey<CampaignName>, agent: &TenantKey<AgentId>| {
             let own = self
                 .site(&agent.0)
                 .and_then(|site| site.agents.get(&agent.1));
@@ -58,7 +58,7 @@ impl State {
                 .campaign_spec(key)
                 .zip(own)
                 .filter(|_| key.0 == agent.0);
-            both.is_some_and(|(spec, own)| spec.invites(&agent.1, own))
+            both.is_some_and(|(spec, own)| spec.admits_agent(&agent.1, own))
         };
         self.campaigns
             .iter()
@@ -68,21 +68,23 @@ impl State {
             .flat_map(|(_, row)| &row.dialer.surplus)
             .filter_map(|id| self.calls.get(id))
             .filter(|call| {
-                !call.is_over() && (call.fate() == Some(Fate::Ringing) || call.seeks_agent())
+                !call.is_over()
+                    && (call.pacing_result() == Some(PredictiveCallStatus::Ringing)
+                        || call.needs_agent())
             })
     }
 
     /// Sets the fate of a predictive campaign's call. Other calls have none.
-    pub(crate) fn set_fate(&mut self, id: CallId, fate: Fate) {
+    pub(crate) fn set_pacing_result(&mut self, id: CallId, fate: PredictiveCallStatus) {
         if let Some(task) = self.calls.get_mut(&id).and_then(|call| call.task.as_mut()) {
             task.fate = task.fate.and(Some(fate));
         }
     }
 
     /// Registers a new call of a predictive campaign, and starts a new period if one is due.
-    pub(crate) fn count_dial(&mut self, key: &Of<CampaignName>, id: CallId, today: u32) {
+    pub(crate) fn count_dial(&mut self, key: &TenantKey<CampaignName>, id: CallId, today: u32) {
         let is_surplus = self.calls.get(&id).is_some_and(CallRow::is_unattended);
-        let dialer = &mut self.campaign_row(key).dialer;
+        let dialer = &mut self.campaign_row_mut(key).dialer;
         // A change of the site's time zone must not reopen the previous period.
         let day = today.max(dialer.period);
         (dialer.answered, dialer.abandoned) = dialer.counts_on(day);
@@ -91,9 +93,9 @@ impl State {
         dialer.surplus.extend(is_surplus.then_some(id));
         if let Some(task) = self.calls.get_mut(&id).and_then(|call| call.task.as_mut()) {
             task.fate = Some(if is_surplus {
-                Fate::Ringing
+                PredictiveCallStatus::Ringing
             } else {
-                Fate::Reserved
+                PredictiveCallStatus::Reserved
             });
             task.day = day;
         }
@@ -113,7 +115,7 @@ impl State {
         let limit = self
             .campaign_spec(&key)
             .map(|spec| spec.dialer.abandon_max_percent);
-        let dialer = &mut self.campaign_row(&key).dialer;
+        let dialer = &mut self.campaign_row_mut(&key).dialer;
         dialer.surplus.remove(&cdr.call);
         let callees = || {
             cdr.legs
@@ -129,21 +131,31 @@ impl State {
         let is_lost = cdr.disposition == Disposition::NodeLost;
         let is_interrupted = !has_talked && (is_lost || callees().any(|leg| leg.late));
         let is_abandoned = match fate {
-            Fate::Reserved | Fate::Machine | Fate::Connected => false,
-            Fate::Ringing => is_lost || answered_at.is_some(),
-            Fate::Waiting | Fate::Abandoned => true,
+            PredictiveCallStatus::Reserved
+            | PredictiveCallStatus::Machine
+            | PredictiveCallStatus::Connected => false,
+            PredictiveCallStatus::Ringing => is_lost || answered_at.is_some(),
+            PredictiveCallStatus::Waiting | PredictiveCallStatus::Abandoned => true,
         };
         // An answered surplus call was sampled at its answer.
-        if matches!(fate, Fate::Reserved | Fate::Ringing | Fate::Machine) && !is_lost {
+        if matches!(
+            fate,
+            PredictiveCallStatus::Reserved
+                | PredictiveCallStatus::Ringing
+                | PredictiveCallStatus::Machine
+        ) && !is_lost
+        {
             dialer.profile.add_ring(
                 answered_at.unwrap_or(cdr.ended_at).since(dialled_at),
                 has_talked,
             );
         }
         if has_talked {
-            dialer
-                .profile
-                .add_talk(cdr.talks().next().map_or(cdr.talk_ms, |talk| talk.talk_ms));
+            dialer.profile.add_talk(
+                cdr.transferred_talks()
+                    .next()
+                    .map_or(cdr.talk_ms, |talk| talk.talk_ms),
+            );
         }
         let day_key = compliance_key(&key, own.day);
         let stored: Option<ComplianceRow> = rows
@@ -157,9 +169,9 @@ impl State {
             dialled: 1,
             answered: u64::from(has_talked || is_abandoned),
             abandoned: u64::from(is_abandoned),
-            messages: u64::from(fate == Fate::Abandoned),
+            messages: u64::from(fate == PredictiveCallStatus::Abandoned),
             interrupted: u64::from(is_interrupted),
-            machines: u64::from(fate == Fate::Machine),
+            machines: u64::from(fate == PredictiveCallStatus::Machine),
         };
         if call.period == dialer.period {
             dialer.answered += call.answered;

@@ -1,14 +1,14 @@
 //! Whether a campaign has room for another task: media CPU, lines, the outbox and its rate.
 
 use crate::acd::stages::callback_dial::Anchor;
-use crate::conversation::Status;
+use crate::conversation::MessageStatus;
 use crate::ids::{CampaignName, NodeId};
 use crate::limits;
 use crate::operations::condition::{MEDIA_CPU, MEDIA_CPU_KEY};
 use crate::outbound::campaign::CampaignRow;
 use crate::site::{ContentSpec, Site};
 use crate::state::State;
-use crate::state::command::Refusal;
+use crate::state::command::Rejection;
 use crate::time::TimeMs;
 
 const OVERLOADED: &str = "no node has media CPU to spare (SW0725)";
@@ -16,7 +16,7 @@ const OVERLOADED: &str = "no node has media CPU to spare (SW0725)";
 impl State {
     /// Where a campaign call begins. Campaign calls can wait, so a node takes none from its first media CPU alarm on.
     pub(crate) fn campaign_anchor(&self) -> Option<Anchor> {
-        self.anchor_where(|node| !self.is_media_overloaded(node))
+        self.pick_anchor_where(|node| !self.is_media_overloaded(node))
     }
 
     fn is_media_overloaded(&self, node: NodeId) -> bool {
@@ -36,13 +36,13 @@ impl State {
             .keys()
             .any(|node| self.is_media_overloaded(*node))
             && self.campaign_anchor().is_none()
-            && self.anchor().is_some()
+            && self.pick_anchor().is_some()
     }
 
     /// Refuses a campaign call meanwhile.
-    pub(crate) fn admit_campaign_call(&self) -> Result<(), Refusal> {
+    pub(crate) fn admit_campaign_call(&self) -> Result<(), Rejection> {
         match self.lacks_media_cpu() {
-            true => Err(Refusal::Conflict(OVERLOADED.to_owned())),
+            true => Err(Rejection::Conflict(OVERLOADED.to_owned())),
             false => Ok(()),
         }
     }
@@ -54,11 +54,11 @@ impl State {
             .filter(|spec| spec.content.is_agentless());
         let row = self.campaigns.get(&(site.tenant.clone(), name.clone()));
         spec.zip(row).is_some_and(|(spec, row)| {
-            row.counts.left() > row.counts.dialling
+            row.counts.remaining() > row.counts.dialling
                 && row.counts.dialling < u64::from(spec.content.lines)
                 && row.throttle.next_at <= now
                 && self.bottleneck(&spec.content, row).is_none()
-                && self.is_calling(site, name, spec)
+                && self.is_campaign_active(site, name, spec)
         })
     }
 
@@ -84,7 +84,7 @@ impl State {
         let own = row
             .responses
             .messages
-            .get(Status::Queued.as_str())
+            .get(MessageStatus::Queued.as_str())
             .unwrap_or(&0);
         // An erased message leaves the outbox without a final status.
         let outbox = self

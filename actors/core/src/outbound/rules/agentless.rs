@@ -2,7 +2,9 @@
 //! so nobody is contacted twice.
 
 use crate::call::stages::playback::ANSWERED;
-use crate::conversation::{Content, Medium, Outbound, Party, Sender, Status};
+use crate::conversation::{
+    ConversationParty, Medium, MessageContent, MessageSender, MessageStatus, OutboundMessage,
+};
 use crate::ids::{AccountId, CallId, CampaignName, FlowName};
 use crate::limits;
 use crate::outbound::recipient::{NAME, VARIANT, address_key, is_address_key, render_template};
@@ -13,20 +15,20 @@ use crate::outbound::rules::messages::TASK_HEADER;
 use crate::outbound::task::{Task, TaskState, read_task};
 use crate::ports::Rows;
 use crate::site::{CampaignSpec, ContentSpec, Script, Site};
-use crate::state::command::Refusal;
-use crate::state::{Of, State};
+use crate::state::command::Rejection;
+use crate::state::{State, TenantKey};
 
 impl State {
     /// Starts as many tasks as the campaign has room for.
     pub(crate) fn run_agentless(
         &mut self,
         rows: &mut dyn Rows,
-        key: &Of<CampaignName>,
-    ) -> Result<(), Refusal> {
+        key: &TenantKey<CampaignName>,
+    ) -> Result<(), Rejection> {
         let site = self
             .site(&key.0)
             .cloned()
-            .ok_or_else(|| Refusal::NotFound(format!("tenant {}", key.0)))?;
+            .ok_or_else(|| Rejection::NotFound(format!("tenant {}", key.0)))?;
         let (spec, now) = (campaign_of(&site, &key.1)?, self.meta.now);
         let interval = 60_000_u64.div_ceil(u64::from(spec.content.per_minute.max(1)));
         while self.has_agentless_room(&site, &key.1, now) {
@@ -34,9 +36,9 @@ impl State {
                 Some(account) => self.send_next(rows, key, (&*site, spec), account),
                 None => self.broadcast_next(rows, key, &spec.content),
             };
-            let throttle = &mut self.campaign_row(key).throttle;
+            let throttle = &mut self.campaign_row_mut(key).throttle;
             throttle.blocked = match &started {
-                Err(Refusal::Conflict(why)) => Some(why.clone()),
+                Err(Rejection::Conflict(why)) => Some(why.clone()),
                 _ => None,
             };
             started?;
@@ -51,16 +53,16 @@ impl State {
     fn broadcast_next(
         &mut self,
         rows: &mut dyn Rows,
-        key: &Of<CampaignName>,
+        key: &TenantKey<CampaignName>,
         content: &ContentSpec,
-    ) -> Result<(), Refusal> {
-        let found = self.next_eligible(rows, key, Outreach::Call)?;
+    ) -> Result<(), Rejection> {
+        let found = self.next_eligible_task(rows, key, Outreach::Call)?;
         let variables = content.task_variables(rows, &found.task, self.meta.feature_level);
         let id = self
             .campaign_anchor()
             .and_then(|anchor| self.dial_unattended(rows, found, anchor));
         let call = id.and_then(|id| self.calls.get_mut(&id));
-        call.ok_or_else(|| Refusal::Conflict("no trunk takes the call".to_owned()))?
+        call.ok_or_else(|| Rejection::Conflict("no trunk takes the call".to_owned()))?
             .data
             .variables = variables;
         Ok(())
@@ -69,12 +71,12 @@ impl State {
     fn send_next(
         &mut self,
         rows: &mut dyn Rows,
-        key: &Of<CampaignName>,
+        key: &TenantKey<CampaignName>,
         (site, spec): (&Site, &CampaignSpec),
         account: &AccountId,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (before, now) = (
-            self.next_eligible(rows, key, Outreach::Text)?.task,
+            self.next_eligible_task(rows, key, Outreach::Text)?.task,
             self.meta.now,
         );
         let mut task = Task {
@@ -84,7 +86,7 @@ impl State {
         };
         // The outbox has room, so a refusal concerns only this recipient.
         let message = compose(rows, &spec.content, account, &task, self.meta.feature_level)
-            .map_err(Refusal::Conflict);
+            .map_err(Rejection::Conflict);
         match message
             .and_then(|message| self.start_conversation(rows, &key.0, message))
             .map(|reply| reply.message)
@@ -93,10 +95,10 @@ impl State {
                 task.response.message = Some(TaskMessage {
                     id,
                     at: now,
-                    status: Status::Queued,
+                    status: MessageStatus::Queued,
                 });
-                self.campaign_row(key)
-                    .begin_call(site.tariff.periods(now).day);
+                self.campaign_row_mut(key)
+                    .count_call(site.tariff.periods(now).day);
                 self.charge_message(site, spec);
             }
             Err(why) => task.note = format!("not sent: {why}"),
@@ -120,13 +122,13 @@ impl State {
     }
 
     pub(crate) fn enter_campaign_flow(&mut self, id: CallId, flow: FlowName) {
-        if let Some(ending) = self.come_to_script(id, Script::Flow(flow)) {
+        if let Some(ending) = self.enter_ivr(id, Script::Flow(flow)) {
             self.clear_call(id, ending);
         }
     }
 
     /// Stores the answers given with the last command, and screens out respondents whose quota is full.
-    pub(crate) fn follow_respondents(&mut self, rows: &mut dyn Rows) {
+    pub(crate) fn update_respondents(&mut self, rows: &mut dyn Rows) {
         for id in std::mem::take(&mut self.batch.tasks.respondents) {
             self.follow_respondent(rows, id);
         }
@@ -138,7 +140,7 @@ impl State {
         let mut task = before.clone();
         self.collect_answers(&mut task, &call.data.variables)?;
         let is_screened_out =
-            task.response.survey == Some(SurveyStatus::OverQuota) && call.guided().is_some();
+            task.response.survey == Some(SurveyStatus::OverQuota) && call.ivr().is_some();
         self.task_event("task.updated", &task, Some(id));
         self.write_task(rows, Some(&before), task);
         if is_screened_out {
@@ -158,7 +160,7 @@ fn compose(
     account: &AccountId,
     task: &Task,
     level: u32,
-) -> Result<Outbound, String> {
+) -> Result<OutboundMessage, String> {
     let (values, creative) = (
         spec.task_variables(rows, task, level),
         spec.creative_for(spec.variant_of(task)),
@@ -174,24 +176,24 @@ fn compose(
             "\n",
         ),
     };
-    let mut content = Content::text(
+    let mut content = MessageContent::text(
         render_template(&creative.text.unwrap_or_default(), &values)? + gap + &spec.footer,
     );
     content
         .headers
         .insert(TASK_HEADER.to_owned(), task.id.to_string());
-    let to = Party {
+    let to = ConversationParty {
         address: address.ok_or("invalid address")?,
         name: values.get(NAME).cloned().unwrap_or_default(),
         claimed: String::new(),
     };
     let subject = render_template(&creative.subject.unwrap_or_default(), &values)?;
-    Ok(Outbound {
+    Ok(OutboundMessage {
         account: account.clone(),
         to,
         subject,
         content,
-        sender: Sender::Automatic,
+        sender: MessageSender::Automatic,
         dedup: None,
         customer: task.customer.clone(),
         case: task.case,

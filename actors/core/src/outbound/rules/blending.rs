@@ -3,14 +3,14 @@
 use crate::ids::{AgentId, CampaignName};
 use crate::operations::event::Value;
 use crate::site::CampaignSpec;
-use crate::state::command::Refusal;
-use crate::state::{Of, State};
+use crate::state::command::Rejection;
+use crate::state::{State, TenantKey};
 
 impl State {
     /// True if this service level crosses the threshold that currently applies.
     pub fn crosses_blend_threshold(
         &self,
-        key: &Of<CampaignName>,
+        key: &TenantKey<CampaignName>,
         sl_permille: Option<u64>,
     ) -> bool {
         let is_blended = self.campaigns.get(key).is_some_and(|row| row.is_blended);
@@ -21,7 +21,7 @@ impl State {
     /// True while an agent has left a campaign for inbound calls.
     pub fn is_blended_out(
         &self,
-        agent: &Of<AgentId>,
+        agent: &TenantKey<AgentId>,
         name: &CampaignName,
         spec: &CampaignSpec,
     ) -> bool {
@@ -44,23 +44,27 @@ impl State {
     /// Removes the campaigns that an agent has left, and refuses if none remains.
     pub(crate) fn drop_blended(
         &self,
-        agent: &Of<AgentId>,
+        agent: &TenantKey<AgentId>,
         campaigns: &mut Vec<(&CampaignName, &CampaignSpec)>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         campaigns.retain(|(name, spec)| !self.is_blended_out(agent, name, spec));
         if campaigns.is_empty() {
             let what = "campaign calls are suspended until the inbound service level recovers";
-            return Err(Refusal::NobodyDue(what.to_owned()));
+            return Err(Rejection::NobodyDue(what.to_owned()));
         }
         Ok(())
     }
 
     /// Applies a service level that the queue's actor has measured.
-    pub(crate) fn blend_campaign(&mut self, key: &Of<CampaignName>, sl_permille: Option<u64>) {
+    pub(crate) fn blend_campaign(
+        &mut self,
+        key: &TenantKey<CampaignName>,
+        sl_permille: Option<u64>,
+    ) {
         if !self.crosses_blend_threshold(key, sl_permille) {
             return;
         }
-        let row = self.campaign_row(key);
+        let row = self.campaign_row_mut(key);
         row.is_blended = !row.is_blended;
         let kind = if row.is_blended {
             "campaign.agents_left"

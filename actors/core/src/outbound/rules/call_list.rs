@@ -5,26 +5,28 @@
 //! open task in a campaign gets another one there, except for another case.
 
 use crate::crm::customer::read_customer;
-use crate::crm::merge::present_id;
+use crate::crm::merge::canonical_id;
 use crate::desktop::rules::outcomes::check_text;
 use crate::ids::{AgentId, CallId, CampaignName, CaseId, CustomerId, Extension, TaskId, TenantId};
 use crate::limits;
 use crate::number::E164;
 use crate::operations::event::Value;
 use crate::operations::restore_hold::HeldWork;
-use crate::outbound::campaign::{CampaignRow, Round};
-use crate::outbound::task::{NewTask, Task, TaskState, is_do_not_call, keys, read_task, tasks_at};
+use crate::outbound::campaign::{CampaignRow, ListScan};
+use crate::outbound::task::{
+    NewTask, Task, TaskState, is_do_not_call, keys, read_task, tasks_by_index,
+};
 use crate::ports::{Rows, Table};
 use crate::site::{CampaignSpec, Site};
-use crate::state::command::{Refusal, Reply, TaskBatch, TaskReply};
-use crate::state::{Of, State};
+use crate::state::command::{Rejection, Reply, TaskBatch, TaskReply};
+use crate::state::{State, TenantKey};
 use crate::time::TimeMs;
 
 /// Calls of the entry being applied that concern campaigns.
 #[derive(Debug, Default)]
-pub(crate) struct Noted {
+pub(crate) struct PendingTaskCalls {
     /// Phones that have dialled the code for the next task, with the calls in which they wait for it.
-    pub(crate) asks: Vec<(CallId, Of<Extension>)>,
+    pub(crate) asks: Vec<(CallId, TenantKey<Extension>)>,
     /// Callers who want no more calls, as they have said in a flow.
     pub(crate) opt_outs: Vec<(TenantId, E164, CallId)>,
     /// Surplus calls that have reached an agent.
@@ -44,7 +46,7 @@ pub(crate) struct PlannedTask {
 }
 
 /// A task that was asked for.
-pub(crate) struct MadeTask {
+pub(crate) struct AddedTask {
     /// Its id.
     pub(crate) id: TaskId,
     /// False if it was there before.
@@ -59,18 +61,18 @@ impl State {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         wish: NewTask,
-    ) -> Result<MadeTask, Refusal> {
+    ) -> Result<AddedTask, Rejection> {
         let planned = self.plan_task(rows, tenant, wish)?;
-        Ok(self.add_planned(rows, tenant, planned))
+        Ok(self.add_planned_task(rows, tenant, planned))
     }
 
     /// Makes a task that was planned, and reports it.
-    pub(crate) fn add_planned(
+    pub(crate) fn add_planned_task(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
         planned: PlannedTask,
-    ) -> MadeTask {
+    ) -> AddedTask {
         let made = self.make_task(rows, tenant, planned);
         if made.is_new
             && let Some(task) = read_task(rows, tenant, made.id)
@@ -86,26 +88,26 @@ impl State {
         rows: &dyn Rows,
         tenant: &TenantId,
         mut wish: NewTask,
-    ) -> Result<PlannedTask, Refusal> {
+    ) -> Result<PlannedTask, Rejection> {
         // The customer may have been merged since the wish was written.
-        wish.customer = wish.customer.map(|id| present_id(rows, tenant, id));
+        wish.customer = wish.customer.map(|id| canonical_id(rows, tenant, id));
         let site = self.site(tenant);
-        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
         let spec = campaign_of(site, &wish.campaign)?;
         check_wish(site, &wish)?;
         let address = spec
             .content
             .check_recipient(rows, tenant, &wish, self.meta.now, self.meta.feature_level)
-            .map_err(Refusal::Conflict)?;
+            .map_err(Rejection::Conflict)?;
         if address.is_some_and(|key| is_do_not_call(rows, site, &wish.campaign, key)) {
-            return Err(Refusal::Conflict(
+            return Err(Rejection::Conflict(
                 "the recipient has unsubscribed".to_owned(),
             ));
         }
         let number = number_of(rows, tenant, &wish, address)?;
         if is_do_not_call(rows, site, &wish.campaign, number) {
             let what = format!("{number} does not want to be called for campaigns");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         let now = self.meta.now;
         let reminder = wish
@@ -116,17 +118,20 @@ impl State {
         let due = wish.due.or(reminder).unwrap_or(now).max(now);
         if due > now.plus(limits::TASK_AHEAD_MS) {
             let what = "a task can be due in two years at most";
-            return Err(Refusal::Conflict(what.to_owned()));
+            return Err(Rejection::Conflict(what.to_owned()));
         }
         let key = (tenant.clone(), wish.campaign.clone());
-        let open = self.campaigns.get(&key).map_or(0, |row| row.counts.left());
+        let open = self
+            .campaigns
+            .get(&key)
+            .map_or(0, |row| row.counts.remaining());
         let is_full = open >= limits::TASKS_PER_CAMPAIGN;
         if is_full && open_task(rows, tenant, &wish, number).is_none() {
             let what = format!(
                 "campaign {} has {open} open tasks, and takes no more",
                 key.1
             );
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         Ok(PlannedTask {
             consent: spec.consent.clone(),
@@ -141,7 +146,7 @@ impl State {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         planned: PlannedTask,
-    ) -> MadeTask {
+    ) -> AddedTask {
         let PlannedTask {
             wish,
             number,
@@ -151,11 +156,11 @@ impl State {
         if let Some(open) = open_task(rows, tenant, &wish, number) {
             let id = open.id;
             self.join_task(rows, open, wish);
-            return MadeTask { id, is_new: false };
+            return AddedTask { id, is_new: false };
         }
         let now = self.meta.now;
         let task = Task {
-            id: TaskId(self.mint()),
+            id: TaskId(self.mint_id()),
             tenant: tenant.clone(),
             campaign: wish.campaign,
             customer: wish.customer,
@@ -181,7 +186,7 @@ impl State {
         };
         let id = task.id;
         self.write_task(rows, None, task);
-        MadeTask { id, is_new: true }
+        AddedTask { id, is_new: true }
     }
 
     /// An open task is wanted once more. One of no case becomes that of the case, with its agent and time; for the same
@@ -199,7 +204,7 @@ impl State {
         if open.call().is_some() {
             task.agreed = due.or(task.agreed);
         } else if due.is_some() || !is_own {
-            task.call_again(due.unwrap_or(now).max(now));
+            task.reschedule(due.unwrap_or(now).max(now));
         }
         task.agent = wish.agent.or(task.agent.filter(|_| !is_own));
         (task.case, task.why) = (wish.case, wish.why);
@@ -215,8 +220,8 @@ impl State {
         tenant: &TenantId,
         (case, why): (CaseId, &str),
     ) {
-        let prefix = keys::of_case(tenant, case);
-        let tasks = tasks_at(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
+        let prefix = keys::by_case(tenant, case);
+        let tasks = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
         for task in tasks {
             self.end_task(rows, task, why.to_owned());
         }
@@ -240,17 +245,17 @@ impl State {
     }
 
     /// Puts customers on the list of a campaign.
-    pub(crate) fn list_tasks(
+    pub(crate) fn add_task_batch(
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
         batch: TaskBatch,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
         let spec = campaign_of(&site, &batch.campaign)?;
         if batch.tasks.len() > limits::TASKS_PER_COMMAND {
-            return Err(Refusal::Conflict("the batch is too large".to_owned()));
+            return Err(Rejection::Conflict("the batch is too large".to_owned()));
         }
         let by_rule = batch.round.is_some();
         let (mut made, mut known, mut refused) = (0u64, 0u64, Vec::new());
@@ -258,11 +263,11 @@ impl State {
             let wish = NewTask {
                 campaign: batch.campaign.clone(),
                 // The row that says since when somebody is listed goes with the customer.
-                customer: wish.customer.map(|id| present_id(rows, tenant, id)),
+                customer: wish.customer.map(|id| canonical_id(rows, tenant, id)),
                 ..wish
             };
             let customer = wish.customer.clone().filter(|_| by_rule);
-            let listed = customer.map(|id| keys::listed(tenant, &id, &batch.campaign));
+            let listed = customer.map(|id| keys::last_listed(tenant, &id, &batch.campaign));
             if let Some(key) = &listed
                 && self.is_listed(rows, spec, key)
             {
@@ -308,20 +313,26 @@ impl State {
     fn is_listed(&self, rows: &dyn Rows, spec: &CampaignSpec, key: &[u8]) -> bool {
         let at = rows.get(Table::TaskIndex, key);
         let at = at.and_then(|at| <[u8; 8]>::try_from(at.as_slice()).ok());
-        at.is_some_and(|at| is_listed_since(spec, TimeMs(u64::from_be_bytes(at)), self.meta.now))
+        at.is_some_and(|at| is_recently_listed(spec, TimeMs(u64::from_be_bytes(at)), self.meta.now))
     }
 
     /// A look at all customers has come further. One of a node that leads no more changes nothing.
-    fn note_round(&mut self, tenant: &TenantId, campaign: &CampaignName, round: Round, made: u64) {
-        let row = self.campaign_row(&(tenant.clone(), campaign.clone()));
-        let place = |round: &Round| (round.begun_at, round.ended_at.is_some(), round.looked_at);
+    fn note_round(
+        &mut self,
+        tenant: &TenantId,
+        campaign: &CampaignName,
+        round: ListScan,
+        made: u64,
+    ) {
+        let row = self.campaign_row_mut(&(tenant.clone(), campaign.clone()));
+        let place = |round: &ListScan| (round.begun_at, round.ended_at.is_some(), round.looked_at);
         let known = row.round.as_ref();
         if known.is_some_and(|known| place(known) >= place(&round)) {
             return;
         }
         let before = known.filter(|known| known.begun_at == round.begun_at);
         let made = before.map_or(0, |known| known.made) + made;
-        row.round = Some(Round { made, ..round });
+        row.round = Some(ListScan { made, ..round });
     }
 
     pub(crate) fn drop_task(
@@ -330,10 +341,10 @@ impl State {
         tenant: &TenantId,
         id: TaskId,
         why: String,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         check_text("the reason", &why, limits::TASK_TEXT_BYTES)?;
         let task = read_task(rows, tenant, id);
-        let task = task.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let task = task.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let note = if why.is_empty() {
             "taken off the list".to_owned()
         } else {
@@ -344,36 +355,36 @@ impl State {
     }
 
     /// Checks a time for the next call on which a customer has agreed. Returns the task as it is.
-    pub(crate) fn plan_call_again(
+    pub(crate) fn validate_reschedule(
         &self,
         rows: &dyn Rows,
         tenant: &TenantId,
         id: TaskId,
         (at, agent): (TimeMs, Option<&AgentId>),
-    ) -> Result<Task, Refusal> {
+    ) -> Result<Task, Rejection> {
         let now = self.meta.now;
         let site = self.site(tenant);
         let is_known = |agent: &AgentId| site.is_some_and(|site| site.agents.contains_key(agent));
         if let Some(agent) = agent.filter(|agent| !is_known(agent)) {
-            return Err(Refusal::NotFound(format!("agent {agent}")));
+            return Err(Rejection::NotFound(format!("agent {agent}")));
         }
         if at <= now || at > now.plus(limits::TASK_AHEAD_MS) {
             let what = "the time must lie ahead, by two years at most";
-            return Err(Refusal::Conflict(what.to_owned()));
+            return Err(Rejection::Conflict(what.to_owned()));
         }
         let before = read_task(rows, tenant, id);
-        let before = before.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let before = before.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         if before.state == TaskState::Never
             || self
                 .site(tenant)
                 .is_some_and(|site| is_do_not_call(rows, site, &before.campaign, before.number))
         {
             let what = format!("{} does not want to be called again", before.number);
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         if before.attempts.len() >= limits::TASK_ATTEMPTS {
             let what = format!("{id} has had as many calls as a task may have");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         Ok(before)
     }
@@ -383,9 +394,9 @@ impl State {
         tenant: &TenantId,
         campaign: CampaignName,
         on: bool,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
         campaign_of(&site, &campaign)?;
         // From here on, the user's choice counts instead of a restore's.
         let held = HeldWork::Campaign(tenant.clone(), campaign.clone());
@@ -394,7 +405,7 @@ impl State {
         if self.campaigns.get(&key).is_some_and(|row| row.is_paused) == on {
             return Ok(());
         }
-        self.campaign_row(&key).is_paused = on;
+        self.campaign_row_mut(&key).is_paused = on;
         let kind = if on {
             "campaign.paused"
         } else {
@@ -405,7 +416,7 @@ impl State {
     }
 
     /// The row of a campaign, made if there is none yet.
-    pub(crate) fn campaign_row(&mut self, key: &Of<CampaignName>) -> &mut CampaignRow {
+    pub(crate) fn campaign_row_mut(&mut self, key: &TenantKey<CampaignName>) -> &mut CampaignRow {
         let new = || CampaignRow::new(key.0.clone(), key.1.clone());
         self.campaigns.get_or_insert_with(key, new)
     }
@@ -444,11 +455,11 @@ impl State {
             is_same && before.outcome() == task.outcome()
         };
         if let Some(customer) = task.customer.as_ref().filter(|_| !before.is_some_and(same)) {
-            self.touch(&task.tenant, customer);
+            self.mark_customer_dirty(&task.tenant, customer);
         }
-        let row = self.campaign_row(&(task.tenant.clone(), task.campaign.clone()));
+        let row = self.campaign_row_mut(&(task.tenant.clone(), task.campaign.clone()));
         if let Some(before) = before {
-            row.counts.take_out(before);
+            row.counts.remove(before);
         }
         row.counts.add(&task);
         row.responses.recount(before, &task);
@@ -463,15 +474,15 @@ impl State {
         customer: &CustomerId,
     ) -> bool {
         let most = limits::RECORDS_REMOVED;
-        let prefix = keys::of_customer(tenant, customer);
-        let tasks = tasks_at(rows, tenant, (&prefix, None), most);
+        let prefix = keys::by_customer(tenant, customer);
+        let tasks = tasks_by_index(rows, tenant, (&prefix, None), most);
         let is_full = tasks.len() == most;
         for task in tasks {
             self.remove_task(rows, task);
         }
         let listed = rows.scan(
             Table::TaskIndex,
-            &keys::all_listed(tenant, customer),
+            &keys::listings_by_customer(tenant, customer),
             None,
             most,
         );
@@ -546,7 +557,7 @@ impl State {
 }
 
 /// True if a customer who was put on a list then may not be put there again yet.
-pub fn is_listed_since(spec: &CampaignSpec, at: TimeMs, now: TimeMs) -> bool {
+pub fn is_recently_listed(spec: &CampaignSpec, at: TimeMs, now: TimeMs) -> bool {
     spec.repeat_ms
         .is_none_or(|repeat_ms| now.since(at) < repeat_ms)
 }
@@ -555,17 +566,17 @@ pub fn is_listed_since(spec: &CampaignSpec, at: TimeMs, now: TimeMs) -> bool {
 pub(crate) fn campaign_of<'s>(
     site: &'s Site,
     name: &CampaignName,
-) -> Result<&'s CampaignSpec, Refusal> {
+) -> Result<&'s CampaignSpec, Rejection> {
     let spec = site.campaign(name);
-    spec.ok_or_else(|| Refusal::NotFound(format!("campaign {name}")))
+    spec.ok_or_else(|| Rejection::NotFound(format!("campaign {name}")))
 }
 
 /// Refuses a wish with texts that are too long, or with an agent whom the site does not know.
-fn check_wish(site: &Site, wish: &NewTask) -> Result<(), Refusal> {
+fn check_wish(site: &Site, wish: &NewTask) -> Result<(), Rejection> {
     check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
     match &wish.agent {
         Some(agent) if !site.agents.contains_key(agent) => {
-            Err(Refusal::NotFound(format!("agent {agent}")))
+            Err(Rejection::NotFound(format!("agent {agent}")))
         }
         _ => Ok(()),
     }
@@ -577,33 +588,33 @@ fn number_of(
     tenant: &TenantId,
     wish: &NewTask,
     address: Option<E164>,
-) -> Result<E164, Refusal> {
+) -> Result<E164, Rejection> {
     let Some(id) = &wish.customer else {
         let what = "a task needs a customer or a number";
         return wish
             .number
             .or(address)
-            .ok_or_else(|| Refusal::Conflict(what.to_owned()));
+            .ok_or_else(|| Rejection::Conflict(what.to_owned()));
     };
     let customer = read_customer(rows, tenant, id);
-    let customer = customer.ok_or_else(|| Refusal::NotFound(format!("customer {id}")))?;
+    let customer = customer.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?;
     let number = wish
         .number
         .or_else(|| customer.profile.numbers.first().copied());
     number
         .or(address)
-        .ok_or_else(|| Refusal::Conflict(format!("customer {id} has no number")))
+        .ok_or_else(|| Rejection::Conflict(format!("customer {id} has no number")))
 }
 
 /// The open task that a customer or number has in the campaign of a wish. Each case has one of its own, so that the
 /// call promised for it does not end with another case, or with a call that goes on already.
 fn open_task(rows: &dyn Rows, tenant: &TenantId, wish: &NewTask, number: E164) -> Option<Task> {
-    let of_number = keys::of_number(tenant, number);
+    let of_number = keys::by_number(tenant, number);
     let of_customer = wish.customer.as_ref();
-    let of_customer = of_customer.map(|customer| keys::of_customer(tenant, customer));
+    let of_customer = of_customer.map(|customer| keys::by_customer(tenant, customer));
     let prefixes = std::iter::once(of_number).chain(of_customer);
-    let tasks =
-        prefixes.flat_map(|prefix| tasks_at(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE));
+    let tasks = prefixes
+        .flat_map(|prefix| tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE));
     let is_own = |task: &Task| wish.case.is_none() || task.case == wish.case;
     let is_free = |task: &Task| task.case.is_none() && task.call().is_none();
     let open = tasks.filter(|task| {

@@ -7,21 +7,21 @@
 //! Invariants: nobody is dialled outside the hours of the campaign, more often than it allows, or after having said
 //! no; while callers wait whom the agent could serve, the agent gets no task.
 
-use crate::acd::agent::Activity;
+use crate::acd::agent::AgentActivity;
 use crate::call::{CallRow, Caller};
 use crate::crm::customer::read_customer;
-use crate::crm::rules::customers::attach;
+use crate::crm::rules::customers::set_call_customer;
 use crate::ids::{AgentId, CallId, CampaignName, Extension};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::outbound::rules::eligibility::{Found, Outreach};
-use crate::outbound::task::{Attempt, CallTask, Task, TaskState, keys, read_task, tasks_at};
-use crate::pbx::rules::station::no_agent;
+use crate::outbound::rules::eligibility::{EligibleTask, Outreach};
+use crate::outbound::task::{Attempt, CallTask, Task, TaskState, keys, read_task, tasks_by_index};
+use crate::pbx::rules::station::unknown_agent;
 use crate::ports::{Rows, RowsRead, Table};
 use crate::security::access::Role;
 use crate::site::{CampaignSpec, DiallingMode, Site};
-use crate::state::command::{Dial, Refusal, Reply, TaskReply};
-use crate::state::{Of, State};
+use crate::state::command::{Dial, Rejection, Reply, TaskReply};
+use crate::state::{State, TenantKey};
 use crate::time::TimeMs;
 
 /// How an agent comes to take a task.
@@ -39,32 +39,32 @@ pub(crate) enum TaskRequest {
 
 /// An agent who is to get a task.
 struct Taker {
-    key: Of<AgentId>,
+    key: TenantKey<AgentId>,
     /// The station.
-    station: Of<Extension>,
+    station: TenantKey<Extension>,
 }
 
 impl State {
     /// An agent takes the next task.
-    pub(crate) fn take_next(
+    pub(crate) fn take_next_task(
         &mut self,
         rows: &mut dyn Rows,
-        key: &Of<AgentId>,
+        key: &TenantKey<AgentId>,
         campaign: Option<&CampaignName>,
         request: TaskRequest,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         let is_paced = request == TaskRequest::Paced;
         let taker = self.task_taker(key, None)?;
-        let agent = self.agents.get(key).ok_or_else(|| no_agent(key))?;
-        if is_paced && agent.activity != Activity::Idle {
-            return Err(Refusal::Conflict(format!("agent {} is not free", key.1)));
+        let agent = self.agents.get(key).ok_or_else(|| unknown_agent(key))?;
+        if is_paced && agent.activity != AgentActivity::Idle {
+            return Err(Rejection::Conflict(format!("agent {} is not free", key.1)));
         }
         let spec = self.site(&key.0).and_then(|site| site.agents.get(&key.1));
         // An agent who has asked for the call sits at the phone. Nobody may sit there when others give the call.
         let has_asked = !is_paced && self.batch.role == Some(Role::Agent);
         let answers = has_asked || spec.is_some_and(|spec| spec.auto_answer);
         let answers = answers && !agent.seated_by_other && request != TaskRequest::RingingPreview;
-        let Found { task, to, .. } = self.find_task(rows, &taker, campaign, is_paced)?;
+        let EligibleTask { task, to, .. } = self.find_task(rows, &taker, campaign, is_paced)?;
         let wish = Dial {
             extension: taker.station.1.clone(),
             to,
@@ -77,7 +77,7 @@ impl State {
         let (call, _) = self.begin_dial(rows, key.0.clone(), wish, self.campaign_anchor())?;
         self.end_wrap_up(key)?;
         let id = task.id;
-        self.begin_task(rows, task, call, (&key.1, is_paced));
+        self.begin_task_attempt(rows, task, call, (&key.1, is_paced));
         if !is_paced {
             self.mark_preview(call, request == TaskRequest::Preview);
         }
@@ -89,15 +89,15 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         id: CallId,
-        station: &Of<Extension>,
-    ) -> Result<(), Refusal> {
+        station: &TenantKey<Extension>,
+    ) -> Result<(), Rejection> {
         let agent = self.agent_at(station);
-        let key = agent.ok_or_else(|| Refusal::NotFound("agent".to_owned()))?;
+        let key = agent.ok_or_else(|| Rejection::NotFound("agent".to_owned()))?;
         let taker = self.task_taker(&key, Some(id))?;
-        let Found { task, to, .. } = self.find_task(rows, &taker, None, false)?;
+        let EligibleTask { task, to, .. } = self.find_task(rows, &taker, None, false)?;
         self.end_wrap_up(&key)?;
         let number = task.number;
-        self.begin_task(rows, task, id, (&key.1, false));
+        self.begin_task_attempt(rows, task, id, (&key.1, false));
         if let Some(call) = self.calls.get_mut(&id) {
             call.to.clone_from(&to);
         }
@@ -105,9 +105,9 @@ impl State {
         if self.begin_preview(id) {
             return Ok(());
         }
-        let from = Caller::at_extension(station.1.clone());
-        let destination = self.dial_leads(&station.0, &from, &to);
-        if let Some(ending) = self.lead(id, destination, Some(number)) {
+        let from = Caller::from_extension(station.1.clone());
+        let destination = self.route_dialled(&station.0, &from, &to);
+        if let Some(ending) = self.route_call(id, destination, Some(number)) {
             self.clear_call(id, ending);
         }
         Ok(())
@@ -115,7 +115,7 @@ impl State {
 
     /// Serves the phones that have dialled the code for the next task with the last command, and the callers who
     /// have said in a flow that they want no more calls.
-    pub(crate) fn give_tasks(&mut self, rows: &mut dyn Rows) {
+    pub(crate) fn process_task_requests(&mut self, rows: &mut dyn Rows) {
         for (id, station) in std::mem::take(&mut self.batch.tasks.asks) {
             if let Err(refusal) = self.take_next_by_phone(rows, id, &station) {
                 self.report_no_task(id, &station, &refusal);
@@ -128,35 +128,44 @@ impl State {
     }
 
     /// Refuses an agent who can take no task now. `call` is the one in which the agent asks, if it is one.
-    fn task_taker(&self, key: &Of<AgentId>, call: Option<CallId>) -> Result<Taker, Refusal> {
+    fn task_taker(
+        &self,
+        key: &TenantKey<AgentId>,
+        call: Option<CallId>,
+    ) -> Result<Taker, Rejection> {
         self.check_signed_in(key)?;
-        let agent = self.agents.get(key).ok_or_else(|| no_agent(key))?;
+        let agent = self.agents.get(key).ok_or_else(|| unknown_agent(key))?;
         let (tenant, id) = key;
         if let Some(reason) = &agent.paused {
-            return Err(Refusal::Conflict(format!("agent {id} is paused: {reason}")));
+            return Err(Rejection::Conflict(format!(
+                "agent {id} is paused: {reason}"
+            )));
         }
-        let waiting = self.callers_for(key);
+        let waiting = self.waiting_callers_for(key);
         if waiting > 0 {
-            return Err(Refusal::CallersWait(waiting));
+            return Err(Rejection::CallersWait(waiting));
         }
-        self.may_end_wrap_up(key)?;
+        self.check_can_end_wrap_up(key)?;
         let station = agent.extension.clone();
         let station = station.map(|extension| (tenant.clone(), extension));
         let station = station.ok_or_else(|| {
-            Refusal::Conflict(format!(
+            Rejection::Conflict(format!(
                 "agent {id} works at no extension, which is needed to call"
             ))
         })?;
-        let is_free = matches!(agent.activity, Activity::Idle | Activity::WrapUp(_));
+        let is_free = matches!(
+            agent.activity,
+            AgentActivity::Idle | AgentActivity::WrapUp(_)
+        );
         if !is_free || self.has_other_call(&station, call) {
-            return Err(Refusal::Conflict(format!("agent {id} has a call")));
+            return Err(Rejection::Conflict(format!("agent {id} has a call")));
         }
         let key = key.clone();
         Ok(Taker { key, station })
     }
 
     /// Callers who wait in the queues of an agent, are offered to nobody, and could be served by this one.
-    pub fn callers_for(&self, key: &Of<AgentId>) -> u64 {
+    pub fn waiting_callers_for(&self, key: &TenantKey<AgentId>) -> u64 {
         let site = self.site(&key.0);
         let spec = site.and_then(|site| site.agents.get(&key.1));
         let queues = self
@@ -166,7 +175,9 @@ impl State {
             .flat_map(|agent| agent.queues(spec));
         let waiting = queues.map(|queue| {
             let queue = (key.0.clone(), queue.clone());
-            let heard = self.waiting(&queue).filter(|call| call.unheard().is_none());
+            let heard = self
+                .waiting_calls(&queue)
+                .filter(|call| call.silent_guest_leg().is_none());
             let own = heard.filter(|call| {
                 let pool = call.visit.as_ref().and_then(|visit| {
                     let is_open = visit.offers.is_empty() && visit.missed_by(&key.1).is_none();
@@ -191,10 +202,10 @@ impl State {
         taker: &Taker,
         campaign: Option<&CampaignName>,
         is_paced: bool,
-    ) -> Result<Found, Refusal> {
+    ) -> Result<EligibleTask, Rejection> {
         let (tenant, agent) = &taker.key;
         let whole = self.site(tenant).cloned();
-        let whole = whole.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let whole = whole.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
         let site: &Site = &whole;
         let mut own = site.campaigns_of(agent);
         own.retain(|(name, spec)| {
@@ -209,10 +220,10 @@ impl State {
                 |one| format!("campaign {one}"),
             );
             let what = format!("agent {agent} does not call for {of}");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         self.drop_blended(&taker.key, &mut own)?;
-        own.retain(|(name, spec)| self.is_calling(site, name, spec));
+        own.retain(|(name, spec)| self.is_campaign_active(site, name, spec));
         let lists = own.iter().map(|(name, _)| keys::waiting(tenant, name));
         let lists = std::iter::once(keys::promised(tenant, agent)).chain(lists);
         let mut left = limits::TASKS_LOOKED_AT;
@@ -231,7 +242,12 @@ impl State {
                 });
                 let Some((task, spec)) = task else { continue };
                 left = left.saturating_sub(1);
-                match self.judge_task(rows, (site, spec), task, Outreach::Agent(&taker.station)) {
+                match self.check_eligibility(
+                    rows,
+                    (site, spec),
+                    task,
+                    Outreach::Agent(&taker.station),
+                ) {
                     Ok(Some(found)) => return Ok(found),
                     Ok(None) => {}
                     Err(refusal) => {
@@ -245,11 +261,11 @@ impl State {
             }
         }
         let what = format!("nobody is to be called by agent {agent} now");
-        Err(refused.unwrap_or(Refusal::NobodyDue(what)))
+        Err(refused.unwrap_or(Rejection::NobodyDue(what)))
     }
 
     /// Records the attempt that this call makes. The agent is empty for a call without one.
-    pub(crate) fn begin_task(
+    pub(crate) fn begin_task_attempt(
         &mut self,
         rows: &mut dyn Rows,
         before: Task,
@@ -280,7 +296,7 @@ impl State {
         };
         let today = site.tariff.periods(now).day;
         let key = (task.tenant.clone(), task.campaign.clone());
-        self.campaign_row(&key).begin_call(today);
+        self.campaign_row_mut(&key).count_call(today);
         let customer = task.customer.as_ref();
         let customer = customer.and_then(|id| read_customer(rows, &task.tenant, id));
         let spec = site.campaign(&task.campaign);
@@ -295,7 +311,7 @@ impl State {
         }
         if let Some(call) = self.calls.get_mut(&id) {
             if let Some(customer) = &customer {
-                attach(call, &site, customer);
+                set_call_customer(call, &site, customer);
             }
             call.client = client.cloned().or_else(|| call.client.take());
             call.task = Some(CallTask {
@@ -317,14 +333,14 @@ impl State {
     }
 
     /// True if an agent may be given a campaign call now.
-    pub(crate) fn can_take_task(&self, agent: &Of<AgentId>) -> bool {
+    pub(crate) fn can_take_task(&self, agent: &TenantKey<AgentId>) -> bool {
         self.is_ready_now(agent) && self.task_taker(agent, None).is_ok()
     }
 
     /// The progressive campaigns in which an agent takes part.
     pub fn progressive_campaigns(
         &self,
-        (tenant, id): &Of<AgentId>,
+        (tenant, id): &TenantKey<AgentId>,
     ) -> impl Iterator<Item = (&CampaignName, &CampaignSpec)> {
         self.site(tenant).into_iter().flat_map(move |site| {
             site.records.campaigns.iter().filter(move |(_, spec)| {
@@ -332,13 +348,13 @@ impl State {
                     && site
                         .agents
                         .get(id)
-                        .is_some_and(|agent| spec.invites(id, agent))
+                        .is_some_and(|agent| spec.admits_agent(id, agent))
             })
         })
     }
 
     /// Those of them from which the agent may be given a call now.
-    pub fn dialable_campaigns(&self, agent: &Of<AgentId>) -> Vec<CampaignName> {
+    pub fn dialable_campaigns(&self, agent: &TenantKey<AgentId>) -> Vec<CampaignName> {
         let is_free = self.can_take_task(agent)
             && self
                 .surplus_calls_for(std::slice::from_ref(agent))
@@ -348,7 +364,7 @@ impl State {
             return Vec::new();
         };
         let open = self.progressive_campaigns(agent).filter(|(name, spec)| {
-            self.is_calling(site, name, spec) && !self.is_blended_out(agent, name, spec)
+            self.is_campaign_active(site, name, spec) && !self.is_blended_out(agent, name, spec)
         });
         open.map(|(name, _)| name.clone()).collect()
     }
@@ -357,11 +373,11 @@ impl State {
 /// When the first task of these campaigns is due that this agent could take.
 pub fn next_task_due(
     rows: &(impl RowsRead + ?Sized),
-    (tenant, agent): &Of<AgentId>,
+    (tenant, agent): &TenantKey<AgentId>,
     campaigns: &[CampaignName],
 ) -> Option<TimeMs> {
     let promised = keys::promised(tenant, agent);
-    let promised = tasks_at(rows, tenant, (&promised, None), limits::TASKS_OF_ONE);
+    let promised = tasks_by_index(rows, tenant, (&promised, None), limits::TASKS_OF_ONE);
     let promised = promised
         .iter()
         .filter(|task| campaigns.contains(&task.campaign));
@@ -374,7 +390,7 @@ pub fn next_task_due(
 
 impl CallRow {
     /// True while a customer is called for a campaign and has not answered.
-    pub(crate) fn dials_for_task(&self) -> bool {
+    pub(crate) fn is_dialling_task(&self) -> bool {
         self.task.is_some()
             && self.answered_at.is_none()
             && self.transfers.is_empty()

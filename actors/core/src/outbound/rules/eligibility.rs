@@ -8,20 +8,22 @@ use crate::ids::{CampaignName, Extension, TaskId, TrunkName};
 use crate::limits;
 use crate::number::E164;
 use crate::outbound::rules::call_list::campaign_of;
-use crate::outbound::task::{Attempt, Task, TaskState, is_do_not_call, keys, read_task, tasks_at};
-use crate::pbx::dial_plan::{Destination, beyond};
+use crate::outbound::task::{
+    Attempt, Task, TaskState, is_do_not_call, keys, read_task, tasks_by_index,
+};
+use crate::pbx::dial_plan::{Destination, outbound_route};
 use crate::ports::{Rows, Table};
 use crate::security::spending::Limit;
 use crate::site::{CampaignSpec, DiallingMode, Site, local_ms};
-use crate::state::command::Refusal;
-use crate::state::{Of, State};
+use crate::state::command::Rejection;
+use crate::state::{State, TenantKey};
 use crate::time::TimeMs;
 
 /// How a customer is to be contacted.
 #[derive(Clone, Copy)]
 pub(crate) enum Outreach<'a> {
     /// By the agent at this extension.
-    Agent(&'a Of<Extension>),
+    Agent(&'a TenantKey<Extension>),
     /// By a call without an agent.
     Call,
     /// By a message.
@@ -29,7 +31,7 @@ pub(crate) enum Outreach<'a> {
 }
 
 /// A task that is eligible now.
-pub(crate) struct Found {
+pub(crate) struct EligibleTask {
     pub(crate) task: Task,
     /// Its number as a phone would dial it.
     pub(crate) to: String,
@@ -46,22 +48,22 @@ enum Verdict {
     /// It has ended, for this reason.
     Over(TaskState, &'static str),
     /// Nobody can be called for the campaign now.
-    Stop(Refusal),
+    Stop(Rejection),
 }
 
 impl State {
     /// The first eligible task of a campaign. Those before it are deferred, or end.
-    pub(crate) fn next_eligible(
+    pub(crate) fn next_eligible_task(
         &mut self,
         rows: &mut dyn Rows,
-        (tenant, name): &Of<CampaignName>,
+        (tenant, name): &TenantKey<CampaignName>,
         how: Outreach<'_>,
-    ) -> Result<Found, Refusal> {
+    ) -> Result<EligibleTask, Rejection> {
         let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
         let spec = campaign_of(&site, name)?;
-        let nobody = || Refusal::NobodyDue(format!("no task of campaign {name} is due"));
-        if !self.is_calling(&site, name, spec) {
+        let nobody = || Rejection::NobodyDue(format!("no task of campaign {name} is due"));
+        if !self.is_campaign_active(&site, name, spec) {
             return Err(nobody());
         }
         let list = keys::waiting(tenant, name);
@@ -74,7 +76,7 @@ impl State {
                 next.filter(|(key, _)| keys::time_of(key).is_some_and(|due| due <= self.meta.now));
             let (key, _) = next.ok_or_else(nobody)?;
             if let Some(task) = keys::id_of(&key).and_then(|id| read_task(rows, tenant, id))
-                && let Some(found) = self.judge_task(rows, (&*site, spec), task, how)?
+                && let Some(found) = self.check_eligibility(rows, (&*site, spec), task, how)?
             {
                 return Ok(found);
             }
@@ -84,13 +86,13 @@ impl State {
     }
 
     /// Returns a task if it can be called now. Otherwise it is put off, or ends.
-    pub(crate) fn judge_task(
+    pub(crate) fn check_eligibility(
         &mut self,
         rows: &mut dyn Rows,
         (site, spec): (&Site, &CampaignSpec),
         before: Task,
         how: Outreach<'_>,
-    ) -> Result<Option<Found>, Refusal> {
+    ) -> Result<Option<EligibleTask>, Rejection> {
         let mut task = before.clone();
         let customer = task.customer.as_ref().filter(|_| task.is_main_number);
         let customer = customer.and_then(|id| read_customer(rows, &site.tenant, id));
@@ -103,7 +105,7 @@ impl State {
                 }
                 let needs_agent = spec.pace == DiallingMode::Predictive
                     && calls_with(rows, site, &task, self.meta.now).was_abandoned;
-                return Ok(Some(Found {
+                return Ok(Some(EligibleTask {
                     task,
                     to,
                     needs_agent,
@@ -181,15 +183,15 @@ impl State {
             e164: Some(number),
             hidden: false,
         };
-        let from = extension.cloned().map(Caller::at_extension);
-        let way = self.dialled_back(tenant, &party).and_then(|to| {
+        let from = extension.cloned().map(Caller::from_extension);
+        let way = self.callback_dial_string(tenant, &party).and_then(|to| {
             let leads_out = from.as_ref().is_none_or(|from| {
                 matches!(
-                    self.dial_leads(tenant, from, &to),
+                    self.route_dialled(tenant, from, &to),
                     Destination::Trunk { .. }
                 )
             });
-            let (rule, beyond) = beyond(site, &to).filter(|_| leads_out)?;
+            let (rule, beyond) = outbound_route(site, &to).filter(|_| leads_out)?;
             let is_named = |trunk: &TrunkName| rule.trunks.iter().any(|one| one.what == *trunk);
             let is_way = spec.trunk.as_ref().is_none_or(is_named);
             is_way.then_some((to, beyond))
@@ -202,19 +204,20 @@ impl State {
             );
         };
         let client = site.client_of_campaign(spec);
-        match self.foresee_limit_for(tenant, (extension, client), &beyond) {
+        match self.predict_limit_for(tenant, (extension, client), &beyond) {
             Some((_, Limit::Numbers)) => Verdict::Later(later, "the number is closed in the site"),
             Some((_, Limit::Price)) => {
                 Verdict::Later(later, "no [[rate]] of the site says what the call costs")
             }
-            Some((payer, limit)) => {
-                Verdict::Stop(Refusal::Conflict(format!("{payer} {}", limit.words())))
-            }
+            Some((payer, limit)) => Verdict::Stop(Rejection::Conflict(format!(
+                "{payer} {}",
+                limit.description()
+            ))),
             None => match station {
-                Some(station) if !self.may_call_out(station) => {
+                Some(station) if !self.is_below_outbound_limit(station) => {
                     let extension = &station.1;
                     let what = format!("extension {extension} has as many calls outside as it may");
-                    Verdict::Stop(Refusal::Conflict(what))
+                    Verdict::Stop(Rejection::Conflict(what))
                 }
                 Some(_) if spec.pace != DiallingMode::Predictive => Verdict::Call(to),
                 Some(_) | None => self.trunk_verdict((site, spec), to),
@@ -228,7 +231,7 @@ impl State {
             Some(Limit::Numbers) => {
                 Verdict::Over(TaskState::Done, "not sent: the destination is barred")
             }
-            Some(limit) => Verdict::Stop(Refusal::Conflict(format!(
+            Some(limit) => Verdict::Stop(Rejection::Conflict(format!(
                 "the client's `{}` allows no further message",
                 limit.as_str()
             ))),
@@ -238,7 +241,7 @@ impl State {
     /// Holds a call back unless a trunk would take it now, so that congestion does not use up the call list.
     fn trunk_verdict(&self, (site, spec): (&Site, &CampaignSpec), to: String) -> Verdict {
         let mut is_temporary = false;
-        let (trunks, number) = beyond(site, &to)
+        let (trunks, number) = outbound_route(site, &to)
             .map(|(rule, number)| (rule.trunks.clone(), number))
             .unwrap_or_default();
         for choice in trunks {
@@ -248,14 +251,16 @@ impl State {
             let trunk = (site.tenant.clone(), choice.what);
             let is_off = self.trunks.get(&trunk).is_some_and(|row| row.is_off);
             match self.trunk_limit(&trunk, &number) {
-                None if !is_off && self.has_channel(site, &trunk) => return Verdict::Call(to),
+                None if !is_off && self.has_trunk_capacity(site, &trunk) => {
+                    return Verdict::Call(to);
+                }
                 Some(Limit::Numbers | Limit::Price) => {}
                 None | Some(_) => is_temporary = true,
             }
         }
         if is_temporary {
             let what = "the campaign's trunks are full, disabled or at a spending limit";
-            return Verdict::Stop(Refusal::Conflict(what.to_owned()));
+            return Verdict::Stop(Rejection::Conflict(what.to_owned()));
         }
         Verdict::Later(
             self.meta.now.plus(limits::TASK_REST_MS),
@@ -277,10 +282,10 @@ struct OtherCalls {
 fn calls_with(rows: &dyn Rows, site: &Site, task: &Task, now: TimeMs) -> OtherCalls {
     let tenant = &site.tenant;
     let of_customer = task.customer.as_ref();
-    let of_customer = of_customer.map(|customer| keys::of_customer(tenant, customer));
-    let prefixes = std::iter::once(keys::of_number(tenant, task.number)).chain(of_customer);
-    let found =
-        prefixes.flat_map(|prefix| tasks_at(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE));
+    let of_customer = of_customer.map(|customer| keys::by_customer(tenant, customer));
+    let prefixes = std::iter::once(keys::by_number(tenant, task.number)).chain(of_customer);
+    let found = prefixes
+        .flat_map(|prefix| tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE));
     let all: BTreeMap<TaskId, Task> = found.map(|task| (task.id, task)).collect();
     let today = site.tariff.periods(now).day;
     let is_today = |attempt: &&Attempt| site.tariff.periods(attempt.at).day == today;

@@ -11,7 +11,12 @@ use crate::time::TimeMs;
 
 impl State {
     /// True while a campaign has calls left for today, and some of its hours are open.
-    pub fn is_calling(&self, site: &Site, name: &CampaignName, spec: &CampaignSpec) -> bool {
+    pub fn is_campaign_active(
+        &self,
+        site: &Site,
+        name: &CampaignName,
+        spec: &CampaignSpec,
+    ) -> bool {
         let now = self.meta.now;
         let row = self.campaigns.get(&(site.tenant.clone(), name.clone()));
         let today = site.tariff.periods(now).day;
@@ -36,8 +41,8 @@ impl State {
     ) -> Option<TimeMs> {
         let now = self.meta.now;
         if let Some(hours) = self.local_hours(site, spec)
-            && spec.hours_abroad(number).is_none()
-            && let Some(opens) = site.records.callee_zones.opening(hours, number, now)
+            && spec.international_hours(number).is_none()
+            && let Some(opens) = site.records.callee_zones.next_opening(hours, number, now)
         {
             return (opens > now).then_some(opens);
         }
@@ -57,7 +62,7 @@ impl State {
             .get(&spec.hours)
             .filter(|_| spec.dialer.local_hours)?;
         let row = self.hours.get(&(site.tenant.clone(), spec.hours.clone()))?;
-        row.overridden(self.meta.now)
+        row.active_override(self.meta.now)
             .is_none_or(|set| set.open)
             .then_some(hours)
     }

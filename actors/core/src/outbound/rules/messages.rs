@@ -1,6 +1,6 @@
 //! A campaign's SMS and e-mail in the outbox: limits, the last check before sending, and delivery status.
 
-use crate::conversation::{ConversationRow, Medium, Message, Sender, Status};
+use crate::conversation::{ConversationRow, Medium, Message, MessageSender, MessageStatus};
 use crate::limits;
 use crate::number::E164;
 use crate::outbound::recipient::{EMAIL, address_key};
@@ -15,19 +15,20 @@ use crate::time::TimeMs;
 pub(crate) const TASK_HEADER: &str = "task";
 
 /// Why a campaign message is not sent now.
-pub(crate) enum Withheld {
+pub(crate) enum WithholdReason {
     /// It stays in the outbox.
     Until(TimeMs),
     /// It is never sent.
     Cancelled(&'static str),
 }
 
-impl Withheld {
-    pub(crate) fn mark_on(self, message: &mut Message) {
+impl WithholdReason {
+    pub(crate) fn apply_to(self, message: &mut Message) {
         match self {
             Self::Until(due) => message.due = Some(due),
             Self::Cancelled(why) => {
-                (message.status, message.due, message.dismissed) = (Status::Failed, None, true);
+                (message.status, message.due, message.dismissed) =
+                    (MessageStatus::Failed, None, true);
                 message.error = Some(why.to_owned());
             }
         }
@@ -72,9 +73,12 @@ impl State {
             .client_of_campaign(spec)
             .map(|client| (site.tenant.clone(), Payer::Client(client.clone())));
         let own = payer.as_ref().and_then(|payer| self.limits_of(payer));
-        let (house, to) = (&site.tariff.numbers, site.whole_number(&number.to_string()));
-        let is_open = LimitSpec::default().may_reach(house, &to, true)
-            && own.is_none_or(|own| own.may_reach(house, &to, false));
+        let (house, to) = (
+            &site.tariff.numbers,
+            site.normalize_number(&number.to_string()),
+        );
+        let is_open = LimitSpec::default().allows_number(house, &to, true)
+            && own.is_none_or(|own| own.allows_number(house, &to, false));
         if spec.content.medium() == Some(Medium::Sms) && !is_open {
             return Some(Limit::Numbers);
         }
@@ -94,12 +98,12 @@ impl State {
             (
                 Limit::CostPerDay,
                 own.cost_per_day,
-                spent.map_or(0, |row| row.day.within(now.day).cost),
+                spent.map_or(0, |row| row.day.in_period(now.day).cost),
             ),
             (
                 Limit::CostPerMonth,
                 own.cost_per_month,
-                spent.map_or(0, |row| row.month.within(now.month).cost),
+                spent.map_or(0, |row| row.month.in_period(now.month).cost),
             ),
         ];
         budgets
@@ -117,43 +121,43 @@ impl State {
             site.tenant.clone(),
             Payer::Client(site.client_of_campaign(spec)?.clone()),
         );
-        self.limits_of(&key).filter(|limits| limits.has_costs())?;
+        self.limits_of(&key).filter(|limits| limits.limits_cost())?;
         let row = self
             .spending
             .get_or_insert_with(&key, || SpendingRow::new(key.0.clone(), key.1.clone()));
         for (spent, period) in [(&mut row.day, now.day), (&mut row.month, now.month)] {
-            *spent = spent.within(period);
+            *spent = spent.in_period(period);
             spent.cost = spent.cost.saturating_add(cost);
         }
         Some(())
     }
 
     /// Checks a queued campaign message again: a provider outage may have delayed it past an opt-out or into the night.
-    pub(crate) fn campaign_withholds(
+    pub(crate) fn withhold_reason(
         &self,
         rows: &dyn Rows,
         row: &ConversationRow,
         message: &Message,
-    ) -> Option<Withheld> {
-        let id = task_id(message).filter(|_| message.status == Status::Queued)?;
+    ) -> Option<WithholdReason> {
+        let id = task_id(message).filter(|_| message.status == MessageStatus::Queued)?;
         let (site, now): (&Site, _) = (self.site(&row.tenant)?, self.meta.now);
         let Some(task) = read_task(rows, &row.tenant, id).filter(|task| !task.is_last) else {
-            return Some(Withheld::Cancelled("the task was cancelled"));
+            return Some(WithholdReason::Cancelled("the task was cancelled"));
         };
         if self.meta.clock.is_unconfirmed() {
-            return Some(Withheld::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)));
+            return Some(WithholdReason::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)));
         }
         let Some(spec) = site
             .campaign(&task.campaign)
             .filter(|spec| spec.is_valid_at(now))
         else {
-            return Some(Withheld::Cancelled("the campaign has ended"));
+            return Some(WithholdReason::Cancelled("the campaign has ended"));
         };
         if is_do_not_call(rows, site, &task.campaign, task.number) {
-            return Some(Withheld::Cancelled("the recipient has opted out"));
+            return Some(WithholdReason::Cancelled("the recipient has opted out"));
         }
         if let Some((_, why)) = self.agentless_exclusion(rows, (site, spec), &task) {
-            return Some(Withheld::Cancelled(why));
+            return Some(WithholdReason::Cancelled(why));
         }
         let is_paused = self
             .campaigns
@@ -163,11 +167,11 @@ impl State {
             || self
                 .calling_hours_open_at(site, spec, task.number)
                 .is_some();
-        waits.then_some(Withheld::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)))
+        waits.then_some(WithholdReason::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)))
     }
 
     /// Copies a campaign message's final status to its task.
-    pub(crate) fn follow_delivery(
+    pub(crate) fn update_task_delivery(
         &mut self,
         rows: &mut dyn Rows,
         row: &ConversationRow,
@@ -180,7 +184,10 @@ impl State {
             .as_mut()
             .filter(|own| own.id == message.id)?
             .status = message.status;
-        task.is_reached = matches!(message.status, Status::Sent | Status::Delivered);
+        task.is_reached = matches!(
+            message.status,
+            MessageStatus::Sent | MessageStatus::Delivered
+        );
         task.note = message.error.clone().unwrap_or_default();
         self.task_event("task.updated", &task, None);
         self.write_task(rows, Some(&before), task);
@@ -193,7 +200,7 @@ fn task_id(message: &Message) -> Option<crate::ids::TaskId> {
         .content
         .headers
         .get(TASK_HEADER)
-        .filter(|_| message.sender == Sender::Automatic)?
+        .filter(|_| message.sender == MessageSender::Automatic)?
         .parse()
         .ok()
 }

@@ -3,22 +3,22 @@
 //! Agents whom no surplus call covers get a progressive call. That is how a campaign earns its allowance, and how the
 //! dialer learns whose phone answers in time.
 
-use crate::acd::agent::{Activity, AgentRow};
+use crate::acd::agent::{AgentActivity, AgentRow};
 use crate::ids::{AgentId, CampaignName, TenantId};
 use crate::limits;
-use crate::outbound::pacing::{Load, calls_to_add};
+use crate::outbound::pacing::{PacingLoad, calls_to_add};
 use crate::outbound::rules::dialer::TaskRequest;
 use crate::outbound::rules::eligibility::Outreach;
-use crate::outbound::task::{keys, tasks_at};
+use crate::outbound::task::{keys, tasks_by_index};
 use crate::ports::Rows;
 use crate::site::{CampaignSpec, DiallingMode};
-use crate::state::command::{Pace, Refusal};
-use crate::state::{Of, State};
+use crate::state::command::{PacingPlan, Rejection};
+use crate::state::{State, TenantKey};
 use crate::time::TimeMs;
 
 impl State {
     /// The calls that a predictive campaign should start at `now`, if any. Not for use in `apply`.
-    pub fn plan_pace(&self, key: &Of<CampaignName>, now: TimeMs) -> Option<Pace> {
+    pub fn plan_pace(&self, key: &TenantKey<CampaignName>, now: TimeMs) -> Option<PacingPlan> {
         let (spec, dialer) = (self.predictive_spec(key)?, &self.campaigns.get(key)?.dialer);
         let (mut pool, mut loads, mut idle, mut reserved) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new());
@@ -35,7 +35,7 @@ impl State {
                 (false, true) => {
                     if let Some(load) = self
                         .load_of(row, spec, now)
-                        .filter(|_| self.callers_for(agent) == 0)
+                        .filter(|_| self.waiting_callers_for(agent) == 0)
                     {
                         loads.push(load);
                         pool.push(agent.clone());
@@ -48,10 +48,10 @@ impl State {
         loads.extend(
             self.surplus_calls_for(&pool)
                 .map(|call| match call.callee() {
-                    Some(_) => Load::Talking {
+                    Some(_) => PacingLoad::Talking {
                         wrap_ms: spec.wrap_ms,
                     },
-                    None => Load::Ringing {
+                    None => PacingLoad::Ringing {
                         age_ms: now.since(call.started_at),
                     },
                 }),
@@ -62,7 +62,7 @@ impl State {
         let uncovered = idle.len().saturating_sub(loads.len() - busy + surplus);
         idle.sort_by_key(|row| row.idle_since);
         reserved.extend(idle.iter().take(uncovered).map(|row| row.id.clone()));
-        (surplus > 0 || !reserved.is_empty()).then(|| Pace {
+        (surplus > 0 || !reserved.is_empty()).then(|| PacingPlan {
             campaign: key.1.clone(),
             after: dialer.last_call,
             surplus,
@@ -71,7 +71,7 @@ impl State {
     }
 
     /// The agents who could take a call of a campaign now, longest idle first.
-    pub fn ready_for_campaign(&self, key: &Of<CampaignName>) -> Vec<Of<AgentId>> {
+    pub fn ready_for_campaign(&self, key: &TenantKey<CampaignName>) -> Vec<TenantKey<AgentId>> {
         let spec = self.campaign_spec(key);
         let ready = self.campaign_agents(key).filter(|(agent, _)| {
             self.can_take_task(agent)
@@ -87,8 +87,8 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        pace: &Pace,
-    ) -> Result<(), Refusal> {
+        pace: &PacingPlan,
+    ) -> Result<(), Rejection> {
         let key = (tenant.clone(), pace.campaign.clone());
         let last_call = |state: &Self| {
             state
@@ -97,7 +97,7 @@ impl State {
                 .and_then(|row| row.dialer.last_call)
         };
         if self.predictive_spec(&key).is_none() || last_call(self) != pace.after {
-            return Err(Refusal::Stale);
+            return Err(Rejection::Stale);
         }
         let (mut result, mut started, mut surplus) = (Ok(()), 0, pace.surplus);
         for agent in self.ready_for_campaign(&key) {
@@ -126,15 +126,15 @@ impl State {
     fn dial_surplus(
         &mut self,
         rows: &mut dyn Rows,
-        key: &Of<CampaignName>,
+        key: &TenantKey<CampaignName>,
         calls: usize,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         for _ in 0..calls.min(limits::CALLS_PER_PACE) {
             if self.surplus_allowance(key) == 0 {
                 let what = "the abandon limit admits no further surplus call";
-                return Err(Refusal::Conflict(what.to_owned()));
+                return Err(Rejection::Conflict(what.to_owned()));
             }
-            let found = self.next_eligible(rows, key, Outreach::Call)?;
+            let found = self.next_eligible_task(rows, key, Outreach::Call)?;
             if found.needs_agent {
                 // The task heads the list, so the next free agent gets it. The plan is void after that.
                 let mut result = Ok(());
@@ -149,7 +149,7 @@ impl State {
             let call = self
                 .campaign_anchor()
                 .and_then(|anchor| self.dial_unattended(rows, found, anchor));
-            call.ok_or_else(|| Refusal::Conflict("no node can call now".to_owned()))?;
+            call.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
         }
         Ok(())
     }
@@ -157,20 +157,20 @@ impl State {
     fn dial_reserved(
         &mut self,
         rows: &mut dyn Rows,
-        agent: &Of<AgentId>,
+        agent: &TenantKey<AgentId>,
         campaign: &CampaignName,
-    ) -> Result<(), Refusal> {
-        self.take_next(rows, agent, Some(campaign), TaskRequest::Paced)
+    ) -> Result<(), Rejection> {
+        self.take_next_task(rows, agent, Some(campaign), TaskRequest::Paced)
             .map(drop)
     }
 
     fn has_promised_call(
         &self,
         rows: &dyn Rows,
-        (tenant, agent): &Of<AgentId>,
+        (tenant, agent): &TenantKey<AgentId>,
         campaign: &CampaignName,
     ) -> bool {
-        let promised = tasks_at(
+        let promised = tasks_by_index(
             rows,
             tenant,
             (&keys::promised(tenant, agent), None),
@@ -182,23 +182,23 @@ impl State {
     }
 
     /// The configuration of a predictive campaign that is calling.
-    fn predictive_spec(&self, key: &Of<CampaignName>) -> Option<&CampaignSpec> {
+    fn predictive_spec(&self, key: &TenantKey<CampaignName>) -> Option<&CampaignSpec> {
         let (site, spec) = (self.site(&key.0)?, self.campaign_spec(key)?);
-        (spec.pace == DiallingMode::Predictive && self.is_calling(site, &key.1, spec))
+        (spec.pace == DiallingMode::Predictive && self.is_campaign_active(site, &key.1, spec))
             .then_some(spec)
     }
 
     /// What a busy agent is doing, if its end can be predicted.
-    fn load_of(&self, agent: &AgentRow, spec: &CampaignSpec, now: TimeMs) -> Option<Load> {
-        if let Activity::WrapUp(until) = agent.activity {
-            return Some(Load::WrapUp {
+    fn load_of(&self, agent: &AgentRow, spec: &CampaignSpec, now: TimeMs) -> Option<PacingLoad> {
+        if let AgentActivity::WrapUp(until) = agent.activity {
+            return Some(PacingLoad::WrapUp {
                 left_ms: until.since(now),
             });
         }
-        self.call_at(agent)
+        self.current_call_of(agent)
             .filter(|call| call.task.is_some() && call.answered_at.is_some())?;
         let own = self.site(&agent.tenant)?.agents.get(&agent.id)?.wrap_ms;
-        Some(Load::Talking {
+        Some(PacingLoad::Talking {
             wrap_ms: own.unwrap_or(spec.wrap_ms),
         })
     }

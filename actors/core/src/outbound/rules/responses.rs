@@ -16,7 +16,7 @@ use crate::outbound::task::{Task, read_task};
 use crate::ports::Rows;
 use crate::site::{ContentSpec, FlowStep, Site};
 use crate::state::State;
-use crate::state::command::Refusal;
+use crate::state::command::Rejection;
 
 impl State {
     /// The content keys of the campaign that a call is made for.
@@ -31,7 +31,7 @@ impl State {
     }
 
     /// Notes that a flow may have collected an answer for a survey campaign.
-    pub(crate) fn note_response_of(&mut self, id: CallId) {
+    pub(crate) fn mark_response_pending(&mut self, id: CallId) {
         if self
             .campaign_content(id)
             .is_some_and(|content| !content.questions.is_empty())
@@ -41,7 +41,7 @@ impl State {
     }
 
     /// A spoken answer counts even if the respondent ends it by hanging up.
-    pub(crate) fn keep_spoken_response(&mut self, id: CallId, question: &str, recording: String) {
+    pub(crate) fn store_spoken_response(&mut self, id: CallId, question: &str, recording: String) {
         if self
             .campaign_content(id)
             .is_some_and(|content| content.questions.iter().any(|one| one == question))
@@ -108,7 +108,7 @@ impl State {
     }
 
     /// Notes on a task that AMD found a machine. True if a whole message was left, which completes the task.
-    pub(crate) fn note_machine(&self, task: &mut Task, cdr: &CdrRow) -> bool {
+    pub(crate) fn record_amd_result(&self, task: &mut Task, cdr: &CdrRow) -> bool {
         if !is_machine(&cdr.data) || !self.has_level(2) {
             return false;
         }
@@ -129,16 +129,16 @@ impl State {
         tenant: &TenantId,
         id: TaskId,
         converted: bool,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let before =
-            read_task(rows, tenant, id).ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+            read_task(rows, tenant, id).ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         if converted && !before.is_reached && before.call().is_none() {
-            return Err(Refusal::Conflict(format!(
+            return Err(Rejection::Conflict(format!(
                 "{id} has not reached its recipient, so it cannot convert"
             )));
         }
         if !converted && before.response.meets_goal {
-            return Err(Refusal::Conflict(format!(
+            return Err(Rejection::Conflict(format!(
                 "{id} converted by its outcome or answer, not by a report"
             )));
         }

@@ -14,18 +14,18 @@ use crate::ivr::flow::ScriptRun;
 use crate::limits;
 use crate::number::E164;
 use crate::operations::event::Value;
-use crate::outbound::task::{CallTask, OptOut, Task, TaskState, keys, read_task, tasks_at};
+use crate::outbound::task::{CallTask, OptOut, Task, TaskState, keys, read_task, tasks_by_index};
 use crate::ports::{Rows, Table};
 use crate::site::Retry;
-use crate::state::command::{NewOptOut, Refusal};
-use crate::state::{Of, State};
+use crate::state::command::{NewOptOut, Rejection};
+use crate::state::{State, TenantKey};
 
 /// The value with which a flow says that the caller wants no more calls of campaigns: it is then `yes`.
 const OPT_OUT: &str = "opt_out";
 
 impl State {
     /// Moves the tasks on whose calls have ended with this command.
-    pub(crate) fn follow_tasks(&mut self, rows: &mut dyn Rows) {
+    pub(crate) fn advance_tasks(&mut self, rows: &mut dyn Rows) {
         while let Some(cdr) = self.batch.cdrs.get(self.batch.tasks.records) {
             self.batch.tasks.records += 1;
             if let Some(own) = cdr.task.clone() {
@@ -71,7 +71,7 @@ impl State {
         let (tenant, number) = (task.tenant.clone(), task.number);
         let why = task.outcome().unwrap_or_default().to_owned();
         self.write_task(rows, Some(before), task.clone());
-        self.note_on_case(rows, &task);
+        self.record_case_attempt(rows, &task);
         if refuses {
             self.opt_out(rows, &tenant, number, (why, Some(call)));
         }
@@ -89,7 +89,7 @@ impl State {
             let day = site.map(|site| site.tariff.periods(begun_at).day);
             let key = (task.tenant.clone(), task.campaign.clone());
             if let Some(day) = day {
-                self.campaign_row(&key).take_call_back(day);
+                self.campaign_row_mut(&key).uncount_call(day);
             }
         }
         if !is_present {
@@ -108,7 +108,7 @@ impl State {
             None if was_taken || is_skipped => now.plus(limits::TASK_REST_MS),
             None => now,
         };
-        task.call_again(due);
+        task.reschedule(due);
         task.tries = tries;
         if is_skipped {
             "skipped in preview".clone_into(&mut task.note);
@@ -120,7 +120,7 @@ impl State {
 
     /// The agent's phone was not answered. An agent who leaves calls alone that the exchange gives is paused. This is
     /// noted before callers are offered to agents, and not with the record.
-    pub(crate) fn task_untaken(&mut self, id: CallId) {
+    pub(crate) fn task_offer_missed(&mut self, id: CallId) {
         if let Some(key) = self.given_to(id) {
             self.count_missed(&key, limits::PACED_CALLS_MISSED);
             if let Some(agent) = self.agents.get_mut_quietly(&key) {
@@ -130,9 +130,12 @@ impl State {
     }
 
     /// The agent has picked up, so that earlier calls were not missed in a row with later ones.
-    pub(crate) fn task_taken(&mut self, id: CallId) {
+    pub(crate) fn task_offer_answered(&mut self, id: CallId) {
         let key = self.given_to(id);
-        let call = self.calls.get(&id).filter(|call| call.fate().is_some());
+        let call = self
+            .calls
+            .get(&id)
+            .filter(|call| call.pacing_result().is_some());
         let ring_ms = call
             .and_then(CallRow::caller)
             .map(|leg| self.meta.now.since(leg.started_at));
@@ -145,7 +148,7 @@ impl State {
     }
 
     /// The agent to whom the exchange has given this call for a campaign without being asked.
-    fn given_to(&self, id: CallId) -> Option<Of<AgentId>> {
+    fn given_to(&self, id: CallId) -> Option<TenantKey<AgentId>> {
         let call = self.calls.get(&id)?;
         let task = call.task.as_ref().filter(|task| task.is_paced)?;
         Some((call.tenant.clone(), task.agent.clone()))
@@ -164,7 +167,7 @@ impl State {
         let attempts = spec.map_or(u32::MAX, |spec| spec.attempts);
         let pause_ms = spec.map_or(limits::TASK_REST_MS, |spec| spec.pause_ms);
         task.note.clear();
-        let is_answered = self.note_machine(task, cdr) || self.has_reached_callee(task, cdr);
+        let is_answered = self.record_amd_result(task, cdr) || self.has_reached_callee(task, cdr);
         let due = match (retry, task.agreed) {
             (Some(Retry::Never), _) => {
                 task.state = TaskState::Never;
@@ -185,7 +188,7 @@ impl State {
         let kind = match due {
             Some(due) => {
                 let note = std::mem::take(&mut task.note);
-                task.call_again(due);
+                task.reschedule(due);
                 task.note = note;
                 // A talk, or a time on which both have agreed, begins the count anew.
                 if !is_answered && task.agreed.is_none() {
@@ -202,7 +205,7 @@ impl State {
     }
 
     /// An agent has chosen an outcome after the call, which may change what follows it.
-    pub(crate) fn follow_outcome(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) {
+    pub(crate) fn apply_task_outcome(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) {
         let own = cdr.task.as_ref();
         let Some(before) = own.and_then(|own| read_task(rows, &cdr.tenant, own.id)) else {
             return;
@@ -221,7 +224,7 @@ impl State {
         let is_over = task.call().is_none() && task.state != TaskState::Never;
         if last == Some(cdr.call) && is_over {
             // A time that was promised at the end of the talk counts, and not the one by the outcome.
-            task.is_last |= task.agreed.is_none() && self.is_promised_again(rows, &task);
+            task.is_last |= task.agreed.is_none() && self.has_other_case_task(rows, &task);
             self.next_step(&mut task, cdr);
         }
         // Somebody may have called again before the agent chose the outcome.
@@ -258,9 +261,9 @@ impl State {
         rows: &mut dyn Rows,
         list: (&TenantId, Option<&ClientName>),
         wishes: Vec<NewOptOut>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         if wishes.len() > limits::OPT_OUTS_PER_COMMAND {
-            return Err(Refusal::Conflict("these are too many at once".to_owned()));
+            return Err(Rejection::Conflict("these are too many at once".to_owned()));
         }
         for wish in &wishes {
             check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
@@ -313,8 +316,8 @@ impl State {
             let owner = client.map(|client| ("client", Value::from(client.as_str())));
             self.event("optout.added", "", fields.into_iter().chain(owner));
         }
-        let prefix = keys::of_number(tenant, number);
-        let tasks = tasks_at(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
+        let prefix = keys::by_number(tenant, number);
+        let tasks = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
         for before in tasks.into_iter().filter(|task| task.state.is_open()) {
             let owner = self
                 .site(tenant)
@@ -327,7 +330,7 @@ impl State {
             self.task_event("task.never", &task, before.call());
             self.write_task(rows, Some(&before), task);
             let row = before.call().and_then(|call| self.calls.get(&call));
-            let rings = row.filter(|row| row.dials_for_task()).map(|row| row.id);
+            let rings = row.filter(|row| row.is_dialling_task()).map(|row| row.id);
             if let Some(call) = rings {
                 self.clear_call(call, (Disposition::Rejected, Cause::CLOSED));
             }
@@ -340,10 +343,10 @@ impl State {
         rows: &mut dyn Rows,
         (tenant, client): (&TenantId, Option<&ClientName>),
         number: E164,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let key = keys::dnc_entry(tenant, client, number);
         if rows.get(Table::OptOut, &key).is_none() {
-            return Err(Refusal::NotFound(format!("opt-out {number}")));
+            return Err(Rejection::NotFound(format!("opt-out {number}")));
         }
         self.writer(rows).delete(Table::OptOut, &key);
         let fields = [("number", Value::from(number.to_string()))];
@@ -353,15 +356,15 @@ impl State {
     }
 
     /// A flow may have set the value that says that the caller wants no more calls of campaigns.
-    pub(crate) fn note_opt_out(&mut self, id: CallId, run: &ScriptRun) {
+    pub(crate) fn detect_flow_opt_out(&mut self, id: CallId, run: &ScriptRun) {
         let says_so = |run: &ScriptRun| run.values.get(OPT_OUT).is_some_and(|value| value == "yes");
         let call = self.calls.get(&id).filter(|_| says_so(run));
-        let has_said_so = |call: &CallRow| call.guided().is_some_and(|before| says_so(&before.run));
+        let has_said_so = |call: &CallRow| call.ivr().is_some_and(|before| says_so(&before.run));
         let Some(call) = call.filter(|call| !has_said_so(call)) else {
             return;
         };
-        let party = self.served(call);
-        if let Some(number) = party.e164.filter(|_| party.is_proven()) {
+        let party = self.served_party(call);
+        if let Some(number) = party.e164.filter(|_| party.is_authenticated()) {
             let entry = (call.tenant.clone(), number, id);
             self.batch.tasks.opt_outs.push(entry);
         }

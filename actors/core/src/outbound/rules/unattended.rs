@@ -3,10 +3,10 @@
 use crate::acd::stages::callback_dial::Anchor;
 use crate::call::stage::{Outdial, Stage};
 use crate::call::{CallRow, Caller, Cause, Disposition, LegRow};
-use crate::crm::rules::customers::{attach, customers_with};
+use crate::crm::rules::customers::{customers_by_number, set_call_customer};
 use crate::ids::{AgentId, CallId};
 use crate::operations::event::Value;
-use crate::outbound::rules::eligibility::Found;
+use crate::outbound::rules::eligibility::EligibleTask;
 use crate::ports::Rows;
 use crate::site::{CampaignSpec, Site, Target};
 use crate::state::command::CallArrived;
@@ -30,7 +30,7 @@ impl State {
     pub(crate) fn dial_unattended(
         &mut self,
         rows: &mut dyn Rows,
-        Found { task, to, .. }: Found,
+        EligibleTask { task, to, .. }: EligibleTask,
         (address, epoch, node): Anchor,
     ) -> Option<CallId> {
         let site = self.site(&task.tenant).cloned()?;
@@ -67,15 +67,15 @@ impl State {
             ack: Default::default(),
         };
         let client = site.client_of_campaign(spec);
-        let mut known = customers_with(rows, &task.tenant, task.number).into_iter();
-        let known = known.find(|one| task.customer.is_none() && one.is_known_to(client));
+        let mut known = customers_by_number(rows, &task.tenant, task.number).into_iter();
+        let known = known.find(|one| task.customer.is_none() && one.is_visible_to(client));
         let mut call = self.new_call(arrived);
         let (id, until) = (call.id, self.meta.now.plus(spec.dialer.ring_ms));
         call.stage = Stage::from(Outdial { until });
         call.legs.clear();
         self.event("call.dialled", id, fields);
         if let Some(customer) = &known {
-            attach(&mut call, &site, customer);
+            set_call_customer(&mut call, &site, customer);
             self.event(
                 "call.customer",
                 id,
@@ -83,12 +83,12 @@ impl State {
             );
         }
         self.calls.insert(call);
-        self.begin_task(rows, task, id, (&AgentId::from(""), true));
+        self.begin_task_attempt(rows, task, id, (&AgentId::from(""), true));
         if self.dial_out(id, None).is_err() {
             self.close_call(id, (Disposition::Failed, Cause::CONGESTION));
             return None;
         }
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
         Some(id)
     }
 }

@@ -1,6 +1,6 @@
 //! E-mail opt-out: a reply that says only STOP or UNSUBSCRIBE puts its sender on the DNC list.
 
-use crate::conversation::{Inbound, Medium, Routing};
+use crate::conversation::{InboundMessage, InboundRouting, Medium};
 use crate::ids::TenantId;
 use crate::outbound::recipient::address_key;
 use crate::ports::Rows;
@@ -12,7 +12,7 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        new: &mut Inbound,
+        new: &mut InboundMessage,
     ) -> Option<()> {
         let mut lines = new
             .content
@@ -25,9 +25,10 @@ impl State {
         }
         let (site, key) = (self.site(tenant).cloned()?, address_key(&new.from.address)?);
         let client = site.client_of_queue(&site.accounts.get(&new.account)?.queue);
-        if new.routing == Routing::Queue && lines.all(|line| line.trim_end().ends_with([':', '：']))
+        if new.routing == InboundRouting::Queue
+            && lines.all(|line| line.trim_end().ends_with([':', '：']))
         {
-            new.routing = Routing::Store;
+            new.routing = InboundRouting::Store;
         }
         self.add_to_dnc(
             rows,

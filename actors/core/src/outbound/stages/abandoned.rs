@@ -2,11 +2,11 @@
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{AbandonMessage, AbandonStep, Stage};
-use crate::call::stages::Step;
+use crate::call::stages::StageHandler;
 use crate::call::{CallRow, Cause, Disposition, LegRow};
 use crate::call_state::CallState;
 use crate::ids::CallId;
-use crate::ivr::speech::{Announcement, Key};
+use crate::ivr::speech::{Announcement, DtmfDigit};
 use crate::limits;
 use crate::state::{Deadline, State};
 
@@ -17,19 +17,19 @@ const OPT_OUT_DIGIT: char = '9';
 
 impl CallRow {
     /// True if this digit adds the callee to the do-not-call list.
-    pub(crate) fn accepts_opt_out(&self, key: Key) -> bool {
+    pub(crate) fn accepts_opt_out(&self, key: DtmfDigit) -> bool {
         key.as_char() == OPT_OUT_DIGIT && matches!(self.stage, Stage::AbandonMessage(_))
     }
 }
 
-impl Step for AbandonMessage {
+impl StageHandler for AbandonMessage {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Announcing
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, _observed: &CallObserved) -> Audio {
         match self.step {
-            _ if !call.is_callers(leg) => Audio::Silence,
+            _ if !call.is_caller_leg(leg) => Audio::Silence,
             AbandonStep::Message(Some(message)) => Audio::MenuPrompt(message, 0),
             AbandonStep::Message(None) => Audio::Say(self.language, Announcement::NoAgent),
             AbandonStep::Offer => Audio::Say(self.language, Announcement::OptOutOffer),
@@ -37,21 +37,21 @@ impl Step for AbandonMessage {
         }
     }
 
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         true
     }
 
-    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
         Some(ABANDONED)
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         if self.until <= state.meta.now {
-            self.played(state, call);
+            self.on_playback_finished(state, call);
         }
     }
 
-    fn played(&self, state: &mut State, call: CallId) {
+    fn on_playback_finished(&self, state: &mut State, call: CallId) {
         let (step, timeout_ms) = match self.step {
             AbandonStep::Message(_) => (AbandonStep::Offer, limits::TELLING_MS),
             AbandonStep::Offer => (AbandonStep::Input, limits::OPT_OUT_WAIT_MS),
@@ -68,7 +68,7 @@ impl Step for AbandonMessage {
         );
     }
 
-    fn key(&self, state: &mut State, call: CallId, key: Key) {
+    fn on_dtmf(&self, state: &mut State, call: CallId, key: DtmfDigit) {
         if let Some(row) = state
             .calls
             .get(&call)
@@ -80,7 +80,7 @@ impl Step for AbandonMessage {
                 .tasks
                 .opt_outs
                 .push((row.tenant.clone(), task.number, call));
-            state.tell(call, (self.language, Announcement::OptedOut), ABANDONED);
+            state.announce_and_hang_up(call, (self.language, Announcement::OptedOut), ABANDONED);
         }
     }
 }
@@ -104,7 +104,7 @@ impl State {
     }
 
     fn enter_abandon_step(&mut self, id: CallId, stage: AbandonMessage) {
-        self.at(stage.until, Deadline::Call(id));
+        self.set_deadline(stage.until, Deadline::Call(id));
         if let Some(call) = self.calls.get_mut(&id) {
             call.stage = Stage::AbandonMessage(stage);
         }

@@ -1,42 +1,42 @@
 //! Finds an agent for the callee of a surplus call. It runs before the ACD, because a callee cannot wait.
 
 use crate::acd::agent::AgentRow;
-use crate::call::stage::{Connecting, Stage};
+use crate::call::stage::{AwaitingAgent, Stage};
 use crate::call::{CallRow, LegRole};
 use crate::ids::{AgentId, CallId, CampaignName};
 use crate::limits;
-use crate::outbound::compliance::Fate;
+use crate::outbound::compliance::PredictiveCallStatus;
 use crate::outbound::task::{TaskState, read_task};
 use crate::ports::Rows;
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, State, TenantKey};
 use crate::time::TimeMs;
 
 impl State {
     /// A person has answered a call without an agent.
-    pub(crate) fn serve_callee(&mut self, id: CallId) {
+    pub(crate) fn start_agent_search(&mut self, id: CallId) {
         let callee = self.calls.get(&id).and_then(CallRow::callee);
         if let Some(answered_at) = callee.and_then(|leg| leg.answered_at) {
-            self.serve_callee_from(id, answered_at);
+            self.start_agent_search_at(id, answered_at);
         }
     }
 
     /// The same, with the time from which the wait for an agent counts.
-    pub(crate) fn serve_callee_from(&mut self, id: CallId, since: TimeMs) {
+    pub(crate) fn start_agent_search_at(&mut self, id: CallId, since: TimeMs) {
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
-        call.stage = Stage::Connecting(Connecting {
+        call.stage = Stage::Connecting(AwaitingAgent {
             since,
             auto_answer: false,
         });
         let ring_ms = self.meta.now.since(call.started_at);
         if let Some(key) = call.campaign_key() {
-            let dialer = &mut self.campaign_row(&key).dialer;
+            let dialer = &mut self.campaign_row_mut(&key).dialer;
             dialer.profile.add_ring(ring_ms, true);
             dialer.waiting.push(id);
         }
-        self.set_fate(id, Fate::Waiting);
-        self.at(since.plus(limits::CONNECT_MS), Deadline::Call(id));
+        self.set_pacing_result(id, PredictiveCallStatus::Waiting);
+        self.set_deadline(since.plus(limits::CONNECT_MS), Deadline::Call(id));
     }
 
     /// Rings an agent for each waiting callee who has none, and records the agents who have answered.
@@ -48,12 +48,12 @@ impl State {
             .campaigns
             .iter()
             .flat_map(|(key, row)| row.dialer.waiting.iter().map(move |id| (key.clone(), *id)));
-        let waiting: Vec<(Of<CampaignName>, CallId)> = waiting.collect();
+        let waiting: Vec<(TenantKey<CampaignName>, CallId)> = waiting.collect();
         for (key, id) in waiting {
             if self.calls.get(&id).is_some_and(CallRow::is_connecting) {
                 self.ring_for_callee(&key, id);
             } else {
-                self.campaign_row(&key)
+                self.campaign_row_mut(&key)
                     .dialer
                     .waiting
                     .retain(|other| *other != id);
@@ -64,22 +64,24 @@ impl State {
     /// The agents of a campaign who are signed in and have not asked for Not ready.
     pub(crate) fn campaign_agents<'a>(
         &'a self,
-        key: &'a Of<CampaignName>,
-    ) -> impl Iterator<Item = (&'a Of<AgentId>, &'a AgentRow)> {
+        key: &'a TenantKey<CampaignName>,
+    ) -> impl Iterator<Item = (&'a TenantKey<AgentId>, &'a AgentRow)> {
         let both = self.site(&key.0).zip(self.campaign_spec(key));
         self.agents.iter().filter(move |((tenant, id), row)| {
             row.signed_in
                 && row.paused.is_none()
                 && *tenant == key.0
                 && both.is_some_and(|(site, spec)| {
-                    site.agents.get(id).is_some_and(|own| spec.invites(id, own))
+                    site.agents
+                        .get(id)
+                        .is_some_and(|own| spec.admits_agent(id, own))
                 })
         })
     }
 
-    fn ring_for_callee(&mut self, key: &Of<CampaignName>, id: CallId) -> Option<()> {
-        let call = self.calls.get(&id).filter(|call| call.seeks_agent())?;
-        let Stage::Connecting(Connecting { since, .. }) = call.stage else {
+    fn ring_for_callee(&mut self, key: &TenantKey<CampaignName>, id: CallId) -> Option<()> {
+        let call = self.calls.get(&id).filter(|call| call.needs_agent())?;
+        let Stage::Connecting(AwaitingAgent { since, .. }) = call.stage else {
             return None;
         };
         if self.meta.now.since(since) + limits::CONNECT_LEFT_MS > limits::CONNECT_MS {
@@ -101,7 +103,7 @@ impl State {
         let auto_answer =
             self.site(&key.0)?.agents.get(&agent)?.auto_answer && !row.seated_by_other;
         let call = self.calls.get_mut(&id)?;
-        call.stage = Stage::Connecting(Connecting { since, auto_answer });
+        call.stage = Stage::Connecting(AwaitingAgent { since, auto_answer });
         call.task.as_mut()?.agent = agent;
         for target in targets {
             self.add_leg(id, LegRole::Extension(extension.clone()), target);

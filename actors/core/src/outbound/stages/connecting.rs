@@ -4,14 +4,14 @@
 
 use super::abandoned::ABANDONED;
 use crate::call::reconcile::{Audio, CallObserved};
-use crate::call::stage::{Connecting, Stage};
-use crate::call::stages::Step;
-use crate::call::{CallRow, Caller, Cause, Desired, Disposition, LegRole, LegRow};
+use crate::call::stage::{AwaitingAgent, Stage};
+use crate::call::stages::StageHandler;
+use crate::call::{CallRow, Caller, Cause, DesiredLegState, Disposition, LegRole, LegRow};
 use crate::call_state::CallState;
 use crate::ids::{AgentId, CallId};
 use crate::limits;
-use crate::outbound::compliance::Fate;
-use crate::pbx::rules::forward::rings;
+use crate::outbound::compliance::PredictiveCallStatus;
+use crate::pbx::rules::forward::is_ringing_leg;
 use crate::state::State;
 
 impl CallRow {
@@ -21,12 +21,12 @@ impl CallRow {
     }
 
     /// True if no agent's phone rings for that callee.
-    pub(crate) fn seeks_agent(&self) -> bool {
-        self.is_connecting() && !self.legs.iter().any(rings)
+    pub(crate) fn needs_agent(&self) -> bool {
+        self.is_connecting() && !self.legs.iter().any(is_ringing_leg)
     }
 }
 
-impl Step for Connecting {
+impl StageHandler for AwaitingAgent {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Dialling
     }
@@ -35,47 +35,49 @@ impl Step for Connecting {
         Audio::Silence
     }
 
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         true
     }
 
-    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_answer(&self, state: &mut State, call: CallId, leg: &LegRow) {
         // The tick of the deadline may be late.
         if state.meta.now.since(self.since) >= limits::ABANDON_MS {
-            return self.due(state, call);
+            return self.on_deadline(state, call);
         }
         state.connect_agent(call, leg);
     }
 
-    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
         Some(ABANDONED)
     }
 
-    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
-        let is_refusal = leg.want == Desired::Alert && matches!(leg.role, LegRole::Extension(_));
-        if is_refusal && state.calls.get(&call).is_some_and(CallRow::seeks_agent) {
-            state.task_untaken(call);
+    fn on_leg_ended(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        let is_refusal =
+            leg.want == DesiredLegState::Alert && matches!(leg.role, LegRole::Extension(_));
+        if is_refusal && state.calls.get(&call).is_some_and(CallRow::needs_agent) {
+            state.task_offer_missed(call);
             state.withdraw_agent(call);
         }
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         let now = state.meta.now;
         if now.since(self.since) < limits::CONNECT_MS {
             return;
         }
-        let is_slow =
-            |leg: &LegRow| rings(leg) && now.since(leg.started_at) > limits::PROMPT_ANSWER_MS;
+        let is_slow = |leg: &LegRow| {
+            is_ringing_leg(leg) && now.since(leg.started_at) > limits::PROMPT_ANSWER_MS
+        };
         if state
             .calls
             .get(&call)
             .is_some_and(|row| row.legs.iter().any(is_slow))
         {
-            state.task_untaken(call);
+            state.task_offer_missed(call);
         }
         state.withdraw_agent(call);
         if now.since(self.since) < limits::ABANDON_MS {
-            state.set_fate(call, Fate::Abandoned);
+            state.set_pacing_result(call, PredictiveCallStatus::Abandoned);
         }
         state.play_abandon_message(call);
     }
@@ -88,15 +90,15 @@ impl State {
         };
         let call = self.calls.get_mut(&id)?;
         let (callee, key) = (call.callee()?.id, call.campaign_key()?);
-        call.from = Caller::at_extension(extension.clone());
+        call.from = Caller::from_extension(extension.clone());
         call.placed_by = call.task.as_ref().map(|task| task.agent.clone());
         call.leg_mut(own.id)?.role = LegRole::Caller;
         call.legs.sort_by_key(|leg| leg.id != own.id);
-        self.campaign_row(&key).dialer.surplus.remove(&id);
+        self.campaign_row_mut(&key).dialer.surplus.remove(&id);
         self.batch.tasks.connected.push(id);
-        self.set_fate(id, Fate::Connected);
-        self.charge(id);
-        self.task_taken(id);
+        self.set_pacing_result(id, PredictiveCallStatus::Connected);
+        self.track_outbound_call(id);
+        self.task_offer_answered(id);
         self.bridge(id, callee);
         Some(())
     }
@@ -109,9 +111,9 @@ impl State {
         for leg in call
             .legs
             .iter_mut()
-            .filter(|leg| leg.is_live() && leg.want == Desired::Alert)
+            .filter(|leg| leg.is_live() && leg.want == DesiredLegState::Alert)
         {
-            leg.want = Desired::End(Cause::CANCELLED);
+            leg.want = DesiredLegState::End(Cause::CANCELLED);
         }
         if let Some(task) = &mut call.task {
             task.agent = AgentId::from("");

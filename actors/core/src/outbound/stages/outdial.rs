@@ -2,8 +2,8 @@
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{Outdial, Stage};
-use crate::call::stages::Step;
-use crate::call::{CallRow, Cause, Desired, Disposition, LegRow};
+use crate::call::stages::StageHandler;
+use crate::call::{CallRow, Cause, DesiredLegState, Disposition, LegRow};
 use crate::call_state::CallState;
 use crate::ids::{CallId, LegId};
 use crate::state::State;
@@ -14,7 +14,7 @@ impl From<Outdial> for Stage {
     }
 }
 
-impl Step for Outdial {
+impl StageHandler for Outdial {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Ringing
     }
@@ -24,7 +24,7 @@ impl Step for Outdial {
     }
 
     /// The callee would be rung a second time.
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         false
     }
 
@@ -32,26 +32,26 @@ impl Step for Outdial {
         None
     }
 
-    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_answer(&self, state: &mut State, call: CallId, leg: &LegRow) {
         state.callee_answered(call, leg.id);
     }
 
-    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
         None
     }
 
-    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_leg_ended(&self, state: &mut State, call: CallId, leg: &LegRow) {
         state.attempt_failed(call, leg);
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         if self.until <= state.meta.now {
             state.clear_call(call, (Disposition::NoAnswer, Cause::NO_ANSWER));
         }
     }
 
-    fn silent(&self, state: &mut State, call: CallId, leg: LegId) {
-        state.attempt_silent(call, leg);
+    fn on_no_response(&self, state: &mut State, call: CallId, leg: LegId) {
+        state.attempt_timed_out(call, leg);
     }
 }
 
@@ -64,9 +64,9 @@ impl State {
         call.legs.sort_by_key(|leg| leg.id != callee);
         for leg in call.legs.iter_mut().filter(|leg| leg.is_live()) {
             leg.want = if leg.id == callee {
-                Desired::Answer
+                DesiredLegState::Answer
             } else {
-                Desired::End(Cause::ELSEWHERE)
+                DesiredLegState::End(Cause::ELSEWHERE)
             };
         }
         self.screen_callee(id);

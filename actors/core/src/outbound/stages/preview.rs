@@ -3,11 +3,11 @@
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{Preview, Stage};
-use crate::call::stages::Step;
-use crate::call::{CallRow, Cause, Desired, Disposition, LegRow};
+use crate::call::stages::StageHandler;
+use crate::call::{CallRow, Cause, DesiredLegState, Disposition, LegRow};
 use crate::call_state::CallState;
 use crate::ids::CallId;
-use crate::ivr::speech::Key;
+use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 use crate::state::{Deadline, State};
 
@@ -21,12 +21,12 @@ impl CallRow {
     }
 
     /// True if this digit dials the previewed task.
-    pub(crate) fn dials_preview(&self, key: Key) -> bool {
+    pub(crate) fn is_preview_dial_digit(&self, key: DtmfDigit) -> bool {
         key.as_char() == DIAL_DIGIT && self.is_preview()
     }
 }
 
-impl Step for Preview {
+impl StageHandler for Preview {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Dialling
     }
@@ -35,21 +35,21 @@ impl Step for Preview {
         Audio::Silence
     }
 
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         true
     }
 
-    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
         Some(SKIPPED)
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         if self.until <= state.meta.now {
             state.clear_call(call, SKIPPED);
         }
     }
 
-    fn key(&self, state: &mut State, call: CallId, key: Key) {
+    fn on_dtmf(&self, state: &mut State, call: CallId, key: DtmfDigit) {
         if key.as_char() == DIAL_DIGIT {
             state.dial_preview(call);
         }
@@ -77,9 +77,9 @@ impl State {
         };
         call.stage = Stage::Preview(Preview { until });
         if let Some(agent) = call.legs.first_mut() {
-            agent.want = Desired::Answer;
+            agent.want = DesiredLegState::Answer;
         }
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
         true
     }
 
@@ -89,9 +89,9 @@ impl State {
         let task = call.task.as_mut()?;
         task.is_preview = false;
         let number = task.number;
-        if !call.is_prompting() {
-            self.rings_on(id);
-            let ending = self.dial_on(id, Some(number))?;
+        if !call.is_originating() {
+            self.restart_ring_timeout(id);
+            let ending = self.dial_destination(id, Some(number))?;
             self.clear_call(id, ending);
         }
         Some(())

@@ -82,22 +82,22 @@ pub fn promised(tenant: &TenantId, agent: &AgentId) -> Vec<u8> {
 }
 
 /// Beginning of the index rows of all tasks of a campaign, newest first.
-pub fn of_campaign(tenant: &TenantId, campaign: &CampaignName) -> Vec<u8> {
+pub fn by_campaign(tenant: &TenantId, campaign: &CampaignName) -> Vec<u8> {
     index(tenant, b'l', campaign.as_str())
 }
 
 /// Beginning of the index rows of all tasks with a number, newest first.
-pub fn of_number(tenant: &TenantId, number: E164) -> Vec<u8> {
+pub fn by_number(tenant: &TenantId, number: E164) -> Vec<u8> {
     index(tenant, b'n', &number.to_string())
 }
 
 /// Beginning of the index rows of all tasks of a customer, newest first.
-pub fn of_customer(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
+pub fn by_customer(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
     index(tenant, b'c', customer.as_str())
 }
 
 /// Beginning of the index rows of all tasks of a case, newest first.
-pub fn of_case(tenant: &TenantId, case: CaseId) -> Vec<u8> {
+pub fn by_case(tenant: &TenantId, case: CaseId) -> Vec<u8> {
     index(tenant, b'k', &case.to_string())
 }
 
@@ -109,19 +109,19 @@ pub fn ended(tenant: &TenantId) -> Vec<u8> {
 }
 
 /// Beginning of the rows that say when a rule has put a customer on the lists of campaigns.
-pub fn all_listed(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
+pub fn listings_by_customer(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
     index(tenant, b'r', customer.as_str())
 }
 
 /// The row that says when a rule has put a customer on the list of a campaign last: eight bytes, ms since 1970.
-pub fn listed(tenant: &TenantId, customer: &CustomerId, campaign: &CampaignName) -> Vec<u8> {
-    let mut key = all_listed(tenant, customer);
+pub fn last_listed(tenant: &TenantId, customer: &CustomerId, campaign: &CampaignName) -> Vec<u8> {
+    let mut key = listings_by_customer(tenant, customer);
     key.extend_from_slice(campaign.as_str().as_bytes());
     key
 }
 
 /// The index row for a time and a task. Rows behind it are later.
-pub fn at(prefix: Vec<u8>, time: TimeMs, id: TaskId) -> Vec<u8> {
+pub fn by_time(prefix: Vec<u8>, time: TimeMs, id: TaskId) -> Vec<u8> {
     then(then(prefix, time.0), id.0)
 }
 
@@ -147,25 +147,25 @@ pub fn time_of(key: &[u8]) -> Option<TimeMs> {
 pub fn index_rows(task: &Task) -> Vec<Vec<u8>> {
     let (tenant, id) = (&task.tenant, task.id);
     let mut rows = vec![
-        newest_first(of_campaign(tenant, &task.campaign), id),
-        newest_first(of_number(tenant, task.number), id),
+        newest_first(by_campaign(tenant, &task.campaign), id),
+        newest_first(by_number(tenant, task.number), id),
     ];
     if let Some(customer) = &task.customer {
-        rows.push(newest_first(of_customer(tenant, customer), id));
+        rows.push(newest_first(by_customer(tenant, customer), id));
     }
     if let Some(case) = task.case {
-        rows.push(newest_first(of_case(tenant, case), id));
+        rows.push(newest_first(by_case(tenant, case), id));
     }
     match task.state {
         TaskState::Due | TaskState::Again => {
             let waits = waiting(tenant, &task.campaign);
-            rows.push(at(waits, task.open_to_all(), id));
+            rows.push(by_time(waits, task.open_to_all_at(), id));
             if let Some(agent) = &task.agent {
-                rows.push(at(promised(tenant, agent), task.due, id));
+                rows.push(by_time(promised(tenant, agent), task.due, id));
             }
         }
         TaskState::Done | TaskState::Never => {
-            rows.push(at(ended(tenant), task.changed_at, id));
+            rows.push(by_time(ended(tenant), task.changed_at, id));
         }
         TaskState::Dialling { .. } => {}
     }
@@ -179,11 +179,11 @@ mod tests {
     #[test]
     fn index_rows_lead_to_their_tasks_in_order() {
         let (tenant, campaign) = (TenantId::from("t"), CampaignName::from("check"));
-        let key = |time, id| at(waiting(&tenant, &campaign), TimeMs(time), TaskId(id));
+        let key = |time, id| by_time(waiting(&tenant, &campaign), TimeMs(time), TaskId(id));
         assert!(key(1, 9) < key(2, 1) && key(2, 1) < key(2, 2));
         assert_eq!(id_of(&key(5, 7)), Some(TaskId(7)));
         assert_eq!(time_of(&key(5, 7)), Some(TimeMs(5)));
-        let newest = |id| newest_first(of_campaign(&tenant, &campaign), TaskId(id));
+        let newest = |id| newest_first(by_campaign(&tenant, &campaign), TaskId(id));
         assert!(newest(2) < newest(1), "the newest comes first");
         assert_eq!(id_of(&newest(3)), Some(TaskId(3)));
         let longer = CampaignName::from("checks");

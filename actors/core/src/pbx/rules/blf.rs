@@ -10,11 +10,11 @@ use crate::pbx::blf::BlfToggle;
 use crate::pbx::dial_plan::FeatureCode;
 use crate::pbx::subscription::{Subscribe, SubscriptionKey, SubscriptionRow};
 use crate::site::Site;
-use crate::state::command::{Refusal, Reply};
-use crate::state::{Deadline, Of, State};
+use crate::state::command::{Rejection, Reply};
+use crate::state::{Deadline, State, TenantKey};
 
 /// Subscriptions by the extension that they watch.
-pub(crate) type Watched = BTreeMap<Of<Extension>, BTreeSet<SubscriptionKey>>;
+pub(crate) type WatcherIndex = BTreeMap<TenantKey<Extension>, BTreeSet<SubscriptionKey>>;
 
 impl State {
     /// True for a number that a phone can subscribe to.
@@ -26,7 +26,7 @@ impl State {
     }
 
     /// True while the BLF key of a parking slot or of a [`BlfToggle`] is lit.
-    pub fn is_feature_lit(&self, (tenant, number): &Of<Extension>) -> bool {
+    pub fn is_feature_lit(&self, (tenant, number): &TenantKey<Extension>) -> bool {
         let Some(site) = self.site(tenant) else {
             return false;
         };
@@ -39,7 +39,7 @@ impl State {
     }
 
     /// True while an extension is in this state.
-    pub fn is_toggled(&self, toggle: BlfToggle, extension: &Of<Extension>) -> bool {
+    pub fn is_toggled(&self, toggle: BlfToggle, extension: &TenantKey<Extension>) -> bool {
         let agent = || {
             self.agents
                 .get(&(extension.0.clone(), self.signed_in_at(extension)?))
@@ -62,7 +62,7 @@ impl State {
         dialled: &str,
     ) -> Option<&'s str> {
         let (toggle, extension) = BlfToggle::parse(site, dialled)?;
-        if extension != *by || FeatureCode::of(site, dialled).is_some() {
+        if extension != *by || FeatureCode::for_site(site, dialled).is_some() {
             return None;
         }
         let (on, off) = toggle.codes(site);
@@ -81,7 +81,7 @@ impl State {
         let known = self.subscriptions.get(&key).cloned();
         match &known {
             None if wish.is_renewal => return no_subscription(),
-            Some(row) if row.cseq > wish.cseq => return Reply::Refused(Refusal::OutOfOrder),
+            Some(row) if row.cseq > wish.cseq => return Reply::Refused(Rejection::OutOfOrder),
             Some(_) | None => {}
         }
         if wish.expires_s == 0 {
@@ -90,7 +90,7 @@ impl State {
         }
         if wish.dialog.len() > limits::SUBSCRIPTION_DIALOG_BYTES {
             let what = "its routes and addresses are too long to be kept";
-            return Reply::Refused(Refusal::Conflict(what.into()));
+            return Reply::Refused(Rejection::Conflict(what.into()));
         }
         let (now, index) = (self.meta.now, self.meta.index);
         let until = now.plus(u64::from(wish.expires_s.min(limits::SUBSCRIPTION_S_MAX)) * 1_000);
@@ -106,13 +106,13 @@ impl State {
                 ..row
             },
             None => match self.admit_subscription(&wish) {
-                Ok(()) => SubscriptionRow::begun(wish, index, until),
+                Ok(()) => SubscriptionRow::new(wish, index, until),
                 Err(refusal) => return Reply::Refused(refusal),
             },
         };
         if stands.is_none_or(|stands| until < stands) {
             let (tenant, by, tag) = key.clone();
-            self.at(until, Deadline::Subscription(tenant, by, tag));
+            self.set_deadline(until, Deadline::Subscription(tenant, by, tag));
         }
         let watched = (key.0.clone(), row.watched.clone());
         self.watched.entry(watched.clone()).or_default().insert(key);
@@ -123,7 +123,7 @@ impl State {
 
     /// Checks that there is room for a further subscription. At the limit of an extension the oldest
     /// one to the same thing leaves: it is probably that of a phone that has restarted since.
-    fn admit_subscription(&mut self, wish: &Subscribe) -> Result<(), Refusal> {
+    fn admit_subscription(&mut self, wish: &Subscribe) -> Result<(), Rejection> {
         let (tenant, by) = (&wish.tenant, &wish.by);
         let site = self.site(tenant);
         let is_there = |extension: &Extension| {
@@ -131,7 +131,7 @@ impl State {
         };
         if !is_there(by) || !site.is_some_and(|site| self.is_watchable(site, &wish.watched)) {
             let unknown = if is_there(by) { &wish.watched } else { by };
-            return Err(Refusal::NotFound(format!("extension {unknown}")));
+            return Err(Rejection::NotFound(format!("extension {unknown}")));
         }
         let first = (tenant.clone(), by.clone(), String::new());
         let own = self.subscriptions.range(first..);
@@ -146,7 +146,7 @@ impl State {
         let Some(oldest) = same.min_by_key(|row| row.renewed).map(SubscriptionRow::key) else {
             let most = limits::SUBSCRIPTIONS_PER_EXTENSION;
             let what = format!("extension {by} watches {most} others already, or there is no room");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         };
         self.end_subscription(&oldest);
         Ok(())
@@ -168,7 +168,7 @@ impl State {
         match self.subscriptions.get(&key).map(|row| row.until) {
             Some(until) if until > self.meta.now => {
                 let (tenant, by, tag) = key;
-                self.at(until, Deadline::Subscription(tenant, by, tag));
+                self.set_deadline(until, Deadline::Subscription(tenant, by, tag));
             }
             Some(_) => self.end_subscription(&key),
             None => {}
@@ -191,7 +191,7 @@ impl State {
     }
 
     /// Ends the subscriptions of extensions and to extensions that have left the site.
-    pub(crate) fn site_subscriptions(&mut self, site: &Site) {
+    pub(crate) fn reconcile_subscriptions(&mut self, site: &Site) {
         let is_there = |extension: &Extension| site.extensions.contains_key(extension);
         let rows = self.subscriptions.values();
         let gone = rows.filter(|row| {
@@ -204,7 +204,7 @@ impl State {
 
     /// Ends all subscriptions: in a cluster founded from a backup the numbers of reports begin anew.
     /// Phones subscribe again when they renew.
-    pub(crate) fn refounded_subscriptions(&mut self) {
+    pub(crate) fn clear_subscriptions(&mut self) {
         let all: Vec<_> = self.subscriptions.keys().cloned().collect();
         all.iter().for_each(|key| self.end_subscription(key));
     }
@@ -222,19 +222,22 @@ impl State {
     }
 
     /// The extensions that phones watch.
-    pub fn watched(&self) -> impl Iterator<Item = &Of<Extension>> {
+    pub fn watched_extensions(&self) -> impl Iterator<Item = &TenantKey<Extension>> {
         self.watched.keys()
     }
 
     /// The subscriptions to an extension.
-    pub fn watchers(&self, extension: &Of<Extension>) -> impl Iterator<Item = &SubscriptionRow> {
+    pub fn watchers(
+        &self,
+        extension: &TenantKey<Extension>,
+    ) -> impl Iterator<Item = &SubscriptionRow> {
         let keys = self.watched.get(extension).into_iter().flatten();
         keys.filter_map(|key| self.subscriptions.get(key))
     }
 
     /// The subscriptions to each extension, as the rows have them.
-    pub(crate) fn derived_watched(&self) -> Watched {
-        let mut derived = Watched::new();
+    pub(crate) fn build_watcher_index(&self) -> WatcherIndex {
+        let mut derived = WatcherIndex::new();
         for (key, row) in &self.subscriptions {
             let watched = (row.tenant.clone(), row.watched.clone());
             derived.entry(watched).or_default().insert(key.clone());
@@ -285,7 +288,7 @@ impl State {
             .chain(slots)
             .chain(phones)
             .chain(messages);
-        let changed: BTreeSet<Of<Extension>> = changed.collect();
+        let changed: BTreeSet<TenantKey<Extension>> = changed.collect();
         for extension in &changed {
             self.wake_watchers(extension);
         }
@@ -293,5 +296,5 @@ impl State {
 }
 
 fn no_subscription() -> Reply {
-    Reply::Refused(Refusal::NotFound("subscription".into()))
+    Reply::Refused(Rejection::NotFound("subscription".into()))
 }

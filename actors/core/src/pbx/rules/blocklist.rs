@@ -9,7 +9,7 @@ use crate::pbx::blocklist::{BlockRow, patterns_of};
 use crate::pbx::dial_plan::emergency_service;
 use crate::site::Site;
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::time::TimeMs;
 
 impl State {
@@ -49,7 +49,7 @@ impl State {
                 "the blocklist is limited to {} entries; remove some, or use prefixes",
                 limits::BLOCKLIST_ENTRIES
             );
-            return Reply::Refused(Refusal::Conflict(why));
+            return Reply::Refused(Rejection::Conflict(why));
         }
         for mut entry in entries {
             if let Some(known) = self.blocklist.get(&key(&entry)) {
@@ -64,7 +64,7 @@ impl State {
     pub(crate) fn unblock_caller(&mut self, tenant: &TenantId, pattern: &str) -> Reply {
         match self.blocklist.remove(&BlockRow::key_of(tenant, pattern)) {
             Some(_) => Reply::Done,
-            None => Reply::Refused(Refusal::NotFound("blocklist entry".into())),
+            None => Reply::Refused(Rejection::NotFound("blocklist entry".into())),
         }
     }
 }

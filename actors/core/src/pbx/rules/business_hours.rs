@@ -8,14 +8,19 @@ use crate::limits;
 use crate::operations::event::Value;
 use crate::pbx::business_hours::{HoursRow, OpenTimes, Override};
 use crate::site::Site;
-use crate::state::command::{Refusal, Reply};
-use crate::state::{Deadline, Of, State};
+use crate::state::command::{Rejection, Reply};
+use crate::state::{Deadline, State, TenantKey};
 use crate::time::TimeMs;
 
 impl State {
     /// Puts the hours of a site in force. Overrides stay.
-    pub(crate) fn site_hours(&mut self, tenant: &TenantId, site: &Site, times: Vec<OpenTimes>) {
-        let gone: Vec<Of<HoursName>> = self
+    pub(crate) fn reconcile_hours(
+        &mut self,
+        tenant: &TenantId,
+        site: &Site,
+        times: Vec<OpenTimes>,
+    ) {
+        let gone: Vec<TenantKey<HoursName>> = self
             .hours
             .keys()
             .filter(|(of, name)| of == tenant && !site.hours.contains_key(name))
@@ -45,7 +50,7 @@ impl State {
             self.hours.insert(row);
         }
         self.index_hours();
-        self.note_hours();
+        self.update_hours_state();
     }
 
     /// Works out when hours have to be looked at next.
@@ -54,13 +59,13 @@ impl State {
     }
 
     /// Notes which hours have opened or closed, once the first of them may have.
-    pub(crate) fn note_hours(&mut self) {
+    pub(crate) fn update_hours_state(&mut self) {
         let now = self.meta.now;
         if self.hours_due.is_none_or(|due| due > now) {
             return;
         }
         let due = self.hours.iter().filter(|(_, row)| row.look_at <= now);
-        let due: Vec<Of<HoursName>> = due.map(|(key, _)| key.clone()).collect();
+        let due: Vec<TenantKey<HoursName>> = due.map(|(key, _)| key.clone()).collect();
         for key in due {
             let Some(row) = self.hours.get_mut(&key) else {
                 continue;
@@ -68,27 +73,27 @@ impl State {
             let open = row.is_open(now);
             let turned = open != row.noted;
             row.noted = open;
-            row.look_at = row.next_look(now);
+            row.look_at = row.next_check_at(now);
             let look_at = row.look_at;
-            self.at(look_at, Deadline::Hours(key.0.clone(), key.1.clone()));
+            self.set_deadline(look_at, Deadline::Hours(key.0.clone(), key.1.clone()));
             if turned {
-                self.turn_callbacks(&key);
+                self.apply_callback_hours(&key);
             }
         }
         self.index_hours();
     }
 
     /// Hours may be open or closed now for another reason than the time.
-    fn look_at_hours(&mut self, key: &Of<HoursName>) {
+    fn look_at_hours(&mut self, key: &TenantKey<HoursName>) {
         if let Some(row) = self.hours.get_mut(key) {
             row.look_at = self.meta.now;
         }
         self.index_hours();
-        self.note_hours();
+        self.update_hours_state();
     }
 
     /// The date has stepped.
-    pub(crate) fn look_at_all_hours(&mut self) {
+    pub(crate) fn recheck_all_hours(&mut self) {
         for key in self.hours.keys().cloned().collect::<Vec<_>>() {
             self.look_at_hours(&key);
         }
@@ -96,7 +101,7 @@ impl State {
 
     /// Takes in times that reach further. Times that were worked out from another site, or reach
     /// less far than the known ones, change nothing, unless the date has stepped back.
-    pub(crate) fn hours_set(
+    pub(crate) fn extend_open_times(
         &mut self,
         tenant: &TenantId,
         site_version: u64,
@@ -104,7 +109,7 @@ impl State {
     ) -> Reply {
         let current = self.sites.get(tenant).map(|row| row.version);
         if current != Some(site_version) {
-            return Reply::Refused(Refusal::Stale);
+            return Reply::Refused(Rejection::Stale);
         }
         let is_stale = std::mem::take(&mut self.meta.clock.has_stale_hours);
         for times in times {
@@ -127,19 +132,19 @@ impl State {
         hours: HoursName,
         open: Option<bool>,
         until: TimeMs,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let now = self.meta.now;
         let key = (tenant.clone(), hours);
         if !self.hours.contains_key(&key) {
-            return Err(Refusal::NotFound(format!("hours {}", key.1)));
+            return Err(Rejection::NotFound(format!("hours {}", key.1)));
         }
         if open.is_some() && until <= now {
             let why = String::from("the time until which it was to hold has passed");
-            return Err(Refusal::Conflict(why));
+            return Err(Rejection::Conflict(why));
         }
         if open.is_some() && until > now.plus(limits::OVERRIDE_MAX_MS) {
             let why = String::from("hours are opened or closed for a year at most");
-            return Err(Refusal::Conflict(why));
+            return Err(Rejection::Conflict(why));
         }
         if let Some(row) = self.hours.get_mut(&key) {
             row.spoken = open.map(|open| Override { open, until });

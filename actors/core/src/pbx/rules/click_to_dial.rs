@@ -17,7 +17,7 @@ use crate::operations::event::Value;
 use crate::pbx::dial_plan::{Destination, FeatureCode, route};
 use crate::ports::{Rows, Table};
 use crate::recording::RecordingRow;
-use crate::state::command::{CallArrived, Dial, Refusal, Reply};
+use crate::state::command::{CallArrived, Dial, Rejection, Reply};
 use crate::state::{Deadline, State};
 use crate::training::Training;
 
@@ -30,7 +30,7 @@ impl State {
         tenant: TenantId,
         wish: Dial,
     ) -> Reply {
-        let begun = self.begin_dial(rows, tenant, wish, self.anchor());
+        let begun = self.begin_dial(rows, tenant, wish, self.pick_anchor());
         let (outcome, call, error) = match &begun {
             Ok((call, _)) => ("done", Some(call.to_string()), None),
             Err(refusal) => ("refused", None, Some(refusal.to_string())),
@@ -56,24 +56,27 @@ impl State {
         tenant: TenantId,
         wish: Dial,
         anchor: Option<Anchor>,
-    ) -> Result<(CallId, LegId), Refusal> {
+    ) -> Result<(CallId, LegId), Rejection> {
         let (extension, to) = (wish.extension.clone(), wish.to.clone());
         let site = self
             .site(&tenant)
             .filter(|site| site.extensions.contains_key(&extension));
-        site.ok_or_else(|| Refusal::NotFound(format!("extension {extension}")))?;
-        let from = Caller::at_extension(extension.clone());
-        let destination = self.dial_leads(&tenant, &from, &to);
+        site.ok_or_else(|| Rejection::NotFound(format!("extension {extension}")))?;
+        let from = Caller::from_extension(extension.clone());
+        let destination = self.route_dialled(&tenant, &from, &to);
         if let Some(recording) = wish.plays {
             check_recording(rows, &tenant, recording)?;
         } else if wish.says.is_none()
             && let Some(why) = refused(&extension, &to, &destination)
         {
-            return Err(Refusal::Conflict(why));
+            return Err(Rejection::Conflict(why));
         }
-        if self.refuse_crowded(&tenant, &from, &destination).is_some() {
+        if self
+            .reject_over_call_limit(&tenant, &from, &destination)
+            .is_some()
+        {
             let what = format!("extension {extension} has as many live calls as it may");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         self.originate(rows, tenant, &wish, anchor, None)
     }
@@ -86,21 +89,21 @@ impl State {
         wish: &Dial,
         anchor: Option<Anchor>,
         training: Option<Training>,
-    ) -> Result<(CallId, LegId), Refusal> {
+    ) -> Result<(CallId, LegId), Rejection> {
         let (extension, site) = (wish.extension.clone(), self.site(&tenant).cloned());
         let targets = self.extension_targets(&(tenant.clone(), extension.clone()));
         if targets.is_empty() {
             let what = format!("no phone is registered at extension {extension}");
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         let (address, epoch, node) =
-            anchor.ok_or_else(|| Refusal::Conflict("no node can call now".to_owned()))?;
+            anchor.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
         let arrived = CallArrived {
             tenant,
             address,
             node,
             epoch,
-            from: Caller::at_extension(extension.clone()),
+            from: Caller::from_extension(extension.clone()),
             to: wish.to.clone(),
             sip_call_id: String::new(),
             remote: None,
@@ -114,11 +117,11 @@ impl State {
             source: None,
             ack: Default::default(),
         };
-        let party = self.find_party(rows, &arrived);
+        let party = self.match_customer(rows, &arrived);
         let mut call = self.new_call(arrived);
         let id = call.id;
         let until = self.meta.now.plus(limits::EXTENSION_RING_MS);
-        call.stage = Stage::prompting(until, wish);
+        call.stage = Stage::originating(until, wish);
         // The caller's leg follows with the answer.
         call.legs.clear();
         let fields = [
@@ -131,11 +134,11 @@ impl State {
         } else {
             self.event("call.dialled", id, fields);
             if let Some((party, site)) = party.zip(site) {
-                self.introduce(&mut call, &site, party);
+                self.attach_matched_customer(&mut call, &site, party);
             }
         }
         self.calls.insert(call);
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
         let role = LegRole::Extension(extension);
         let legs = targets.into_iter();
         let legs: Vec<LegId> = legs
@@ -146,7 +149,7 @@ impl State {
 
     /// The extension has answered, and the other side is called. Returns how the call ends if that
     /// is not possible any more.
-    pub(crate) fn dial_on(
+    pub(crate) fn dial_destination(
         &mut self,
         id: CallId,
         called: Option<E164>,
@@ -156,15 +159,15 @@ impl State {
             return Some((Disposition::Rejected, Cause::CLOSED));
         }
         let extension = call.from.extension.clone()?;
-        let destination = self.dial_leads(&call.tenant, &call.from, &call.to);
+        let destination = self.route_dialled(&call.tenant, &call.from, &call.to);
         if refused(&extension, &call.to, &destination).is_some() {
             return Some((Disposition::Rejected, Cause::UNKNOWN_NUMBER));
         }
-        self.lead(id, destination, called)
+        self.route_call(id, destination, called)
     }
 
     /// Where a number leads that an extension dials.
-    pub(crate) fn dial_leads(&self, tenant: &TenantId, from: &Caller, to: &str) -> Destination {
+    pub(crate) fn route_dialled(&self, tenant: &TenantId, from: &Caller, to: &str) -> Destination {
         let is_open = |hours: &HoursName| self.is_open(tenant, hours);
         match self.site(tenant) {
             Some(site) => route(site, is_open, from, to),
@@ -187,12 +190,12 @@ fn check_recording(
     rows: &dyn Rows,
     tenant: &TenantId,
     recording: RecordingId,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     let row = rows.get(Table::Recording, &recording.0.to_be_bytes());
     let row = row.and_then(|row| decode_row::<RecordingRow>(&row));
     // The answer is the same for one that never existed.
     if row.is_none_or(|row| row.tenant != *tenant) {
-        return Err(Refusal::NotFound(format!("recording {recording}")));
+        return Err(Rejection::NotFound(format!("recording {recording}")));
     }
     Ok(())
 }

@@ -8,7 +8,10 @@
 //! one of them forwards.
 
 use crate::call::stage::Stage;
-use crate::call::{CallRow, Caller, Cause, Desired, Forward, Forwarded, LegRole, LegRow, Why};
+use crate::call::{
+    CallRow, Caller, Cause, DesiredLegState, ForwardInfo, ForwardReason, ForwardTargets, LegRole,
+    LegRow,
+};
 use crate::ids::{CallId, Extension, LegId, QueueName};
 use crate::limits;
 use crate::operations::event::Value;
@@ -16,15 +19,15 @@ use crate::pbx::dial_plan::{Destination, route};
 use crate::state::{Deadline, State};
 
 /// True for a phone that rings, or is about to.
-pub(crate) fn rings(leg: &LegRow) -> bool {
-    leg.target.is_some() && leg.is_live() && leg.want == Desired::Alert
+pub(crate) fn is_ringing_leg(leg: &LegRow) -> bool {
+    leg.target.is_some() && leg.is_live() && leg.want == DesiredLegState::Alert
 }
 
 /// True while a party rings to which this extension has forwarded the call.
-pub fn is_sent_on(call: &CallRow, by: &Extension) -> bool {
-    let mut rung = call.legs.iter().filter(|leg| rings(leg));
+pub fn is_forwarded_by(call: &CallRow, by: &Extension) -> bool {
+    let mut rung = call.legs.iter().filter(|leg| is_ringing_leg(leg));
     rung.any(|leg| {
-        let forwarders = leg.forwarded.as_ref().map(Forwarded::forwarders);
+        let forwarders = leg.forwarded.as_ref().map(ForwardInfo::forwarders);
         forwarders.into_iter().flatten().any(|one| one.by == *by)
     })
 }
@@ -39,18 +42,18 @@ impl Cause {
 
 /// An extension that forwarded a call, as a far end is shown it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Diverted {
+pub struct DiversionEntry {
     /// Its number.
     pub number: String,
     /// Why it did.
-    pub why: Why,
+    pub why: ForwardReason,
 }
 
 impl State {
     /// The extensions that forwarded a call to the far end of a leg, the first one first. Beyond a
     /// trunk they have the numbers that callers have there.
-    pub fn diverted(&self, call: &CallRow, leg: &LegRow) -> Vec<Diverted> {
-        let forwarders = leg.forwarded.as_ref().map(Forwarded::forwarders);
+    pub fn diversions(&self, call: &CallRow, leg: &LegRow) -> Vec<DiversionEntry> {
+        let forwarders = leg.forwarded.as_ref().map(ForwardInfo::forwarders);
         let trunk = match &leg.role {
             LegRole::Trunk(name, _) => {
                 let site = self.site(&call.tenant);
@@ -62,15 +65,15 @@ impl State {
             | LegRole::Supervisor(_) => None,
         };
         let shown = |number: &str| match trunk {
-            Some((site, trunk)) => site.shown_beyond(trunk, number),
+            Some((site, trunk)) => site.outbound_caller_id(trunk, number),
             None => number.to_owned(),
         };
         let forwarders = forwarders.into_iter().flatten();
-        let diverted = forwarders.map(|one| Diverted {
+        let diverted = forwarders.map(|one| DiversionEntry {
             number: shown(one.by.as_str()),
             why: one.why,
         });
-        let mut diverted: Vec<Diverted> = diverted.collect();
+        let mut diverted: Vec<DiversionEntry> = diverted.collect();
         // Carriers accept a foreign caller ID only beside a number of ours.
         if diverted.is_empty() && self.original_caller(call, &leg.role).is_some() {
             let by = leg
@@ -83,21 +86,21 @@ impl State {
             } else {
                 shown(number)
             };
-            diverted.push(Diverted {
+            diverted.push(DiversionEntry {
                 number,
-                why: Why::Transfer,
+                why: ForwardReason::Transfer,
             });
         }
         diverted
     }
 
     /// Notes where a phone sends its calls, best first. To be called before its leg ends.
-    pub(crate) fn note_forward(&mut self, id: CallId, leg: LegId, to: Vec<String>) {
+    pub(crate) fn record_redirect(&mut self, id: CallId, leg: LegId, to: Vec<String>) {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
         // A cancelled leg is not forwarded.
-        let row = call.leg(leg).filter(|leg| rings(leg));
+        let row = call.leg(leg).filter(|leg| is_ringing_leg(leg));
         let Some(LegRole::Extension(by)) = row.map(|leg| leg.role.clone()) else {
             // Agents' phones do not forward: an agent who does not take an offer has no say in
             // where the caller goes.
@@ -107,15 +110,15 @@ impl State {
             return;
         }
         let via = row.and_then(|leg| leg.forwarded.as_ref());
-        let earlier = via.map(Forwarded::forwarders).unwrap_or_default();
+        let earlier = via.map(ForwardInfo::forwarders).unwrap_or_default();
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
         let known = call.forward.take().filter(|forward| forward.by == by);
-        let mut forward = known.unwrap_or(Forward {
+        let mut forward = known.unwrap_or(ForwardTargets {
             by,
             to: Vec::new(),
-            why: Why::Phone,
+            why: ForwardReason::Phone,
             earlier,
         });
         for number in to {
@@ -128,22 +131,23 @@ impl State {
 
     /// Notes a forward that the call cannot follow, so that its record and events name the number: once, however
     /// often it is tried. Two extensions may forward to each other on purpose, which is no mistake.
-    pub(crate) fn note_not_forwarded(&mut self, id: CallId, forwarded: &Forwarded) {
+    pub(crate) fn record_failed_forward(&mut self, id: CallId, forwarded: &ForwardInfo) {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
-        let Forwarded { by, to, why, .. } = forwarded;
+        let ForwardInfo { by, to, why, .. } = forwarded;
         let known = &call.not_forwarded;
-        let is_known = |one: &Forwarded| one.by == *by && one.to == *to && one.why == *why;
+        let is_known = |one: &ForwardInfo| one.by == *by && one.to == *to && one.why == *why;
         if known.len() >= limits::FORWARDS_PER_CALL || known.iter().any(is_known) {
             return;
         }
-        if let (Why::Set(_), Destination::Extension(there)) = (why, self.forward_leads(id, by, to))
-            && self.has_been_at(id, &there, forwarded)
+        if let (ForwardReason::Set(_), Destination::Extension(there)) =
+            (why, self.route_forward(id, by, to))
+            && self.is_forwarding_loop(id, &there, forwarded)
         {
             return;
         }
-        let noted = Forwarded::on(by, to, *why, None);
+        let noted = ForwardInfo::new(by, to, *why, None);
         if let Some(call) = self.calls.get_mut(&id) {
             call.not_forwarded.push(noted);
         }
@@ -157,37 +161,37 @@ impl State {
 
     /// Takes the next number out of the list. One that ends the ringing, because it leads into a
     /// queue for example, has to wait until the other phones have stopped.
-    pub(crate) fn next_forward(&mut self, id: CallId) -> Option<Forwarded> {
+    pub(crate) fn next_forward(&mut self, id: CallId) -> Option<ForwardInfo> {
         let call = self.calls.get(&id)?;
         let forward = call.forward.as_ref()?;
         let to = forward.to.first()?;
-        if !call.is_ringing() || call.ring_group().is_some() || is_sent_on(call, &forward.by) {
+        if !call.is_ringing() || call.ring_group().is_some() || is_forwarded_by(call, &forward.by) {
             return None;
         }
-        let alone = !call.legs.iter().any(rings);
+        let alone = !call.legs.iter().any(is_ringing_leg);
         let goes_beside = matches!(
-            self.forward_leads(id, &forward.by, to),
+            self.route_forward(id, &forward.by, to),
             Destination::Extension(_) | Destination::Trunk { .. } | Destination::Refused(_)
         );
         if !alone && !goes_beside {
             return None;
         }
-        self.calls.get_mut(&id)?.forward.as_mut()?.next()
+        self.calls.get_mut(&id)?.forward.as_mut()?.pop_next()
     }
 
     /// Where a number leads for the extension that forwards.
-    pub(crate) fn forward_leads(&self, id: CallId, by: &Extension, to: &str) -> Destination {
+    pub(crate) fn route_forward(&self, id: CallId, by: &Extension, to: &str) -> Destination {
         let call = self.calls.get(&id);
         let found = call.and_then(|call| Some((&call.tenant, self.site(&call.tenant)?)));
         let Some((tenant, site)) = found else {
             return Destination::Refused(Cause::FORBIDDEN);
         };
-        let from = Caller::at_extension(by.clone());
+        let from = Caller::from_extension(by.clone());
         route(site, |hours| self.is_open(tenant, hours), &from, to)
     }
 
     /// True if a caller has left this queue within the present command.
-    pub(crate) fn has_just_left(&self, id: CallId, queue: &QueueName) -> bool {
+    pub(crate) fn has_just_left_queue(&self, id: CallId, queue: &QueueName) -> bool {
         let call = self.calls.get(&id);
         let mut exits = call.into_iter().flat_map(|call| &call.exits);
         exits.any(|exit| exit.queue == *queue && exit.at == self.meta.now)
@@ -195,51 +199,51 @@ impl State {
 
     /// True if a call that was forwarded like this has been at an extension before: it called,
     /// rang, or forwarded the call.
-    pub(crate) fn has_been_at(
+    pub(crate) fn is_forwarding_loop(
         &self,
         id: CallId,
         extension: &Extension,
-        forwarded: &Forwarded,
+        forwarded: &ForwardInfo,
     ) -> bool {
         let Some(call) = self.calls.get(&id) else {
             return false;
         };
         let is_there = |leg: &LegRow| match &leg.role {
             LegRole::Extension(own) => own == extension,
-            _ => leg.is_live() && self.party(call, leg).extension.as_ref() == Some(extension),
+            _ => leg.is_live() && self.party_at(call, leg).extension.as_ref() == Some(extension),
         };
         let mut forwarders = forwarded.forwarders().into_iter();
         forwarders.any(|one| one.by == *extension) || call.legs.iter().any(is_there)
     }
 
     /// The phones that ring for a call are to stop: it goes elsewhere.
-    pub(crate) fn ring_no_phone(&mut self, id: CallId) {
+    pub(crate) fn cancel_ringing_legs(&mut self, id: CallId) {
         let call = self.calls.get_mut(&id);
         let legs = call.into_iter().flat_map(|call| &mut call.legs);
-        for leg in legs.filter(|leg| rings(leg)) {
-            leg.want = Desired::End(Cause::NO_ANSWER);
+        for leg in legs.filter(|leg| is_ringing_leg(leg)) {
+            leg.want = DesiredLegState::End(Cause::NO_ANSWER);
         }
     }
 
     /// Phones ring for a call that was forwarded: for as long as for any other.
-    pub(crate) fn rings_on(&mut self, id: CallId) {
+    pub(crate) fn restart_ring_timeout(&mut self, id: CallId) {
         let until = self.meta.now.plus(limits::EXTENSION_RING_MS);
         if let Some(call) = self.calls.get_mut(&id) {
             call.stage = Stage::ringing(until);
         }
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
     }
 
     /// Puts a number back to which the call was forwarded: the attempt did not fail, its node was
     /// lost.
-    pub(crate) fn forward_again(&mut self, id: CallId, forwarded: Option<&Forwarded>) {
+    pub(crate) fn requeue_forward(&mut self, id: CallId, forwarded: Option<&ForwardInfo>) {
         let call = self.calls.get_mut(&id);
         let Some((call, forwarded)) = call.zip(forwarded) else {
             return;
         };
         let known = call.forward.take();
         let known = known.filter(|forward| forward.by == forwarded.by);
-        let mut forward = known.unwrap_or_else(|| Forward {
+        let mut forward = known.unwrap_or_else(|| ForwardTargets {
             by: forwarded.by.clone(),
             to: Vec::new(),
             why: forwarded.why,
@@ -250,7 +254,7 @@ impl State {
     }
 
     /// Notes on a leg which extension sent the call there.
-    pub(crate) fn mark_forwarded(&mut self, id: CallId, leg: LegId, forwarded: Forwarded) {
+    pub(crate) fn mark_forwarded(&mut self, id: CallId, leg: LegId, forwarded: ForwardInfo) {
         if let Some(leg) = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg)) {
             leg.forwarded = Some(forwarded);
         }

@@ -3,25 +3,25 @@
 //! Invariant: a forward leads where the extension could dial when it was set. What has become of
 //! the number since is looked at with each call.
 
-use crate::acd::agent::Activity;
+use crate::acd::agent::AgentActivity;
 use crate::call::Caller;
 use crate::cluster::rules::nodes::RemovalMode;
 use crate::ids::{CallId, Extension};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::pbx::dial_plan::{Destination, route};
-use crate::pbx::forwarding::{ForwardWhen, ForwardWish, ForwardingRow};
+use crate::pbx::forwarding::{ForwardRequest, ForwardWhen, ForwardingRow};
 use crate::site::Site;
-use crate::state::command::Refusal;
-use crate::state::{Of, State};
+use crate::state::command::Rejection;
+use crate::state::{State, TenantKey};
 
 impl State {
     /// Changes where an extension forwards its calls.
     pub(crate) fn set_forwards(
         &mut self,
-        key: &Of<Extension>,
-        wish: ForwardWish,
-    ) -> Result<(), Refusal> {
+        key: &TenantKey<Extension>,
+        wish: ForwardRequest,
+    ) -> Result<(), Rejection> {
         let mut row = self.forwarding_of(key)?;
         let numbers = wish
             .changes
@@ -36,9 +36,9 @@ impl State {
             .is_some_and(|ms| !(1_000..=longest).contains(&ms))
         {
             let what = format!("phones ring for 1 to {} s", longest / 1_000);
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
-        row.change(wish);
+        row.apply(wish);
         self.store_forwarding(row);
         Ok(())
     }
@@ -46,9 +46,9 @@ impl State {
     /// Lets the phones of an extension ring, or not.
     pub(crate) fn set_do_not_disturb(
         &mut self,
-        key: &Of<Extension>,
+        key: &TenantKey<Extension>,
         on: bool,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let mut row = self.forwarding_of(key)?;
         row.do_not_disturb = on;
         self.store_forwarding(row);
@@ -56,19 +56,19 @@ impl State {
     }
 
     /// The settings of an extension so far.
-    fn forwarding_of(&self, key: &Of<Extension>) -> Result<ForwardingRow, Refusal> {
+    fn forwarding_of(&self, key: &TenantKey<Extension>) -> Result<ForwardingRow, Rejection> {
         let site = self.site(&key.0);
         if !site.is_some_and(|site| site.extensions.contains_key(&key.1)) {
-            return Err(Refusal::NotFound(format!("extension {}", key.1)));
+            return Err(Rejection::NotFound(format!("extension {}", key.1)));
         }
         let known = self.forwarding.get(key).cloned();
         Ok(known.unwrap_or_else(|| ForwardingRow::new(key.0.clone(), key.1.clone())))
     }
 
     /// Refuses a number to which an extension cannot forward.
-    fn check_forward(&self, key: &Of<Extension>, to: &str) -> Result<(), Refusal> {
+    fn check_forward(&self, key: &TenantKey<Extension>, to: &str) -> Result<(), Rejection> {
         let extension = &key.1;
-        let from = Caller::at_extension(extension.clone());
+        let from = Caller::from_extension(extension.clone());
         let leads_to = self
             .site(&key.0)
             .map(|site| route(site, |_| true, &from, to));
@@ -98,7 +98,7 @@ impl State {
                 | Destination::Closed(_),
             ) => return Ok(()),
         };
-        Err(Refusal::Conflict(why))
+        Err(Rejection::Conflict(why))
     }
 
     /// Puts settings in force and tells of them, if they have changed.
@@ -111,7 +111,7 @@ impl State {
         if is_same {
             return;
         }
-        let to = |when| Value::from(row.to(when).map(str::to_owned));
+        let to = |when| Value::from(row.target_for(when).map(str::to_owned));
         let fields = [
             ("always", to(ForwardWhen::Always)),
             ("busy", to(ForwardWhen::Busy)),
@@ -128,9 +128,10 @@ impl State {
     }
 
     /// Forgets what extensions have set that are gone with a site, unless they may come back.
-    pub(crate) fn site_forwarding(&mut self, site: &Site, leaving: RemovalMode) {
-        let is_gone =
-            |key: &&Of<Extension>| key.0 == site.tenant && !site.extensions.contains_key(&key.1);
+    pub(crate) fn reconcile_forwarding(&mut self, site: &Site, leaving: RemovalMode) {
+        let is_gone = |key: &&TenantKey<Extension>| {
+            key.0 == site.tenant && !site.extensions.contains_key(&key.1)
+        };
         let gone: Vec<_> = self.forwarding.keys().filter(is_gone).cloned().collect();
         for key in gone.iter().filter(|_| leaving == RemovalMode::Forgotten) {
             self.forwarding.remove(key);
@@ -139,7 +140,7 @@ impl State {
 
     /// True while this call, or a new one, finds an extension busy, whatever its phones would say:
     /// it does not want to be disturbed, or has a call already and takes one at a time.
-    pub(crate) fn takes_no_call(&self, key: &Of<Extension>, id: Option<CallId>) -> bool {
+    pub(crate) fn is_busy_or_dnd(&self, key: &TenantKey<Extension>, id: Option<CallId>) -> bool {
         let row = self.forwarding.get(key);
         let site = self.site(&key.0);
         let spec = site.and_then(|site| site.extensions.get(&key.1));
@@ -148,7 +149,7 @@ impl State {
     }
 
     /// True while an extension, or an agent who works there, has another call than this one.
-    pub(crate) fn has_other_call(&self, key: &Of<Extension>, id: Option<CallId>) -> bool {
+    pub(crate) fn has_other_call(&self, key: &TenantKey<Extension>, id: Option<CallId>) -> bool {
         let is_other = |call: &CallId| {
             let row = self.calls.get(call).filter(|_| Some(*call) != id);
             row.is_some_and(|row| !row.is_over() && row.joined.is_none())
@@ -159,8 +160,8 @@ impl State {
         let mut own = self.occupied.get(key).into_iter().flatten();
         own.any(is_other)
             || agents.any(|agent| match &agent.activity {
-                Activity::Offered(call) | Activity::Talking(call) => is_other(call),
-                Activity::Idle | Activity::WrapUp(_) => false,
+                AgentActivity::Offered(call) | AgentActivity::Talking(call) => is_other(call),
+                AgentActivity::Idle | AgentActivity::WrapUp(_) => false,
             })
     }
 }

@@ -1,12 +1,12 @@
 //! An extension or ring group was rung in vain: nobody answers in time, or the phones refuse. The call goes where the
 //! extension forwards it, into its mailbox, to the next members of the group, or it ends.
 
-use crate::acd::rules::offer::is_failure;
-use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow, Why};
+use crate::acd::rules::offer::is_device_failure;
+use crate::call::{CallRow, Cause, DesiredLegState, Disposition, ForwardReason, LegRole, LegRow};
 use crate::ids::{CallId, Extension};
 use crate::pbx::forwarding::ForwardWhen;
-use crate::pbx::rules::forward::{is_sent_on, rings};
-use crate::state::{Of, State};
+use crate::pbx::rules::forward::{is_forwarded_by, is_ringing_leg};
+use crate::state::{State, TenantKey};
 
 /// True while phones ring that forward the call if nobody takes it: not those of a ring group.
 fn may_forward(call: &CallRow) -> bool {
@@ -23,20 +23,20 @@ fn was_misled(call: &CallRow, leg: &LegRow) -> bool {
     let mut wrong = call.not_forwarded.iter();
     wrong.any(|one| {
         let is_own = matches!(&leg.role, LegRole::Extension(own) if *own == one.by);
-        one.why == Why::Phone && is_own
+        one.why == ForwardReason::Phone && is_own
     })
 }
 
 impl State {
     /// The cause for which every call to an extension is refused now; `None` if its phones ring or
     /// the call may go elsewhere.
-    pub fn refuses(&self, key: &Of<Extension>) -> Option<Cause> {
+    pub fn extension_rejection(&self, key: &TenantKey<Extension>) -> Option<Cause> {
         let row = self.forwarding.get(key);
-        let goes_on = |when| row.is_some_and(|row| row.to(when).is_some());
+        let goes_on = |when| row.is_some_and(|row| row.target_for(when).is_some());
         if goes_on(ForwardWhen::Always) || self.has_mailbox(key) {
             return None;
         }
-        if self.takes_no_call(key, None) && !self.awaits_help(key) {
+        if self.is_busy_or_dnd(key, None) && !self.awaits_emergency_callback(key) {
             return (!goes_on(ForwardWhen::Busy)).then_some(Cause::BUSY);
         }
         let is_gone = self.extension_targets(key).is_empty();
@@ -45,14 +45,14 @@ impl State {
 
     /// True if a call goes on elsewhere when nobody can reach the phones of this extension: where the extension
     /// forwards such calls, or into its mailbox. Otherwise the caller may wait for a phone that will soon be back.
-    pub fn leads_on_unreached(&self, call: &CallRow, extension: &Extension) -> bool {
+    pub fn has_unreachable_fallback(&self, call: &CallRow, extension: &Extension) -> bool {
         let key = (call.tenant.clone(), extension.clone());
         let row = self.forwarding.get(&key);
-        let forwards = row.is_some_and(|row| row.to(ForwardWhen::Unreachable).is_some());
+        let forwards = row.is_some_and(|row| row.target_for(ForwardWhen::Unreachable).is_some());
         // A party that was passed on comes back instead, and agents leave no messages.
         let takes_message =
-            self.has_mailbox(&key) && !call.is_transferring() && self.may_be_guided(call.id);
-        may_forward(call) && !is_sent_on(call, extension) && (forwards || takes_message)
+            self.has_mailbox(&key) && !call.is_transferring() && self.can_enter_ivr(call.id);
+        may_forward(call) && !is_forwarded_by(call, extension) && (forwards || takes_message)
     }
 
     /// Sends a call on for which the phones of an extension have rung as long as the extension
@@ -67,18 +67,18 @@ impl State {
                 return None;
             };
             let key = (call.tenant.clone(), extension.clone());
-            let after_ms = self.goes_on_after(id, &key)?;
-            let is_due = leg.started_at.plus(after_ms) <= now && !is_sent_on(call, extension);
+            let after_ms = self.no_answer_timeout_ms(id, &key)?;
+            let is_due = leg.started_at.plus(after_ms) <= now && !is_forwarded_by(call, extension);
             is_due.then(|| (key, leg.forwarded.clone()))
         };
         let due: Vec<_> = call
             .legs
             .iter()
-            .filter(|leg| rings(leg))
+            .filter(|leg| is_ringing_leg(leg))
             .filter_map(is_due)
             .collect();
         for (key, via) in due {
-            if self.forward_when(id, &key, ForwardWhen::NoAnswer, via.as_ref()) {
+            if self.try_forward(id, &key, ForwardWhen::NoAnswer, via.as_ref()) {
                 self.stop_phones(id, &LegRole::Extension(key.1), Cause::NO_ANSWER);
                 return true;
             }
@@ -90,8 +90,8 @@ impl State {
     fn stop_phones(&mut self, id: CallId, role: &LegRole, cause: Cause) {
         let call = self.calls.get_mut(&id);
         let legs = call.into_iter().flat_map(|call| &mut call.legs);
-        for leg in legs.filter(|leg| rings(leg) && leg.role == *role) {
-            leg.want = Desired::End(cause);
+        for leg in legs.filter(|leg| is_ringing_leg(leg) && leg.role == *role) {
+            leg.want = DesiredLegState::End(cause);
         }
     }
 
@@ -107,21 +107,21 @@ impl State {
             return;
         };
         let key = (call.tenant.clone(), extension.clone());
-        let forwards = may_forward(call) && !is_sent_on(call, extension);
+        let forwards = may_forward(call) && !is_forwarded_by(call, extension);
         let via = leg.forwarded.as_ref();
-        if !(forwards && self.forward_when(id, &key, ForwardWhen::Busy, via)) {
-            self.far_legs_failed(id);
+        if !(forwards && self.try_forward(id, &key, ForwardWhen::Busy, via)) {
+            self.callee_legs_failed(id);
         }
     }
 
     /// A phone has not taken a call. If it was the last one of its extension that rang, the call
     /// goes where the extension forwards such calls. True if it has gone on.
-    pub(crate) fn forward_refused(&mut self, id: CallId, leg: &LegRow) -> bool {
+    pub(crate) fn forward_rejected(&mut self, id: CallId, leg: &LegRow) -> bool {
         let LegRole::Extension(extension) = &leg.role else {
             return false;
         };
         // A phone that we told to stop has refused nothing.
-        if leg.want != Desired::Alert {
+        if leg.want != DesiredLegState::Alert {
             return false;
         }
         let Some(call) = self.calls.get(&id).filter(|call| may_forward(call)) else {
@@ -130,28 +130,28 @@ impl State {
         // The phones of an extension are rung in one commit.
         let is_own = |one: &&LegRow| one.role == leg.role && one.started_at == leg.started_at;
         let own = || call.legs.iter().filter(is_own);
-        if own().any(rings) || is_sent_on(call, extension) {
+        if own().any(is_ringing_leg) || is_forwarded_by(call, extension) {
             return false;
         }
         // Phones that we told to stop say nothing.
-        let refused = own().filter(|one| one.want == Desired::Alert);
+        let refused = own().filter(|one| one.want == DesiredLegState::Alert);
         let causes: Vec<Cause> = refused.filter_map(|one| one.cause).collect();
         if causes.is_empty() {
             return false;
         }
         let key = (call.tenant.clone(), extension.clone());
         let when = self.refused_like(&key, &causes);
-        self.forward_when(id, &key, when, leg.forwarded.as_ref())
+        self.try_forward(id, &key, when, leg.forwarded.as_ref())
     }
 
     /// The forward for calls that the phones of an extension have refused like this.
-    fn refused_like(&self, key: &Of<Extension>, causes: &[Cause]) -> ForwardWhen {
+    fn refused_like(&self, key: &TenantKey<Extension>, causes: &[Cause]) -> ForwardWhen {
         let row = self.forwarding.get(key);
-        let has_other = row.is_some_and(|row| row.to(ForwardWhen::NoAnswer).is_some());
+        let has_other = row.is_some_and(|row| row.target_for(ForwardWhen::NoAnswer).is_some());
         // A phone that sent the call to a wrong number is not busy: nobody answers there. Somebody may have declined at
         // another one.
-        let is_declined = |cause: &Cause| !is_failure(*cause) && !is_redirection(*cause);
-        if causes.iter().copied().all(is_failure) {
+        let is_declined = |cause: &Cause| !is_device_failure(*cause) && !is_redirection(*cause);
+        if causes.iter().copied().all(is_device_failure) {
             ForwardWhen::Unreachable
         } else if has_other && !causes.iter().any(is_declined) {
             ForwardWhen::NoAnswer
@@ -173,14 +173,14 @@ impl State {
 
     /// Nobody has answered a group: its next member rings, or the call goes on. False unless a
     /// group rings for the call.
-    pub(crate) fn group_goes_on(&mut self, id: CallId) -> bool {
+    pub(crate) fn advance_ring_group(&mut self, id: CallId) -> bool {
         let group = self.calls.get(&id).and_then(CallRow::ring_group);
         let Some(group) = group.cloned() else {
             return false;
         };
-        self.ring_no_phone(id);
+        self.cancel_ringing_legs(id);
         if let Some(ending) = self.ring_members(id, group) {
-            self.unreached(id, ending);
+            self.end_or_recall(id, ending);
         }
         true
     }
@@ -190,21 +190,21 @@ impl State {
     ///
     /// Unlike in step 5, a phone that answers 6xx does not speak for the others: common phones send
     /// 603 when somebody presses "decline", and mean that phone.
-    pub(crate) fn far_legs_failed(&mut self, id: CallId) {
+    pub(crate) fn callee_legs_failed(&mut self, id: CallId) {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
         // Only phones of the dialled party count: not those of agents, nor a party that has already
         // talked.
-        let since = call.rings_since();
+        let since = call.ringing_since();
         let is_far = |leg: &&LegRow| {
             let is_party = matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..));
-            is_party && leg.want != Desired::Answer && leg.started_at >= since
+            is_party && leg.want != DesiredLegState::Answer && leg.started_at >= since
         };
         let far = || call.legs.iter().filter(is_far);
         // A leg that is to end will not take the call any more.
-        let rung = |leg: &LegRow| leg.is_live() && !matches!(leg.want, Desired::End(_));
-        if far().any(rung) || self.group_goes_on(id) {
+        let rung = |leg: &LegRow| leg.is_live() && !matches!(leg.want, DesiredLegState::End(_));
+        if far().any(rung) || self.advance_ring_group(id) {
             return;
         }
         let Some(call) = self.calls.get(&id) else {
@@ -213,9 +213,9 @@ impl State {
         let far = || call.legs.iter().filter(is_far);
         // A phone that was told to stop does not say why the call fails: we know that.
         let causes = far().filter_map(|leg| match leg.want {
-            Desired::End(Cause::ELSEWHERE) => None,
-            Desired::End(cause) => Some(cause),
-            Desired::Alert | Desired::Answer => leg.cause,
+            DesiredLegState::End(Cause::ELSEWHERE) => None,
+            DesiredLegState::End(cause) => Some(cause),
+            DesiredLegState::Alert | DesiredLegState::Answer => leg.cause,
         });
         let rank = |cause: &Cause| match cause.status {
             600..=699 => 0,
@@ -271,6 +271,6 @@ impl State {
                 },
             ),
         };
-        self.unreached(id, ending);
+        self.end_or_recall(id, ending);
     }
 }

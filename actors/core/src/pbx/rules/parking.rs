@@ -3,36 +3,36 @@
 //! Invariants: two calls are never parked at one place; no party can take all places.
 
 use crate::call::stage::Stage;
-use crate::call::{CallRow, Cause, Desired};
+use crate::call::{CallRow, Cause, DesiredLegState};
 use crate::ids::{CallId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::pbx::transfer::Progress;
+use crate::pbx::transfer::TransferProgress;
 use crate::state::{Deadline, State};
 
 impl State {
     /// How long a party stays at a parking place; `None` if that number is none.
-    pub(crate) fn return_ms(&self, tenant: &TenantId, place: &str) -> Option<u64> {
+    pub(crate) fn park_timeout_ms(&self, tenant: &TenantId, place: &str) -> Option<u64> {
         let spec = self.site(tenant)?.parking.get(place)?;
         Some(spec.return_ms)
     }
 
     /// The parking place from which a party is on its way back. A party that was refused a place
     /// comes back for another reason.
-    pub(crate) fn returns_from<'a>(&self, call: &'a CallRow) -> Option<&'a str> {
+    pub(crate) fn recalled_from_slot<'a>(&self, call: &'a CallRow) -> Option<&'a str> {
         let last = call.transfers.last()?;
-        let returns = last.progress == Progress::Returns(Cause::NO_ANSWER)
-            && self.return_ms(&call.tenant, &last.to).is_some();
+        let returns = last.progress == TransferProgress::Returns(Cause::NO_ANSWER)
+            && self.park_timeout_ms(&call.tenant, &last.to).is_some();
         returns.then_some(last.to.as_str())
     }
 
     /// The parking place that a call takes: until somebody takes the call up.
-    pub(crate) fn place_of<'a>(&self, call: &'a CallRow) -> Option<&'a str> {
-        call.parked_at().or_else(|| self.returns_from(call))
+    pub(crate) fn parking_slot<'a>(&self, call: &'a CallRow) -> Option<&'a str> {
+        call.parked_slot().or_else(|| self.recalled_from_slot(call))
     }
 
     /// True if the extension that has begun this call holds the other party of a talk.
-    pub(crate) fn holds_a_party(&self, id: CallId) -> bool {
+    pub(crate) fn has_party_on_hold(&self, id: CallId) -> bool {
         let Some(own) = self.calls.get(&id) else {
             return false;
         };
@@ -43,7 +43,7 @@ impl State {
         let mut others = others.filter(|call| call.id != id && call.tenant == own.tenant);
         others.any(|call| {
             let mut holding = call.legs.iter().filter(|leg| leg.is_live() && leg.held);
-            holding.any(|leg| self.party(call, leg).extension == own.from.extension)
+            holding.any(|leg| self.party_at(call, leg).extension == own.from.extension)
         })
     }
 
@@ -54,10 +54,10 @@ impl State {
         if let Some(call) = self.calls.get_mut(&id) {
             call.stage = Stage::ringing(until);
             if let Some(caller) = call.legs.first_mut() {
-                caller.want = Desired::Answer;
+                caller.want = DesiredLegState::Answer;
             }
         }
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
     }
 
     /// Parks the party that was passed on. Its phones ring no more.
@@ -68,14 +68,14 @@ impl State {
         };
         let by = call.transfers.last().map(|last| last.by.clone());
         for leg in call.legs.iter_mut().skip(1) {
-            if leg.is_live() && leg.want == Desired::Alert && !leg.is_supervisors() {
-                leg.want = Desired::End(Cause::NO_ANSWER);
+            if leg.is_live() && leg.want == DesiredLegState::Alert && !leg.is_monitor() {
+                leg.want = DesiredLegState::End(Cause::NO_ANSWER);
             }
         }
         // Phones that rang in vain for a party that came back would fill the row.
-        call.forget_vain_legs();
+        call.prune_unanswered_legs();
         call.stage = Stage::parked(place.clone(), until);
-        self.at(until, Deadline::Call(id));
+        self.set_deadline(until, Deadline::Call(id));
         let fields = [("place", Value::from(place)), ("by", by.into())];
         self.event("call.parked", id, fields);
     }
@@ -83,7 +83,7 @@ impl State {
     /// The call at a parking place, or on its way back from there.
     pub(crate) fn parked_call(&self, tenant: &TenantId, place: &str) -> Option<CallId> {
         let is_there =
-            |call: &&CallRow| call.tenant == *tenant && self.place_of(call) == Some(place);
+            |call: &&CallRow| call.tenant == *tenant && self.parking_slot(call) == Some(place);
         self.calls.values().find(is_there).map(|call| call.id)
     }
 
@@ -92,7 +92,7 @@ impl State {
         let is_own = |call: &&CallRow| {
             let last = call.transfers.last();
             let is_by = last.is_some_and(|last| last.by == by);
-            call.tenant == *tenant && is_by && self.place_of(call).is_some()
+            call.tenant == *tenant && is_by && self.parking_slot(call).is_some()
         };
         self.calls.values().filter(is_own).count()
     }
@@ -100,7 +100,7 @@ impl State {
     /// Parks the party that is being passed on.
     pub(crate) fn park_at(&mut self, id: CallId, place: &str) -> Result<(), Cause> {
         let call = self.calls.get(&id).ok_or(Cause::FAILURE)?;
-        let return_ms = self.return_ms(&call.tenant, place);
+        let return_ms = self.park_timeout_ms(&call.tenant, place);
         let return_ms = return_ms.ok_or(Cause::UNKNOWN_NUMBER)?;
         if self.parked_call(&call.tenant, place).is_some() {
             return Err(Cause::PLACE_TAKEN);
@@ -109,7 +109,7 @@ impl State {
         if self.parked_by(&call.tenant, by.unwrap_or_default()) >= limits::PARKED_PER_PARTY {
             return Err(Cause::MANY_PARKED);
         }
-        self.let_transferrer_go(id);
+        self.release_transferor(id);
         self.park(id, place.to_owned(), return_ms);
         Ok(())
     }
@@ -120,11 +120,11 @@ impl State {
         let call = self.calls.get(&id);
         let place = call.and_then(|call| Some((&call.tenant, &call.transfers.last()?.to)));
         let Some((return_ms, place)) =
-            place.and_then(|(tenant, to)| Some((self.return_ms(tenant, to)?, to.clone())))
+            place.and_then(|(tenant, to)| Some((self.park_timeout_ms(tenant, to)?, to.clone())))
         else {
             return false;
         };
-        self.progress(id, Progress::Over(Cause::NORMAL));
+        self.set_transfer_progress(id, TransferProgress::Over(Cause::NORMAL));
         self.park(id, place, return_ms);
         true
     }

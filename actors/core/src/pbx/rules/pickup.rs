@@ -7,10 +7,10 @@
 
 use crate::call::rules::join::OtherLeg;
 use crate::call::stage::Pickup;
-use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow};
+use crate::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow};
 use crate::ids::{CallId, Extension, LegId};
 use crate::limits;
-use crate::state::{Of, State};
+use crate::state::{State, TenantKey};
 use crate::time::TimeMs;
 
 impl Cause {
@@ -35,8 +35,9 @@ impl CallRow {
     /// Since when phones of an extension ring for this call; `None` if they do not.
     fn rings_at(&self, extension: &Extension) -> Option<TimeMs> {
         let is_own = |role: &LegRole| matches!(role, LegRole::Extension(own) if own == extension);
-        let rings =
-            |leg: &&LegRow| leg.is_live() && leg.want == Desired::Alert && is_own(&leg.role);
+        let rings = |leg: &&LegRow| {
+            leg.is_live() && leg.want == DesiredLegState::Alert && is_own(&leg.role)
+        };
         let is_free = self.is_ringing() && self.emergency.is_none();
         let rung = self.legs.iter().filter(rings).map(|leg| leg.started_at);
         rung.min().filter(|_| is_free)
@@ -45,7 +46,7 @@ impl CallRow {
 
 impl State {
     /// True when an extension may pick up the calls of another one.
-    fn may_pick_up(&self, by: &Of<Extension>, of: &Extension) -> bool {
+    fn may_pick_up(&self, by: &TenantKey<Extension>, of: &Extension) -> bool {
         let site = self.site(&by.0);
         let group =
             |extension| site.and_then(|site| site.extensions.get(extension)?.pickup.as_ref());
@@ -58,7 +59,7 @@ impl State {
     }
 
     /// The call that has rung longest at this extension, or in the pickup group of `by`.
-    fn rung_call(&self, by: &Of<Extension>, of: Option<&Extension>) -> Option<CallId> {
+    fn rung_call(&self, by: &TenantKey<Extension>, of: Option<&Extension>) -> Option<CallId> {
         let site = self.site(&by.0)?;
         let in_group = |extension: &Extension| {
             let spec = site.extensions.get(extension);
@@ -73,7 +74,8 @@ impl State {
         });
         let rung = stations.flat_map(|((_, extension), calls)| {
             let calls = calls.iter().filter_map(|id| self.calls.get(id));
-            let others = calls.filter(|call| self.served(call).extension.as_ref() != Some(&by.1));
+            let others =
+                calls.filter(|call| self.served_party(call).extension.as_ref() != Some(&by.1));
             others.filter_map(move |call| Some((call.rings_at(extension)?, call.id)))
         });
         let first = rung.min().filter(|(since, _)| self.has_rung_enough(*since));
@@ -85,7 +87,7 @@ impl State {
     pub(crate) fn pick_up(
         &mut self,
         id: CallId,
-        by: &Of<Extension>,
+        by: &TenantKey<Extension>,
         of: Option<&Extension>,
     ) -> Option<(Disposition, Cause)> {
         let call = self.rung_call(by, of);
@@ -94,10 +96,14 @@ impl State {
 
     /// The caller has dialled a parking place. Returns how the call ends if no call is parked there, and the caller
     /// holds nobody who could be.
-    pub(crate) fn fetch_parked(&mut self, id: CallId, place: &str) -> Option<(Disposition, Cause)> {
+    pub(crate) fn retrieve_parked(
+        &mut self,
+        id: CallId,
+        place: &str,
+    ) -> Option<(Disposition, Cause)> {
         let tenant = self.calls.get(&id)?.tenant.clone();
         let call = self.parked_call(&tenant, place);
-        if call.is_none() && self.holds_a_party(id) {
+        if call.is_none() && self.has_party_on_hold(id) {
             self.await_parking(id);
             return None;
         }
@@ -106,7 +112,7 @@ impl State {
 
     /// The caller wants the place of a leg of another call. Returns how the call ends if the caller
     /// may not have it.
-    pub(crate) fn fetch_leg(
+    pub(crate) fn pick_up_leg(
         &mut self,
         id: CallId,
         other: OtherLeg,
@@ -125,7 +131,7 @@ impl State {
     ) -> Option<(Disposition, Cause)> {
         match call {
             Ok(call) => {
-                self.fetch(id, Pickup { call, replaces });
+                self.start_pickup(id, Pickup { call, replaces });
                 None
             }
             Err(cause) => Some((Disposition::Rejected, cause)),
@@ -144,10 +150,10 @@ impl State {
             .ok_or(gone)?;
         let by = own.from.extension.clone();
         if let LegRole::Extension(rung) = &leg.role
-            && leg.want == Desired::Alert
+            && leg.want == DesiredLegState::Alert
         {
             let by = (own.tenant.clone(), by.ok_or(Cause::FORBIDDEN)?);
-            let is_own = self.served(call).extension.as_ref() == Some(&by.1);
+            let is_own = self.served_party(call).extension.as_ref() == Some(&by.1);
             let since = call.rings_at(rung).ok_or(Cause::FORBIDDEN)?;
             if is_own || !self.may_pick_up(&by, rung) {
                 return Err(Cause::FORBIDDEN);
@@ -156,10 +162,10 @@ impl State {
             return may.then_some(None).ok_or(Cause::NOTHING_THERE);
         }
         let trunk = own.caller().and_then(|caller| Self::trunk_of(own, caller));
-        let is_own = by.is_some() && by == self.party(call, leg).extension
+        let is_own = by.is_some() && by == self.party_at(call, leg).extension
             || trunk.is_some() && trunk == Self::trunk_of(call, leg);
-        let talks = call.talking().any(|one| one.id == leg.id);
-        let is_free = call.introducing().is_none() && call.emergency.is_none();
+        let talks = call.connected_legs().any(|one| one.id == leg.id);
+        let is_free = call.whisper_leg().is_none() && call.emergency.is_none();
         let may = is_own && talks && is_free && leg.answered_at.is_some();
         may.then_some(Some(leg.id)).ok_or(Cause::FORBIDDEN)
     }

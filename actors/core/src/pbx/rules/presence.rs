@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::acd::agent::Activity;
-use crate::call::{CallRow, Desired, LegRole, LegRow, Observed};
+use crate::acd::agent::AgentActivity;
+use crate::call::{CallRow, DesiredLegState, LegRole, LegRow, ObservedLegState};
 use crate::ids::{Extension, LegId};
-use crate::state::{Of, State};
+use crate::state::{State, TenantKey};
 
 /// The state of an extension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,12 +25,12 @@ pub struct ExtensionActivity {
     /// The leg of a call that rings there, to the first of several phones; that of the oldest call.
     pub rings: Option<LegId>,
     /// A call that was answered or begun there; the oldest of several.
-    pub talks: Option<CallTaken>,
+    pub talks: Option<ExtensionCall>,
 }
 
 /// A call that was answered or begun at an extension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CallTaken {
+pub struct ExtensionCall {
     /// The leg to the phone.
     pub leg: LegId,
     /// The call was begun there.
@@ -51,17 +51,17 @@ impl ExtensionActivity {
 impl State {
     /// The activity of an extension now. An agent's phone counts for the extension at which
     /// the agent works now.
-    pub fn activity_of(&self, extension: &Of<Extension>) -> ExtensionActivity {
+    pub fn activity_of(&self, extension: &TenantKey<Extension>) -> ExtensionActivity {
         let mut activity = ExtensionActivity::default();
         for call in self.calls_at(extension).filter(|call| !call.is_over()) {
             let is_there = |leg: &&LegRow| {
-                let is_ending = matches!(leg.want, Desired::End(_));
+                let is_ending = matches!(leg.want, DesiredLegState::End(_));
                 leg.is_live() && !is_ending && self.is_leg_at(call, leg, extension)
             };
             let mut legs = call.legs.iter().filter(is_there);
             // Of several phones that rang, the others may still have to stop.
             if let Some(leg) = legs.clone().find(|leg| !rings(leg)) {
-                activity.talks.get_or_insert(CallTaken {
+                activity.talks.get_or_insert(ExtensionCall {
                     leg: leg.id,
                     was_begun_there: leg.role == LegRole::Caller,
                 });
@@ -73,21 +73,21 @@ impl State {
     }
 
     /// Calls that have or had a leg to the phones of an extension, the oldest first.
-    fn calls_at(&self, extension: &Of<Extension>) -> impl Iterator<Item = &CallRow> {
+    fn calls_at(&self, extension: &TenantKey<Extension>) -> impl Iterator<Item = &CallRow> {
         let own = self.occupied.get(extension).into_iter().flatten().copied();
         let agents = self.stations.get(extension).into_iter().flatten();
         let served = agents.filter_map(|agent| {
             let agent = self.agents.get(&(extension.0.clone(), agent.clone()))?;
             match agent.activity {
-                Activity::Offered(call) | Activity::Talking(call) => Some(call),
-                Activity::Idle | Activity::WrapUp(_) => None,
+                AgentActivity::Offered(call) | AgentActivity::Talking(call) => Some(call),
+                AgentActivity::Idle | AgentActivity::WrapUp(_) => None,
             }
         });
         let calls: BTreeSet<_> = own.chain(served).collect();
         calls.into_iter().filter_map(|call| self.calls.get(&call))
     }
 
-    fn is_leg_at(&self, call: &CallRow, leg: &LegRow, extension: &Of<Extension>) -> bool {
+    fn is_leg_at(&self, call: &CallRow, leg: &LegRow, extension: &TenantKey<Extension>) -> bool {
         match &leg.role {
             LegRole::Agent(agent) => {
                 let there = self.stations.get(extension);
@@ -100,5 +100,7 @@ impl State {
 
 /// True while a phone that we called rings.
 fn rings(leg: &LegRow) -> bool {
-    leg.target.is_some() && leg.seen == Observed::Fresh && leg.want == Desired::Alert
+    leg.target.is_some()
+        && leg.seen == ObservedLegState::Fresh
+        && leg.want == DesiredLegState::Alert
 }

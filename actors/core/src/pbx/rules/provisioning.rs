@@ -10,12 +10,12 @@ use crate::cluster::rules::nodes::RemovalMode;
 use crate::ids::{Extension, Mac};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::pbx::provisioning::{Fetch, PhoneRow, PhoneSpec};
+use crate::pbx::provisioning::{PasswordFetch, PhoneRow, PhoneSpec};
 use crate::ports::{Rows, Table};
 use crate::site::Site;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::state::engine::store::{phone_secret, secret_key};
-use crate::state::{Of, State};
+use crate::state::{State, TenantKey};
 
 impl State {
     /// Adds phones, or changes those that are there if `replace` is set: all of them, or none.
@@ -55,8 +55,8 @@ impl State {
         Reply::Phones { added, changed }
     }
 
-    fn check_phones(&self, phones: &[PhoneSpec], replace: bool) -> Result<(), Refusal> {
-        let conflict = |what: String| Err(Refusal::Conflict(what));
+    fn check_phones(&self, phones: &[PhoneSpec], replace: bool) -> Result<(), Rejection> {
+        let conflict = |what: String| Err(Rejection::Conflict(what));
         let most = limits::PHONES_PER_COMMAND;
         if phones.len() > most {
             return conflict(format!("more than {most} phones at once"));
@@ -65,14 +65,14 @@ impl State {
         let mut named = BTreeSet::new();
         for spec in phones {
             let (mac, tenant) = (spec.mac, &spec.tenant);
-            spec.check().map_err(Refusal::Conflict)?;
+            spec.validate().map_err(Rejection::Conflict)?;
             if !named.insert(mac) {
                 return conflict(format!("phone {mac} is there twice"));
             }
             let site = self.site(tenant);
-            let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
-            if let Some(unknown) = spec.unknown(site) {
-                return Err(Refusal::NotFound(unknown));
+            let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+            if let Some(unknown) = spec.unknown_reference(site) {
+                return Err(Rejection::NotFound(unknown));
             }
             match self.phones.get(&mac) {
                 None => {
@@ -101,7 +101,7 @@ impl State {
     }
 
     /// Lets a phone fetch a password once more. The present one is valid until then.
-    pub(crate) fn renew_phone(&mut self, phone: Mac) -> Reply {
+    pub(crate) fn renew_phone_password(&mut self, phone: Mac) -> Reply {
         let Some(row) = self.phones.get_mut(&phone) else {
             return no_phone(phone);
         };
@@ -112,7 +112,7 @@ impl State {
 
     /// A phone fetches its settings. It gets the new password if one is due. If the same address
     /// got it a moment ago, it gets it again: the answer may have been lost.
-    pub(crate) fn fetch_phone(
+    pub(crate) fn provision_phone(
         &mut self,
         rows: &dyn Rows,
         phone: Mac,
@@ -125,16 +125,16 @@ impl State {
         };
         let key = (row.spec.tenant.clone(), phone_secret(phone));
         if !row.is_due {
-            let again = row.gives_password(from, now);
-            let secret = again.then(|| self.secret(rows, &key)).flatten();
+            let again = row.can_fetch_password(from, now);
+            let secret = again.then(|| self.sealed_secret(rows, &key)).flatten();
             return Reply::PhoneSettings { secret };
         }
         if secret.is_empty() || secret.len() > limits::PHONE_SECRET_BYTES {
-            return Reply::Refused(Refusal::Conflict("that is no sealed password".into()));
+            return Reply::Refused(Rejection::Conflict("that is no sealed password".into()));
         }
         if let Some(row) = self.phones.get_mut(&phone) {
             row.is_due = false;
-            row.fetched = Some(Fetch { at: now, from });
+            row.fetched = Some(PasswordFetch { at: now, from });
         }
         self.batch.secrets.push((key, Some(secret.clone())));
         self.phone_event("phone.fetched", phone, Some(from));
@@ -144,7 +144,11 @@ impl State {
     }
 
     /// A sealed secret, as the entry being applied has left it so far.
-    pub(crate) fn secret(&self, rows: &dyn Rows, key: &Of<Extension>) -> Option<Vec<u8>> {
+    pub(crate) fn sealed_secret(
+        &self,
+        rows: &dyn Rows,
+        key: &TenantKey<Extension>,
+    ) -> Option<Vec<u8>> {
         let mut written = self.batch.secrets.iter().rev();
         match written.find(|(other, _)| other == key) {
             Some((_, secret)) => secret.clone(),
@@ -155,7 +159,7 @@ impl State {
     /// Takes the extensions that are not in the site any more from their phones, and removes phones
     /// that have none left. If another person gets an extension of the same number later, an old
     /// phone must not ring for that person.
-    pub(crate) fn site_provisioning(&mut self, site: &Site, leaving: RemovalMode) {
+    pub(crate) fn reconcile_provisioning(&mut self, site: &Site, leaving: RemovalMode) {
         if leaving == RemovalMode::Kept {
             return;
         }
@@ -180,15 +184,15 @@ impl State {
 
     /// The cluster was founded from a backup. Phones whose passwords were lost with the key of the
     /// old cluster fetch new ones.
-    pub(crate) fn refounded_phones(&mut self, rows: &dyn Rows) {
+    pub(crate) fn reprovision_after_restore(&mut self, rows: &dyn Rows) {
         let is_lost = |row: &&PhoneRow| {
             let key = (row.spec.tenant.clone(), phone_secret(row.spec.mac));
-            !row.is_due && self.secret(rows, &key).is_none()
+            !row.is_due && self.sealed_secret(rows, &key).is_none()
         };
         let lost = self.phones.values().filter(is_lost);
         let lost: Vec<Mac> = lost.map(|row| row.spec.mac).collect();
         for phone in lost {
-            self.renew_phone(phone);
+            self.renew_phone_password(phone);
         }
     }
 
@@ -203,5 +207,5 @@ impl State {
 }
 
 fn no_phone(phone: Mac) -> Reply {
-    Reply::Refused(Refusal::NotFound(format!("phone {phone}")))
+    Reply::Refused(Rejection::NotFound(format!("phone {phone}")))
 }

@@ -3,16 +3,18 @@
 
 use std::net::IpAddr;
 
-use crate::acd::rules::offer::is_failure;
-use crate::call::{Cause, Desired, LegRole, LegRow};
+use crate::acd::rules::offer::is_device_failure;
+use crate::call::{Cause, DesiredLegState, LegRole, LegRow};
 use crate::ids::{CallId, Extension, TenantId, TokenId};
 use crate::operations::event::Value;
 use crate::pbx::phone::PhoneName;
-use crate::pbx::registration::{Binding, Register, RegisterRefusal, Registered, RegistrationRow};
+use crate::pbx::registration::{
+    Binding, Register, RegisterRejection, RegisterResult, RegistrationRow,
+};
 use crate::site::Site;
-use crate::state::command::{Refusal, Reply};
-use crate::state::engine::store::earlier_secret;
-use crate::state::{Deadline, Of, State};
+use crate::state::command::{Rejection, Reply};
+use crate::state::engine::store::versioned_secret;
+use crate::state::{Deadline, State, TenantKey};
 
 impl State {
     /// A phone registers, refreshes, asks or leaves.
@@ -25,16 +27,16 @@ impl State {
                 .is_some_and(|spec| spec.contact.is_none())
         });
         if !known {
-            return Reply::Refused(Refusal::NotFound(format!("extension {}", wish.extension)));
+            return Reply::Refused(Rejection::NotFound(format!("extension {}", wish.extension)));
         }
         // The node has looked at this before, but the site may have changed since.
-        if site.is_some_and(|site| !site.admits(&wish.extension, wish.flow.transport)) {
+        if site.is_some_and(|site| !site.allows_transport(&wish.extension, wish.flow.transport)) {
             let why = format!("{} has to register over TLS", wish.extension);
-            return Reply::Refused(Refusal::Conflict(why));
+            return Reply::Refused(Rejection::Conflict(why));
         }
         let mut tokens = wish.contacts.iter().filter_map(|contact| contact.token);
         if tokens.any(|token| !self.is_softphone_of(token, &wish.extension)) {
-            return Reply::Refused(Refusal::Unauthorized);
+            return Reply::Refused(Rejection::Unauthorized);
         }
         let now = self.meta.now;
         let empty = RegistrationRow {
@@ -48,10 +50,10 @@ impl State {
         let before = old.bindings.len();
         // A phone keeps its Call-ID until it starts anew (RFC 3261 §10.2).
         let is_known = old.bindings.iter().any(|one| one.call_id == wish.call_id);
-        let Registered { row, displaced } = match old.after(wish, now) {
+        let RegisterResult { row, displaced } = match old.with_register(wish, now) {
             Ok(done) => done,
-            Err(RegisterRefusal::OutOfOrder) => return Reply::Refused(Refusal::OutOfOrder),
-            Err(RegisterRefusal::TooMany) => return Reply::Refused(Refusal::TooManyContacts),
+            Err(RegisterRejection::OutOfOrder) => return Reply::Refused(Rejection::OutOfOrder),
+            Err(RegisterRejection::TooMany) => return Reply::Refused(Rejection::TooManyContacts),
         };
         let is_changed = stored != Some(&row);
         if let Some(contact) = displaced {
@@ -72,19 +74,19 @@ impl State {
         }
         let is_there = |one: &Binding| one.call_id == wish.call_id;
         if !is_known && bindings.iter().any(is_there) {
-            self.phone_heard(&key);
+            self.mark_phone_reachable(&key);
         }
         Reply::Registered { now, bindings }
     }
 
     /// A site is in force: phones that registered in the clear leave the extensions that do not
     /// allow it any more, and softphones leave those that are no longer their agent's.
-    pub(crate) fn site_transports(&mut self, tenant: &TenantId, site: &Site) {
+    pub(crate) fn reconcile_bindings(&mut self, tenant: &TenantId, site: &Site) {
         self.drop_bindings(|state, (of, extension), binding| {
             let has_moved = binding
                 .token
                 .is_some_and(|token| !state.is_softphone_of(token, extension));
-            of == tenant && (has_moved || !site.admits(extension, binding.flow.transport))
+            of == tenant && (has_moved || !site.allows_transport(extension, binding.flow.transport))
         });
     }
 
@@ -98,7 +100,7 @@ impl State {
     /// Softphones of the agent desktop stay registered, because they do not use this password.
     pub(crate) fn reset_sip_password(
         &mut self,
-        key: &Of<Extension>,
+        key: &TenantKey<Extension>,
         sealed: Vec<u8>,
         former: Option<Vec<u8>>,
     ) -> Reply {
@@ -106,9 +108,9 @@ impl State {
             .site(&key.0)
             .and_then(|site| site.extensions.get(&key.1));
         if spec.is_none_or(|spec| spec.contact.is_some()) {
-            return Reply::Refused(Refusal::Stale);
+            return Reply::Refused(Rejection::Stale);
         }
-        let aside = (key.0.clone(), earlier_secret(&key.1, 0));
+        let aside = (key.0.clone(), versioned_secret(&key.1, 0));
         self.batch
             .secrets
             .extend([(key.clone(), Some(sealed)), (aside, former)]);
@@ -120,7 +122,7 @@ impl State {
     /// Ends bindings before they expire.
     pub(crate) fn drop_bindings(
         &mut self,
-        is_void: impl Fn(&Self, &Of<Extension>, &Binding) -> bool,
+        is_void: impl Fn(&Self, &TenantKey<Extension>, &Binding) -> bool,
     ) {
         let rows = self.registrations.iter();
         let rows = rows.filter(|(key, row)| row.bindings.iter().any(|one| is_void(self, key, one)));
@@ -136,32 +138,36 @@ impl State {
 
     /// The leg to a phone of an extension has ended before an answer. Notes whether the phone has
     /// responded to the call at all.
-    pub(crate) fn note_response(&mut self, key: &Of<Extension>, leg: &LegRow) {
+    pub(crate) fn record_contact_response(&mut self, key: &TenantKey<Extension>, leg: &LegRow) {
         let (Some(target), Some(cause)) = (&leg.target, leg.cause) else {
             return;
         };
         // A phone that we told to stop says nothing, and neither does a call that we could not send.
         let is_silent = cause == Cause::SILENCE;
-        if leg.want == Desired::Alert && (is_silent || !is_failure(cause)) {
-            self.note_silence(key, |binding| binding.is_at(target), is_silent);
+        if leg.want == DesiredLegState::Alert && (is_silent || !is_device_failure(cause)) {
+            self.set_contacts_unresponsive(
+                key,
+                |binding| binding.matches_target(target),
+                is_silent,
+            );
         }
     }
 
     /// A far end has answered its call. Notes that if it is a phone of an extension.
-    pub(crate) fn note_answer(&mut self, id: CallId, leg: &LegRow) {
+    pub(crate) fn record_contact_answer(&mut self, id: CallId, leg: &LegRow) {
         let tenant = self.calls.get(&id).map(|call| call.tenant.clone());
         if let (LegRole::Extension(extension), Some(target)) = (&leg.role, &leg.target)
             && let Some(tenant) = tenant
         {
             let key = (tenant, extension.clone());
-            self.note_silence(&key, |binding| binding.is_at(target), false);
+            self.set_contacts_unresponsive(&key, |binding| binding.matches_target(target), false);
         }
     }
 
     /// True if every phone registered for an extension has left its last call without any response, and
     /// was not heard since: it may be switched off. It is called all the same, but nobody waits for it
     /// alone.
-    pub(crate) fn is_silent(&self, key: &Of<Extension>) -> bool {
+    pub(crate) fn is_unresponsive(&self, key: &TenantKey<Extension>) -> bool {
         let now = self.meta.now;
         let row = self.registrations.get(key);
         let bindings = row.into_iter().flat_map(|row| &row.bindings);
@@ -170,23 +176,23 @@ impl State {
     }
 
     /// The same for the phone at the far end of a leg.
-    pub fn was_silent(&self, tenant: &TenantId, leg: &LegRow) -> bool {
+    pub fn was_unresponsive(&self, tenant: &TenantId, leg: &LegRow) -> bool {
         let (LegRole::Extension(extension), Some(target)) = (&leg.role, &leg.target) else {
             return false;
         };
         let row = self.registrations.get(&(tenant.clone(), extension.clone()));
         let mut bindings = row.into_iter().flat_map(|row| &row.bindings);
-        bindings.any(|binding| binding.is_silent && binding.is_at(target))
+        bindings.any(|binding| binding.is_silent && binding.matches_target(target))
     }
 
     /// True when both extensions have a phone registered from one host.
-    pub(crate) fn register_from_one_host(
+    pub(crate) fn is_registered_from_same_host(
         &self,
-        one: &Of<Extension>,
-        other: &Of<Extension>,
+        one: &TenantKey<Extension>,
+        other: &TenantKey<Extension>,
     ) -> bool {
         let now = self.meta.now;
-        let hosts = |key: &Of<Extension>| -> Vec<IpAddr> {
+        let hosts = |key: &TenantKey<Extension>| -> Vec<IpAddr> {
             let row = self.registrations.get(key);
             let bindings = row.into_iter().flat_map(|row| &row.bindings);
             let live = bindings.filter(|binding| binding.expires_at > now);
@@ -197,7 +203,7 @@ impl State {
     }
 
     /// A binding may have ended.
-    pub(crate) fn registration_due(&mut self, key: &Of<Extension>) {
+    pub(crate) fn registration_due(&mut self, key: &TenantKey<Extension>) {
         let Some(mut row) = self.registrations.get(key).cloned() else {
             return;
         };
@@ -207,7 +213,7 @@ impl State {
         if row.bindings.len() == before {
             // Refreshed meanwhile.
             if let Some(due) = row.next_expiry() {
-                self.at(due, Deadline::Registration(key.0.clone(), key.1.clone()));
+                self.set_deadline(due, Deadline::Registration(key.0.clone(), key.1.clone()));
             }
             return;
         }
@@ -217,7 +223,7 @@ impl State {
         self.store_registration(key.clone(), row);
     }
 
-    fn store_registration(&mut self, key: Of<Extension>, row: RegistrationRow) {
+    fn store_registration(&mut self, key: TenantKey<Extension>, row: RegistrationRow) {
         // A single deadline is set for the earliest expiry or before it, and sets the next one when
         // it fires. Phones behind a NAT refresh a registration of an hour every half minute, and
         // would otherwise add a deadline each time.
@@ -227,7 +233,7 @@ impl State {
         if let Some(due) = row.next_expiry()
             && stands.is_none_or(|stands| due < stands)
         {
-            self.at(due, Deadline::Registration(key.0.clone(), key.1.clone()));
+            self.set_deadline(due, Deadline::Registration(key.0.clone(), key.1.clone()));
         }
         // The old binding may have expired before its deadline fired: the row existed, but no phone
         // could be reached.
@@ -240,7 +246,7 @@ impl State {
             self.registrations.insert(row);
         } else {
             self.registrations.remove(&key);
-            self.forget_phone(&(key.0.clone(), PhoneName::Extension(key.1.clone())));
+            self.clear_phone_failure(&(key.0.clone(), PhoneName::Extension(key.1.clone())));
         }
         if before != (is_reachable, is_reachable) {
             self.touch_station(&key);

@@ -1,14 +1,14 @@
 //! Phones ring for a call: a leg for each of them, and the time after which the call goes on elsewhere.
 
 use crate::call::rules::legs::host_part;
-use crate::call::{Cause, Disposition, Forwarded, LegRole, LegTarget};
+use crate::call::{Cause, Disposition, ForwardInfo, LegRole, LegTarget};
 use crate::ids::{CallId, Extension};
 use crate::limits;
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, State, TenantKey};
 
 impl State {
     /// Notes that the site sends a caller to this number outside, unless the caller dialled it.
-    pub(crate) fn lead_outside(&mut self, id: CallId, to: String) {
+    pub(crate) fn set_external_target(&mut self, id: CallId, to: String) {
         if let Some(call) = self.calls.get_mut(&id) {
             call.outside = Some(to).filter(|to| *to != call.to);
         }
@@ -16,7 +16,7 @@ impl State {
 
     /// A caller who dials the caller's own extension wants another phone of it, so the phone that
     /// calls is taken out of the targets. True for such a call.
-    pub(crate) fn leave_out_caller(
+    pub(crate) fn exclude_calling_phone(
         &self,
         id: CallId,
         dialled: &Extension,
@@ -39,7 +39,7 @@ impl State {
         id: CallId,
         role: &LegRole,
         targets: Vec<LegTarget>,
-        forwarded: Option<&Forwarded>,
+        forwarded: Option<&ForwardInfo>,
     ) -> Option<(Disposition, Cause)> {
         if targets.is_empty() {
             return Some((Disposition::Failed, Cause::NOT_REGISTERED));
@@ -50,13 +50,17 @@ impl State {
                 self.mark_forwarded(id, leg, forwarded.clone());
             }
         }
-        self.expect_answer(id, role);
+        self.start_no_answer_timeout(id, role);
         None
     }
 
     /// How long the phones of an extension ring before this call goes on, ms; `None` if it does not.
-    pub(crate) fn goes_on_after(&self, id: CallId, key: &Of<Extension>) -> Option<u64> {
-        if self.may_be_help(id, key) {
+    pub(crate) fn no_answer_timeout_ms(
+        &self,
+        id: CallId,
+        key: &TenantKey<Extension>,
+    ) -> Option<u64> {
+        if self.may_be_emergency_callback(id, key) {
             return None;
         }
         let row = self.forwarding.get(key);
@@ -67,19 +71,19 @@ impl State {
 
     /// Phones of this party begin to ring: sets the time at which its extension forwards the call
     /// if nobody answers.
-    pub(crate) fn expect_answer(&mut self, id: CallId, role: &LegRole) {
+    pub(crate) fn start_no_answer_timeout(&mut self, id: CallId, role: &LegRole) {
         let LegRole::Extension(extension) = role else {
             return;
         };
         let call = self.calls.get(&id);
         let tenant = call.map(|call| call.tenant.clone());
         let key = tenant.map(|tenant| (tenant, extension.clone()));
-        if let Some(after_ms) = key.and_then(|key| self.goes_on_after(id, &key)) {
+        if let Some(after_ms) = key.and_then(|key| self.no_answer_timeout_ms(id, &key)) {
             let until = self.meta.now.plus(after_ms);
-            self.at(until, Deadline::Call(id));
+            self.set_deadline(until, Deadline::Call(id));
             // The call does not end before the extension forwards it.
             if let Some(call) = self.calls.get_mut(&id) {
-                call.ring_until(until);
+                call.extend_ring_timeout(until);
             }
         }
     }
@@ -93,14 +97,14 @@ impl State {
     ) -> Option<(Disposition, Cause)> {
         let refused = self.add_legs(id, role, targets, None);
         if refused.is_none() {
-            self.rings(id);
+            self.start_ring_timeout(id);
         }
         refused
     }
 
     /// Sets the deadline at which the ringing ends.
-    pub(crate) fn rings(&mut self, id: CallId) {
-        self.at(
+    pub(crate) fn start_ring_timeout(&mut self, id: CallId) {
+        self.set_deadline(
             self.meta.now.plus(limits::EXTENSION_RING_MS),
             Deadline::Call(id),
         );

@@ -5,15 +5,15 @@ use crate::acd::agent::AgentRow;
 use crate::call::{CallRow, LegRole, LegRow};
 use crate::ids::{AgentId, CallId, Extension};
 use crate::security::user::UserRow;
-use crate::state::command::Refusal;
-use crate::state::{Of, State, Wake};
+use crate::state::command::Rejection;
+use crate::state::{State, TenantKey, Wake};
 use crate::time::TimeMs;
 
 /// The feature code that an agent number follows.
 const SIGN_IN: &str = "*11";
 
 impl State {
-    pub(crate) fn station_of(call: &CallRow, role: &LegRole) -> Option<Of<Extension>> {
+    pub(crate) fn station_of(call: &CallRow, role: &LegRole) -> Option<TenantKey<Extension>> {
         let extension = match role {
             LegRole::Caller => call.from.extension.clone()?,
             LegRole::Extension(extension) | LegRole::Supervisor(extension) => extension.clone(),
@@ -22,7 +22,7 @@ impl State {
         Some((call.tenant.clone(), extension))
     }
 
-    pub(crate) fn occupy(&mut self, station: &Of<Extension>, call: CallId) {
+    pub(crate) fn occupy_station(&mut self, station: &TenantKey<Extension>, call: CallId) {
         let calls = self.occupied.entry(station.clone()).or_default();
         let was_free = calls.is_empty();
         calls.insert(call);
@@ -65,9 +65,10 @@ impl State {
     }
 
     /// The phone of an extension has changed, which affects the agents who work there.
-    pub(crate) fn touch_station(&mut self, station: &Of<Extension>) {
+    pub(crate) fn touch_station(&mut self, station: &TenantKey<Extension>) {
         for agent in self.stations.get(station).into_iter().flatten() {
-            self.agents.look_again(&(station.0.clone(), agent.clone()));
+            self.agents
+                .mark_pending(&(station.0.clone(), agent.clone()));
         }
     }
 
@@ -83,7 +84,7 @@ impl State {
     }
 
     /// The agent who is signed in at an extension.
-    pub(crate) fn signed_in_at(&self, station: &Of<Extension>) -> Option<AgentId> {
+    pub(crate) fn signed_in_at(&self, station: &TenantKey<Extension>) -> Option<AgentId> {
         let is_signed_in = |agent: &&AgentId| {
             let row = self.agents.get(&(station.0.clone(), (*agent).clone()));
             row.is_some_and(|row| row.signed_in)
@@ -109,7 +110,7 @@ impl State {
     }
 
     /// The agent at an extension, for feature codes.
-    pub(crate) fn agent_at(&self, station: &Of<Extension>) -> Option<Of<AgentId>> {
+    pub(crate) fn agent_at(&self, station: &TenantKey<Extension>) -> Option<TenantKey<AgentId>> {
         let site = self.site(&station.0)?;
         let agents = self.stations.get(station)?;
         let mut all = agents
@@ -128,7 +129,7 @@ impl State {
     /// True for a leg whose far end is this agent: at the phone of the own station, or wherever a queue has
     /// called the agent. Calls at another extension are not the agent's, since anybody could sign in there; only
     /// those are that the agent makes for a campaign, and those at a hot desk.
-    pub fn is_at(&self, call: &CallRow, leg: &LegRow, agent: &AgentRow) -> bool {
+    pub fn is_agent_leg(&self, call: &CallRow, leg: &LegRow, agent: &AgentRow) -> bool {
         let site = self.site(&agent.tenant);
         let spec = site.and_then(|site| site.agents.get(&agent.id));
         let home = spec.and_then(|spec| spec.extension.as_ref());
@@ -155,14 +156,14 @@ impl State {
     }
 
     /// The live leg of an agent in a call: the one that was answered, if there are several.
-    pub fn own_leg<'c>(&self, call: &'c CallRow, agent: &AgentRow) -> Option<&'c LegRow> {
+    pub fn live_agent_leg<'c>(&self, call: &'c CallRow, agent: &AgentRow) -> Option<&'c LegRow> {
         let live = call.legs.iter().filter(|leg| leg.is_live());
-        let own = live.filter(|leg| self.is_at(call, leg, agent));
+        let own = live.filter(|leg| self.is_agent_leg(call, leg, agent));
         own.max_by_key(|leg| leg.answered_at.is_some())
     }
 
     /// Wakes the nodes that tell the watchers of an extension, if there are any.
-    pub(crate) fn wake_watchers(&mut self, extension: &Of<Extension>) {
+    pub(crate) fn wake_watchers(&mut self, extension: &TenantKey<Extension>) {
         if self.watched.contains_key(extension) {
             let (tenant, extension) = extension.clone();
             self.batch.wakes.push(Wake::Watched(tenant, extension));
@@ -170,6 +171,6 @@ impl State {
     }
 }
 
-pub(crate) fn no_agent(key: &Of<AgentId>) -> Refusal {
-    Refusal::NotFound(format!("agent {}", key.1))
+pub(crate) fn unknown_agent(key: &TenantKey<AgentId>) -> Rejection {
+    Rejection::NotFound(format!("agent {}", key.1))
 }

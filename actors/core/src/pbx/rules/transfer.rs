@@ -8,17 +8,17 @@
 //! died returns to the queue as well, and so may a caller who is forgotten on hold (`hold`).
 
 use crate::call::rules::join::OtherLeg;
-use crate::call::{CallRow, Cause, Desired, LegRole, LegRow, PassedOver};
+use crate::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow, SkippedAgent};
 use crate::ids::{AgentId, CallId, LegId, QueueName};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::pbx::transfer::{Progress, Talk, Transfer, TransferReport};
+use crate::pbx::transfer::{Talk, Transfer, TransferProgress, TransferReport};
 use crate::state::{Deadline, State};
 use crate::time::TimeMs;
 
 /// Whether the third party is asked before the other one is passed on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Asks {
+pub(crate) enum TransferMode {
     /// It is not.
     Nobody,
     /// In another call, in which the party that asks has this leg.
@@ -28,8 +28,9 @@ pub(crate) enum Asks {
 }
 
 impl Transfer {
-    pub(crate) fn changed_nothing(&self) -> bool {
-        let has_failed = matches!(self.progress, Progress::Over(cause) if cause != Cause::NORMAL);
+    pub(crate) fn had_no_effect(&self) -> bool {
+        let has_failed =
+            matches!(self.progress, TransferProgress::Over(cause) if cause != Cause::NORMAL);
         has_failed && self.talk.is_none()
     }
 
@@ -46,8 +47,8 @@ impl Transfer {
     /// The report to the phone that asked for it.
     pub fn report(&self) -> TransferReport {
         let status = match self.progress {
-            Progress::Rings => 100,
-            Progress::Returns(cause) | Progress::Over(cause) => cause.status,
+            TransferProgress::Rings => 100,
+            TransferProgress::Returns(cause) | TransferProgress::Over(cause) => cause.status,
         };
         TransferReport {
             request: self.request,
@@ -58,7 +59,7 @@ impl Transfer {
 
 impl Talk {
     /// The latest talk of a call as it is now.
-    pub fn of(call: &CallRow, now: TimeMs) -> Self {
+    pub fn for_call(call: &CallRow, now: TimeMs) -> Self {
         let until = call.talk_ended_at.unwrap_or(now);
         let lasts = |answered_at| until.since(answered_at).saturating_sub(call.alone_ms);
         let visit = call.visit.as_ref();
@@ -74,7 +75,7 @@ impl Talk {
 
 impl CallRow {
     /// Puts a leg before all others: phones ring for the first one.
-    pub(crate) fn put_first(&mut self, leg: LegId) {
+    pub(crate) fn move_leg_first(&mut self, leg: LegId) {
         if let Some(place) = self.legs.iter().position(|one| one.id == leg) {
             let leg = self.legs.remove(place);
             self.legs.insert(0, leg);
@@ -84,19 +85,19 @@ impl CallRow {
     /// True while phones ring for a party that was passed on.
     pub fn is_transferring(&self) -> bool {
         let last = self.transfers.last();
-        last.is_some_and(|last| !matches!(last.progress, Progress::Over(_)))
+        last.is_some_and(|last| !matches!(last.progress, TransferProgress::Over(_)))
     }
 
     /// True while the phones of the party that passed the other one on ring again, because nobody took
     /// it.
-    pub(crate) fn comes_back_now(&self) -> bool {
+    pub(crate) fn is_recalling(&self) -> bool {
         let last = self.transfers.last();
-        last.is_some_and(|last| matches!(last.progress, Progress::Returns(_)))
+        last.is_some_and(|last| matches!(last.progress, TransferProgress::Returns(_)))
     }
 
     /// True for the party that phones ring for and queues serve: the caller, or the one that was
     /// passed on last.
-    pub fn is_served(&self, leg: &LegRow) -> bool {
+    pub fn is_served_leg(&self, leg: &LegRow) -> bool {
         match self.caller() {
             Some(first) if !self.transfers.is_empty() || self.callee().is_some() => {
                 first.id == leg.id
@@ -107,15 +108,15 @@ impl CallRow {
 
     /// The far end of a leg has resumed the talk. If its last transfer failed, it knows: when it
     /// hangs up, that is the end of the talk.
-    pub(crate) fn talks_on(&mut self, leg: LegId) {
+    pub(crate) fn acknowledge_failed_transfer(&mut self, leg: LegId) {
         let last = self.transfers.last_mut().filter(|last| last.leg == leg);
-        if let Some(last) = last.filter(|last| last.changed_nothing()) {
+        if let Some(last) = last.filter(|last| last.had_no_effect()) {
             last.since = TimeMs(last.since.0.saturating_sub(limits::TRANSFER_LEFT_MS));
         }
     }
 
     /// When the phones began to ring that ring now; legs from before say nothing about them.
-    pub(crate) fn rings_since(&self) -> TimeMs {
+    pub(crate) fn ringing_since(&self) -> TimeMs {
         let last = self.transfers.last();
         let passed_on = last.map_or(TimeMs::default(), |last| last.since);
         let added = self.conference().map(|one| one.rings_since);
@@ -132,25 +133,25 @@ impl CallRow {
         let mut own = ended.filter(|talk| talk.agent.as_ref() == Some(agent));
         match own.next() {
             Some(talk) if self.agent.as_ref() != Some(agent) => talk.clone(),
-            _ => Talk::of(self, now),
+            _ => Talk::for_call(self, now),
         }
     }
 
     /// True when an agent who talked here has passed the caller on.
-    pub(crate) fn was_passed_on_by(&self, agent: &AgentId) -> bool {
+    pub(crate) fn was_transferred_by(&self, agent: &AgentId) -> bool {
         let mut ended = self.transfers.iter().filter_map(|one| one.talk.as_ref());
         ended.any(|talk| talk.agent.as_ref() == Some(agent))
     }
 
     /// The queue to which the caller goes back when this leg ends with `cause`: the phone of the
     /// agent who served the caller has died. `None` if the talk is over with the leg.
-    pub fn returns_to(&self, leg: LegId, cause: Cause) -> Option<&QueueName> {
-        let queue = self.queue_behind(leg);
+    pub fn requeue_target(&self, leg: LegId, cause: Cause) -> Option<&QueueName> {
+        let queue = self.origin_queue(leg);
         queue.filter(|_| cause == Cause::SILENCE)
     }
 
     /// The queue to which the caller can go back from the agent at this leg.
-    pub(crate) fn queue_behind(&self, leg: LegId) -> Option<&QueueName> {
+    pub(crate) fn origin_queue(&self, leg: LegId) -> Option<&QueueName> {
         let is_agents = |leg: &LegRow| matches!(leg.role, LegRole::Agent(_));
         let is_served = self.leg(leg).is_some_and(is_agents);
         let first = self.caller();
@@ -162,7 +163,7 @@ impl CallRow {
     }
 
     /// The report to the far end of a leg on the last transfer it asked for.
-    pub fn report_to(&self, leg: LegId) -> Option<TransferReport> {
+    pub fn transfer_report_for(&self, leg: LegId) -> Option<TransferReport> {
         let asked = |one: &&Transfer| one.leg == leg && one.request != 0;
         let mut own = self.transfers.iter().rev().filter(asked);
         own.next().map(Transfer::report)
@@ -176,7 +177,7 @@ impl State {
     }
 
     /// Notes how far the last transfer has come. Its outcome is an event, for programs.
-    pub(crate) fn progress(&mut self, id: CallId, progress: Progress) {
+    pub(crate) fn set_transfer_progress(&mut self, id: CallId, progress: TransferProgress) {
         let now = self.meta.now;
         let Some(last) = self.last_transfer(id) else {
             return;
@@ -184,9 +185,12 @@ impl State {
         let before = std::mem::replace(&mut last.progress, progress);
         last.since = now;
         let outcome = match (before, progress) {
-            (Progress::Rings, Progress::Over(cause) | Progress::Returns(cause)) => cause,
+            (
+                TransferProgress::Rings,
+                TransferProgress::Over(cause) | TransferProgress::Returns(cause),
+            ) => cause,
             // Until it begins, a transfer counts as forbidden.
-            (Progress::Over(Cause::FORBIDDEN), Progress::Over(cause)) => cause,
+            (TransferProgress::Over(Cause::FORBIDDEN), TransferProgress::Over(cause)) => cause,
             _ => return,
         };
         let fields = [
@@ -197,18 +201,18 @@ impl State {
         let leg = last.leg;
         self.event("call.transfer_ended", id, fields);
         if outcome.status >= 300 && outcome != Cause::CANCELLED {
-            self.tell_unanswered(id, leg, outcome);
+            self.report_unanswered_leg(id, leg, outcome);
         }
     }
 
     /// The progress of the last transfer of a call.
-    pub(crate) fn progress_of(&self, id: CallId) -> Option<Progress> {
+    pub(crate) fn transfer_progress(&self, id: CallId) -> Option<TransferProgress> {
         let last = self.calls.get(&id)?.transfers.last()?;
         Some(last.progress)
     }
 
     /// An agent who passes a caller on to a queue is not offered that caller at once.
-    pub(crate) fn spare_transferrer(&mut self, id: CallId) {
+    pub(crate) fn exclude_transferor(&mut self, id: CallId) {
         let until = self.meta.now.plus(limits::MISSED_SKIP_MS);
         let Some(call) = self.calls.get_mut(&id) else {
             return;
@@ -216,22 +220,24 @@ impl State {
         let last = call.transfers.last().and_then(|last| last.talk.as_ref());
         let agent = last.and_then(|talk| talk.agent.clone());
         if let Some((visit, agent)) = call.visit.as_mut().zip(agent) {
-            visit.passed_over.push(PassedOver {
+            visit.passed_over.push(SkippedAgent {
                 agent,
                 until: Some(until),
             });
-            self.at(until, Deadline::Call(id));
+            self.set_deadline(until, Deadline::Call(id));
         }
     }
 
     /// The party that was passed on has somebody to talk with, or a place in a queue. The one that
     /// passed it on should hang up now.
-    pub(crate) fn transfer_taken(&mut self, id: CallId) {
-        match self.progress_of(id) {
-            None | Some(Progress::Over(_)) => {}
-            Some(Progress::Returns(cause)) => self.progress(id, Progress::Over(cause)),
-            Some(Progress::Rings) => {
-                self.let_transferrer_go(id);
+    pub(crate) fn transfer_succeeded(&mut self, id: CallId) {
+        match self.transfer_progress(id) {
+            None | Some(TransferProgress::Over(_)) => {}
+            Some(TransferProgress::Returns(cause)) => {
+                self.set_transfer_progress(id, TransferProgress::Over(cause))
+            }
+            Some(TransferProgress::Rings) => {
+                self.release_transferor(id);
                 let call = self.calls.get(&id);
                 let passed = call.and_then(|call| {
                     let talk = call.transfers.last()?.talk.clone()?;
@@ -246,25 +252,26 @@ impl State {
 
     /// The last transfer has succeeded, or the party is parked or back in its queue: the one that it
     /// talked with should hang up now.
-    pub(crate) fn let_transferrer_go(&mut self, id: CallId) {
-        self.end_talk(id);
-        self.progress(id, Progress::Over(Cause::NORMAL));
+    pub(crate) fn release_transferor(&mut self, id: CallId) {
+        self.end_transferor_talk(id);
+        self.set_transfer_progress(id, TransferProgress::Over(Cause::NORMAL));
         if let Some(until) = self.last_transfer(id).map(|last| last.left_by()) {
-            self.at(until, Deadline::Call(id));
+            self.set_deadline(until, Deadline::Call(id));
         }
     }
 
     /// Phones that have passed their party on and did not hang up are told to.
-    pub(crate) fn transferrers_due(&mut self, id: CallId) {
+    pub(crate) fn transferors_due(&mut self, id: CallId) {
         let now = self.meta.now;
         let call = self.calls.get(&id);
         let all = call.into_iter().flat_map(|call| &call.transfers);
-        let is_due =
-            |one: &&Transfer| one.progress == Progress::Over(Cause::NORMAL) && one.left_by() <= now;
+        let is_due = |one: &&Transfer| {
+            one.progress == TransferProgress::Over(Cause::NORMAL) && one.left_by() <= now
+        };
         let due: Vec<LegId> = all.filter(is_due).map(|one| one.leg).collect();
         for leg in due {
             let row = self.calls.get(&id).and_then(|call| call.leg(leg));
-            if row.is_some_and(|row| row.is_live() && row.want == Desired::Answer) {
+            if row.is_some_and(|row| row.is_live() && row.want == DesiredLegState::Answer) {
                 self.mark_ending(id, leg, Cause::NORMAL);
             }
         }
@@ -272,7 +279,7 @@ impl State {
 
     /// The talk of the party that passes the other one on is over and counted. An agent who passes a
     /// caller on is free when the agent's leg has ended; an agent who is passed on talks on.
-    pub(crate) fn end_talk(&mut self, id: CallId) {
+    pub(crate) fn end_transferor_talk(&mut self, id: CallId) {
         let now = self.meta.now;
         let Some(call) = self.calls.get_mut(&id) else {
             return;
@@ -290,7 +297,7 @@ impl State {
         let asked_at = blind.map_or(now, |last| last.at);
         call.talk_ended_at.get_or_insert(asked_at);
         let before = call.clone();
-        let talk = Talk::of(&before, now);
+        let talk = Talk::for_call(&before, now);
         let talk_ms = talk.talk_ms;
         if let Some(last) = call.transfers.last_mut() {
             last.talk = Some(talk);
@@ -305,10 +312,10 @@ impl State {
     }
 
     /// The party that was passed on has left, or the call is ended by hand.
-    pub(crate) fn give_transfer_up(&mut self, id: CallId) {
+    pub(crate) fn abandon_transfer(&mut self, id: CallId) {
         if self.calls.get(&id).is_some_and(CallRow::is_transferring) {
-            self.end_talk(id);
-            self.progress(id, Progress::Over(Cause::CANCELLED));
+            self.end_transferor_talk(id);
+            self.set_transfer_progress(id, TransferProgress::Over(Cause::CANCELLED));
         }
     }
 }

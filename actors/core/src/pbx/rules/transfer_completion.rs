@@ -5,12 +5,15 @@
 //! [`transfer`](super::transfer) has what the row of the call says of this.
 
 use crate::call::stage::Stage;
-use crate::call::{CallRow, Caller, Cause, Desired, Disposition, Forwarded, LegRole, LegRow, Why};
+use crate::call::{
+    CallRow, Caller, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole,
+    LegRow,
+};
 use crate::ids::{AgentId, CallId, LegId, QueueName};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::pbx::dial_plan::{Destination, route};
-use crate::pbx::transfer::{Progress, Transfer};
+use crate::pbx::transfer::{Transfer, TransferProgress};
 use crate::site::Site;
 use crate::state::{Deadline, State};
 
@@ -31,33 +34,33 @@ impl State {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
-        let Some((until, held)) = self.held_until(call).zip(call.holding()) else {
+        let Some((until, held)) = self.hold_deadline(call).zip(call.agent_hold()) else {
             return;
         };
         if until > now {
             // The hold began anew after the deadline was set.
-            return self.at(until, Deadline::Call(id));
+            return self.set_deadline(until, Deadline::Call(id));
         }
         if self.is_in_other_call(call, held.leg) {
-            return self.at(now.plus(limits::HOLD_AGAIN_MS), Deadline::Call(id));
+            return self.set_deadline(now.plus(limits::HOLD_AGAIN_MS), Deadline::Call(id));
         }
         let (leg, agent) = (held.leg, held.agent.clone());
-        if let Some(queue) = call.queue_behind(leg).cloned() {
+        if let Some(queue) = call.origin_queue(leg).cloned() {
             self.go_back_to_queue(id, (leg, &agent), queue);
-            self.spare_transferrer(id);
+            self.exclude_transferor(id);
         }
     }
 
     /// A party has been parked long enough: the phones of the party that parked it ring.
-    pub(crate) fn comes_back_from_parking(&mut self, id: CallId, place: &str) {
+    pub(crate) fn recall_parked(&mut self, id: CallId, place: &str) {
         self.event("call.returned", id, [("place", Value::from(place))]);
         self.ring_back(id, Cause::NO_ANSWER);
     }
 
     /// True when the far end of a leg may pass on the party it talks with: an extension or agent
     /// of the house. Others are refused without an entry in the log.
-    pub fn may_transfer(&self, call: &CallRow, leg: LegId) -> bool {
-        let mut talking = call.talking();
+    pub fn can_transfer(&self, call: &CallRow, leg: LegId) -> bool {
+        let mut talking = call.connected_legs();
         let talks = talking.all(|one| one.answered_at.is_some()) && call.peers(leg).count() == 1;
         let is_ours = call.leg(leg).is_some_and(|leg| match &leg.role {
             LegRole::Caller => call.from.extension.is_some(),
@@ -65,14 +68,19 @@ impl State {
             LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
         });
         let has_room = call.transfers.len() < limits::TRANSFERS_PER_CALL;
-        let is_free = call.introducing().is_none() && call.emergency.is_none();
+        let is_free = call.whisper_leg().is_none() && call.emergency.is_none();
         // The phone of somebody in an own room may ask the room to call others (RFC 4579): no transfer.
-        let is_at_home = |one: &LegRow| self.own_room(call, one).is_some();
-        talks && is_ours && has_room && is_free && !call.talking().any(is_at_home)
+        let is_at_home = |one: &LegRow| self.personal_room(call, one).is_some();
+        talks && is_ours && has_room && is_free && !call.connected_legs().any(is_at_home)
     }
 
     /// Rings where the last transfer leads.
-    pub(crate) fn pass_on(&mut self, id: CallId, leg: LegId, by: &Caller) -> Result<(), Cause> {
+    pub(crate) fn route_transfer(
+        &mut self,
+        id: CallId,
+        leg: LegId,
+        by: &Caller,
+    ) -> Result<(), Cause> {
         let call = self.calls.get(&id).ok_or(Cause::FAILURE)?;
         let to = call.transfers.last().map(|last| last.to.clone());
         let (to, tenant) = (to.unwrap_or_default(), call.tenant.clone());
@@ -82,7 +90,7 @@ impl State {
             named.unwrap_or_else(|| route(site, |hours| self.is_open(&tenant, hours), by, &to));
         let is_there = |leg: &LegRow| match &leads_to {
             Destination::Extension(number) => {
-                self.party(call, leg).extension.as_ref() == Some(number)
+                self.party_at(call, leg).extension.as_ref() == Some(number)
             }
             Destination::Trunk { number, .. } => {
                 matches!(&leg.role, LegRole::Trunk(_, own) if own == number)
@@ -98,44 +106,47 @@ impl State {
             | Destination::Refused(_) => false,
         };
         // To a party of this very talk.
-        let is_loop = call.talking().any(is_there);
-        self.begin_passing(id, leg);
+        let is_loop = call.connected_legs().any(is_there);
+        self.begin_transfer_ringing(id, leg);
         let first = self.calls.get(&id).and_then(CallRow::caller);
         let is_agent = first.is_some_and(|first| matches!(first.role, LegRole::Agent(_)));
         let refused = match leads_to {
             _ if is_loop => return Err(Cause::from_status(482)),
-            Destination::Extension(extension) => self.reach(id, &extension, None),
+            Destination::Extension(extension) => self.route_to_extension(id, &extension, None),
             Destination::Trunk { to, .. } => {
                 let by = by.extension.clone().ok_or(Cause::FORBIDDEN)?;
-                let forwarded = Forwarded::on(&by, &to, Why::Transfer, None);
+                let forwarded = ForwardInfo::new(&by, &to, ForwardReason::Transfer, None);
                 self.ring_trunk(id, None, Some(forwarded))
             }
             // An agent cannot wait for an agent.
             Destination::Queue { .. } if is_agent => return Err(Cause::FORBIDDEN),
-            Destination::Queue { .. } if self.queues_too_often(id) => return Err(Cause::QUEUED),
+            Destination::Queue { .. } if self.exceeds_queued_call_limit(id) => {
+                return Err(Cause::QUEUED);
+            }
             Destination::Queue {
                 queue,
                 greeting,
                 music,
             } => {
-                self.transfer_taken(id);
+                self.transfer_succeeded(id);
                 self.arrive_in_queue(id, queue, greeting, music);
-                self.spare_transferrer(id);
+                self.exclude_transferor(id);
                 None
             }
             Destination::Group(group) => self.ring_group(id, group, None),
             Destination::Script(_) if is_agent => return Err(Cause::FORBIDDEN),
-            Destination::Script(script) => self.guide(id, script),
+            Destination::Script(script) => self.route_to_ivr(id, script),
             Destination::Parking(place) => {
                 self.park_at(id, &place)?;
                 None
             }
             Destination::Room(room) => {
-                if let Some(cause) = self.closed_to_guest(id, &room, by.extension.as_ref()) {
+                if let Some(cause) = self.room_transfer_rejection(id, &room, by.extension.as_ref())
+                {
                     return Err(cause);
                 }
-                self.transfer_taken(id);
-                self.come_to_room(id, room, by.extension.as_ref())
+                self.transfer_succeeded(id);
+                self.route_to_room(id, room, by.extension.as_ref())
             }
             Destination::Closed(_) => return Err(Cause::CLOSED),
             Destination::Emergency { .. } | Destination::Code(..) => {
@@ -147,27 +158,27 @@ impl State {
     }
 
     /// The party that talks with the far end of `leg` waits from now on for the phones of a third.
-    pub(crate) fn begin_passing(&mut self, id: CallId, leg: LegId) {
+    pub(crate) fn begin_transfer_ringing(&mut self, id: CallId, leg: LegId) {
         let now = self.meta.now;
         let until = now.plus(limits::TRANSFER_RING_MS);
-        self.add_nobody(id);
+        self.cancel_conference_invites(id);
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
         let other = call.peers(leg).next().map(|other| other.id);
         if let Some(other) = other {
-            call.put_first(other);
+            call.move_leg_first(other);
         }
         call.stage = Stage::ringing(until);
         call.forward = None;
-        call.note_hold(now);
-        self.progress(id, Progress::Rings);
-        self.at(until, Deadline::Call(id));
+        call.update_hold_time(now);
+        self.set_transfer_progress(id, TransferProgress::Rings);
+        self.set_deadline(until, Deadline::Call(id));
     }
 
     /// The far end of a leg has hung up. True when it had passed on the party it talked with, or
     /// had tried to a moment ago: phones ring for that party, which is not left alone.
-    pub(crate) fn transferrer_left(&mut self, id: CallId, leg: LegId) -> bool {
+    pub(crate) fn transferor_left(&mut self, id: CallId, leg: LegId) -> bool {
         let Some(call) = self.calls.get(&id) else {
             return false;
         };
@@ -177,39 +188,41 @@ impl State {
         let stays = call.peers(leg).next().map(|other| other.id);
         let is_fresh = self.meta.now.since(last.since) < limits::TRANSFER_LEFT_MS;
         match last.progress {
-            Progress::Rings => {
-                self.end_talk(id);
+            TransferProgress::Rings => {
+                self.end_transferor_talk(id);
                 true
             }
             // Many phones hang up as soon as their request is accepted.
-            Progress::Over(cause)
+            TransferProgress::Over(cause)
                 if stays.is_some() && is_fresh && cause != Cause::NORMAL && last.talk.is_none() =>
             {
                 // A request that was refused at once has not changed the order of the parties.
                 if let Some((call, stays)) = self.calls.get_mut(&id).zip(stays) {
-                    call.put_first(stays);
+                    call.move_leg_first(stays);
                 }
-                self.end_talk(id);
+                self.end_transferor_talk(id);
                 self.ring_back(id, cause)
             }
-            Progress::Over(_) | Progress::Returns(_) => false,
+            TransferProgress::Over(_) | TransferProgress::Returns(_) => false,
         }
     }
 
     /// The phone of an agent has died in a talk with a caller from a queue: the caller goes back
     /// there, before all who came later. False when the leg ended in another way.
-    pub(crate) fn returns_from_dead_phone(&mut self, id: CallId, leg: &LegRow) -> bool {
+    pub(crate) fn requeue_after_phone_loss(&mut self, id: CallId, leg: &LegRow) -> bool {
         let Some(call) = self.calls.get(&id) else {
             return false;
         };
-        let queue = leg.cause.and_then(|cause| call.returns_to(leg.id, cause));
+        let queue = leg
+            .cause
+            .and_then(|cause| call.requeue_target(leg.id, cause));
         let (LegRole::Agent(agent), Some(queue)) = (&leg.role, queue.cloned()) else {
             return false;
         };
         let key = (call.tenant.clone(), agent.clone());
         self.go_back_to_queue(id, (leg.id, agent), queue);
         // The agent is free for this caller as soon as for any other: nobody who came later goes first.
-        self.phone_left_talk(&key);
+        self.phone_lost_in_call(&key);
         true
     }
 
@@ -226,7 +239,7 @@ impl State {
             by: agent.to_string(),
             to: format!("queue:{queue}"),
             at: now,
-            progress: Progress::Rings,
+            progress: TransferProgress::Rings,
             since: now,
             talk: None,
             consult: None,
@@ -237,7 +250,7 @@ impl State {
             id,
             [("agent", Value::from(agent.as_str()))],
         );
-        self.let_transferrer_go(id);
+        self.release_transferor(id);
         self.enter_other_queue(id, queue);
     }
 
@@ -246,31 +259,31 @@ impl State {
     fn ring_back(&mut self, id: CallId, cause: Cause) -> bool {
         let now = self.meta.now;
         let until = now.plus(limits::TRANSFER_RING_MS);
-        self.progress(id, Progress::Returns(cause));
+        self.set_transfer_progress(id, TransferProgress::Returns(cause));
         let Some(call) = self.calls.get_mut(&id) else {
             return false;
         };
         call.stage = Stage::ringing(until);
         call.forward = None;
-        call.note_hold(now);
-        self.at(until, Deadline::Call(id));
+        call.update_hold_time(now);
+        self.set_deadline(until, Deadline::Call(id));
         let call = self.calls.get(&id);
         let extension = call.and_then(|call| {
             let leg = call.leg(call.transfers.last()?.leg)?;
-            Some((call.tenant.clone(), self.party(call, leg).extension?))
+            Some((call.tenant.clone(), self.party_at(call, leg).extension?))
         });
         let refused = extension.is_none_or(|key| {
             let targets = self.extension_targets(&key);
             self.ring(id, &LegRole::Extension(key.1), targets).is_some()
         });
-        !refused || self.comes_back(id, cause)
+        !refused || self.recall_transfer(id, cause)
     }
 
     /// No phone rings any more for a party that was passed on: where it goes now. False when there
     /// is nowhere left.
-    pub(crate) fn comes_back(&mut self, id: CallId, cause: Cause) -> bool {
+    pub(crate) fn recall_transfer(&mut self, id: CallId, cause: Cause) -> bool {
         let now = self.meta.now;
-        let progress = self.progress_of(id);
+        let progress = self.transfer_progress(id);
         let Some(call) = self.calls.get_mut(&id) else {
             return false;
         };
@@ -279,24 +292,24 @@ impl State {
             return false;
         };
         let rung = |leg: &&mut LegRow| {
-            leg.is_live() && leg.want == Desired::Alert && !leg.is_supervisors()
+            leg.is_live() && leg.want == DesiredLegState::Alert && !leg.is_monitor()
         };
         for leg in call.legs.iter_mut().skip(1).filter(rung) {
-            leg.want = Desired::End(Cause::NO_ANSWER);
+            leg.want = DesiredLegState::End(Cause::NO_ANSWER);
         }
         match progress {
-            None | Some(Progress::Over(_)) => false,
-            Some(Progress::Rings) if call.leg(leg).is_some_and(LegRow::is_live) => {
+            None | Some(TransferProgress::Over(_)) => false,
+            Some(TransferProgress::Rings) if call.leg(leg).is_some_and(LegRow::is_live) => {
                 call.stage = Stage::bridged(leg);
-                call.note_hold(now);
-                self.progress(id, Progress::Over(cause));
+                call.update_hold_time(now);
+                self.set_transfer_progress(id, TransferProgress::Over(cause));
                 true
             }
-            Some(Progress::Rings) => self.ring_back(id, cause),
-            Some(Progress::Returns(cause)) => {
+            Some(TransferProgress::Rings) => self.ring_back(id, cause),
+            Some(TransferProgress::Returns(cause)) => {
                 let call = self.calls.get(&id);
-                let was_parked = call.is_some_and(|call| self.returns_from(call).is_some());
-                self.progress(id, Progress::Over(cause));
+                let was_parked = call.is_some_and(|call| self.recalled_from_slot(call).is_some());
+                self.set_transfer_progress(id, TransferProgress::Over(cause));
                 let queue = talk.and_then(|talk| talk.queue);
                 let goes_on = queue.is_some();
                 if let Some(queue) = queue {
@@ -308,8 +321,8 @@ impl State {
     }
 
     /// Nobody answers a call that rings. It ends, unless its party was passed on and comes back.
-    pub(crate) fn unreached(&mut self, id: CallId, ending: (Disposition, Cause)) {
-        if !self.comes_back(id, ending.1) {
+    pub(crate) fn end_or_recall(&mut self, id: CallId, ending: (Disposition, Cause)) {
+        if !self.recall_transfer(id, ending.1) {
             self.clear_call(id, ending);
         }
     }

@@ -8,17 +8,18 @@
 use std::collections::BTreeSet;
 
 use crate::call::reconcile::{Audio, CallObserved};
-use crate::call::rules::legs::is_called_in;
+use crate::call::rules::legs::is_conference_invite;
 use crate::call::stage::{Conference, Stage};
-use crate::call::stages::Step;
+use crate::call::stages::StageHandler;
 use crate::call::{
-    CallRow, Caller, Cause, Confirmation, Desired, Disposition, Forwarded, LegRole, LegRow, Why,
+    CallRow, Caller, Cause, ConfirmationTone, DesiredLegState, Disposition, ForwardInfo,
+    ForwardReason, LegRole, LegRow,
 };
 use crate::call_state::CallState;
 use crate::ids::{CallId, Extension, LegId};
 use crate::limits;
 use crate::pbx::dial_plan::{Destination, route};
-use crate::pbx::transfer::{Progress, Transfer};
+use crate::pbx::transfer::{Transfer, TransferProgress};
 use crate::state::{Deadline, State};
 
 impl Cause {
@@ -30,9 +31,9 @@ impl Cause {
     };
 }
 
-impl Step for Conference {
+impl StageHandler for Conference {
     fn state(&self, call: &CallRow) -> CallState {
-        match (call.are_several(), call.is_held()) {
+        match (call.is_multiparty(), call.is_held()) {
             (true, _) => CallState::Conference,
             (false, true) => CallState::Held,
             (false, false) => CallState::Bridged,
@@ -46,9 +47,9 @@ impl Step for Conference {
         let seen = observed.legs.get(&leg.id);
         if seen.is_some_and(|seen| seen.noticed < self.notices) {
             let tone = if self.last_has_gone {
-                Confirmation::Refused
+                ConfirmationTone::Refused
             } else {
-                Confirmation::Done
+                ConfirmationTone::Done
             };
             return Audio::Notice(tone, self.notices);
         }
@@ -61,7 +62,7 @@ impl Step for Conference {
         }
     }
 
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         true
     }
 
@@ -75,7 +76,7 @@ impl Step for Conference {
         (!(are_here && is_first_here)).then_some("parties")
     }
 
-    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_answer(&self, state: &mut State, call: CallId, leg: &LegRow) {
         match leg.role {
             LegRole::Extension(_) | LegRole::Trunk(..) => state.is_added(call, leg),
             LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => {
@@ -84,38 +85,39 @@ impl Step for Conference {
         }
     }
 
-    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
         None
     }
 
-    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_leg_ended(&self, state: &mut State, call: CallId, leg: &LegRow) {
         if self.parties.contains(&leg.id) {
             return state.leaves_conference(call, leg);
         }
         // An attempt to reach somebody outside has failed: the next one follows.
-        let is_outside = matches!(leg.role, LegRole::Trunk(..)) && leg.want == Desired::Alert;
-        if is_outside && leg.cause.is_some_and(State::is_worth_another) {
+        let is_outside =
+            matches!(leg.role, LegRole::Trunk(..)) && leg.want == DesiredLegState::Alert;
+        if is_outside && leg.cause.is_some_and(State::is_failover_cause) {
             let _ = state.dial_out(call, leg.forwarded.clone());
         }
-        state.close_ranks(call);
+        state.collapse_conference(call);
     }
 
     /// Phones have rung long enough for a party that was to be added.
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         let now = state.meta.now;
         let Some(row) = state.calls.get_mut(&call) else {
             return;
         };
         let is_late = |leg: &&mut LegRow| {
-            is_called_in(leg) && leg.started_at.plus(limits::TRANSFER_RING_MS) <= now
+            is_conference_invite(leg) && leg.started_at.plus(limits::TRANSFER_RING_MS) <= now
         };
         for leg in row.legs.iter_mut().filter(is_late) {
-            leg.want = Desired::End(Cause::NO_ANSWER);
+            leg.want = DesiredLegState::End(Cause::NO_ANSWER);
         }
     }
 
-    fn silent(&self, state: &mut State, call: CallId, leg: LegId) {
-        state.attempt_silent(call, leg);
+    fn on_no_response(&self, state: &mut State, call: CallId, leg: LegId) {
+        state.attempt_timed_out(call, leg);
     }
 }
 
@@ -141,7 +143,7 @@ impl CallRow {
     }
 
     /// True for a talk of more than two, and in a conference room.
-    pub fn are_several(&self) -> bool {
+    pub fn is_multiparty(&self) -> bool {
         let conference = self.conference();
         conference.is_some_and(|one| one.room.is_some() || one.parties.len() > 2)
     }
@@ -153,16 +155,16 @@ impl CallRow {
 
     /// The parties that have come to the conference room or gone, as far as the others hear a tone for
     /// it.
-    pub fn notices(&self) -> u32 {
+    pub fn join_leave_tones(&self) -> u32 {
         self.conference().map_or(0, |one| one.notices)
     }
 
     /// Lets others join the two who talk. `None` if nobody talks, if no other party has room, and while
     /// an agent still hears the announcement about the caller.
     fn open_up(&mut self) -> Option<&mut Conference> {
-        let are_up = self.talking().all(|leg| leg.answered_at.is_some());
-        let is_free = self.introducing().is_none() && self.emergency.is_none();
-        let parties: Vec<LegId> = self.talking().map(|leg| leg.id).collect();
+        let are_up = self.connected_legs().all(|leg| leg.answered_at.is_some());
+        let is_free = self.whisper_leg().is_none() && self.emergency.is_none();
+        let parties: Vec<LegId> = self.connected_legs().map(|leg| leg.id).collect();
         let has_room = (1..limits::CONFERENCE_PARTIES).contains(&parties.len());
         if !(are_up && is_free && has_room) {
             return None;
@@ -180,9 +182,9 @@ impl CallRow {
     }
 
     /// A party of the talk goes on at another phone.
-    pub(crate) fn talks_at(&mut self, old: LegId, new: LegId) {
+    pub(crate) fn replace_party_leg(&mut self, old: LegId, new: LegId) {
         if self.is_first(old) {
-            self.put_first(new);
+            self.move_leg_first(new);
         } else if self.conference().is_none() {
             self.stage = Stage::bridged(new);
         }
@@ -200,17 +202,17 @@ impl CallRow {
 impl State {
     /// The party that asks another one about a transfer, the one that is asked and the one on hold
     /// talk with each other. False unless the party that is asked has answered.
-    pub(crate) fn join_asked(&mut self, id: CallId) -> bool {
+    pub(crate) fn conference_consulted(&mut self, id: CallId) -> bool {
         let now = self.meta.now;
         let parties = self.calls.get(&id).and_then(|call| {
-            let asks = call.asking()?;
-            let asked = call.counterpart(asks)?.id;
+            let asks = call.consulting_leg()?;
+            let asked = call.consult_peer(asks)?.id;
             Some([call.caller()?.id, asks, asked])
         });
         let Some(parties) = parties else {
             return false;
         };
-        self.progress(id, Progress::Over(Cause::JOINED));
+        self.set_transfer_progress(id, TransferProgress::Over(Cause::JOINED));
         // The party that asked has nobody on hold any more, and may hang up at any moment.
         if let Some(last) = self.last_transfer(id) {
             last.since = last.since.before(limits::TRANSFER_LEFT_MS);
@@ -220,12 +222,12 @@ impl State {
                 parties: parties.to_vec(),
                 ..Conference::default()
             });
-            call.note_hold(now);
+            call.update_hold_time(now);
         }
         self.look_at_agent(id);
         let [.., asked] = parties;
         self.add_receiver(id, asked);
-        self.tell_party(id, "call.party_added", asked);
+        self.party_event(id, "call.party_added", asked);
         true
     }
 
@@ -238,16 +240,16 @@ impl State {
         let leads_to = route(site, |hours| self.is_open(&tenant, hours), by, to);
         let call = self.calls.get_mut(&id).ok_or(Cause::FAILURE)?;
         if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
-            call.forget_vain_legs();
+            call.prune_unanswered_legs();
         }
         let conference = call.open_up().ok_or(Cause::CONGESTION)?;
         conference.rings_since = now;
-        call.note_hold(now);
+        call.update_hold_time(now);
         let refused = match leads_to {
             Destination::Extension(extension) => self.ring_to_add(id, extension),
             Destination::Trunk { to, .. } => match &by.extension {
                 Some(by) => {
-                    let forwarded = Forwarded::on(by, &to, Why::Transfer, None);
+                    let forwarded = ForwardInfo::new(by, &to, ForwardReason::Transfer, None);
                     let refused = self.ring_trunk(id, None, Some(forwarded));
                     refused.map(|(_, cause)| cause)
                 }
@@ -263,20 +265,21 @@ impl State {
             | Destination::Emergency { .. }
             | Destination::Code(..) => Some(Cause::FORBIDDEN),
         };
-        self.at(now.plus(limits::TRANSFER_RING_MS), Deadline::Call(id));
-        self.close_ranks(id);
+        self.set_deadline(now.plus(limits::TRANSFER_RING_MS), Deadline::Call(id));
+        self.collapse_conference(id);
         refused.map_or(Ok(()), Err)
     }
 
     /// Rings the phones of an extension that is to be added. It forwards no such calls.
     fn ring_to_add(&mut self, id: CallId, extension: Extension) -> Option<Cause> {
         let call = self.calls.get(&id)?;
-        let is_there = |leg: &LegRow| self.party(call, leg).extension.as_ref() == Some(&extension);
-        if call.talking().any(is_there) {
+        let is_there =
+            |leg: &LegRow| self.party_at(call, leg).extension.as_ref() == Some(&extension);
+        if call.connected_legs().any(is_there) {
             return Some(Cause::from_status(482));
         }
         let key = (call.tenant.clone(), extension);
-        if self.takes_no_call(&key, Some(id)) {
+        if self.is_busy_or_dnd(&key, Some(id)) {
             return Some(Cause::BUSY);
         }
         let targets = self.extension_targets(&key);
@@ -286,7 +289,11 @@ impl State {
 
     /// Rings the parties anew that were to be added when the call moved to another node. They have the
     /// whole time again.
-    pub(crate) fn add_anew<'r>(&mut self, id: CallId, rung: impl Iterator<Item = &'r LegRole>) {
+    pub(crate) fn redial_added_parties<'r>(
+        &mut self,
+        id: CallId,
+        rung: impl Iterator<Item = &'r LegRole>,
+    ) {
         let call = self.calls.get(&id);
         if call.is_none_or(|call| call.conference().is_none()) {
             return;
@@ -297,8 +304,8 @@ impl State {
             }
         }
         let until = self.meta.now.plus(limits::TRANSFER_RING_MS);
-        self.at(until, Deadline::Call(id));
-        self.close_ranks(id);
+        self.set_deadline(until, Deadline::Call(id));
+        self.collapse_conference(id);
     }
 
     /// Somebody has answered who is to be added. The other phones of this party stop ringing.
@@ -316,19 +323,19 @@ impl State {
         conference.parties.push(leg.id);
         for one in call.legs.iter_mut().filter(|one| one.is_live()) {
             if one.id == leg.id {
-                one.want = Desired::Answer;
-            } else if one.want == Desired::Alert && one.role == leg.role {
-                one.want = Desired::End(Cause::ELSEWHERE);
+                one.want = DesiredLegState::Answer;
+            } else if one.want == DesiredLegState::Alert && one.role == leg.role {
+                one.want = DesiredLegState::End(Cause::ELSEWHERE);
             }
         }
         call.answered_at.get_or_insert(now);
         self.add_receiver(id, leg.id);
-        self.tell_party(id, "call.party_added", leg.id);
+        self.party_event(id, "call.party_added", leg.id);
     }
 
     /// A supervisor at this extension, who listens on this leg, becomes a party of the talk. False if
     /// there is no talk, or no room.
-    pub(crate) fn bring_in(&mut self, id: CallId, leg: LegId, at: &Extension) -> bool {
+    pub(crate) fn barge_in(&mut self, id: CallId, leg: LegId, at: &Extension) -> bool {
         let now = self.meta.now;
         let Some(call) = self.calls.get_mut(&id) else {
             return false;
@@ -340,14 +347,14 @@ impl State {
         if let Some(leg) = call.leg_mut(leg) {
             leg.role = LegRole::Extension(at.clone());
         }
-        call.note_hold(now);
+        call.update_hold_time(now);
         self.look_at_agent(id);
-        self.tell_party(id, "call.party_added", leg);
+        self.party_event(id, "call.party_added", leg);
         true
     }
 
     /// A supervisor who has joined the talk only listens from now on. False unless two others talk.
-    pub(crate) fn only_listens(&mut self, id: CallId, leg: LegId, at: &Extension) -> bool {
+    pub(crate) fn return_to_monitoring(&mut self, id: CallId, leg: LegId, at: &Extension) -> bool {
         let Some(call) = self.calls.get_mut(&id) else {
             return false;
         };
@@ -361,13 +368,13 @@ impl State {
         conference.parties.retain(|one| *one != leg);
         let first = conference.parties.first().copied();
         if let Some(first) = first.filter(|_| was_first) {
-            call.put_first(first);
+            call.move_leg_first(first);
         }
         if let Some(leg) = call.leg_mut(leg) {
             leg.role = LegRole::Supervisor(at.clone());
         }
-        self.tell_party(id, "call.party_left", leg);
-        self.close_ranks(id);
+        self.party_event(id, "call.party_left", leg);
+        self.collapse_conference(id);
         true
     }
 
@@ -380,14 +387,14 @@ impl State {
             return;
         };
         if conference.room.is_some() {
-            return self.leaves_room(id, leg);
+            return self.party_left_room(id, leg);
         }
         if conference.parties.len() == 2 {
             return self.leaves_the_other(id, leg);
         }
         conference.parties.retain(|one| *one != leg.id);
         let stay = conference.parties.clone();
-        let was_first = call.is_callers(leg);
+        let was_first = call.is_caller_leg(leg);
         if was_first {
             // An agent serves another party, so an agent does not come first.
             let is_agents = |one: &&LegId| {
@@ -396,7 +403,7 @@ impl State {
             };
             let mut others = stay.iter().filter(|one| !is_agents(one));
             if let Some(first) = others.next().or(stay.first()).copied() {
-                call.put_first(first);
+                call.move_leg_first(first);
             }
         }
         let serves = matches!(&leg.role, LegRole::Agent(own) if call.agent.as_ref() == Some(own));
@@ -407,17 +414,17 @@ impl State {
         if serves || is_served || is_campaign_agent && self.has_level(3) {
             self.count_talk_so_far(id, leg);
         }
-        self.tell_party(id, "call.party_left", leg.id);
-        self.close_ranks(id);
+        self.party_event(id, "call.party_left", leg.id);
+        self.collapse_conference(id);
     }
 
     /// One of two has hung up while phones rang for a third: the talk ends as any other.
     fn leaves_the_other(&mut self, id: CallId, leg: &LegRow) {
-        self.add_nobody(id);
-        self.close_ranks(id);
+        self.cancel_conference_invites(id);
+        self.collapse_conference(id);
         let call = self.calls.get(&id);
         if call.is_some_and(|call| matches!(call.stage, Stage::Bridged(_))) {
-            self.leaves_talk(id, leg);
+            self.bridged_leg_ended(id, leg);
         }
     }
 
@@ -428,14 +435,15 @@ impl State {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
-        let by = self.party(call, left).number;
+        let by = self.party_at(call, left).number;
         let to = call
-            .talking()
+            .connected_legs()
             .last()
-            .map(|last| self.party(call, last).number);
+            .map(|last| self.party_at(call, last).number);
         let tenant = call.tenant.clone();
-        let is_own =
-            |last: &Transfer| last.progress == Progress::Over(Cause::JOINED) && last.talk.is_none();
+        let is_own = |last: &Transfer| {
+            last.progress == TransferProgress::Over(Cause::JOINED) && last.talk.is_none()
+        };
         let is_noted = call.transfers.last().is_some_and(is_own);
         if let Some(call) = self.calls.get_mut(&id).filter(|_| !is_noted) {
             call.transfers.push(Transfer {
@@ -444,14 +452,14 @@ impl State {
                 by,
                 to: to.unwrap_or_default(),
                 at: now,
-                progress: Progress::Over(Cause::JOINED),
+                progress: TransferProgress::Over(Cause::JOINED),
                 since: now.before(limits::TRANSFER_LEFT_MS),
                 talk: None,
                 consult: None,
                 asks_first: true,
             });
         }
-        self.end_talk(id);
+        self.end_transferor_talk(id);
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
@@ -463,7 +471,7 @@ impl State {
     }
 
     /// If two parties are left and no phone rings for a third, they talk as any two do.
-    pub(crate) fn close_ranks(&mut self, id: CallId) {
+    pub(crate) fn collapse_conference(&mut self, id: CallId) {
         let now = self.meta.now;
         let Some(call) = self.calls.get_mut(&id) else {
             return;
@@ -474,15 +482,15 @@ impl State {
         let [one, other] = conference.parties[..] else {
             return;
         };
-        if conference.room.is_some() || call.legs.iter().any(is_called_in) {
+        if conference.room.is_some() || call.legs.iter().any(is_conference_invite) {
             return;
         }
         let far = if call.is_first(one) { other } else { one };
         call.stage = Stage::bridged(far);
-        call.note_hold(now);
-        self.serve_passed_on(id, far);
+        call.update_hold_time(now);
+        self.assign_transferred_call(id, far);
         self.look_at_agent(id);
-        self.limit_hold(id);
+        self.arm_hold_timeout(id);
     }
 
     /// A hold may count now that did not, or the other way round.
@@ -490,7 +498,7 @@ impl State {
         let call = self.calls.get(&id);
         let agent = call.and_then(|call| Some((call.tenant.clone(), call.agent.clone()?)));
         if let Some(agent) = agent {
-            self.agents.look_again(&agent);
+            self.agents.mark_pending(&agent);
         }
     }
 }

@@ -8,14 +8,17 @@
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{Conference, ConferencePin, Stage};
-use crate::call::stages::{Step, unanswered};
-use crate::call::{CallRow, Cause, Confirmation, Desired, Disposition, LegRole, LegRow, Observed};
+use crate::call::stages::{StageHandler, unanswered_ending};
+use crate::call::{
+    CallRow, Cause, ConfirmationTone, DesiredLegState, Disposition, LegRole, LegRow,
+    ObservedLegState,
+};
 use crate::call_state::CallState;
 use crate::ids::{CallId, Extension, LegId, TenantId};
 use crate::ivr::speech::Announcement;
 use crate::limits;
 use crate::operations::event::Value;
-use crate::site::{RoomSpec, own_room};
+use crate::site::{RoomSpec, parse_personal_room};
 use crate::state::{Deadline, State};
 
 /// How the call of somebody ends who has not typed the PIN.
@@ -23,37 +26,41 @@ const TURNED_AWAY: (Disposition, Cause) = (Disposition::Rejected, Cause::FORBIDD
 /// How the call of somebody ends for whom there is no room.
 const FULL: (Disposition, Cause) = (Disposition::Busy, Cause::BUSY);
 
-impl Step for ConferencePin {
+impl StageHandler for ConferencePin {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Announcing
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
         match call.greeting {
-            _ if !call.is_callers(leg) => Audio::Silence,
+            _ if !call.is_caller_leg(leg) => Audio::Silence,
             _ if self.is_told => Audio::Say(self.language, Announcement::PinWrong(self.wrong)),
             Some(greeting) if !observed.greeted => Audio::Prompt(greeting),
             // The greeting has asked for the PIN, which can be typed now.
-            Some(_) => Audio::Tone(Confirmation::Done),
+            Some(_) => Audio::Tone(ConfirmationTone::Done),
             None => Audio::Say(self.language, Announcement::PinAsked),
         }
     }
 
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         true
     }
 
-    fn caller_up(&self, state: &mut State, call: CallId) {
+    fn on_caller_answered(&self, state: &mut State, call: CallId) {
         state.enter_if_open(call);
     }
 
-    fn caller_left(&self, cause: Cause) -> Option<(Disposition, Cause)> {
-        Some(unanswered(cause))
+    fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered_ending(cause))
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         if self.until <= state.meta.now {
-            state.tell(call, (self.language, Announcement::PinRefused), TURNED_AWAY);
+            state.announce_and_hang_up(
+                call,
+                (self.language, Announcement::PinRefused),
+                TURNED_AWAY,
+            );
         }
     }
 }
@@ -68,9 +75,9 @@ impl Cause {
 
 impl CallRow {
     /// The conference room in which the parties of this call are, and how others get in, in words.
-    pub(crate) fn way_in(&self) -> Option<String> {
+    pub(crate) fn dial_in_instructions(&self) -> Option<String> {
         let room = self.room()?;
-        Some(match own_room(room) {
+        Some(match parse_personal_room(room) {
             Some((number, owner)) => {
                 format!("{owner}'s own conference room: {owner} passes others on to {number}")
             }
@@ -105,14 +112,14 @@ impl State {
 
     /// The number of the own conference room in which the far end of a leg is, or at its door. `None` for
     /// its guests. The phone passes others on to this number.
-    pub fn own_room(&self, call: &CallRow, leg: &LegRow) -> Option<String> {
+    pub fn personal_room(&self, call: &CallRow, leg: &LegRow) -> Option<String> {
         let room = match &call.stage {
-            Stage::ConferencePin(entering) if call.is_callers(leg) => Some(&entering.room),
+            Stage::ConferencePin(entering) if call.is_caller_leg(leg) => Some(&entering.room),
             Stage::Conference(talk) if talk.parties.contains(&leg.id) => talk.room.as_ref(),
             _ => None,
         };
-        let (number, owner) = own_room(room?)?;
-        let extension = self.party(call, leg).extension?;
+        let (number, owner) = parse_personal_room(room?)?;
+        let extension = self.party_at(call, leg).extension?;
         (extension.as_str() == owner).then(|| number.to_owned())
     }
 
@@ -120,7 +127,7 @@ impl State {
     /// `by`. Only a phone lets others into its own room, since a command can name anybody as `by`. Somebody
     /// must be there: a guest who is alone would wait for nobody. Into a full room nobody is passed on, whose
     /// call would end there.
-    pub(crate) fn closed_to_guest(
+    pub(crate) fn room_transfer_rejection(
         &self,
         id: CallId,
         number: &str,
@@ -132,9 +139,9 @@ impl State {
         if !self.may_enter_rooms(id) || spec.personal && !by_phone {
             return Some(Cause::FORBIDDEN);
         }
-        let room = spec.entered(number.to_owned(), by);
+        let room = spec.name_for(number.to_owned(), by);
         let inside = self.call_in_room(&call.tenant, &room);
-        if spec.personal && inside.is_none_or(|inside| inside.talking().next().is_none()) {
+        if spec.personal && inside.is_none_or(|inside| inside.connected_legs().next().is_none()) {
             return Some(Cause::EMPTY_ROOM);
         }
         let is_full = inside.is_some_and(|inside| self.is_full_for(call, inside, spec.people));
@@ -144,24 +151,24 @@ impl State {
     /// True if a room for `most` people has no place for the first party of a call. One extension gets only a few
     /// places, and never all.
     fn is_full_for(&self, call: &CallRow, inside: &CallRow, most: usize) -> bool {
-        let comes = call.caller().map(|first| self.party(call, first));
-        let own = comes.and_then(|party| self.own_extension(&call.tenant, &party));
-        let is_own = |leg: &&LegRow| own.is_some() && self.party(inside, leg).extension == own;
-        let places = inside.talking().filter(is_own).count();
+        let comes = call.caller().map(|first| self.party_at(call, first));
+        let own = comes.and_then(|party| self.personal_extension(&call.tenant, &party));
+        let is_own = |leg: &&LegRow| own.is_some() && self.party_at(inside, leg).extension == own;
+        let places = inside.connected_legs().filter(is_own).count();
         let own_most = limits::ROOM_PLACES_PER_EXTENSION.min(most.saturating_sub(1));
-        inside.talking().count() >= most || places >= own_most
+        inside.connected_legs().count() >= most || places >= own_most
     }
 
     /// True if the first party of a call can go on in the call of a room, whatever that is.
     fn may_enter_rooms(&self, id: CallId) -> bool {
         let call = self.calls.get(&id);
-        let first = call.and_then(|call| Some(call.role_elsewhere(call.caller()?)));
+        let first = call.and_then(|call| Some(call.role_after_move(call.caller()?)));
         matches!(first, Some(LegRole::Extension(_) | LegRole::Trunk(..)))
     }
 
     /// The first party of a call comes to the conference room with this number, which it has dialled
     /// itself, or to which the party at `by` has passed it on. Returns how the call ends if it cannot.
-    pub(crate) fn come_to_room(
+    pub(crate) fn route_to_room(
         &mut self,
         id: CallId,
         number: String,
@@ -173,7 +180,7 @@ impl State {
             return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
         };
         let (greeting, language) = (spec.greeting, spec.language);
-        let room = spec.entered(number, by);
+        let room = spec.name_for(number, by);
         let call = self.calls.get_mut(&id)?;
         call.greeting = greeting;
         call.stage = Stage::ConferencePin(ConferencePin {
@@ -184,9 +191,9 @@ impl State {
             language,
         });
         let first = call.legs.first_mut()?;
-        first.want = Desired::Answer;
-        let is_up = first.seen == Observed::Answered;
-        self.at(until, Deadline::Call(id));
+        first.want = DesiredLegState::Answer;
+        let is_up = first.seen == ObservedLegState::Answered;
+        self.set_deadline(until, Deadline::Call(id));
         if is_up {
             self.enter_if_open(id);
         }
@@ -206,7 +213,7 @@ impl State {
     }
 
     /// Somebody has typed the PIN of a room, or another one.
-    pub(crate) fn pin_typed(&mut self, id: CallId, leg: LegId, is_right: bool) {
+    pub(crate) fn room_pin_entered(&mut self, id: CallId, leg: LegId, is_right: bool) {
         if self.hot_desk_pin_entered(id, leg, is_right).is_some() {
             return;
         }
@@ -228,9 +235,9 @@ impl State {
         entering.until = until;
         let (language, is_last) = (entering.language, entering.wrong >= limits::PINS_TRIED);
         if is_last {
-            self.tell(id, (language, Announcement::PinRefused), TURNED_AWAY);
+            self.announce_and_hang_up(id, (language, Announcement::PinRefused), TURNED_AWAY);
         } else {
-            self.at(until, Deadline::Call(id));
+            self.set_deadline(until, Deadline::Call(id));
         }
     }
 
@@ -255,16 +262,18 @@ impl State {
         let inside = inside.map(|other| (other.id, self.is_full_for(call, other, most)));
         match inside {
             None => self.open_room(id, leg, room),
-            Some((_, true)) => self.tell(id, (language, Announcement::RoomFull), FULL),
+            Some((_, true)) => {
+                self.announce_and_hang_up(id, (language, Announcement::RoomFull), FULL)
+            }
             Some((other, _)) if self.may_enter_rooms(id) => self.join_room((id, leg), other),
-            Some(_) => self.refuse_by_tone(id),
+            Some(_) => self.reject_with_tone(id),
         }
     }
 
     /// Nobody is in the room yet: its call is the one of the first party that comes. From now on nothing
     /// of that call is recorded.
     fn open_room(&mut self, id: CallId, leg: LegId, room: String) {
-        self.record_no_more(id);
+        self.disable_recording(id);
         if let Some(call) = self.calls.get_mut(&id) {
             call.stage = Stage::Conference(Conference {
                 parties: vec![leg],
@@ -272,7 +281,7 @@ impl State {
                 ..Conference::default()
             });
         }
-        self.tell_party(id, "call.party_added", leg);
+        self.party_event(id, "call.party_added", leg);
     }
 
     /// The first party of a call goes on in the call of a room, and its own call is over.
@@ -280,7 +289,7 @@ impl State {
         let now = self.meta.now;
         let role = self.calls.get(&id).and_then(|call| {
             let leg = call.leg(leg)?;
-            Some(call.role_elsewhere(leg))
+            Some(call.role_after_move(leg))
         });
         let Some(role) = role else {
             return;
@@ -304,8 +313,8 @@ impl State {
                 }
             }
         }
-        self.tell_party(other, "call.party_added", leg);
-        self.note_joined(id, Some(other));
+        self.party_event(other, "call.party_added", leg);
+        self.record_join(id, Some(other));
         let ending = (Disposition::Answered, Cause::NORMAL);
         let is_empty = self
             .calls
@@ -327,13 +336,13 @@ impl State {
     }
 
     /// A party has left a conference room. The last one that stays hears music.
-    pub(crate) fn leaves_room(&mut self, id: CallId, leg: &LegRow) {
+    pub(crate) fn party_left_room(&mut self, id: CallId, leg: &LegRow) {
         let now = self.meta.now;
         let has_tones = self.has_tones(id);
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
-        let was_first = call.is_callers(leg);
+        let was_first = call.is_caller_leg(leg);
         let Stage::Conference(conference) = &mut call.stage else {
             return;
         };
@@ -349,12 +358,12 @@ impl State {
             return self.clear_call(id, (Disposition::Answered, Cause::NORMAL));
         };
         if was_first {
-            call.put_first(first);
+            call.move_leg_first(first);
         }
         if people == 1 {
             call.talk_ended_at = call.answered_at.map(|answered| now.max(answered));
         }
-        self.tell_party(id, "call.party_left", leg.id);
+        self.party_event(id, "call.party_left", leg.id);
         if people == 1 && self.is_guest(id, first) {
             self.clear_call(id, (Disposition::Answered, Cause::NORMAL));
         }
@@ -363,16 +372,19 @@ impl State {
     /// True for a party in the own room of another extension. Alone there, it would wait for nobody.
     fn is_guest(&self, id: CallId, leg: LegId) -> bool {
         let call = self.calls.get(&id);
-        let call = call.filter(|call| call.room().and_then(own_room).is_some());
+        let call = call.filter(|call| call.room().and_then(parse_personal_room).is_some());
         call.is_some_and(|call| {
             let leg = call.leg(leg);
-            leg.is_none_or(|leg| self.own_room(call, leg).is_none())
+            leg.is_none_or(|leg| self.personal_room(call, leg).is_none())
         })
     }
 
     /// Says in an event who has come to a talk of several, or gone.
-    pub(crate) fn tell_party(&mut self, id: CallId, kind: &str, leg: LegId) {
-        let parties = self.calls.get(&id).map_or(0, |call| call.talking().count());
+    pub(crate) fn party_event(&mut self, id: CallId, kind: &str, leg: LegId) {
+        let parties = self
+            .calls
+            .get(&id)
+            .map_or(0, |call| call.connected_legs().count());
         let parties = u64::try_from(parties).unwrap_or(u64::MAX);
         let fields = [
             ("leg", Value::from(leg.to_string())),

@@ -3,8 +3,8 @@
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{Originating, Stage, TtsPreview};
-use crate::call::stages::Step;
-use crate::call::{CallRow, Cause, Desired, Disposition, LegRole, LegRow};
+use crate::call::stages::StageHandler;
+use crate::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow};
 use crate::call_state::CallState;
 use crate::ids::{CallId, LegId};
 use crate::state::State;
@@ -13,7 +13,7 @@ use crate::time::TimeMs;
 
 impl Stage {
     /// The phones of the extension that is to call ring, until then at most.
-    pub(crate) fn prompting(until: TimeMs, wish: &Dial) -> Self {
+    pub(crate) fn originating(until: TimeMs, wish: &Dial) -> Self {
         Self::Originating(Originating {
             until,
             auto_answer: wish.auto_answer,
@@ -27,7 +27,7 @@ impl Stage {
 /// How the call ends if nobody takes it: it was the caller's.
 const UNTAKEN: (Disposition, Cause) = (Disposition::Abandoned, Cause::NO_ANSWER);
 
-impl Step for Originating {
+impl StageHandler for Originating {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Dialling
     }
@@ -36,7 +36,7 @@ impl Step for Originating {
         Audio::Silence
     }
 
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         true
     }
 
@@ -44,7 +44,7 @@ impl Step for Originating {
         None
     }
 
-    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_answer(&self, state: &mut State, call: CallId, leg: &LegRow) {
         match leg.role {
             LegRole::Extension(_) => state.prompted(call, leg.id, self),
             LegRole::Caller | LegRole::Agent(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => {
@@ -53,19 +53,19 @@ impl Step for Originating {
         }
     }
 
-    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
         None
     }
 
-    fn left(&self, state: &mut State, call: CallId, _leg: &LegRow) {
+    fn on_leg_ended(&self, state: &mut State, call: CallId, _leg: &LegRow) {
         let row = state.calls.get(&call);
-        let rings = |leg: &LegRow| leg.is_live() && leg.want == Desired::Alert;
+        let rings = |leg: &LegRow| leg.is_live() && leg.want == DesiredLegState::Alert;
         if row.is_some_and(|row| !row.legs.iter().any(rings)) {
             state.untaken(call);
         }
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         if self.until <= state.meta.now {
             state.untaken(call);
         }
@@ -75,7 +75,7 @@ impl Step for Originating {
 impl State {
     /// Nobody has picked up at the extension.
     fn untaken(&mut self, id: CallId) {
-        self.task_untaken(id);
+        self.task_offer_missed(id);
         self.clear_call(id, UNTAKEN);
     }
 
@@ -90,9 +90,9 @@ impl State {
             return;
         };
         let mut own = call.legs.remove(place);
-        (own.role, own.want) = (LegRole::Caller, Desired::Answer);
+        (own.role, own.want) = (LegRole::Caller, DesiredLegState::Answer);
         for other in call.legs.iter_mut().filter(|other| other.is_live()) {
-            other.want = Desired::End(Cause::ELSEWHERE);
+            other.want = DesiredLegState::End(Cause::ELSEWHERE);
         }
         call.legs.insert(0, own);
         if call.is_training() {
@@ -100,7 +100,7 @@ impl State {
         }
         if let Some(recording) = wish.plays {
             call.stage = Stage::replaying(recording, now);
-            return self.recording_heard(recording);
+            return self.mark_recording_heard(recording);
         }
         if let Some(text) = &wish.says {
             call.stage = Stage::TtsPreview(TtsPreview { text: text.clone() });
@@ -109,9 +109,9 @@ impl State {
         if self.begin_preview(id) {
             return;
         }
-        self.rings_on(id);
-        self.task_taken(id);
-        if let Some(ending) = self.dial_on(id, wish.called) {
+        self.restart_ring_timeout(id);
+        self.task_offer_answered(id);
+        if let Some(ending) = self.dial_destination(id, wish.called) {
             self.clear_call(id, ending);
         }
     }

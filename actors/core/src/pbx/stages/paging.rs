@@ -6,14 +6,16 @@ use std::collections::BTreeSet;
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{Paging, Stage};
-use crate::call::stages::{Step, unanswered};
-use crate::call::{CallRow, Cause, Confirmation, Desired, Disposition, LegRole, LegRow};
+use crate::call::stages::{StageHandler, unanswered_ending};
+use crate::call::{
+    CallRow, Cause, ConfirmationTone, DesiredLegState, Disposition, LegRole, LegRow,
+};
 use crate::call_state::CallState;
 use crate::ids::{CallId, Extension};
 use crate::limits;
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, State, TenantKey};
 
-impl Step for Paging {
+impl StageHandler for Paging {
     fn state(&self, call: &CallRow) -> CallState {
         if call.answered_at.is_some() {
             CallState::Announcing
@@ -31,37 +33,37 @@ impl Step for Paging {
             .get(&leg.id)
             .is_none_or(|seen| seen.noticed == 0)
         {
-            return Audio::Notice(Confirmation::Done, 1);
+            return Audio::Notice(ConfirmationTone::Done, 1);
         }
         // The pager's mix is empty, which keeps RTP flowing to that phone.
         let source = (leg.id != pager.id && !pager.held).then_some(pager.id);
         Audio::Mix(BTreeSet::from_iter(source))
     }
 
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         true
     }
 
-    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_answer(&self, state: &mut State, call: CallId, leg: &LegRow) {
         if let Some(leg) = state
             .calls
             .get_mut(&call)
             .and_then(|row| row.leg_mut(leg.id))
         {
-            leg.want = Desired::Answer;
+            leg.want = DesiredLegState::Answer;
         }
         state.advance_page(call, self);
     }
 
-    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
         None
     }
 
-    fn left(&self, state: &mut State, call: CallId, _leg: &LegRow) {
+    fn on_leg_ended(&self, state: &mut State, call: CallId, _leg: &LegRow) {
         state.advance_page(call, self);
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         state.advance_page(call, self);
     }
 }
@@ -71,12 +73,16 @@ impl State {
     ///
     /// # Errors
     /// The caller may not page, or no member is available.
-    pub fn page_members(&self, by: &Of<Extension>, number: &str) -> Result<Vec<Extension>, Cause> {
+    pub fn page_members(
+        &self,
+        by: &TenantKey<Extension>,
+        number: &str,
+    ) -> Result<Vec<Extension>, Cause> {
         let spec = self
             .site(&by.0)
             .and_then(|site| site.pages.get(number))
             .ok_or(Cause::UNKNOWN_NUMBER)?;
-        let is_open = spec.callers.is_empty() && !self.is_fixed(by);
+        let is_open = spec.callers.is_empty() && !self.has_static_contact(by);
         if !is_open && !spec.callers.contains(&by.1) {
             return Err(Cause::FORBIDDEN);
         }
@@ -93,19 +99,19 @@ impl State {
     }
 
     /// Why an intercom call would be rejected now. Anyone can reach the keypad of a door phone.
-    pub fn intercom_refusal(&self, by: &Of<Extension>, to: &Extension) -> Option<Cause> {
-        if self.is_fixed(by) {
+    pub fn intercom_rejection(&self, by: &TenantKey<Extension>, to: &Extension) -> Option<Cause> {
+        if self.has_static_contact(by) {
             Some(Cause::FORBIDDEN)
         } else {
             self.auto_answer_refusal(by, to)
         }
     }
 
-    fn auto_answer_refusal(&self, by: &Of<Extension>, to: &Extension) -> Option<Cause> {
+    fn auto_answer_refusal(&self, by: &TenantKey<Extension>, to: &Extension) -> Option<Cause> {
         let key = (by.0.clone(), to.clone());
         if !self.site(&by.0)?.extensions.contains_key(to) {
             Some(Cause::UNKNOWN_NUMBER)
-        } else if key == *by || self.takes_no_call(&key, None) || self.has_other_call(&key, None) {
+        } else if key == *by || self.is_busy_or_dnd(&key, None) || self.has_other_call(&key, None) {
             Some(Cause::BUSY)
         } else {
             (!self.is_reachable(&key)).then_some(Cause::NOT_REGISTERED)
@@ -116,10 +122,10 @@ impl State {
     pub(crate) fn start_intercom(
         &mut self,
         id: CallId,
-        by: &Of<Extension>,
+        by: &TenantKey<Extension>,
         to: Extension,
     ) -> Option<(Disposition, Cause)> {
-        match self.intercom_refusal(by, &to) {
+        match self.intercom_rejection(by, &to) {
             Some(Cause::BUSY) => return Some((Disposition::Busy, Cause::BUSY)),
             Some(cause) => return Some((Disposition::Rejected, cause)),
             None => {}
@@ -137,7 +143,7 @@ impl State {
     pub(crate) fn start_page(
         &mut self,
         id: CallId,
-        by: &Of<Extension>,
+        by: &TenantKey<Extension>,
         number: &str,
     ) -> Option<(Disposition, Cause)> {
         let members = match self.page_members(by, number) {
@@ -162,7 +168,7 @@ impl State {
             limits::PAGE_RING_MS,
             limits::PAGE_MS,
         ] {
-            self.at(since.plus(after_ms), Deadline::Call(id));
+            self.set_deadline(since.plus(after_ms), Deadline::Call(id));
         }
         None
     }
@@ -179,26 +185,26 @@ impl State {
         };
         let (mut any_rings, mut any_listens) = (false, false);
         for phone in phones.iter_mut().filter(|phone| phone.is_live()) {
-            if phone.want == Desired::Alert && elapsed_ms >= limits::PAGE_RING_MS {
-                phone.want = Desired::End(Cause::ELSEWHERE);
+            if phone.want == DesiredLegState::Alert && elapsed_ms >= limits::PAGE_RING_MS {
+                phone.want = DesiredLegState::End(Cause::ELSEWHERE);
             }
-            any_rings |= phone.want == Desired::Alert;
-            any_listens |= phone.want == Desired::Answer;
+            any_rings |= phone.want == DesiredLegState::Alert;
+            any_listens |= phone.want == DesiredLegState::Answer;
         }
         if !pager.is_live() || !(any_rings || any_listens) || elapsed_ms >= limits::PAGE_MS {
             let ending = match (pager.answered_at, pager.cause) {
                 (Some(_), _) => (Disposition::Answered, Cause::NORMAL),
-                (None, Some(cause)) => unanswered(cause),
+                (None, Some(cause)) => unanswered_ending(cause),
                 (None, None) => (Disposition::NoAnswer, Cause::NO_ANSWER),
             };
             call.answered_at = pager.answered_at;
             return self.clear_call(id, ending);
         }
-        if pager.want == Desired::Alert
+        if pager.want == DesiredLegState::Alert
             && any_listens
             && (!any_rings || elapsed_ms >= limits::PAGE_GATHER_MS)
         {
-            pager.want = Desired::Answer;
+            pager.want = DesiredLegState::Answer;
             call.answered_at = Some(now);
         }
     }

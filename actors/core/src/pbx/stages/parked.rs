@@ -3,8 +3,8 @@
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{Parked, Stage};
-use crate::call::stages::{Step, unanswered};
-use crate::call::{CallRow, Cause, Disposition, LegRole, LegRow, Observed};
+use crate::call::stages::{StageHandler, unanswered_ending};
+use crate::call::{CallRow, Cause, Disposition, LegRole, LegRow, ObservedLegState};
 use crate::call_state::CallState;
 use crate::ids::CallId;
 use crate::state::State;
@@ -17,24 +17,24 @@ impl Stage {
     }
 }
 
-impl Step for Parked {
+impl StageHandler for Parked {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Parked
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, _observed: &CallObserved) -> Audio {
-        if call.is_callers(leg) {
-            call.meanwhile()
+        if call.is_caller_leg(leg) {
+            call.hold_audio()
         } else {
             Audio::Silence
         }
     }
 
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         true
     }
 
-    fn answered(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_answer(&self, state: &mut State, call: CallId, leg: &LegRow) {
         match leg.role {
             LegRole::Extension(_) | LegRole::Trunk(..) => state.bridge(call, leg.id),
             LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => {
@@ -43,20 +43,20 @@ impl Step for Parked {
         }
     }
 
-    fn caller_left(&self, cause: Cause) -> Option<(Disposition, Cause)> {
-        Some(unanswered(cause))
+    fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered_ending(cause))
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         if self.until <= state.meta.now {
-            state.comes_back_from_parking(call, &self.place);
+            state.recall_parked(call, &self.place);
         }
     }
 }
 
 impl CallRow {
     /// The parking place at which a party of this call waits.
-    pub fn parked_at(&self) -> Option<&str> {
+    pub fn parked_slot(&self) -> Option<&str> {
         match &self.stage {
             Stage::Parked(parked) => Some(&parked.place),
             _ => None,
@@ -64,10 +64,10 @@ impl CallRow {
     }
 
     /// Forgets the phones that rang in vain, so that the row does not grow without bound.
-    pub(crate) fn forget_vain_legs(&mut self) {
+    pub(crate) fn prune_unanswered_legs(&mut self) {
         let mut is_first = true;
         self.legs.retain(|leg| {
-            let rang_in_vain = leg.seen == Observed::Ended && leg.answered_at.is_none();
+            let rang_in_vain = leg.seen == ObservedLegState::Ended && leg.answered_at.is_none();
             std::mem::take(&mut is_first) || !rang_in_vain
         });
     }

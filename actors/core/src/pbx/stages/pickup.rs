@@ -6,16 +6,19 @@
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{Pickup, Stage};
-use crate::call::stages::{Step, unanswered};
-use crate::call::{CallRow, Cause, Confirmation, Desired, Disposition, LegRole, LegRow, Observed};
+use crate::call::stages::{StageHandler, unanswered_ending};
+use crate::call::{
+    CallRow, Cause, ConfirmationTone, DesiredLegState, Disposition, LegRole, LegRow,
+    ObservedLegState,
+};
 use crate::call_state::CallState;
 use crate::ids::{CallId, LegId};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::pbx::transfer::Progress;
+use crate::pbx::transfer::TransferProgress;
 use crate::state::State;
 
-impl Step for Pickup {
+impl StageHandler for Pickup {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Ringing
     }
@@ -24,26 +27,26 @@ impl Step for Pickup {
         Audio::Silence
     }
 
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         true
     }
 
-    fn caller_up(&self, state: &mut State, call: CallId) {
+    fn on_caller_answered(&self, state: &mut State, call: CallId) {
         if !state.take_up(call, self) {
-            state.refuse_by_tone(call);
+            state.reject_with_tone(call);
         }
     }
 
-    fn caller_left(&self, cause: Cause) -> Option<(Disposition, Cause)> {
-        Some(unanswered(cause))
+    fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered_ending(cause))
     }
 
-    fn due(&self, _state: &mut State, _call: CallId) {}
+    fn on_deadline(&self, _state: &mut State, _call: CallId) {}
 }
 
 impl State {
     /// Answers the caller, who then takes up another call.
-    pub(crate) fn fetch(&mut self, id: CallId, what: Pickup) {
+    pub(crate) fn start_pickup(&mut self, id: CallId, what: Pickup) {
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
@@ -51,17 +54,17 @@ impl State {
         let Some(caller) = call.legs.first_mut() else {
             return;
         };
-        caller.want = Desired::Answer;
+        caller.want = DesiredLegState::Answer;
         // Somebody for whom a program dials has answered already.
-        if caller.seen == Observed::Answered && !self.take_up(id, &what) {
-            self.refuse_by_tone(id);
+        if caller.seen == ObservedLegState::Answered && !self.take_up(id, &what) {
+            self.reject_with_tone(id);
         }
     }
 
     /// There is nothing left to take up.
-    pub(crate) fn refuse_by_tone(&mut self, id: CallId) {
+    pub(crate) fn reject_with_tone(&mut self, id: CallId) {
         if let Some(call) = self.calls.get_mut(&id) {
-            call.stage = Stage::Confirming(Confirmation::Refused);
+            call.stage = Stage::Confirming(ConfirmationTone::Refused);
         }
     }
 
@@ -92,12 +95,12 @@ impl State {
             return false;
         };
         let call = self.calls.get(&other);
-        let call = call.filter(|call| call.is_ringing() || call.parked_at().is_some());
+        let call = call.filter(|call| call.is_ringing() || call.parked_slot().is_some());
         let Some(call) = call else {
             return false;
         };
-        if self.returns_from(call).is_some() {
-            self.progress(other, Progress::Over(Cause::NORMAL));
+        if self.recalled_from_slot(call).is_some() {
+            self.set_transfer_progress(other, TransferProgress::Over(Cause::NORMAL));
         }
         let by = Value::from(extension.as_str());
         self.event("call.picked_up", other, [("by", by)]);
@@ -106,7 +109,7 @@ impl State {
             return false;
         };
         // As if a phone of the dialled party had answered.
-        self.reached(other, leg.id);
+        self.connect_answered_leg(other, leg.id);
         true
     }
 
@@ -115,12 +118,15 @@ impl State {
     fn replace_leg(&mut self, (id, caller): (CallId, LegId), other: CallId, old: LegId) -> bool {
         let now = self.meta.now;
         let call = self.calls.get(&other);
-        let call = call.filter(|call| call.talking().any(|leg| leg.id == old && leg.is_live()));
+        let call = call.filter(|call| {
+            call.connected_legs()
+                .any(|leg| leg.id == old && leg.is_live())
+        });
         let call = call.filter(|call| call.legs.len() < limits::LEGS_PER_CALL);
         let Some((call, leg)) = call.and_then(|call| Some((call, call.leg(old)?))) else {
             return false;
         };
-        let (role, before) = (leg.role.clone(), call.role_elsewhere(leg));
+        let (role, before) = (leg.role.clone(), call.role_after_move(leg));
         if self.move_leg((id, caller), other, role).is_none() {
             return false;
         }
@@ -128,10 +134,10 @@ impl State {
             return false;
         };
         if let Some(leg) = call.leg_mut(old) {
-            (leg.role, leg.want) = (before, Desired::End(Cause::NORMAL));
+            (leg.role, leg.want) = (before, DesiredLegState::End(Cause::NORMAL));
         }
-        call.talks_at(old, caller);
-        call.note_hold(now);
+        call.replace_party_leg(old, caller);
+        call.update_hold_time(now);
         let fields = [("leg", Value::from(caller.to_string()))];
         self.event("call.replaced", other, fields);
         true

@@ -9,7 +9,7 @@ use crate::quality::store::{read_review, review_key};
 use crate::quality::{ReviewAction, ReviewChange, ReviewRow, ReviewState};
 use crate::security::access::Role;
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 
 /// The event type of a change, or why it is refused.
 type Outcome = Result<&'static str, String>;
@@ -28,14 +28,14 @@ impl State {
         rows: &mut dyn Rows,
         id: ReviewId,
         action: ReviewAction,
-    ) -> Result<ReviewId, Refusal> {
+    ) -> Result<ReviewId, Rejection> {
         let mut row =
-            read_review(&*rows, id).ok_or_else(|| Refusal::NotFound(format!("review {id}")))?;
+            read_review(&*rows, id).ok_or_else(|| Rejection::NotFound(format!("review {id}")))?;
         let deletes = action == ReviewAction::Delete;
         let event = self
             .edit_review(&mut row, action)
-            .map_err(Refusal::Conflict)?;
-        let score = ScoreRow::of(&row).map(|score| ScoreRow {
+            .map_err(Rejection::Conflict)?;
+        let score = ScoreRow::from_review(&row).map(|score| ScoreRow {
             contact: score.contact.filter(|_| self.has_level(3)),
             ..score
         });

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::call::cdr::{CdrRow, Course};
+use crate::call::cdr::{CdrDirection, CdrRow};
 use crate::conversation::ConversationRow;
 use crate::conversation::read::closed_conversation;
 use crate::crm::Direction;
@@ -10,19 +10,19 @@ use crate::ids::{AgentId, ClientName, RecordingId, ReviewId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::ports::{Rows, RowsRead, Table};
-use crate::quality::review::{VOICE, Work};
+use crate::quality::review::{ReviewedWork, VOICE};
 use crate::quality::scorecard::{SamplingRule, Scorecard};
 use crate::quality::store::{SamplingQuotaRow, read_review, review_key, reviews_of};
 use crate::quality::{Contact, Origin, ReviewRequest, ReviewRow, ReviewState};
 use crate::recording::RecordingRow;
 use crate::site::Site;
-use crate::state::command::Refusal;
-use crate::state::engine::store::of_tenant;
+use crate::state::command::Rejection;
+use crate::state::engine::store::tenant_key;
 use crate::state::{State, decode_row};
 
 /// An agent's work, with the other facts that sampling filters by.
 struct Candidate {
-    work: Work,
+    work: ReviewedWork,
     /// `None` for internal and training calls, which are never sampled.
     direction: Option<Direction>,
     outcome: Option<String>,
@@ -66,12 +66,12 @@ fn call_candidates(site: &Site, cdr: &CdrRow) -> Vec<Candidate> {
     let outcomes = cdr.counted_outcomes();
     let attribution = cdr.attribution();
     let is_shared = attribution.is_shared(site);
-    let is_internal = cdr.course() == Course::Internal && cdr.queue.is_none();
+    let is_internal = cdr.direction() == CdrDirection::Internal && cdr.queue.is_none();
     let candidate = |agent: &AgentId| {
         let queue = attribution.queue_of(agent).or(attribution.queue());
         let survey = cdr.survey.as_ref().filter(|survey| survey.agent == *agent);
         Candidate {
-            work: Work {
+            work: ReviewedWork {
                 tenant: cdr.tenant.clone(),
                 contact: Contact::Call(cdr.call),
                 channel: VOICE.to_owned(),
@@ -106,7 +106,7 @@ fn conversation_candidates(site: &Site, row: &ConversationRow) -> Vec<Candidate>
             .and_then(|spec| spec.queues.intersection(&row.queues).next())
             .unwrap_or(&row.queue);
         Candidate {
-            work: Work {
+            work: ReviewedWork {
                 tenant: row.tenant.clone(),
                 contact: Contact::Conversation(row.id),
                 channel: row.medium().as_str().to_owned(),
@@ -131,16 +131,16 @@ fn conversation_candidates(site: &Site, row: &ConversationRow) -> Vec<Candidate>
 fn scorecard_for<'s>(
     site: &'s Site,
     name: Option<&String>,
-    work: &Work,
-) -> Result<(&'s String, &'s Scorecard), Refusal> {
+    work: &ReviewedWork,
+) -> Result<(&'s String, &'s Scorecard), Rejection> {
     let (all, client) = (&site.quality.scorecards, work.client.as_ref());
     if let Some(name) = name {
         let is_training = matches!(work.contact, Contact::Training(_));
         let found = all
             .get_key_value(name)
-            .filter(|(_, card)| is_training || card.serves(client));
+            .filter(|(_, card)| is_training || card.applies_to(client));
         return found.ok_or_else(|| {
-            Refusal::NotFound(format!("scorecard {name:.64} for {}", work.contact))
+            Rejection::NotFound(format!("scorecard {name:.64} for {}", work.contact))
         });
     }
     let owners: [Option<&ClientName>; 2] = [client, None];
@@ -154,21 +154,21 @@ fn scorecard_for<'s>(
             [only] => return Ok(*only),
             several => {
                 let names: Vec<&str> = several.iter().map(|(name, _)| name.as_str()).collect();
-                return Err(Refusal::Conflict(format!(
+                return Err(Rejection::Conflict(format!(
                     "choose a scorecard: {}",
                     names.join(", ")
                 )));
             }
         }
     }
-    Err(Refusal::Conflict(
+    Err(Rejection::Conflict(
         "no scorecard applies: add a [[scorecard]] to the site file".to_owned(),
     ))
 }
 
 impl State {
     /// Opens the reviews that the command has requested, and samples the contacts it has finished.
-    pub(crate) fn take_in_reviews(&mut self, rows: &mut dyn Rows) {
+    pub(crate) fn process_review_intake(&mut self, rows: &mut dyn Rows) {
         let intake = std::mem::take(&mut self.batch.reviews);
         for request in intake.requested {
             // A keyword rule may match a call without an agent, which cannot be reviewed.
@@ -194,10 +194,10 @@ impl State {
             return;
         };
         for (name, rule) in &site.quality.sampling {
-            if !candidate.matches(&site, rule) || !rule.draws(name, work.contact.number()) {
+            if !candidate.matches(&site, rule) || !rule.is_sampled(name, work.contact.number()) {
                 continue;
             }
-            let key = of_tenant(&work.tenant, &format!("{name}\0{}", work.agent));
+            let key = tenant_key(&work.tenant, &format!("{name}\0{}", work.agent));
             let mut quota: SamplingQuotaRow = self
                 .writer(rows)
                 .read(Table::SamplingQuota, &key)
@@ -232,7 +232,7 @@ impl State {
     ) -> Option<Vec<Candidate>> {
         Some(match contact {
             Contact::Call(id) => {
-                let cdr = self.ended_call(rows, id)?;
+                let cdr = self.ended_call_cdr(rows, id)?;
                 call_candidates(self.site(&cdr.tenant)?, &cdr)
             }
             Contact::Conversation(id) => {
@@ -256,7 +256,7 @@ impl State {
             .cloned();
         let row: RecordingRow =
             pending.or_else(|| decode_row(&rows.get(Table::Recording, &id.0.to_be_bytes())?))?;
-        let work = Work {
+        let work = ReviewedWork {
             contact: Contact::Training(id),
             channel: VOICE.to_owned(),
             agent: row.agents.first()?.clone(),
@@ -285,17 +285,17 @@ impl State {
         &self,
         rows: &(impl RowsRead + ?Sized),
         request: &ReviewRequest,
-    ) -> Result<Work, Refusal> {
+    ) -> Result<ReviewedWork, Rejection> {
         let (contact, agent) = (request.contact, request.agent.as_ref());
         let all = self
             .review_candidates(rows, contact)
-            .ok_or_else(|| Refusal::Conflict(format!("{contact} has not ended")))?;
+            .ok_or_else(|| Rejection::Conflict(format!("{contact} has not ended")))?;
         let found = all
             .into_iter()
             .rfind(|one| agent.is_none_or(|agent| *agent == one.work.agent));
         let who = agent.map_or("an agent", |agent| agent.as_str());
         found.map(|one| one.work).ok_or_else(|| {
-            Refusal::Conflict(format!(
+            Rejection::Conflict(format!(
                 "{contact} was not handled by {who:.64}, or was erased"
             ))
         })
@@ -305,7 +305,7 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         request: ReviewRequest,
-    ) -> Result<ReviewId, Refusal> {
+    ) -> Result<ReviewId, Rejection> {
         let work = self.reviewed_work(&*rows, &request)?;
         let row = self.review_for(&*rows, work, request.scorecard.as_ref(), &request.origin)?;
         let id = row.id;
@@ -317,11 +317,11 @@ impl State {
     fn review_for(
         &mut self,
         rows: &dyn Rows,
-        work: Work,
+        work: ReviewedWork,
         scorecard: Option<&String>,
         origin: &Origin,
-    ) -> Result<ReviewRow, Refusal> {
-        let site = self.site(&work.tenant).cloned().ok_or(Refusal::Stale)?;
+    ) -> Result<ReviewRow, Rejection> {
+        let site = self.site(&work.tenant).cloned().ok_or(Rejection::Stale)?;
         let (name, form) = scorecard_for(&site, scorecard, &work)?;
         let is_calibration = *origin == Origin::Calibration;
         let existing = reviews_of(rows, work.contact);
@@ -335,14 +335,14 @@ impl State {
             return Ok(row.clone());
         }
         if existing.len() >= limits::REVIEWS_PER_CONTACT {
-            return Err(Refusal::Conflict(format!(
+            return Err(Rejection::Conflict(format!(
                 "{} already has {} reviews",
                 work.contact,
                 existing.len()
             )));
         }
         Ok(ReviewRow {
-            id: ReviewId(self.mint()),
+            id: ReviewId(self.mint_id()),
             work,
             origins: BTreeSet::new(),
             opened_at: self.meta.now,

@@ -7,14 +7,14 @@
 
 use crate::call::{CallRow, LegRole};
 use crate::ids::{CallId, LegId, QueueName, RecordingId, TenantId};
-use crate::ivr::speech::Key;
+use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 use crate::operations::event::Value;
 use crate::ports::{Rows, Table};
 use crate::recording::{RecordingNotice, RecordingRow, Review};
 use crate::site::RecordRule;
 use crate::state::State;
-use crate::state::command::{RecordingChange, Refusal, Reply};
+use crate::state::command::{RecordingChange, Rejection, Reply};
 use crate::state::engine::store::Writer;
 use crate::time::TimeMs;
 
@@ -34,7 +34,7 @@ impl RecordingRow {
         if let Some(known) = &known {
             writer.count_storage(known, u64::saturating_sub);
         }
-        if let Some(row) = self.over(known) {
+        if let Some(row) = self.merged_with(known) {
             writer.count_storage(&row, u64::saturating_add);
             writer.put(Table::Recording, &key, &row);
         }
@@ -43,14 +43,14 @@ impl RecordingRow {
 
 impl State {
     /// Brings the recording of a call that has changed up to date with those who take part in it.
-    pub(crate) fn note_recording(&mut self, id: CallId) {
+    pub(crate) fn update_recording(&mut self, id: CallId) {
         let call = self
             .calls
             .get(&id)
             .filter(|call| call.is_open_to_recording());
         let Some(call) = call else { return };
         let talks = call.is_recordable();
-        if !talks && !call.has_place() {
+        if !talks && !call.has_queue_position() {
             return;
         }
         let rule = self.recording_policy(call);
@@ -103,7 +103,7 @@ impl State {
     }
 
     /// Ends the recording of a call for good: others come to it who are told nothing.
-    pub(crate) fn record_no_more(&mut self, id: CallId) {
+    pub(crate) fn disable_recording(&mut self, id: CallId) {
         let now = self.meta.now;
         if let Some(call) = self.calls.get_mut(&id) {
             call.recording.is_over = true;
@@ -126,7 +126,7 @@ impl State {
     }
 
     fn begin_recording(&mut self, id: CallId) {
-        let (recording, now) = (RecordingId(self.mint()), self.meta.now);
+        let (recording, now) = (RecordingId(self.mint_id()), self.meta.now);
         let queue = self
             .calls
             .get(&id)
@@ -149,9 +149,9 @@ impl State {
         tenant: &TenantId,
         id: CallId,
         on: bool,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let call = self.calls.get(&id).filter(|call| call.tenant == *tenant);
-        let call = call.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let has_begun = call.recording.id.is_some();
         let can_begin = call.is_recordable() || has_begun;
         let rule = self.recording_policy(call);
@@ -170,7 +170,7 @@ impl State {
             self.switch_recording(id, on);
             return Ok(());
         };
-        Err(Refusal::Conflict(why))
+        Err(Rejection::Conflict(why))
     }
 
     fn switch_recording(&mut self, id: CallId, on: bool) {
@@ -198,10 +198,10 @@ impl State {
 
     /// True if the phone of a leg can begin and pause the recording with a code: one of the house that
     /// talks in a call that may be recorded.
-    pub fn may_record(&self, call: &CallRow, leg: LegId) -> bool {
-        let leg = call.talking().find(|one| one.id == leg);
+    pub fn can_toggle_recording(&self, call: &CallRow, leg: LegId) -> bool {
+        let leg = call.connected_legs().find(|one| one.id == leg);
         let is_ours = leg.is_some_and(|leg| {
-            matches!(leg.role, LegRole::Agent(_)) || self.party(call, leg).extension.is_some()
+            matches!(leg.role, LegRole::Agent(_)) || self.party_at(call, leg).extension.is_some()
         });
         let is_open = is_ours && call.is_open_to_recording() && call.is_recordable();
         let rule = if is_open {
@@ -213,9 +213,9 @@ impl State {
     }
 
     /// Somebody has dialled the code that begins the recording, or pauses it while it runs.
-    pub(crate) fn record_by_phone(&mut self, id: CallId, leg: LegId) {
+    pub(crate) fn toggle_recording(&mut self, id: CallId, leg: LegId) {
         let call = self.calls.get(&id);
-        let call = call.filter(|call| self.may_record(call, leg));
+        let call = call.filter(|call| self.can_toggle_recording(call, leg));
         let runs = call.map(|call| call.recording.running().is_some());
         if let Some(runs) = runs {
             self.switch_recording(id, !runs);
@@ -224,26 +224,26 @@ impl State {
 
     /// True if this key of the caller refuses the recording: only somebody from outside can do that, and
     /// only until a while after the announcement, and not where keys are answers.
-    pub(crate) fn may_refuse(&self, call: &CallRow, key: Key) -> bool {
+    pub(crate) fn is_recording_opt_out_digit(&self, call: &CallRow, key: DtmfDigit) -> bool {
         let now = self.meta.now;
         let refuses = self
             .site(&call.tenant)
             .and_then(|site| site.recordings.refuse_key);
         let notice = call.recording.notice.filter(|_| refuses == Some(key));
         let is_outside = call.from.extension.is_none() && call.is_open_to_recording();
-        let may = is_outside && !call.asks_for_keys();
+        let may = is_outside && !call.is_collecting_digits();
         let Some(notice) = notice.filter(|_| may) else {
             return false;
         };
-        let talks_since = call.answered_at.filter(|_| !call.has_place());
+        let talks_since = call.answered_at.filter(|_| !call.has_queue_position());
         let since = talks_since.unwrap_or(now).max(notice.since);
         now.since(since) <= limits::RECORDING_REFUSED_MS
     }
 
     /// The caller has pressed a key. If it refuses the recording, what there is of it is deleted.
-    pub(crate) fn refuses_recording(&mut self, id: CallId, key: Key) -> bool {
+    pub(crate) fn handle_recording_opt_out(&mut self, id: CallId, key: DtmfDigit) -> bool {
         let call = self.calls.get(&id);
-        let refuses = call.is_some_and(|call| self.may_refuse(call, key));
+        let refuses = call.is_some_and(|call| self.is_recording_opt_out_digit(call, key));
         let Some(call) = self.calls.get_mut(&id).filter(|_| refuses) else {
             return false;
         };
@@ -281,19 +281,19 @@ impl State {
         let key = id.0.to_be_bytes();
         let (now, by) = (self.meta.now, self.batch.author.clone().unwrap_or_default());
         // Of somebody who was erased it stays only for as long as somebody has to keep it.
-        let is_due = change == RecordingChange::Hold(false) && self.is_of_erased(&*rows, id);
+        let is_due = change == RecordingChange::Hold(false) && self.is_erased_recording(&*rows, id);
         self.batch.erases |= is_due;
         let mut writer = self.writer(rows);
         let row = writer.read::<RecordingRow>(Table::Recording, &key);
         let Some(mut row) = row.filter(|row| row.tenant == *tenant) else {
-            return Reply::Refused(Refusal::NotFound(format!("recording {id}")));
+            return Reply::Refused(Rejection::NotFound(format!("recording {id}")));
         };
         match change {
             RecordingChange::Review { mark, text } => {
                 let is_valid = (1..=5).contains(&mark) && text.len() <= limits::REVIEW_TEXT_BYTES;
                 if !is_valid {
                     let what = "a mark is from 1 to 5, and its sentence at most 1,024 bytes long";
-                    return Reply::Refused(Refusal::Conflict(what.to_owned()));
+                    return Reply::Refused(Rejection::Conflict(what.to_owned()));
                 }
                 row.review = Some(Review {
                     mark,
@@ -307,7 +307,7 @@ impl State {
             }
             RecordingChange::Hold(_) if is_due => {
                 writer.delete(Table::Recording, &key);
-                self.free_words(row.spoken_ms());
+                self.release_flow_recording_quota(row.spoken_ms());
                 return Reply::Done;
             }
             RecordingChange::Hold(on) => {
@@ -320,15 +320,15 @@ impl State {
             }
             RecordingChange::Remove if row.is_held => {
                 let what = format!("{id} is held; let it go first");
-                return Reply::Refused(Refusal::Conflict(what));
+                return Reply::Refused(Rejection::Conflict(what));
             }
             RecordingChange::Remove if row.ended_at.is_none() => {
                 let what = format!("the call of {id} still goes on");
-                return Reply::Refused(Refusal::Conflict(what));
+                return Reply::Refused(Rejection::Conflict(what));
             }
             RecordingChange::Remove => {
                 writer.delete(Table::Recording, &key);
-                self.free_words(row.spoken_ms());
+                self.release_flow_recording_quota(row.spoken_ms());
                 return Reply::Done;
             }
         }

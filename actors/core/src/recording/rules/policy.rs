@@ -5,7 +5,7 @@
 
 use crate::call::{CallRow, Cause, LegRow};
 use crate::ids::CallId;
-use crate::pbx::transfer::Progress;
+use crate::pbx::transfer::TransferProgress;
 use crate::site::{RecordRule, Site};
 use crate::state::State;
 
@@ -17,12 +17,15 @@ impl State {
         }
         let site = self.site(&call.tenant)?;
         let agents = call
-            .talking()
+            .connected_legs()
             .filter_map(|leg| self.agent_of_leg(call, leg));
         let agents = agents.filter_map(|agent| site.agents.get(&agent)?.record);
         let rule = agents.chain(self.rule_without_agents(call)).max()?;
         // Checked last, because it scans all agents of the site.
-        let is_barred = || call.talking().any(|leg| self.is_unrecorded_home(call, leg));
+        let is_barred = || {
+            call.connected_legs()
+                .any(|leg| self.is_unrecorded_home(call, leg))
+        };
         let is_never = rule == RecordRule::Never || is_barred();
         Some(if is_never { RecordRule::Never } else { rule })
     }
@@ -68,7 +71,7 @@ impl State {
     /// True if nobody is signed in at the far end of a leg, and the site gives this phone to an agent who is
     /// never recorded. The agent may be there all the same.
     fn is_unrecorded_home(&self, call: &CallRow, leg: &LegRow) -> bool {
-        let home = self.party(call, leg).extension;
+        let home = self.party_at(call, leg).extension;
         if home.is_none() || self.agent_of_leg(call, leg).is_some() {
             return false;
         }
@@ -80,7 +83,7 @@ impl State {
 
 /// The strictest rule of the dialled number and of the numbers to which the call was transferred.
 fn number_rule(site: &Site, call: &CallRow) -> Option<RecordRule> {
-    let completed = [Cause::NORMAL, Cause::JOINED].map(Progress::Over);
+    let completed = [Cause::NORMAL, Cause::JOINED].map(TransferProgress::Over);
     let transfers = call
         .transfers
         .iter()

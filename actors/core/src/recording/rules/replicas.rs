@@ -7,15 +7,15 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::address::NodeRow;
-use crate::cluster::host::Disk;
+use crate::cluster::host::DiskStatus;
 use crate::ids::{NodeId, RecordingId};
 use crate::limits;
 use crate::ports::{Rows, Table};
 use crate::recording::archive::ArchiveObject;
-use crate::recording::{RecordingRow, SealedKey, SoundCopy};
+use crate::recording::{AudioReplica, RecordingRow, SealedKey};
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
-use crate::voicemail::mailbox::{MessageKey, MessageRow};
+use crate::state::command::{Rejection, Reply};
+use crate::voicemail::mailbox::{VoicemailKey, VoicemailRow};
 
 impl RecordingRow {
     /// Notes how much sound a node has. If that is more than the others have, their copies are not whole.
@@ -37,7 +37,7 @@ impl RecordingRow {
 impl State {
     /// The nodes that have all sound of a recording. A node that is only off is among them; one that was
     /// removed from the cluster is not.
-    pub fn holders_of(&self, recording: &RecordingRow) -> BTreeSet<NodeId> {
+    pub fn replica_nodes(&self, recording: &RecordingRow) -> BTreeSet<NodeId> {
         let noted = recording.copies.iter();
         let known = noted.filter(|node| self.nodes.contains_key(*node));
         known.copied().collect()
@@ -45,32 +45,32 @@ impl State {
 
     /// True if a recording had sound once, and no node of this cluster has it any more: those that had it were removed,
     /// or the exchange was restored without it.
-    pub fn has_lost_sound(&self, recording: &RecordingRow) -> bool {
+    pub fn has_lost_audio(&self, recording: &RecordingRow) -> bool {
         let had_sound = recording.ended_at.is_some() && recording.samples > 0;
-        had_sound && recording.archived().is_none() && self.holders_of(recording).is_empty()
+        had_sound && recording.archived().is_none() && self.replica_nodes(recording).is_empty()
     }
 
     /// False if the disks of all live nodes are at the critical level. Callers are then told before the beep.
     pub(crate) fn can_store_audio(&self) -> bool {
-        let stores = |node: &NodeRow| node.is_serving() && node.host.disk != Disk::Full;
+        let stores = |node: &NodeRow| node.is_serving() && node.host.disk != DiskStatus::Full;
         !self.has_level(2) || self.nodes.values().any(stores)
     }
 
     /// True if another node of this cluster should have the sound of a recording as well.
-    pub fn lacks_copies(&self, recording: &RecordingRow) -> bool {
+    pub fn is_under_replicated(&self, recording: &RecordingRow) -> bool {
         let storing = self.nodes.values().filter(|node| !node.witness);
         let wanted = limits::RECORDING_COPIES.min(storing.count());
-        recording.archived().is_none() && self.holders_of(recording).len() < wanted
+        recording.archived().is_none() && self.replica_nodes(recording).len() < wanted
     }
 
     /// The node that is to make another copy of the sound of a recording, if one is missing. While no node
     /// has noted that it has all, nobody is named: first those that have a part of it get the rest.
-    pub fn next_copier(&self, recording: &RecordingRow) -> Option<NodeId> {
-        let holders = self.holders_of(recording);
-        if holders.is_empty() || !self.lacks_copies(recording) {
+    pub fn next_replica_node(&self, recording: &RecordingRow) -> Option<NodeId> {
+        let holders = self.replica_nodes(recording);
+        if holders.is_empty() || !self.is_under_replicated(recording) {
             return None;
         }
-        let is_fit = |node: &&NodeRow| node.takes_copies() && !holders.contains(&node.id);
+        let is_fit = |node: &&NodeRow| node.accepts_replicas() && !holders.contains(&node.id);
         let fit: Vec<NodeId> = self
             .nodes
             .values()
@@ -84,7 +84,11 @@ impl State {
     }
 
     /// Gives recordings their keys. One that has a key keeps it, because sound may be sealed with it.
-    pub(crate) fn key_recordings(&mut self, rows: &mut dyn Rows, keys: Vec<SealedKey>) -> Reply {
+    pub(crate) fn set_recording_keys(
+        &mut self,
+        rows: &mut dyn Rows,
+        keys: Vec<SealedKey>,
+    ) -> Reply {
         let mut writer = self.writer(rows);
         for SealedKey { recording, key } in keys {
             let at = recording.0.to_be_bytes();
@@ -119,7 +123,7 @@ impl State {
             }
             Some(_) | None => {
                 writer.tombstone(name);
-                return Reply::Refused(Refusal::Stale);
+                return Reply::Refused(Rejection::Stale);
             }
         }
         Reply::Done
@@ -134,14 +138,14 @@ impl State {
     }
 
     /// Notes which recordings a node has on its disk.
-    pub(crate) fn note_copies(
+    pub(crate) fn record_replicas(
         &mut self,
         rows: &mut dyn Rows,
         node: NodeId,
-        copies: &[SoundCopy],
+        copies: &[AudioReplica],
     ) -> Reply {
         if !self.nodes.contains_key(&node) {
-            return Reply::Refused(Refusal::NotFound(node.to_string()));
+            return Reply::Refused(Rejection::NotFound(node.to_string()));
         }
         let nodes: BTreeSet<NodeId> = self.nodes.keys().copied().collect();
         let mut messages = BTreeSet::new();
@@ -169,7 +173,7 @@ impl State {
         }
         let lost = self.messages.values().filter(|row| row.is_lost);
         let back = lost.filter(|row| found.contains(&row.id));
-        let back: Vec<MessageKey> = back.map(MessageRow::key).collect();
+        let back: Vec<VoicemailKey> = back.map(VoicemailRow::key).collect();
         for key in back {
             if let Some(row) = self.messages.get_mut(&key) {
                 row.is_lost = false;
@@ -178,7 +182,7 @@ impl State {
     }
 
     /// There is room again for so many milliseconds of what callers say in flows.
-    pub(crate) fn free_words(&mut self, ms: u64) {
+    pub(crate) fn release_flow_recording_quota(&mut self, ms: u64) {
         self.meta.spoken_ms = self.meta.spoken_ms.saturating_sub(ms);
     }
 }

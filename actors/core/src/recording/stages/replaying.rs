@@ -3,16 +3,16 @@
 
 use crate::call::CallRow;
 use crate::call::reconcile::{Audio, CallObserved};
-use crate::call::stage::{Replaying, Stage};
-use crate::call::stages::playback::Announces;
+use crate::call::stage::{RecordingPlayback, Stage};
+use crate::call::stages::playback::PlaybackStage;
 use crate::ids::{CallId, RecordingId};
-use crate::ivr::speech::Key;
+use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 use crate::state::State;
 use crate::time::TimeMs;
 
 /// Where a key leads; `None` if it leads nowhere.
-fn skipped(key: Key, at_ms: u64) -> Option<u64> {
+fn skipped(key: DtmfDigit, at_ms: u64) -> Option<u64> {
     match key.as_char() {
         '4' => Some(at_ms.saturating_sub(limits::RECORDING_SKIP_MS)),
         '6' => Some(at_ms.saturating_add(limits::RECORDING_SKIP_MS)),
@@ -23,7 +23,7 @@ fn skipped(key: Key, at_ms: u64) -> Option<u64> {
 impl Stage {
     /// A recording is played from its beginning.
     pub(crate) fn replaying(recording: RecordingId, now: TimeMs) -> Self {
-        Self::Replaying(Replaying {
+        Self::Replaying(RecordingPlayback {
             recording,
             from_ms: 0,
             since: now,
@@ -32,12 +32,12 @@ impl Stage {
     }
 }
 
-impl Announces for Replaying {
-    fn sound(&self, _call: &CallRow, _observed: &CallObserved) -> Audio {
+impl PlaybackStage for RecordingPlayback {
+    fn playback_audio(&self, _call: &CallRow, _observed: &CallObserved) -> Audio {
         Audio::Replay(self.recording, self.from_ms, self.skips)
     }
 
-    fn pressed(&self, state: &mut State, call: CallId, key: Key) {
+    fn on_digit(&self, state: &mut State, call: CallId, key: DtmfDigit) {
         let now = state.meta.now;
         let at_ms = self.from_ms.saturating_add(now.since(self.since));
         let Some(from_ms) = skipped(key, at_ms) else {
@@ -56,7 +56,7 @@ impl Announces for Replaying {
 
 impl CallRow {
     /// True if this key skips in the recording that the caller hears.
-    pub(crate) fn key_skips(&self, key: Key) -> bool {
+    pub(crate) fn is_seek_digit(&self, key: DtmfDigit) -> bool {
         matches!(self.stage, Stage::Replaying(_)) && skipped(key, 0).is_some()
     }
 }

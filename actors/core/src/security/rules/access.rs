@@ -9,12 +9,12 @@ use crate::limits;
 use crate::operations::event::Value;
 use crate::security::access::{ADMIN, Author, Role, TokenRow, TokenSpec};
 use crate::site::Site;
-use crate::state::command::{Refusal, Reply};
-use crate::state::{Deadline, Of, State};
+use crate::state::command::{Rejection, Reply};
+use crate::state::{Deadline, State, TenantKey};
 
 impl State {
     /// True if the agent has a valid token, which a desktop needs.
-    pub fn agent_has_token(&self, (tenant, agent): &Of<AgentId>) -> bool {
+    pub fn agent_has_token(&self, (tenant, agent): &TenantKey<AgentId>) -> bool {
         self.tokens.values().any(|token| {
             token.spec.agent.as_ref() == Some(agent)
                 && token.spec.tenant == *tenant
@@ -44,7 +44,7 @@ impl State {
     }
 
     /// False for the steps between the first and the last of a change that takes many commands.
-    pub(crate) fn is_noted(&self, reply: &Reply) -> bool {
+    pub(crate) fn is_audited(&self, reply: &Reply) -> bool {
         match reply {
             Reply::More => false,
             Reply::Done | Reply::Conversation(_) if self.batch.is_continued => false,
@@ -59,10 +59,10 @@ impl State {
             return Reply::Refused(refusal);
         }
         let now = self.meta.now;
-        let token = TokenId(self.mint());
+        let token = TokenId(self.mint_id());
         let ends_at = lasts_ms.map(|lasts| now.plus(lasts.min(limits::TOKEN_MS_MAX)));
         if let Some(end) = ends_at {
-            self.at(end, Deadline::Token(token));
+            self.set_deadline(end, Deadline::Token(token));
         }
         let fields = [
             ("name", Value::from(spec.name.as_str())),
@@ -80,16 +80,16 @@ impl State {
         Reply::Token { token, ends_at }
     }
 
-    fn check_token(&self, spec: &TokenSpec) -> Result<(), Refusal> {
-        spec.check().map_err(Refusal::Conflict)?;
+    fn check_token(&self, spec: &TokenSpec) -> Result<(), Rejection> {
+        spec.validate().map_err(Rejection::Conflict)?;
         let mut others = self.tokens.values().filter(|row| !row.is_session);
         if others.clone().count() >= limits::TOKENS {
             let what = format!("there are {} tokens already; revoke some", limits::TOKENS);
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         if !spec.name.is_empty() && others.any(|other| other.spec.name == spec.name) {
             let what = format!("another token is named \"{}\"", spec.name);
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         if self
             .users
@@ -97,32 +97,32 @@ impl State {
             .is_some_and(|user| spec.impersonates(&user.access))
         {
             let what = format!("a user with another role or agent is named {}", spec.name);
-            return Err(Refusal::Conflict(what));
+            return Err(Rejection::Conflict(what));
         }
         self.check_scope(spec)
     }
 
     /// Checks that the agent, client and queues of a token or user exist.
-    pub(crate) fn check_scope(&self, spec: &TokenSpec) -> Result<(), Refusal> {
+    pub(crate) fn check_scope(&self, spec: &TokenSpec) -> Result<(), Rejection> {
         if spec.role == Role::Admin {
             return Ok(());
         }
         let tenant = &spec.tenant;
         let site = self.site(tenant);
-        let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
         if let Some(agent) = &spec.agent
             && !site.agents.contains_key(agent)
         {
-            return Err(Refusal::NotFound(format!("agent {agent}")));
+            return Err(Rejection::NotFound(format!("agent {agent}")));
         }
         if let Some(client) = &spec.client
             && !site.clients.contains_key(client)
         {
-            return Err(Refusal::NotFound(format!("client {client}")));
+            return Err(Rejection::NotFound(format!("client {client}")));
         }
         let mut queues = spec.queues.iter();
         match queues.find(|queue| !site.queues.contains_key(queue)) {
-            Some(queue) => Err(Refusal::NotFound(format!("queue {queue}"))),
+            Some(queue) => Err(Rejection::NotFound(format!("queue {queue}"))),
             None => Ok(()),
         }
     }
@@ -130,7 +130,7 @@ impl State {
     /// Revokes an access token.
     pub(crate) fn revoke_token(&mut self, token: TokenId) -> Reply {
         let Some(row) = self.tokens.remove(&token) else {
-            return Reply::Refused(Refusal::NotFound(format!("token {token}")));
+            return Reply::Refused(Rejection::NotFound(format!("token {token}")));
         };
         self.token_removed(row, "token.revoked");
         Reply::Done
@@ -149,7 +149,7 @@ impl State {
             .get(&token)
             .is_some_and(|row| !row.is_session && row.is_valid(confirmed))
         {
-            return self.at(now.plus(limits::DAY_MS), Deadline::Token(token));
+            return self.set_deadline(now.plus(limits::DAY_MS), Deadline::Token(token));
         }
         if let Some(row) = self.tokens.remove(&token) {
             self.token_removed(row, "token.ended");
@@ -162,24 +162,24 @@ impl State {
         } else {
             self.event(event, row.id, [("name", row.spec.name.into())]);
         }
-        self.end_listening_with(Some(row.id));
+        self.revoke_monitoring(Some(row.id));
         if row.spec.agent.is_some() {
             self.drop_bindings(|_, _, binding| binding.token == Some(row.id));
         }
     }
 
     /// Replaces the admin token by another one.
-    pub(crate) fn renew_admin(&mut self) -> Reply {
+    pub(crate) fn rotate_admin_token(&mut self) -> Reply {
         self.meta.admin_renewals += 1;
         let renewals = self.meta.admin_renewals;
         self.event("token.admin_renewed", "", []);
-        self.end_listening_with(None);
+        self.revoke_monitoring(None);
         Reply::AdminRenewed { renewals }
     }
 
     /// Revokes the tokens of agents and client companies that have left the site. If another one gets the
     /// name later, an old token must not work for that one.
-    pub(crate) fn site_tokens(&mut self, site: &Site, leaving: RemovalMode) {
+    pub(crate) fn reconcile_tokens(&mut self, site: &Site, leaving: RemovalMode) {
         if leaving == RemovalMode::Kept {
             return;
         }

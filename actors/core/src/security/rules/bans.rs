@@ -19,10 +19,10 @@ use crate::ids::{Extension, NodeId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::security::ban::{
-    BanKey, BanRow, Hold, NewBan, Offence, Suspect, banned_network, source_of,
+    BanKey, BanLevel, BanReason, BanRow, NewBan, Suspect, banned_network, source_of,
 };
 use crate::site::{Site, TrunkSpec};
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::state::{Deadline, State, Wake};
 
 /// The bits that all addresses of a network have in common; `None` for a single source.
@@ -73,7 +73,7 @@ fn device_in(site: &Site, network: &IpNet) -> Option<String> {
 impl State {
     /// True if this node does not check the passwords of this account for this source now. The node that has
     /// noticed the guesses counts them itself, and gives a person who corrects a typing mistake another try.
-    pub fn is_held_back(&self, at: NodeId, source: IpAddr, account: &str) -> bool {
+    pub fn is_account_banned(&self, at: NodeId, source: IpAddr, account: &str) -> bool {
         if self.bans.is_empty() {
             return false;
         }
@@ -83,14 +83,14 @@ impl State {
 
     /// True if the passwords of an account for these extensions are not checked for this source now, because many
     /// accounts were tried there in vain, and none of these extensions has a phone there.
-    pub fn holds_logins_back(
+    pub fn is_login_blocked(
         &self,
         source: IpAddr,
         (tenant, extensions): (&TenantId, &[Extension]),
     ) -> bool {
         let source = source_of(source);
         let row = self.bans.get(&(source, String::new()));
-        if row.is_none_or(|row| row.hold != Hold::Logins || row.until <= self.meta.now) {
+        if row.is_none_or(|row| row.hold != BanLevel::Logins || row.until <= self.meta.now) {
             return false;
         }
         let has_phone = |extension: &Extension| {
@@ -108,7 +108,7 @@ impl State {
     }
 
     /// A node has noticed these sources.
-    pub(crate) fn suspects_told(&mut self, node: NodeId, suspects: Vec<Suspect>) -> Reply {
+    pub(crate) fn ban_suspects(&mut self, node: NodeId, suspects: Vec<Suspect>) -> Reply {
         for one in suspects.into_iter().take(limits::SUSPECTS_TOLD) {
             let source = source_of(one.source);
             let mut account = one.account.unwrap_or_default();
@@ -144,7 +144,7 @@ impl State {
     pub(crate) fn add_ban(&mut self, new: NewBan) -> Reply {
         let network = banned_network(new.network);
         if let Some(why) = self.may_not_ban(&network) {
-            return Reply::Refused(Refusal::Conflict(why));
+            return Reply::Refused(Rejection::Conflict(why));
         }
         let source = source_of(network.addr());
         let key = (source, String::new());
@@ -155,8 +155,8 @@ impl State {
         self.ban(BanRow {
             source,
             account: key.1,
-            hold: Hold::Banned,
-            why: Offence::ByHand,
+            hold: BanLevel::Banned,
+            why: BanReason::ByHand,
             count: 0,
             node: new.node,
             since: now,
@@ -195,7 +195,7 @@ impl State {
         // Both would begin with the same address, so one would take the place of the other.
         let key = (source_of(network.addr()), String::new());
         let same = self.bans.get(&key);
-        let same = same.filter(|row| row.why == Offence::ByHand);
+        let same = same.filter(|row| row.why == BanReason::ByHand);
         let other = same.filter(|row| row.prefix != prefix_of(network));
         if let Some(other) = other.map(BanRow::name) {
             return Some(format!("{other} is held back already: lift that first"));
@@ -219,16 +219,16 @@ impl State {
         ];
         self.event("source.banned", row.name(), fields);
         let (source, account) = row.key();
-        self.at(row.until, Deadline::Ban(source, account));
+        self.set_deadline(row.until, Deadline::Ban(source, account));
         self.bans.insert(row);
         self.batch.wakes.push(Wake::Cluster);
     }
 
     /// How far a source is held back, and for how long, ms. `None` if it is not, such as a carrier, which is
     /// known by its address and needs no password.
-    fn hold_for(&self, (source, account): &BanKey, why: Offence) -> Option<(Hold, u64)> {
+    fn hold_for(&self, (source, account): &BanKey, why: BanReason) -> Option<(BanLevel, u64)> {
         if !account.is_empty() {
-            return Some((Hold::Account, limits::BAN_ACCOUNT_MS));
+            return Some((BanLevel::Account, limits::BAN_ACCOUNT_MS));
         }
         let sites = self.sites.values().map(|row| &row.site);
         let trunks = sites.flat_map(|site| site.trunks.values());
@@ -240,12 +240,14 @@ impl State {
         let mut phones = rows.flat_map(|row| &row.bindings);
         let has_phones = phones.any(|phone| source_of(phone.flow.remote.ip()) == *source);
         let hold = match (why, has_phones) {
-            (Offence::ManyAccounts, _) => return Some((Hold::Logins, limits::BAN_ACCOUNT_MS)),
-            (Offence::Guesses, false) | (Offence::ByHand, _) => Hold::Banned,
+            (BanReason::ManyAccounts, _) => {
+                return Some((BanLevel::Logins, limits::BAN_ACCOUNT_MS));
+            }
+            (BanReason::Guesses, false) | (BanReason::ByHand, _) => BanLevel::Banned,
             // A datagram with a forged sender can begin a scan, but not answer a challenge.
-            (Offence::Guesses, true) | (Offence::Scan, false) => Hold::Slowed,
+            (BanReason::Guesses, true) | (BanReason::Scan, false) => BanLevel::Slowed,
             // Many phones that start at once look like one.
-            (Offence::Scan, true) => return None,
+            (BanReason::Scan, true) => return None,
         };
         Some((hold, limits::BAN_MS))
     }
@@ -259,7 +261,7 @@ impl State {
         let first = first.map(|row| (row.key(), row.until));
         if let Some((key, until)) = first {
             self.bans.remove(&key);
-            self.not_at(until, Deadline::Ban(key.0, key.1));
+            self.cancel_deadline(until, Deadline::Ban(key.0, key.1));
         }
     }
 
@@ -273,7 +275,7 @@ impl State {
             let around = around.find(|network| network.contains(&source));
             let around = around.map(|network| format!(" alone; {network} is banned"));
             let what = format!("ban of {source}{}", around.unwrap_or_default());
-            return Reply::Refused(Refusal::NotFound(what));
+            return Reply::Refused(Rejection::NotFound(what));
         }
         for key in own {
             self.end_ban(&key);
@@ -289,8 +291,8 @@ impl State {
             return;
         };
         let until = row.since.plus(limits::BAN_MS);
-        if row.hold == Hold::Logins && until > self.meta.now {
-            let hold = Hold::Slowed;
+        if row.hold == BanLevel::Logins && until > self.meta.now {
+            let hold = BanLevel::Slowed;
             return self.ban(BanRow { hold, until, ..row });
         }
         self.end_ban(key);

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::call::{Caller, Forwarded};
+use crate::call::{Caller, ForwardInfo};
 use crate::ids::{CallId, Extension};
 use crate::pbx::dial_plan::{Destination, route};
 use crate::pbx::forwarding::ForwardWhen;
@@ -30,14 +30,16 @@ impl State {
             let destination = if by.as_str() == to {
                 Destination::Extension(by)
             } else {
-                route(site, |_| true, &Caller::at_extension(by), to)
+                route(site, |_| true, &Caller::from_extension(by), to)
             };
             chain.is_external |= matches!(destination, Destination::Trunk { .. });
             if let Destination::Extension(next) = destination
                 && chain.extensions.insert(next.clone())
                 && let Some(row) = self.forwarding.get(&(site.tenant.clone(), next.clone()))
             {
-                let numbers = ForwardWhen::ALL.into_iter().filter_map(|when| row.to(when));
+                let numbers = ForwardWhen::ALL
+                    .into_iter()
+                    .filter_map(|when| row.target_for(when));
                 pending.extend(numbers.map(|to| (next.clone(), to)));
             }
         }
@@ -62,7 +64,7 @@ impl State {
     pub(crate) fn exceeds_delegation(
         &self,
         id: CallId,
-        forwarded: &Forwarded,
+        forwarded: &ForwardInfo,
         to: &Destination,
     ) -> bool {
         let call = self.calls.get(&id);

@@ -3,7 +3,7 @@
 use crate::call::{CallRow, Caller, Cause, LegRow};
 use crate::ids::{CallId, LegId};
 use crate::pbx::dial_plan::emergency_service;
-use crate::site::{Secure, Site};
+use crate::site::{EncryptionPolicy, Site};
 use crate::srtp::MediaKind;
 use crate::state::State;
 
@@ -24,31 +24,35 @@ impl Cause {
 
 /// How much the sound of a party has to be encrypted. Emergency calls go through in any way: a phone that was
 /// set up wrongly must not keep anybody from getting help.
-pub fn media_security(site: &Site, party: &Caller, is_emergency: bool) -> Secure {
-    match site.secure_of(party) {
-        Secure::Required if is_emergency => Secure::Wanted,
+pub fn media_security(site: &Site, party: &Caller, is_emergency: bool) -> EncryptionPolicy {
+    match site.encryption_for(party) {
+        EncryptionPolicy::Required if is_emergency => EncryptionPolicy::Wanted,
         secure => secure,
     }
 }
 
 impl State {
     /// The same for the far end of a leg.
-    pub fn security_of(&self, call: &CallRow, leg: &LegRow) -> Secure {
+    pub fn leg_security(&self, call: &CallRow, leg: &LegRow) -> EncryptionPolicy {
         let Some(site) = self.site(&call.tenant) else {
-            return Secure::Off;
+            return EncryptionPolicy::Off;
         };
-        media_security(site, &self.party(call, leg), self.is_for_help(call))
+        media_security(
+            site,
+            &self.party_at(call, leg),
+            self.is_emergency_call(call),
+        )
     }
 
     /// True for a call to the number of an emergency service. The house may answer it itself.
-    pub fn is_for_help(&self, call: &CallRow) -> bool {
+    pub fn is_emergency_call(&self, call: &CallRow) -> bool {
         let site = self.site(&call.tenant);
         let is_service = site.is_some_and(|site| emergency_service(site, &call.to).is_some());
         call.emergency.is_some() || is_service
     }
 
     /// Notes how the sound of a leg travels.
-    pub(crate) fn note_media(&mut self, id: CallId, leg: LegId, media: MediaKind) {
+    pub(crate) fn set_media_kind(&mut self, id: CallId, leg: LegId, media: MediaKind) {
         let leg = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg));
         if let Some(leg) = leg.filter(|leg| leg.is_live()) {
             leg.media = media;
@@ -65,18 +69,18 @@ mod tests {
     fn each_party_has_the_wish_of_its_line() {
         let mut site = Site::default();
         let spec = ExtensionSpec {
-            secure: Secure::Required,
+            secure: EncryptionPolicy::Required,
             ..ExtensionSpec::default()
         };
         site.extensions.insert("1001".into(), spec);
         site.extensions
             .insert("1002".into(), ExtensionSpec::default());
         let spec = TrunkSpec {
-            secure: Secure::Wanted,
+            secure: EncryptionPolicy::Wanted,
             ..TrunkSpec::default()
         };
         site.trunks.insert("telco".into(), spec);
-        let at = |extension: &str| Caller::at_extension(extension.into());
+        let at = |extension: &str| Caller::from_extension(extension.into());
         let over = |trunk: &str| Caller {
             trunk: Some(trunk.into()),
             ..at("1001")
@@ -86,13 +90,21 @@ mod tests {
             ..at("1001")
         };
         for (party, usual, in_need) in [
-            (at("1001"), Secure::Required, Secure::Wanted),
-            (at("1002"), Secure::Off, Secure::Off),
-            (at("1003"), Secure::Off, Secure::Off),
-            (over("telco"), Secure::Wanted, Secure::Wanted),
+            (
+                at("1001"),
+                EncryptionPolicy::Required,
+                EncryptionPolicy::Wanted,
+            ),
+            (at("1002"), EncryptionPolicy::Off, EncryptionPolicy::Off),
+            (at("1003"), EncryptionPolicy::Off, EncryptionPolicy::Off),
+            (
+                over("telco"),
+                EncryptionPolicy::Wanted,
+                EncryptionPolicy::Wanted,
+            ),
             // The device of an agent without an extension.
-            (over(""), Secure::Off, Secure::Off),
-            (stranger, Secure::Off, Secure::Off),
+            (over(""), EncryptionPolicy::Off, EncryptionPolicy::Off),
+            (stranger, EncryptionPolicy::Off, EncryptionPolicy::Off),
         ] {
             let found = [false, true].map(|need| media_security(&site, &party, need));
             assert_eq!(found, [usual, in_need], "{party:?}");

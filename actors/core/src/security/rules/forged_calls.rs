@@ -8,19 +8,19 @@
 use crate::call::{AckProof, CallRow};
 use crate::ids::TrunkName;
 use crate::limits;
-use crate::state::{Of, State};
+use crate::state::{State, TenantKey};
 
 impl State {
     /// Notes that somebody may be forging calls over a trunk, if the node that has this one says so.
-    pub(crate) fn doubt_trunk(&mut self, trunk: &Of<TrunkName>, ack: AckProof) {
+    pub(crate) fn flag_forged_calls(&mut self, trunk: &TenantKey<TrunkName>, ack: AckProof) {
         let until = self.meta.now.plus(limits::DOUBTED_MS);
         if ack == AckProof::Doubted {
-            self.trunk_row(trunk).doubted_until = until;
+            self.trunk_row_mut(trunk).doubted_until = until;
         }
     }
 
     /// How many channels of a trunk do not count as taken, of so many that it has, although calls hold them.
-    pub(crate) fn channels_spared(&self, trunk: &Of<TrunkName>, channels: usize) -> usize {
+    pub(crate) fn exempt_channels(&self, trunk: &TenantKey<TrunkName>, channels: usize) -> usize {
         let now = self.meta.now;
         let row = self.trunks.get(trunk);
         let is_doubted = row.is_some_and(|row| row.doubted_until > now);

@@ -1,7 +1,7 @@
 //! Strangers: callers who have not proved who they are, and guesses at passwords.
 //!
 //! Strangers reach public numbers only. A call that would be refused leaves no record and no event.
-//! The node that got it asks [`State::turns_away`] before it proposes anything, so that such a call
+//! The node that got it asks [`State::guest_rejection`] before it proposes anything, so that such a call
 //! costs no entry of the log either. The same holds for another exchange that asks here first for
 //! every number, also for those that it has itself.
 //!
@@ -17,34 +17,34 @@ use crate::call::{Caller, Cause};
 use crate::ids::{HoursName, NodeId, TenantId, TrunkName};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::pbx::dial_plan::{Destination, beyond, route};
+use crate::pbx::dial_plan::{Destination, outbound_route, route};
 use crate::security::ban::source_of;
-use crate::site::Choice;
+use crate::site::WeightedEntry;
 use crate::state::State;
 use crate::state::command::{FailedLogins, Reply};
 
 impl State {
     /// Why this caller is turned away at once; `None` for a call that is taken or leaves a record.
-    pub fn turns_away(&self, tenant: &TenantId, from: &Caller, to: &str) -> Option<Cause> {
+    pub fn guest_rejection(&self, tenant: &TenantId, from: &Caller, to: &str) -> Option<Cause> {
         if from.extension.is_some() {
             return None;
         }
-        let foreseen = self.foresee_refusal(tenant, from, to);
-        foreseen.filter(|cause| !from.is_proven() || *cause == Cause::NOT_HERE)
+        let foreseen = self.predict_rejection(tenant, from, to);
+        foreseen.filter(|cause| !from.is_authenticated() || *cause == Cause::NOT_HERE)
     }
 
     /// True if as many strangers call from this source as may do so at once, over all nodes.
-    pub fn has_strangers_enough(&self, source: IpAddr) -> bool {
+    pub fn is_at_guest_limit(&self, source: IpAddr) -> bool {
         let source = source_of(source);
         let own = self.calls.values();
-        let own = own.filter(|call| call.has_stranger_from(source));
+        let own = own.filter(|call| call.has_guest_from(source));
         own.count() >= limits::STRANGER_CALLS_PER_SOURCE
     }
 
     /// The cause for which this call would be refused at once, as far as that can be told without
     /// admitting it. The node asks this when an extension has been refused again and again, so that
     /// further such calls leave no record.
-    pub fn foresee_refusal(&self, tenant: &TenantId, from: &Caller, to: &str) -> Option<Cause> {
+    pub fn predict_rejection(&self, tenant: &TenantId, from: &Caller, to: &str) -> Option<Cause> {
         let site = self.site(tenant)?;
         let is_open = |hours: &HoursName| self.is_open(tenant, hours);
         match route(site, is_open, from, to) {
@@ -56,25 +56,26 @@ impl State {
                     let has_other = self.extension_targets(&key).len() > 1;
                     return (!has_other).then_some(Cause::BUSY);
                 }
-                self.refuses(&key)
+                self.extension_rejection(&key)
             }
             Destination::Trunk { to, number } => {
                 let payer = (tenant.clone(), from.extension.clone()?);
-                if !self.may_call_out(&payer) {
+                if !self.is_below_outbound_limit(&payer) {
                     return Some(Cause::CALLS_OUT);
                 }
-                if let Some((_, limit)) = self.foresee_limit(tenant, from, &number) {
+                if let Some((_, limit)) = self.predict_limit(tenant, from, &number) {
                     return Some(limit.cause());
                 }
-                let (rule, _) = beyond(site, &to)?;
-                let is_full = |choice: &Choice<TrunkName>| {
+                let (rule, _) = outbound_route(site, &to)?;
+                let is_full = |choice: &WeightedEntry<TrunkName>| {
                     let trunk = (tenant.clone(), choice.what.clone());
-                    !self.has_channel(site, &trunk) || self.trunk_limit(&trunk, &number).is_some()
+                    !self.has_trunk_capacity(site, &trunk)
+                        || self.trunk_limit(&trunk, &number).is_some()
                 };
                 rule.trunks.iter().all(is_full).then_some(Cause::CONGESTION)
             }
             Destination::Group(group) => {
-                let is_empty = self.is_group_empty(tenant, &group);
+                let is_empty = self.is_group_unavailable(tenant, &group);
                 is_empty.then_some(Cause::NO_ANSWER)
             }
             Destination::Queue { .. }

@@ -9,18 +9,18 @@
 //! ends with its leg, whatever became of the call.
 
 use crate::call::reconcile::Audio;
-use crate::call::{CallRow, Caller, Cause, Desired, Forwarded, LegRole, LegRow};
+use crate::call::{CallRow, Caller, Cause, DesiredLegState, ForwardInfo, LegRole, LegRow};
 use crate::ids::{CallId, ClientName, Extension, LegId, TenantId, TrunkName};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::security::spending::{BillRow, Limit, LimitHit, Payer, SpendingRow, Spent};
 use crate::site::{LimitSpec, Site};
-use crate::state::{Deadline, Of, State};
+use crate::state::{Deadline, State, TenantKey};
 use crate::time::TimeMs;
 
 /// A call that is to go out over a trunk, as limits see it.
 #[derive(Clone, Debug)]
-pub(crate) struct Outgoing {
+pub(crate) struct BillableCall {
     tenant: TenantId,
     call: CallId,
     /// The number, as the site writes rules and prices.
@@ -37,9 +37,9 @@ pub(crate) struct Outgoing {
     replaces: Option<BillRow>,
 }
 
-impl Outgoing {
+impl BillableCall {
     fn new(site: &Site, call: CallId, number: &str, payers: Vec<Payer>) -> Self {
-        let to = site.whole_number(number);
+        let to = site.normalize_number(number);
         Self {
             tenant: site.tenant.clone(),
             call,
@@ -61,7 +61,7 @@ fn renewal(until: TimeMs) -> TimeMs {
 
 impl CallRow {
     /// True while those who would hear `own` hear a tone instead: their talk gets no further minute.
-    pub(crate) fn tells_last_minute(&self, own: &Audio) -> bool {
+    pub(crate) fn plays_last_minute_tone(&self, own: &Audio) -> bool {
         let talks = matches!(own, Audio::Bridge(_) | Audio::Mix(_));
         let last = self.last_minute.and_then(|last| self.leg(last));
         talks && last.is_some_and(LegRow::is_live)
@@ -70,7 +70,7 @@ impl CallRow {
 
 impl State {
     /// The limits that the site sets for somebody who pays for calls; `None` if the site has no such name.
-    pub fn limits_of(&self, (tenant, payer): &Of<Payer>) -> Option<&LimitSpec> {
+    pub fn limits_of(&self, (tenant, payer): &TenantKey<Payer>) -> Option<&LimitSpec> {
         let site = self.site(tenant)?;
         match payer {
             Payer::Extension(name) => site.extensions.get(name).map(|spec| &spec.limits),
@@ -81,17 +81,17 @@ impl State {
 
     /// The limit that would refuse a call to this number outside now, and whose it is. The number is the one
     /// that is dialled beyond the trunks.
-    pub fn foresee_limit(
+    pub fn predict_limit(
         &self,
         tenant: &TenantId,
         from: &Caller,
         number: &str,
     ) -> Option<(Payer, Limit)> {
-        self.foresee_limit_for(tenant, (from.extension.as_ref(), None), number)
+        self.predict_limit_for(tenant, (from.extension.as_ref(), None), number)
     }
 
     /// The same for a call of an extension that is made for a client company.
-    pub(crate) fn foresee_limit_for(
+    pub(crate) fn predict_limit_for(
         &self,
         tenant: &TenantId,
         (extension, client): (Option<&Extension>, Option<&ClientName>),
@@ -99,29 +99,29 @@ impl State {
     ) -> Option<(Payer, Limit)> {
         let site = self.site(tenant)?;
         let payers = payers(site, extension, client);
-        self.limit_of_payers(&Outgoing::new(site, CallId::default(), number, payers))
+        self.limit_of_payers(&BillableCall::new(site, CallId::default(), number, payers))
     }
 
     /// The limit for which this trunk takes no further call to this number now, from any extension.
-    pub fn trunk_limit(&self, trunk: &Of<TrunkName>, number: &str) -> Option<Limit> {
+    pub fn trunk_limit(&self, trunk: &TenantKey<TrunkName>, number: &str) -> Option<Limit> {
         let site = self.site(&trunk.0)?;
-        let outgoing = Outgoing::new(site, CallId::default(), number, Vec::new());
-        self.refused_by_trunk(&outgoing, &trunk.1)
+        let outgoing = BillableCall::new(site, CallId::default(), number, Vec::new());
+        self.trunk_limit_hit(&outgoing, &trunk.1)
     }
 
     /// True if customers with this number can be called back.
-    pub(crate) fn may_call_back(site: &Site, number: &str) -> bool {
-        let number = site.whole_number(number);
-        LimitSpec::default().may_reach(&site.tariff.numbers, &number, true)
+    pub(crate) fn can_call_back(site: &Site, number: &str) -> bool {
+        let number = site.normalize_number(number);
+        LimitSpec::default().allows_number(&site.tariff.numbers, &number, true)
     }
 
     /// A call that is to go out to this number beyond the trunks, with those who pay for it.
-    pub(crate) fn outgoing(
+    pub(crate) fn billable_call(
         &self,
         site: &Site,
         call: &CallRow,
-        (number, forwarded): (&str, Option<&Forwarded>),
-    ) -> Outgoing {
+        (number, forwarded): (&str, Option<&ForwardInfo>),
+    ) -> BillableCall {
         let is_callback = call.callback.is_some() && forwarded.is_none();
         let extension = match forwarded {
             Some(forwarded) => Some(forwarded.by.clone()),
@@ -130,16 +130,16 @@ impl State {
         };
         let has_failed = |leg: &&LegRow| {
             let goes_there = matches!(&leg.role, LegRole::Trunk(_, to) if to == number);
-            let is_over = !leg.is_live() || matches!(leg.want, Desired::End(_));
+            let is_over = !leg.is_live() || matches!(leg.want, DesiredLegState::End(_));
             goes_there && is_over && leg.answered_at.is_none()
         };
         let mut before = call.legs.iter().rev().filter(has_failed);
         let payers = payers(site, extension.as_ref(), call.client.as_ref());
-        Outgoing {
+        BillableCall {
             is_callback,
             is_free: call.emergency.is_some(),
             replaces: before.find_map(|leg| self.bills.get(&leg.id)).cloned(),
-            ..Outgoing::new(site, call.id, number, payers)
+            ..BillableCall::new(site, call.id, number, payers)
         }
     }
 
@@ -154,26 +154,30 @@ impl State {
     ///
     /// # Errors
     /// The limit that refuses it. This is noted.
-    pub(crate) fn admit_outgoing(&mut self, outgoing: &Outgoing) -> Result<(), Limit> {
+    pub(crate) fn enforce_spending_limits(&mut self, outgoing: &BillableCall) -> Result<(), Limit> {
         let Some((payer, limit)) = self.limit_of_payers(outgoing) else {
             return Ok(());
         };
-        self.note_refused_by(payer, outgoing, limit);
+        self.record_limit_hit(payer, outgoing, limit);
         Err(limit)
     }
 
     /// The limit for which a trunk does not take a call.
-    pub(crate) fn refused_by_trunk(&self, outgoing: &Outgoing, trunk: &TrunkName) -> Option<Limit> {
+    pub(crate) fn trunk_limit_hit(
+        &self,
+        outgoing: &BillableCall,
+        trunk: &TrunkName,
+    ) -> Option<Limit> {
         self.limit_reached(&Payer::Trunk(trunk.clone()), outgoing)
     }
 
-    fn limit_of_payers(&self, outgoing: &Outgoing) -> Option<(Payer, Limit)> {
+    fn limit_of_payers(&self, outgoing: &BillableCall) -> Option<(Payer, Limit)> {
         let payers = outgoing.payers.iter();
         let mut limits = payers.map(|payer| (payer, self.limit_reached(payer, outgoing)));
         limits.find_map(|(payer, limit)| Some((payer.clone(), limit?)))
     }
 
-    fn limit_reached(&self, payer: &Payer, outgoing: &Outgoing) -> Option<Limit> {
+    fn limit_reached(&self, payer: &Payer, outgoing: &BillableCall) -> Option<Limit> {
         let before = outgoing.replaces.as_ref();
         if outgoing.is_free || before.is_some_and(|bill| bill.payers.contains(payer)) {
             return None;
@@ -182,7 +186,7 @@ impl State {
         let spec = self.limits_of(&key)?;
         let row = self.spending.get(&key);
         let calls = row.map_or(0, |row| row.calls);
-        let begun = row.map_or(0, |row| row.begun_lately(self.meta.now));
+        let begun = row.map_or(0, |row| row.calls_last_hour(self.meta.now));
         if let Some(closed) = self.way_closed(&key, spec, outgoing) {
             Some(closed)
         } else if spec.calls.is_some_and(|most| calls >= most) {
@@ -197,9 +201,9 @@ impl State {
     /// Says whether the number or the time is closed for somebody who pays.
     fn way_closed(
         &self,
-        (tenant, payer): &Of<Payer>,
+        (tenant, payer): &TenantKey<Payer>,
         spec: &LimitSpec,
-        outgoing: &Outgoing,
+        outgoing: &BillableCall,
     ) -> Option<Limit> {
         let is_extension = matches!(payer, Payer::Extension(_));
         if is_extension && outgoing.is_callback {
@@ -207,7 +211,7 @@ impl State {
             return None;
         }
         let house = &self.site(tenant)?.tariff.numbers;
-        if !spec.may_reach(house, &outgoing.to, is_extension) {
+        if !spec.allows_number(house, &outgoing.to, is_extension) {
             return Some(Limit::Numbers);
         }
         let hours = spec.hours.as_ref();
@@ -216,15 +220,15 @@ impl State {
     }
 
     /// The limit that refuses a further minute at this price.
-    fn minute_refused(&self, key: &Of<Payer>, price: Option<u64>) -> Option<Limit> {
+    fn minute_refused(&self, key: &TenantKey<Payer>, price: Option<u64>) -> Option<Limit> {
         let (site, spec) = (self.site(&key.0)?, self.limits_of(key)?);
-        if spec.has_costs() && price.is_none() {
+        if spec.limits_cost() && price.is_none() {
             return Some(Limit::Price);
         }
         let now = site.tariff.periods(self.meta.now);
         let row = self.spending.get(key);
-        let day = row.map_or(Spent::default(), |row| row.day.within(now.day));
-        let month = row.map_or(Spent::default(), |row| row.month.within(now.month));
+        let day = row.map_or(Spent::default(), |row| row.day.in_period(now.day));
+        let month = row.map_or(Spent::default(), |row| row.month.in_period(now.month));
         let price = price.unwrap_or(0);
         let all = [
             (Limit::MinutesPerDay, spec.minutes_per_day, day.minutes, 1),
@@ -244,7 +248,7 @@ impl State {
     }
 
     /// Notes that a limit of somebody has refused a call.
-    pub(crate) fn note_refused_by(&mut self, payer: Payer, outgoing: &Outgoing, limit: Limit) {
+    pub(crate) fn record_limit_hit(&mut self, payer: Payer, outgoing: &BillableCall, limit: Limit) {
         let hit = LimitHit {
             at: self.meta.now,
             call: outgoing.call,
@@ -256,7 +260,7 @@ impl State {
     }
 
     /// Keeps a call that a limit has refused or ended, and tells programs.
-    fn note_hit(&mut self, key: Of<Payer>, hit: LimitHit) {
+    fn note_hit(&mut self, key: TenantKey<Payer>, hit: LimitHit) {
         let outcome = if hit.has_ended { "ended" } else { "refused" };
         let fields = [
             ("limit", Value::from(hit.limit.as_str())),
@@ -265,25 +269,25 @@ impl State {
             ("outcome", outcome.into()),
         ];
         self.event("limit.reached", &key.1, fields);
-        self.spending_row(&key).note(hit);
+        self.spending_row(&key).record_hit(hit);
     }
 
-    fn spending_row(&mut self, key: &Of<Payer>) -> &mut SpendingRow {
+    fn spending_row(&mut self, key: &TenantKey<Payer>) -> &mut SpendingRow {
         let new = || SpendingRow::new(key.0.clone(), key.1.clone());
         self.spending.get_or_insert_with(key, new)
     }
 
     /// Those for whom a call over this trunk has to be counted.
-    fn counted(&self, outgoing: &Outgoing, trunk: &TrunkName) -> Vec<Of<Payer>> {
+    fn counted(&self, outgoing: &BillableCall, trunk: &TrunkName) -> Vec<TenantKey<Payer>> {
         let payers = outgoing.payers.iter().cloned();
         let payers = payers.chain([Payer::Trunk(trunk.clone())]);
         let keys = payers.map(|payer| (outgoing.tenant.clone(), payer));
-        let keys = keys.filter(|key| self.limits_of(key).is_some_and(LimitSpec::counts));
+        let keys = keys.filter(|key| self.limits_of(key).is_some_and(LimitSpec::needs_accounting));
         keys.collect()
     }
 
     /// A leg has begun over a trunk: it counts for all who pay and have limits.
-    pub(crate) fn open_bill(&mut self, leg: LegId, outgoing: Outgoing, trunk: &TrunkName) {
+    pub(crate) fn open_bill(&mut self, leg: LegId, outgoing: BillableCall, trunk: &TrunkName) {
         if let Some(before) = &outgoing.replaces {
             self.withdraw_bill(before.leg);
         }
@@ -297,7 +301,7 @@ impl State {
         let price = outgoing.price.unwrap_or(0);
         for key in &keys {
             let row = self.spending_row(key);
-            row.begin(now);
+            row.count_call(now);
             row.spend(at, 1, price);
         }
         self.bills.insert(BillRow {
@@ -316,7 +320,7 @@ impl State {
     }
 
     /// The far end of a leg has answered: from now on its minutes run.
-    pub(crate) fn bill_runs(&mut self, leg: LegId) {
+    pub(crate) fn start_billing(&mut self, leg: LegId) {
         let now = self.meta.now;
         if let Some(bill) = self.bills.get_mut(&leg) {
             bill.since = Some(now);
@@ -331,14 +335,14 @@ impl State {
             return;
         };
         if self.has_minutes(bill) {
-            self.at(renewal(until), Deadline::Minute(leg));
+            self.set_deadline(renewal(until), Deadline::Minute(leg));
         }
     }
 
     /// True if somebody who pays has limited minutes.
     fn has_minutes(&self, bill: &BillRow) -> bool {
-        let has_minutes = |key| self.limits_of(&key).is_some_and(LimitSpec::has_minutes);
-        bill.keys().any(has_minutes)
+        let has_minutes = |key| self.limits_of(&key).is_some_and(LimitSpec::limits_duration);
+        bill.payer_keys().any(has_minutes)
     }
 
     /// A leg has ended: minutes that were reserved and not begun are given back.
@@ -350,10 +354,10 @@ impl State {
         let periods = |at| site.map(|site| site.tariff.periods(at)).unwrap_or_default();
         let (reserved, now) = (periods(bill.reserved_at), periods(self.meta.now));
         let begun = bill.minutes_by(ended_at);
-        for key in bill.keys() {
+        for key in bill.payer_keys() {
             let row = self.spending_row(&key);
             row.calls = row.calls.saturating_sub(1);
-            row.give_back(reserved, bill.minutes.saturating_sub(begun), bill.price);
+            row.refund(reserved, bill.minutes.saturating_sub(begun), bill.price);
             // Where only calls are limited, nobody has reserved further minutes.
             row.spend(now, begun.saturating_sub(bill.minutes), bill.price);
         }
@@ -374,15 +378,15 @@ impl State {
         let Some(bill) = self.bills.get(&leg).cloned() else {
             return;
         };
-        for key in bill.keys() {
-            self.spending_row(&key).has_not_begun(bill.begun_at);
+        for key in bill.payer_keys() {
+            self.spending_row(&key).uncount_call(bill.begun_at);
         }
         self.close_bill(leg, self.meta.now);
     }
 
     /// The call that has the leg of a bill now.
     fn call_billed(&self, bill: &BillRow) -> Option<CallId> {
-        let id = self.joined_by(bill.leg).unwrap_or(bill.call);
+        let id = self.joined_call(bill.leg).unwrap_or(bill.call);
         self.calls.get(&id).map(|call| call.id)
     }
 
@@ -399,10 +403,10 @@ impl State {
             return self.last_minute_due(&bill, until);
         }
         if renewal(until) > now {
-            return self.at(renewal(until), Deadline::Minute(leg));
+            return self.set_deadline(renewal(until), Deadline::Minute(leg));
         }
         let price = bill.price;
-        let refused = bill.keys().find_map(|key| {
+        let refused = bill.payer_keys().find_map(|key| {
             let limit = self.minute_refused(&key, Some(price))?;
             Some((key, limit))
         });
@@ -414,7 +418,7 @@ impl State {
         // Several if nobody could look in time, such as without a majority.
         let soon = now.plus(limits::MINUTE_AHEAD_MS);
         let more = bill.minutes_by(soon).saturating_sub(bill.minutes).max(1);
-        for key in bill.keys() {
+        for key in bill.payer_keys() {
             let row = self.spending_row(&key);
             row.spend(at.unwrap_or_default(), more, price);
         }
@@ -426,7 +430,7 @@ impl State {
     }
 
     /// The talk gets no further minute: its parties are told by a tone.
-    fn begin_last_minute(&mut self, bill: &BillRow, key: Of<Payer>, limit: Limit) {
+    fn begin_last_minute(&mut self, bill: &BillRow, key: TenantKey<Payer>, limit: Limit) {
         let now = self.meta.now;
         if let Some(bill) = self.bills.get_mut(&bill.leg) {
             bill.is_last = true;
@@ -445,7 +449,7 @@ impl State {
         {
             row.last_minute = Some(bill.leg);
         }
-        self.at(
+        self.set_deadline(
             now.plus(limits::LAST_MINUTE_TONE_MS),
             Deadline::Minute(bill.leg),
         );
@@ -457,9 +461,9 @@ impl State {
         let Some(call) = self.call_billed(bill) else {
             return;
         };
-        self.end_last_minute(call, bill.leg);
+        self.end_last_minute_tone(call, bill.leg);
         if ends_at > self.meta.now {
-            return self.at(ends_at, Deadline::Minute(bill.leg));
+            return self.set_deadline(ends_at, Deadline::Minute(bill.leg));
         }
         let fields = [("leg", Value::from(bill.leg.to_string()))];
         self.event("call.limited", call, fields);
@@ -467,7 +471,7 @@ impl State {
     }
 
     /// The parties of a call hear each other again.
-    pub(crate) fn end_last_minute(&mut self, id: CallId, leg: LegId) {
+    pub(crate) fn end_last_minute_tone(&mut self, id: CallId, leg: LegId) {
         let call = self.calls.get(&id);
         if call.is_some_and(|call| call.last_minute == Some(leg))
             && let Some(call) = self.calls.get_mut(&id)
@@ -477,12 +481,12 @@ impl State {
     }
 
     /// A site was put in force. Its limits hold for calls under way too, from now on.
-    pub(crate) fn site_spending(&mut self, site: &Site) {
+    pub(crate) fn reconcile_spending(&mut self, site: &Site) {
         let rows = self.spending.iter();
         let gone = rows.filter(|(key, row)| {
             key.0 == site.tenant && row.calls == 0 && self.limits_of(key).is_none()
         });
-        let gone: Vec<Of<Payer>> = gone.map(|(key, _)| key.clone()).collect();
+        let gone: Vec<TenantKey<Payer>> = gone.map(|(key, _)| key.clone()).collect();
         for key in gone {
             self.spending.remove(&key);
         }
@@ -492,7 +496,7 @@ impl State {
         let legs = calls.flat_map(|call| call.legs.iter().map(move |leg| (call, leg)));
         // A leg without a target has called us.
         let legs = legs.filter(|(_, leg)| {
-            leg.is_live() && leg.target.is_some() && !matches!(leg.want, Desired::End(_))
+            leg.is_live() && leg.target.is_some() && !matches!(leg.want, DesiredLegState::End(_))
         });
         let outward = legs.filter_map(|(call, leg)| {
             let LegRole::Trunk(trunk, number) = &leg.role else {
@@ -500,7 +504,7 @@ impl State {
             };
             let extension = Self::payer(call, leg).map(|(_, extension)| extension);
             let payers = payers(site, extension.as_ref(), call.client.as_ref());
-            let outgoing = Outgoing::new(site, call.id, number, payers);
+            let outgoing = BillableCall::new(site, call.id, number, payers);
             Some((leg.id, leg.answered_at.is_some(), outgoing, trunk.clone()))
         });
         let outward: Vec<_> = outward.collect();
@@ -515,11 +519,11 @@ impl State {
                 }
                 // It was counted for others only, or nobody has reserved its minutes so far.
                 self.withdraw_bill(leg);
-                self.end_last_minute(outgoing.call, leg);
+                self.end_last_minute_tone(outgoing.call, leg);
             }
             self.open_bill(leg, outgoing, &trunk);
             if is_up {
-                self.bill_runs(leg);
+                self.start_billing(leg);
             }
         }
     }
@@ -527,14 +531,14 @@ impl State {
     /// Says what is broken about bills: each belongs to a live leg, and all together are the calls that are
     /// counted.
     pub(crate) fn check_bills(&self, broken: &mut Vec<String>) {
-        let mut calls = std::collections::BTreeMap::<Of<Payer>, u32>::new();
+        let mut calls = std::collections::BTreeMap::<TenantKey<Payer>, u32>::new();
         for bill in self.bills.values() {
             let call = self.call_billed(bill).and_then(|id| self.calls.get(&id));
             let leg = call.and_then(|call| call.leg(bill.leg));
             if !leg.is_some_and(LegRow::is_live) {
                 broken.push(format!("{} is paid for and not live", bill.leg));
             }
-            for key in bill.keys() {
+            for key in bill.payer_keys() {
                 *calls.entry(key).or_default() += 1;
             }
         }
@@ -546,7 +550,7 @@ impl State {
     }
 
     /// The extension that pays for this leg over a trunk, if one does.
-    pub(crate) fn payer(call: &CallRow, leg: &LegRow) -> Option<Of<Extension>> {
+    pub(crate) fn payer(call: &CallRow, leg: &LegRow) -> Option<TenantKey<Extension>> {
         let ours = matches!(leg.role, LegRole::Trunk(..)) && leg.is_live();
         let forwarder = leg.forwarded.as_ref().map(|forwarded| &forwarded.by);
         let is_callback = call.callback.is_some() && forwarder.is_none();

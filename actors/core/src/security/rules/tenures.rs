@@ -8,7 +8,7 @@ use crate::security::tenure::{MIXED, NameKind, NameTerm, Ownership, Tenures, Ter
 use crate::site::Site;
 use crate::state::{SiteRow, State};
 use crate::statistics::shares::QueueOwners;
-use crate::statistics::tally::{Subject, Tally};
+use crate::statistics::tally::{StatsCounters, Subject};
 
 impl State {
     /// The terms of a tenant's names.
@@ -121,7 +121,7 @@ impl State {
                 let owners = tenures.queue_owners.entry(queue.clone());
                 let owners = owners.or_insert_with(|| QueueOwners::new(bound.version, old));
                 if site.queues.contains_key(queue) {
-                    owners.pass_to(bound.first_id, new);
+                    owners.transfer_to(bound.first_id, new);
                 }
             }
         }
@@ -131,10 +131,10 @@ impl State {
         &self,
         tenant: &TenantId,
         kind: NameKind,
-    ) -> BTreeMap<&str, Vec<(&Subject, &Tally)>> {
+    ) -> BTreeMap<&str, Vec<(&Subject, &StatsCounters)>> {
         let mut totals: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for row in self.figures.values() {
-            if row.tenant == *tenant && NameKind::of_subject(&row.subject) == Some(kind) {
+            if row.tenant == *tenant && NameKind::for_subject(&row.subject) == Some(kind) {
                 totals
                     .entry(row.subject.name())
                     .or_default()

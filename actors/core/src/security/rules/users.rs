@@ -10,7 +10,7 @@ use crate::security::user::{
     UserRow,
 };
 use crate::site::Site;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::state::{Deadline, State};
 
 /// The lowest agent number that is assigned automatically.
@@ -31,7 +31,7 @@ impl State {
             mut access,
             agent_number,
         } = new;
-        let id = self.mint();
+        let id = self.mint_id();
         let user = UserRow {
             id,
             revision: id,
@@ -67,8 +67,8 @@ impl State {
         (self.has_level(3) && !queues.is_empty()).then_some(Inviter { first_id, queues })
     }
 
-    fn check_user(&self, user: &UserRow) -> Result<(), Refusal> {
-        user.access.check().map_err(Refusal::Conflict)?;
+    fn check_user(&self, user: &UserRow) -> Result<(), Rejection> {
+        user.access.validate().map_err(Rejection::Conflict)?;
         self.check_scope(&user.access)?;
         let name = user.name();
         let conflict = match self.users.values().find(|other| other.collides_with(user)) {
@@ -89,7 +89,7 @@ impl State {
             }
             None => return Ok(()),
         };
-        Err(Refusal::Conflict(conflict))
+        Err(Rejection::Conflict(conflict))
     }
 
     /// A numeric agent id, else the agent's own extension, else the lowest free number.
@@ -127,7 +127,7 @@ impl State {
             .filter(|user| user.revision == revision)
             .cloned()
         else {
-            return Reply::Refused(Refusal::Stale);
+            return Reply::Refused(Rejection::Stale);
         };
         let what = match change {
             UserChange::Login {
@@ -182,11 +182,11 @@ impl State {
             }
             UserChange::Disable => {
                 self.log_out_user(&user);
-                (user.is_disabled, user.revision) = (true, self.mint());
+                (user.is_disabled, user.revision) = (true, self.mint_id());
                 "disabled"
             }
             UserChange::Enable => {
-                (user.is_disabled, user.revision) = (false, self.mint());
+                (user.is_disabled, user.revision) = (false, self.mint_id());
                 "enabled"
             }
         };
@@ -201,13 +201,13 @@ impl State {
         user: &mut UserRow,
         totp_step: Option<u64>,
         enrol: Option<Credential>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         if user.is_disabled {
-            return Err(Refusal::Unauthorized);
+            return Err(Rejection::Unauthorized);
         }
         if user.totp_step.is_some() {
             if totp_step <= user.totp_step {
-                return Err(Refusal::Stale);
+                return Err(Rejection::Stale);
             }
             user.totp_step = totp_step;
         }
@@ -217,15 +217,15 @@ impl State {
                 .take()
                 .is_none_or(|(_, expiry)| expiry <= self.meta.now)
             {
-                return Err(Refusal::Stale);
+                return Err(Rejection::Stale);
             }
             if self.users.values().any(|other| other.credential == enrol) {
-                return Err(Refusal::Conflict(
+                return Err(Rejection::Conflict(
                     "the single sign-on identity belongs to another user".to_owned(),
                 ));
             }
             user.credential = enrol;
-            user.revision = self.mint();
+            user.revision = self.mint_id();
         }
         Ok(())
     }
@@ -245,9 +245,9 @@ impl State {
         {
             self.revoke_token(oldest);
         }
-        let (token, now) = (TokenId(self.mint()), self.meta.now);
+        let (token, now) = (TokenId(self.mint_id()), self.meta.now);
         let expiry = now.plus(SESSION_MS);
-        self.at(expiry, Deadline::Token(token));
+        self.set_deadline(expiry, Deadline::Token(token));
         self.tokens.insert(TokenRow {
             id: token,
             spec: TokenSpec {
@@ -290,13 +290,13 @@ impl State {
             on: source,
             refused: session.is_none().then(|| "invalid credentials".to_owned()),
         };
-        let key = self.mint().to_be_bytes();
+        let key = self.mint_id().to_be_bytes();
         self.writer(rows).put(Table::Audit, &key, &row);
     }
 
     /// Invalidates what was obtained with the previous credentials, except for one session.
     fn fence_logins(&mut self, user: &mut UserRow, except: Option<TokenId>) {
-        user.revision = self.mint();
+        user.revision = self.mint_id();
         self.end_sessions(|row| row.spec.name == user.name() && Some(row.id) != except);
     }
 
@@ -324,7 +324,7 @@ impl State {
     }
 
     /// Removes the users of agents and clients that have left the site.
-    pub(crate) fn site_users(&mut self, site: &Site) {
+    pub(crate) fn reconcile_users(&mut self, site: &Site) {
         let orphans = self
             .users
             .values()

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::acd::monitoring::Listens;
+use crate::acd::monitoring::MonitorMode;
 use crate::call::data::Variables;
 use crate::crm::OfferResult;
 use crate::ids::{
@@ -10,7 +10,7 @@ use crate::ids::{
 };
 use crate::ivr::text::SpokenText;
 use crate::number::E164;
-use crate::pbx::forwarding::ForwardWish;
+use crate::pbx::forwarding::ForwardRequest;
 use crate::time::TimeMs;
 
 /// What [`Action::Leg`] does.
@@ -129,7 +129,7 @@ pub enum Action {
         /// The extension.
         extension: Extension,
         /// The change.
-        wish: ForwardWish,
+        wish: ForwardRequest,
     },
     /// Lets the phones of an extension ring, or not.
     DoNotDisturb {
@@ -182,7 +182,7 @@ pub enum Action {
         /// The extension of the supervisor's phone.
         at: Extension,
         /// How far the supervisor takes part.
-        mode: Listens,
+        mode: MonitorMode,
     },
     /// Lets more than two parties talk.
     Join {
@@ -366,7 +366,8 @@ pub enum RecordingChange {
 
 /// Changes of a message in a mailbox. Decisions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum MessageChange {
+#[serde(rename = "MessageChange")]
+pub enum VoicemailChange {
     /// Deletes it.
     Remove,
     /// Somebody has heard it.

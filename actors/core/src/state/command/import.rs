@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::crm::{Content, PastContact, Profile, Reject};
+use crate::crm::{PastContact, Profile, RecordContent, RejectedRow};
 
 /// Something that is noted about a periodic copy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CopyNote {
+#[serde(rename = "CopyNote")]
+pub enum SyncUpdate {
     /// Somebody wants it now.
     Wanted,
     /// It came to nothing, for this reason.
@@ -31,7 +32,7 @@ pub struct ImportBatch {
     /// The customers. One that exists is changed, one that is equal left alone.
     pub rows: Vec<Profile>,
     /// Lines refused before they were proposed.
-    pub rejects: Vec<Reject>,
+    pub rejects: Vec<RejectedRow>,
     /// Rows that were left out, since the source or the file had them like this before.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub unchanged: u64,
@@ -44,7 +45,7 @@ pub struct ImportBatch {
     pub mark: String,
     /// The records, if it is a file of these. One that exists is changed, one that is equal left alone.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub records: Vec<Content>,
+    pub records: Vec<RecordContent>,
     /// True for a file that counts in all its columns, whatever people have written there since the last one.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub overwrites: bool,

@@ -10,12 +10,13 @@ use crate::call::{Cause, Codec};
 use crate::ids::{LegId, RecordingId};
 use crate::ivr::flow::MenuAnswer;
 use crate::ivr::flow::bot::{BotReport, BotStatus};
-use crate::ivr::speech::Key;
+use crate::ivr::speech::DtmfDigit;
 use crate::srtp::MediaKind;
 
 /// An observation made a while before it was proposed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Late {
+#[serde(rename = "Late")]
+pub struct DelayedObservation {
     /// How long before, in milliseconds by the clock of the node that made it.
     pub age_ms: u64,
     /// The observation.
@@ -83,7 +84,7 @@ pub enum Observation {
         /// The leg.
         leg: LegId,
         /// The key.
-        key: Key,
+        key: DtmfDigit,
     },
     /// The far end of an outgoing leg has said nothing at all for as long as its trunk
     /// allows.

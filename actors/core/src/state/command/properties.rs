@@ -3,13 +3,13 @@
 use super::{Command, Observation};
 use crate::levels;
 use crate::ports::FEATURE_LEVEL;
-use crate::site::{DialAs, DialerSpec, DiallingMode, FlowStep, Site};
+use crate::site::{DialFormat, DialerSpec, DiallingMode, FlowStep, Site};
 
 impl Command {
     /// True for a command whose commit may come some milliseconds later without harm: nobody waits
     /// for the end of a call or for half a number, sound waits in memory, and a phone that registers waits for
     /// half a second.
-    pub fn is_patient(&self) -> bool {
+    pub fn is_deferrable(&self) -> bool {
         match self {
             Self::Register(_) | Self::RecordingKeys { .. } | Self::RecordingCopies { .. } => true,
             Self::CallObserved { observations, .. } => observations.iter().all(|one| {
@@ -29,7 +29,7 @@ impl Command {
 
     /// The feature level from which on it may be proposed. Before, it is refused as unreadable
     /// everywhere, since nodes may be up that cannot read it.
-    pub fn level(&self) -> u32 {
+    pub fn feature_level(&self) -> u32 {
         match levels::required_by(self) {
             level @ levels::FIRST_DERIVED.. => level,
             _ => self.sealed_level(),
@@ -38,7 +38,7 @@ impl Command {
 
     /// True if the command may be applied at feature level `active`. Outside an upgrade, this costs one comparison.
     pub fn is_allowed_at(&self, active: u32) -> bool {
-        active >= FEATURE_LEVEL || self.level() <= active
+        active >= FEATURE_LEVEL || self.feature_level() <= active
     }
 
     /// Level 1 or 2, exactly as the level-2 release decides it.
@@ -145,7 +145,7 @@ impl Site {
         if self
             .trunks
             .values()
-            .any(|trunk| trunk.dial_as == DialAs::E164NoPlus)
+            .any(|trunk| trunk.dial_as == DialFormat::E164NoPlus)
         {
             return Some("`dial_as = \"e164-no-plus\"`");
         }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{AgentId, CallId, CampaignName, ClientName, TaskId};
 use crate::number::E164;
-use crate::outbound::campaign::Round;
+use crate::outbound::campaign::ListScan;
 use crate::outbound::task::NewTask;
 use crate::time::TimeMs;
 
@@ -21,7 +21,7 @@ pub enum TaskChange {
         is_paced: bool,
     },
     /// Starts the next calls of a predictive campaign.
-    Pace(Pace),
+    Pace(PacingPlan),
     /// Reports the service level of a campaign's queue, for blending.
     Blend {
         /// The campaign.
@@ -100,7 +100,8 @@ pub enum TaskChange {
 
 /// The calls that the pacer asks for. `apply` starts those that the abandon limit and all other checks admit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Pace {
+#[serde(rename = "Pace")]
+pub struct PacingPlan {
     /// The campaign.
     pub campaign: CampaignName,
     /// Its latest call, as the pacer saw it. A plan made from an older state is refused.
@@ -120,7 +121,7 @@ pub struct TaskBatch {
     pub tasks: Vec<NewTask>,
     /// How far the rule of the campaign has looked at customers; `None` for tasks of a file.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub round: Option<Round>,
+    pub round: Option<ListScan>,
 }
 
 /// The wish that a number is not dialled for campaigns any more.

@@ -9,7 +9,8 @@ use crate::outbound::task::NewTask;
 
 /// The end of the work on a talk: everything in it is written, or nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TalkEnd {
+#[serde(rename = "TalkEnd")]
+pub struct WrapUpSubmission {
     /// The call.
     pub call: CallId,
     /// The agent whose talk it was; `None` = somebody else writes about the whole call.

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::NodeId;
 use crate::operations::event::Value;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::state::{State, Wake};
 use crate::time::TimeMs;
 
@@ -38,7 +38,7 @@ pub struct CompareRow {
 
 impl State {
     /// Asks every node for its hash.
-    pub(crate) fn compare(&mut self) -> Reply {
+    pub(crate) fn start_hash_comparison(&mut self) -> Reply {
         self.compare = CompareRow {
             index: self.meta.index,
             at: self.meta.now,
@@ -52,7 +52,7 @@ impl State {
     }
 
     /// Takes in the hash that a node reports of its copy, and judges.
-    pub(crate) fn hash_told(
+    pub(crate) fn record_hash(
         &mut self,
         node: NodeId,
         incarnation: u64,
@@ -64,10 +64,10 @@ impl State {
         let is_current =
             |known: u64| known == incarnation || known < incarnation && !self.quarantine.is_empty();
         let Some(row) = known.filter(|row| is_current(row.incarnation)) else {
-            return Reply::Refused(Refusal::Stale);
+            return Reply::Refused(Rejection::Stale);
         };
         if row.diverged.is_some() || index != self.compare.index || index == 0 {
-            return Reply::Refused(Refusal::Stale);
+            return Reply::Refused(Rejection::Stale);
         }
         self.compare.told.entry(node).or_insert(hash);
         self.compare.last = self.meta.index;
@@ -78,7 +78,7 @@ impl State {
 
     /// Withdraws the verdict on a node's old copy, and the hash that led to it.
     pub(crate) fn node_repair(&mut self, node: NodeId) -> Reply {
-        if self.diverged(node).is_some()
+        if self.diverged_at(node).is_some()
             && let Some(row) = self.nodes.get_mut(&node)
         {
             row.diverged = None;
@@ -112,7 +112,7 @@ impl State {
             .collect();
         let index = self.compare.index;
         for node in wrong {
-            if self.diverged(node).is_some() {
+            if self.diverged_at(node).is_some() {
                 continue;
             }
             let Some(row) = self.nodes.get_mut(&node) else {
@@ -125,7 +125,7 @@ impl State {
     }
 
     /// The comparison in which this node's copy was found wrong, by the index of its entry.
-    pub fn diverged(&self, node: NodeId) -> Option<u64> {
+    pub fn diverged_at(&self, node: NodeId) -> Option<u64> {
         self.nodes.get(&node).and_then(|row| row.diverged)
     }
 }

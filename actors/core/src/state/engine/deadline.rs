@@ -90,7 +90,7 @@ impl State {
             if late.is_some_and(|late| late <= *due) {
                 break;
             }
-            if !self.is_void(deadline) {
+            if !self.is_stale_deadline(deadline) {
                 return Some(*due);
             }
             late.get_or_insert(due.plus(limits::TICK_LATE_MS));
@@ -99,7 +99,7 @@ impl State {
     }
 
     /// True for a deadline of a call that is over.
-    pub(super) fn is_void(&self, deadline: &Deadline) -> bool {
+    pub(super) fn is_stale_deadline(&self, deadline: &Deadline) -> bool {
         match deadline {
             Deadline::Call(call) | Deadline::Clearing(call) | Deadline::Wait(call) => {
                 !self.calls.contains_key(call)
@@ -136,14 +136,14 @@ impl State {
     }
 
     /// Sets a deadline. The same one may stand several times at different times.
-    pub(crate) fn at(&mut self, due: TimeMs, deadline: Deadline) {
+    pub(crate) fn set_deadline(&mut self, due: TimeMs, deadline: Deadline) {
         if self.deadlines.insert((due, deadline.clone())) {
             self.batch.deadlines.push((due, deadline, true));
         }
     }
 
     /// Takes a deadline back.
-    pub(crate) fn not_at(&mut self, due: TimeMs, deadline: Deadline) {
+    pub(crate) fn cancel_deadline(&mut self, due: TimeMs, deadline: Deadline) {
         let entry = (due, deadline);
         if self.deadlines.remove(&entry) {
             self.batch.deadlines.push((entry.0, entry.1, false));

@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 
 use crate::call::cdr::CdrRow;
 use crate::ids::CallId;
-use crate::ports::{Meta, Row, Rows, RowsRead, Table};
+use crate::ports::{EntryMeta, Row, Rows, RowsRead, Table};
 use crate::state::command::{Command, Reply};
-use crate::state::{Of, State};
-use crate::statistics::tally::{Subject, Tally};
+use crate::state::{State, TenantKey};
+use crate::statistics::tally::{StatsCounters, Subject};
 use crate::time::TimeMs;
 
 /// What one command did.
@@ -22,18 +22,18 @@ pub struct DryRun {
     /// The CDRs of those that ended.
     pub cdrs: Vec<CdrRow>,
     /// What it added to the statistics, by subject and quarter of an hour.
-    pub intervals: BTreeMap<(Of<Subject>, TimeMs), Tally>,
+    pub intervals: BTreeMap<(TenantKey<Subject>, TimeMs), StatsCounters>,
 }
 
 impl State {
     /// Applies a command to a state that is not replicated.
     pub fn dry_run(&mut self, now: TimeMs, command: Command) -> DryRun {
-        let meta = Meta {
+        let meta = EntryMeta {
             index: self.meta.index + 1,
             stamp_ms: now.0,
         };
         self.batch.is_dry_run = true;
-        self.begin(&mut NoRows, meta);
+        self.begin_entry(&mut NoRows, meta);
         let reply = self.apply(&mut NoRows, command);
         let done = DryRun {
             reply,
@@ -52,7 +52,7 @@ impl State {
         while self
             .deadlines
             .first()
-            .is_some_and(|(_, deadline)| self.is_void(deadline))
+            .is_some_and(|(_, deadline)| self.is_stale_deadline(deadline))
         {
             self.deadlines.pop_first();
         }

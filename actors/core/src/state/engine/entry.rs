@@ -22,7 +22,7 @@ impl State {
     pub(crate) fn flush(&mut self, rows: &mut dyn Rows) -> Vec<Wake> {
         let old = if self.batch.prune {
             let has_backlog = self.sweep_clients(rows) | self.expire_journals(rows);
-            self.find_old(rows, has_backlog)
+            self.find_expired(rows, has_backlog)
         } else {
             Vec::new()
         };
@@ -125,12 +125,12 @@ impl State {
         (self.occupied, self.stations) = (indexes.occupied, indexes.stations);
         let calls: Vec<CallId> = self.calls.keys().copied().collect();
         for call in calls {
-            self.charge(call);
+            self.track_outbound_call(call);
         }
         self.index_channels();
-        self.callback_index = CallbackIndex::of(self.callbacks.values());
+        self.callback_index = CallbackIndex::from_rows(self.callbacks.values());
         self.index_hours();
-        self.watched = self.derived_watched();
+        self.watched = self.build_watcher_index();
         self.dispatch = self.derived_dispatch();
         self.conversation_index = self.derived_conversation_index();
     }
@@ -138,7 +138,7 @@ impl State {
     /// Rebuilds the indexes that contain instants.
     pub(crate) fn reindex_times(&mut self) {
         self.lines = self.indexes().lines;
-        self.callback_index = CallbackIndex::of(self.callbacks.values());
+        self.callback_index = CallbackIndex::from_rows(self.callbacks.values());
         self.dispatch = self.derived_dispatch();
         self.conversation_index = self.derived_conversation_index();
     }
@@ -186,10 +186,10 @@ impl State {
         if call.emergency.is_some() {
             self.emergencies.insert(id);
         }
-        if call.is_undialled() {
+        if call.needs_emergency_dial() {
             self.undialled.insert(id);
         }
-        if let Some(visit) = call.visit.as_ref().filter(|_| call.has_place()) {
+        if let Some(visit) = call.visit.as_ref().filter(|_| call.has_queue_position()) {
             let key = (call.tenant.clone(), visit.queue.clone());
             let line = self.lines.entry(key.clone()).or_default();
             line.insert(visit.priority, visit.since, visit.order);

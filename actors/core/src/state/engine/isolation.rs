@@ -5,7 +5,7 @@
 use std::fmt;
 use std::thread;
 
-use super::step::{Blocked, Failpoint, Step};
+use super::step::{BlockedCalls, Failpoint, Step};
 use crate::ids::CallId;
 use crate::limits;
 use crate::operations::quarantine::{Panics, QuarantineRow};
@@ -155,11 +155,11 @@ impl State {
     }
 
     /// An emergency call is spared while its node still relays the audio.
-    fn blocked_calls(&self, blocked: Blocked) -> impl Iterator<Item = CallId> {
+    fn blocked_calls(&self, blocked: BlockedCalls) -> impl Iterator<Item = CallId> {
         let calls = self.calls.values().filter(move |call| match blocked {
-            Blocked::Node(node) => call.owner == node,
-            Blocked::Call(id) => call.id == id && (call.emergency.is_none() || call.is_over()),
-            Blocked::Bill(leg) => call.leg(leg).is_some() && call.emergency.is_none(),
+            BlockedCalls::Node(node) => call.owner == node,
+            BlockedCalls::Call(id) => call.id == id && (call.emergency.is_none() || call.is_over()),
+            BlockedCalls::Bill(leg) => call.leg(leg).is_some() && call.emergency.is_none(),
         });
         calls.map(|call| call.id)
     }

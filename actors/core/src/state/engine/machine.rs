@@ -9,22 +9,26 @@ use serde::Serialize;
 
 use crate::call::{CallRow, Cause, Disposition};
 use crate::cluster::rules::nodes::RemovalMode;
-use crate::conversation::Topic;
-use crate::crm::Person;
-use crate::encoding::encode_in_order;
+use crate::conversation::WakeTopic;
+use crate::crm::DataSubject;
+use crate::encoding::encode_positional;
 use crate::ids::{AgentId, CallId, Extension, NodeId, QueueName, RecordingId, TenantId, TrunkName};
 use crate::limits;
 use crate::operations::event::EventRow;
 use crate::pbx::registration::{Binding, Register};
 use crate::ports::time::{ClockStep, LogTime};
-use crate::ports::{IncarnationNumber, Machine, Meta, NodeNumber, Proposal, Rows, RowsRead, Table};
+use crate::ports::{
+    EntryMeta, IncarnationNumber, Machine, NodeNumber, Proposal, Rows, RowsRead, Table,
+};
 use crate::security::access::{AuditRow, Author};
-use crate::state::command::{Action, Command, Given, Late, Refusal, Reply, TaskReply};
+use crate::state::command::{
+    Action, AuthoredCommand, Command, DelayedObservation, Rejection, Reply, TaskReply,
+};
 use crate::state::engine::deadline::Deadline;
 use crate::state::engine::isolation::isolate;
 use crate::state::engine::step::{CALL_TEARDOWN, ENTRY_FINISH, ENTRY_START, Failpoint, Step};
-use crate::state::engine::store::cut;
-use crate::state::{FEATURE_LEVEL, Of, SharedState, State, encode_row};
+use crate::state::engine::store::truncate_for_audit;
+use crate::state::{FEATURE_LEVEL, SharedState, State, TenantKey, encode_row};
 use crate::statistics::tally::Subject;
 use crate::time::TimeMs;
 
@@ -49,15 +53,15 @@ pub enum Wake {
     /// A company's own system is to be asked which customer this call is with.
     Card(CallId),
     /// A conversation, inbox or outbox changed.
-    Conversation(Topic),
+    Conversation(WakeTopic),
     /// The row of this agent changed, or the registration of the agent's station.
-    Agent(Of<AgentId>),
+    Agent(TenantKey<AgentId>),
     /// The statistics of this queue changed.
-    Queue(Of<QueueName>),
+    Queue(TenantKey<QueueName>),
     /// The actor of this trunk has exited. Its plan depends only on the site and the cluster, so `apply` never sends this.
-    Trunk(Of<TrunkName>),
+    Trunk(TenantKey<TrunkName>),
     /// The registration of an extension changed that has `qualify_s` or an unresponsive contact.
-    Phone(Of<Extension>),
+    Phone(TenantKey<Extension>),
     /// Everything may have changed: a snapshot was installed.
     All,
 }
@@ -76,9 +80,9 @@ pub struct Changes<'s> {
     /// The final rows of the calls that it ended.
     pub closed: &'s [CallRow],
     /// Agents.
-    pub agents: Vec<&'s Of<AgentId>>,
+    pub agents: Vec<&'s TenantKey<AgentId>>,
     /// Extensions whose registrations or DND changed.
-    pub extensions: Vec<&'s Of<Extension>>,
+    pub extensions: Vec<&'s TenantKey<Extension>>,
     /// Its events.
     pub events: &'s [EventRow],
     /// A site was applied.
@@ -101,8 +105,8 @@ pub trait Observer: Send + Sync + 'static {
 struct ChangedKeys {
     calls: Vec<CallId>,
     closed: Vec<CallRow>,
-    agents: Vec<Of<AgentId>>,
-    extensions: Vec<Of<Extension>>,
+    agents: Vec<TenantKey<AgentId>>,
+    extensions: Vec<TenantKey<Extension>>,
     events: Vec<EventRow>,
     has_site: bool,
     has_tokens: bool,
@@ -176,14 +180,14 @@ impl ExchangeMachine {
     /// The same machine, which wakes `node` only for calls that it owns or may have owned, and for
     /// those that are over.
     #[must_use]
-    pub fn of_node(mut self, node: NodeId) -> Self {
+    pub fn for_node(mut self, node: NodeId) -> Self {
         self.node = Some(node);
         self
     }
 
     /// The same machine with an observer.
     #[must_use]
-    pub fn observed_by(mut self, observer: Arc<dyn Observer>) -> Self {
+    pub fn with_observer(mut self, observer: Arc<dyn Observer>) -> Self {
         self.observer = Some(observer);
         self
     }
@@ -196,7 +200,7 @@ impl ExchangeMachine {
 
     /// The same machine in a program that reads another feature level.
     #[must_use]
-    pub fn reading(mut self, level: u32) -> Self {
+    pub fn with_feature_level(mut self, level: u32) -> Self {
         self.level = level;
         self
     }
@@ -216,7 +220,7 @@ impl ExchangeMachine {
         &mut self,
         state: &mut State,
         rows: &mut dyn Rows,
-        meta: Meta,
+        meta: EntryMeta,
         batch: &[Proposal],
     ) -> Applied {
         rows.savepoint();
@@ -250,12 +254,12 @@ impl ExchangeMachine {
         &mut self,
         state: &mut State,
         rows: &mut dyn Rows,
-        meta: Meta,
+        meta: EntryMeta,
         batch: &[Proposal],
     ) -> std::thread::Result<Applied> {
         state.isolation.failpoint.clone_from(&self.failpoint);
         catch_unwind(AssertUnwindSafe(|| {
-            state.begin(rows, meta);
+            state.begin_entry(rows, meta);
             for (call, is_forced) in state.quarantine_culprits() {
                 state.tear_down(rows, call, is_forced);
             }
@@ -281,7 +285,7 @@ impl ExchangeMachine {
             return reply;
         }
         let reply = state.apply_encoded(rows, &proposal.command);
-        if let Some(person) = state.take_forgotten() {
+        if let Some(person) = state.take_erased_subject() {
             self.forget(rows, &person);
         }
         let reply = encode_reply(&reply);
@@ -326,7 +330,7 @@ impl ExchangeMachine {
     fn repeated(&self, proposal: &Proposal) -> Option<Vec<u8>> {
         let window = self.windows.get(&proposal.request.node)?;
         if proposal.request.incarnation < window.incarnation {
-            return Some(encode_reply(&Reply::Refused(Refusal::Stale)));
+            return Some(encode_reply(&Reply::Refused(Rejection::Stale)));
         }
         if proposal.request.incarnation > window.incarnation {
             return None;
@@ -337,7 +341,7 @@ impl ExchangeMachine {
         let full = window.replies.len() >= limits::REPLIES_PER_PROPOSER;
         let oldest = window.replies.keys().next().copied().unwrap_or(0);
         (full && proposal.request.sequence < oldest)
-            .then(|| encode_reply(&Reply::Refused(Refusal::Forgotten)))
+            .then(|| encode_reply(&Reply::Refused(Rejection::Forgotten)))
     }
 
     /// Keeps a reply, in memory and as a row.
@@ -370,14 +374,14 @@ impl ExchangeMachine {
     }
 
     /// Takes somebody who was erased out of the replies that are kept. Those requests were answered long ago.
-    fn forget(&mut self, rows: &mut dyn Rows, person: &Person) {
+    fn forget(&mut self, rows: &mut dyn Rows, person: &DataSubject) {
         for (node, window) in &mut self.windows {
             let Window {
                 incarnation,
                 replies,
             } = window;
             for (sequence, kept) in replies.iter_mut() {
-                if decode_reply(kept).is_some_and(|reply| reply.names(person)) {
+                if decode_reply(kept).is_some_and(|reply| reply.mentions(person)) {
                     *kept = encode_reply(&Reply::Done);
                     let key = reply_key(*node, *incarnation, *sequence);
                     rows.put(Table::Reply, &key, kept.clone());
@@ -388,7 +392,7 @@ impl ExchangeMachine {
 }
 
 impl Machine for ExchangeMachine {
-    fn beyond(&self, batch: &[Proposal]) -> Option<u32> {
+    fn unsupported_level(&self, batch: &[Proposal]) -> Option<u32> {
         let raised = batch.iter().filter_map(|one| raised_to(&one.command));
         let level = self.state.read().meta.feature_level;
         raised
@@ -397,7 +401,7 @@ impl Machine for ExchangeMachine {
             .filter(|level| *level > self.level)
     }
 
-    fn apply(&mut self, rows: &mut dyn Rows, meta: Meta, batch: &[Proposal]) -> Vec<Vec<u8>> {
+    fn apply(&mut self, rows: &mut dyn Rows, meta: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>> {
         let shared = self.state.clone();
         let mut state = shared.write();
         let Applied {
@@ -443,7 +447,7 @@ impl Machine for ExchangeMachine {
         self.sink.wake(vec![Wake::All]);
     }
 
-    fn published(&mut self, _index: u64) {
+    fn on_published(&mut self, _index: u64) {
         if !self.wakes.is_empty() {
             self.sink.wake(std::mem::take(&mut self.wakes));
         }
@@ -465,12 +469,12 @@ impl Machine for ExchangeMachine {
 
 impl State {
     /// Opens an entry.
-    pub(super) fn begin(&mut self, rows: &mut dyn Rows, meta: Meta) {
+    pub(super) fn begin_entry(&mut self, rows: &mut dyn Rows, meta: EntryMeta) {
         self.meta.index = meta.index;
         let before = self.meta.now;
         self.advance_clock(meta.stamp_ms);
         if let Ok(step) = self.enter_step(|| Step::new(ENTRY_START, &())) {
-            self.leave_standstill_out(before);
+            self.exclude_downtime(before);
             self.complete_wrap_ups(rows);
             self.leave_step(step);
         }
@@ -574,15 +578,15 @@ impl State {
         // A panic of the decoder is resumed inside the step.
         let decoded = catch_unwind(|| decode_command(bytes));
         let command = decoded.as_ref().ok().and_then(Option::as_ref);
-        let step = match self.enter_step(|| Step::of_command(command, bytes)) {
+        let step = match self.enter_step(|| Step::for_command(command, bytes)) {
             Ok(step) => step,
             Err(panics) => {
                 return match decoded {
                     // These need no follow-up rules, and must fence a node on which those always panic.
                     Ok(Some(command @ (Command::Compare | Command::HashTold { .. }))) => {
-                        self.carry_out(rows, command)
+                        self.execute(rows, command)
                     }
-                    _ => Reply::Refused(Refusal::Quarantined(panics.index)),
+                    _ => Reply::Refused(Rejection::Quarantined(panics.index)),
                 };
             }
         };
@@ -590,7 +594,7 @@ impl State {
             Ok(Some(command)) if command.is_allowed_at(self.meta.feature_level) => {
                 self.apply(rows, command)
             }
-            Ok(_) => Reply::Refused(Refusal::Unreadable),
+            Ok(_) => Reply::Refused(Rejection::Unreadable),
             Err(panic) => resume_unwind(panic),
         };
         self.leave_step(step);
@@ -599,20 +603,20 @@ impl State {
 
     /// Applies one command and whatever follows from it.
     pub(super) fn apply(&mut self, rows: &mut dyn Rows, command: Command) -> Reply {
-        self.note_hours();
-        let reply = self.carry_out(rows, command);
+        self.update_hours_state();
+        let reply = self.execute(rows, command);
         self.redate_rows(rows);
-        self.follow_respondents(rows);
-        self.give_tasks(rows);
+        self.update_respondents(rows);
+        self.process_task_requests(rows);
         self.rebalance();
-        self.serve_emergencies();
+        self.dial_pending_emergencies();
         self.match_callees(rows);
         self.identify_customers(rows);
-        self.ask_cards(rows);
+        self.request_screen_pops(rows);
         self.review_conversations(rows);
-        self.assign();
-        if self.serve_silent() {
-            self.assign();
+        self.assign_calls();
+        if self.assign_silent_guests() {
+            self.assign_calls();
         }
         // Calls are assigned first. A chat takes its agent out of their pools.
         for _ in 0..limits::CONVERSATION_ROUNDS {
@@ -620,28 +624,28 @@ impl State {
             if !self.route_conversations(rows) && !reviewed {
                 break;
             }
-            self.assign();
+            self.assign_calls();
         }
-        self.meet_called_back(rows);
-        self.note_contacts(rows);
+        self.enrich_callback_calls(rows);
+        self.track_repeat_callers(rows);
         // After the rules that may end calls.
         self.record_contacts(rows);
-        self.follow_tasks(rows);
-        self.complete_records(rows);
+        self.advance_tasks(rows);
+        self.update_cdr_summaries(rows);
         // An outcome may say that the customer wants no more calls, whom another agent is just ringing.
         self.record_contacts(rows);
-        self.follow_tasks(rows);
-        self.look_at_cases(rows);
-        self.merge_on(rows);
+        self.advance_tasks(rows);
+        self.process_pending_cases(rows);
+        self.continue_merges(rows);
         self.continue_undos(rows);
         self.dispatch_faxes(rows);
         self.finish_conversations(rows);
         // After everything by which customers are sorted.
-        self.sort_touched(rows);
-        self.note_agents();
+        self.segment_dirty_customers(rows);
+        self.emit_agent_states();
         self.complete_wrap_ups(rows);
-        self.owe_calls(rows);
-        self.take_in_reviews(rows);
+        self.queue_write_backs(rows);
+        self.process_review_intake(rows);
         self.confirm_erasures(rows);
         self.batch.author = None;
         self.batch.role = None;
@@ -651,7 +655,7 @@ impl State {
     }
 
     /// Carries out one command, without what follows from it.
-    pub(crate) fn carry_out(&mut self, rows: &mut dyn Rows, command: Command) -> Reply {
+    pub(crate) fn execute(&mut self, rows: &mut dyn Rows, command: Command) -> Reply {
         match command {
             Command::Tick => {
                 self.expire();
@@ -666,10 +670,10 @@ impl State {
                 witness,
             } => self.node_up(node, incarnation, address, (version, level, witness)),
             Command::NodeDown { node, incarnation } => self.node_down(node, incarnation),
-            Command::SiteApply(site) => self.site_apply(rows, site, RemovalMode::Forgotten, None),
-            Command::SiteReturned(site) => self.site_apply(rows, site, RemovalMode::Kept, None),
+            Command::SiteApply(site) => self.apply_site(rows, site, RemovalMode::Forgotten, None),
+            Command::SiteReturned(site) => self.apply_site(rows, site, RemovalMode::Kept, None),
             Command::SiteRollback { site, version } => {
-                self.site_apply(rows, site, RemovalMode::Kept, Some(version))
+                self.apply_site(rows, site, RemovalMode::Kept, Some(version))
             }
             Command::AgentLoan {
                 tenant,
@@ -684,7 +688,7 @@ impl State {
                 epoch,
                 observations,
             } => {
-                let late = |observation| Late {
+                let late = |observation| DelayedObservation {
                     age_ms: 0,
                     observation,
                 };
@@ -695,29 +699,29 @@ impl State {
                 epoch,
                 observations,
             } => self.call_observed(call, epoch, observations),
-            Command::Act { id, tenant, action } => self.act(rows, id, &tenant, action),
-            Command::Crm { id, tenant, change } => self.crm(rows, id, &tenant, change),
+            Command::Act { id, tenant, action } => self.apply_action(rows, id, &tenant, action),
+            Command::Crm { id, tenant, change } => self.change_crm(rows, id, &tenant, change),
             Command::Conversation { tenant, change } => self
                 .change_conversation(rows, tenant, *change)
                 .map_or_else(Reply::Refused, Reply::Conversation),
-            Command::Released { legs } => self.released(&legs),
-            Command::Compare => self.compare(),
+            Command::Released { legs } => self.orphaned_legs_released(&legs),
+            Command::Compare => self.start_hash_comparison(),
             Command::NodeRepair { node } => self.node_repair(node),
             Command::HashTold {
                 node,
                 incarnation,
                 index,
                 hash,
-            } => self.hash_told(node, incarnation, index, hash),
-            Command::PhoneSeen(seen) => self.phone_seen(seen),
+            } => self.record_hash(node, incarnation, index, hash),
+            Command::PhoneSeen(seen) => self.update_phone_reachability(seen),
             Command::HoursSet {
                 tenant,
                 site_version,
                 times,
-            } => self.hours_set(&tenant, site_version, times),
+            } => self.extend_open_times(&tenant, site_version, times),
             Command::Refounded => {
                 self.mark_outboxes_unknown(rows);
-                self.refounded(rows)
+                self.reset_after_restore(rows)
             }
             Command::RestoreHold(change) => self.change_restore_hold(change),
             Command::AddressBarred {
@@ -730,12 +734,12 @@ impl State {
                 node,
                 incarnation,
                 address,
-            } => self.address_free((node, incarnation), address),
+            } => self.address_unbarred((node, incarnation), address),
             Command::HostTold {
                 node,
                 incarnation,
                 host,
-            } => self.host_told((node, incarnation), host),
+            } => self.host_reported((node, incarnation), host),
             Command::ClockStep(step) => self.step_clock(rows, step),
             Command::SipPasswordReset {
                 tenant,
@@ -744,19 +748,19 @@ impl State {
                 former,
             } => self.reset_sip_password(&(tenant, extension), sealed, former),
             Command::ConfirmDate(seen) => self.confirm_date(seen),
-            Command::Raise { level } => self.raise(level),
+            Command::Raise { level } => self.raise_level(level),
             Command::Conditions {
                 node,
                 incarnation,
                 conditions,
-            } => self.conditions_told(node, incarnation, conditions),
-            Command::DestinationSeen(seen) => self.destination_seen(seen),
+            } => self.node_alarms_reported(node, incarnation, conditions),
+            Command::DestinationSeen(seen) => self.record_destination_probe(seen),
             Command::LoginsFailed { node, failed } => self.logins_failed(node, &failed),
-            Command::RegistrarSeen(seen) => self.registrar_seen(seen),
+            Command::RegistrarSeen(seen) => self.update_trunk_registration(seen),
             Command::Given(given) => self.given(rows, given),
             Command::TokenCreate { spec, lasts_ms } => self.create_token(spec, lasts_ms),
             Command::TokenRevoke { token } => self.revoke_token(token),
-            Command::AdminRenew => self.renew_admin(),
+            Command::AdminRenew => self.rotate_admin_token(),
             Command::UserAdd(new) => self.add_user(*new),
             Command::UserChange {
                 name,
@@ -765,12 +769,12 @@ impl State {
             } => self.change_user(rows, &name, revision, change),
             Command::PhonesAdd { phones, replace } => self.add_phones(phones, replace),
             Command::PhoneRemove { phone } => self.remove_phone(phone),
-            Command::PhoneRenew { phone } => self.renew_phone(phone),
+            Command::PhoneRenew { phone } => self.renew_phone_password(phone),
             Command::PhoneFetch {
                 phone,
                 from,
                 secret,
-            } => self.fetch_phone(rows, phone, from, secret),
+            } => self.provision_phone(rows, phone, from, secret),
             Command::Subscribe(subscribe) => self.subscribe(subscribe),
             Command::SubscriptionLost {
                 tenant,
@@ -784,29 +788,29 @@ impl State {
                 recording,
                 change,
             } => self.change_recording(rows, &tenant, recording, change),
-            Command::RecordingKeys { keys } => self.key_recordings(rows, keys),
-            Command::RecordingCopies { node, copies } => self.note_copies(rows, node, &copies),
+            Command::RecordingKeys { keys } => self.set_recording_keys(rows, keys),
+            Command::RecordingCopies { node, copies } => self.record_replicas(rows, node, &copies),
             Command::Message {
                 tenant,
                 message,
                 change,
-            } => self.message_by_command(&tenant, message, change),
-            Command::Progress(row) => self.duty_done(row),
-            Command::Suspects { node, suspects } => self.suspects_told(node, suspects),
+            } => self.change_voicemail_by_id(&tenant, message, change),
+            Command::Progress(row) => self.advance_job(row),
+            Command::Suspects { node, suspects } => self.ban_suspects(node, suspects),
             Command::BanAdd(new) => self.add_ban(new),
             Command::BanLift { source } => self.lift_ban(source),
             Command::Block(entries) => self.block_callers(entries),
             Command::Unblock(tenant, pattern) => self.unblock_caller(&tenant, &pattern),
             Command::Shifts(days) => self.replace_shifts(rows, &days),
             Command::OutageStart(row) => self.start_outage(*row),
-            Command::WebCallback(request) => self.web_callback(rows, &request),
+            Command::WebCallback(request) => self.request_web_callback(rows, &request),
             Command::OutageEnd(id) => self.end_outage(&id),
             Command::Target(tenant, name, change) => self.change_target((tenant, name), *change),
             Command::SyntheticDay(day) => self.load_synthetic_day(rows, *day),
             Command::Fax(tenant, change) => self
                 .change_fax(rows, tenant, change)
                 .unwrap_or_else(Reply::Refused),
-            Command::Statement(row) => self.keep_statement(rows, &row),
+            Command::Statement(row) => self.store_statement(rows, &row),
             Command::Review(change) => self.change_review(rows, change),
             Command::RecordingArchived { recording, object } => {
                 self.archive_recording(rows, recording, object)
@@ -848,13 +852,13 @@ impl State {
                 break;
             };
             self.batch.deadlines.push((due, deadline.clone(), false));
-            match self.enter_step(|| Step::of_deadline(&deadline)) {
+            match self.enter_step(|| Step::for_deadline(&deadline)) {
                 Ok(step) => {
                     self.fire_deadline(deadline);
                     self.leave_step(step);
                 }
                 // Dropping it would end a periodic job for good.
-                Err(panics) => self.at(panics.retry_at(), deadline),
+                Err(panics) => self.set_deadline(panics.retry_at(), deadline),
             }
         }
     }
@@ -870,7 +874,7 @@ impl State {
             Deadline::Loans => self.expire_loans(),
             Deadline::Conversation(id) => self.batch.conversations.review.extend([id]),
             Deadline::SmsParts(id) => self.expire_sms_parts(id),
-            Deadline::ConversationRouting => self.stir_lanes(),
+            Deadline::ConversationRouting => self.mark_lanes_dirty(),
             Deadline::ConversationRetention => self.batch.conversations.prune = true,
             Deadline::EmailIndex(tenant) => self.batch.conversations.backfill.extend([tenant]),
             Deadline::Wait(call) => self.wait_due(call),
@@ -883,7 +887,7 @@ impl State {
             }
             Deadline::Leftover(leg) => self.orphaned_leg_due(leg),
             Deadline::Place(tenant, queue, number) => {
-                self.place_due((tenant, queue, number));
+                self.saved_position_due((tenant, queue, number));
             }
             Deadline::Callback(id) => self.callback_due(id),
             Deadline::Usage(tenant, extension) => self.usage_due(&(tenant, extension)),
@@ -915,13 +919,13 @@ impl State {
     }
 
     /// Carries out the command of a person or program, and notes it in the audit trail.
-    fn given(&mut self, rows: &mut dyn Rows, given: Given) -> Reply {
+    fn given(&mut self, rows: &mut dyn Rows, given: AuthoredCommand) -> Reply {
         // A level is raised by nodes only: programs recognise that command by its first bytes.
         if matches!(*given.command, Command::Given(_) | Command::Raise { .. }) {
-            return Reply::Refused(Refusal::Unreadable);
+            return Reply::Refused(Rejection::Unreadable);
         }
         let Some(by) = self.author_name(given.author) else {
-            return Reply::Refused(Refusal::Unauthorized);
+            return Reply::Refused(Rejection::Unauthorized);
         };
         self.batch.author = Some(by.clone());
         self.batch.role = self.role_of(given.author);
@@ -930,14 +934,14 @@ impl State {
             Author::Token(id) => Some(id),
         };
         self.batch.token = token;
-        let reply = self.carry_out(rows, *given.command);
-        if self.is_noted(&reply) {
+        let reply = self.execute(rows, *given.command);
+        if self.is_audited(&reply) {
             let refused = match &reply {
-                Reply::Refused(refusal) => Some(cut(refusal.to_string())),
+                Reply::Refused(refusal) => Some(truncate_for_audit(refusal.to_string())),
                 _ => None,
             };
             let on = if given.on.is_empty() {
-                made(&reply)
+                created_id(&reply)
             } else {
                 given.on
             };
@@ -945,11 +949,11 @@ impl State {
                 at: self.meta.now,
                 by,
                 token,
-                what: cut(given.what),
-                on: cut(on),
+                what: truncate_for_audit(given.what),
+                on: truncate_for_audit(on),
                 refused,
             };
-            let key = self.mint().to_be_bytes();
+            let key = self.mint_id().to_be_bytes();
             self.writer(rows).put(Table::Audit, &key, &row);
         }
         reply
@@ -986,7 +990,7 @@ enum Frequent<'a> {
 pub fn encode_command(command: &Command) -> Vec<u8> {
     match command {
         Command::Register(register) if register.contacts.iter().all(|one| one.token.is_none()) => {
-            encode_in_order(&Frequent::Register(register))
+            encode_positional(&Frequent::Register(register))
         }
         _ => encode_row(command),
     }
@@ -1014,7 +1018,7 @@ const OWN_AFFAIRS: [&[u8]; 5] = [
 
 /// True for a command that usually only the node which proposed it has to act on. If it frees an
 /// agent for a caller of another node, that node learns of it some milliseconds later.
-pub fn is_own_affair(command: &[u8]) -> bool {
+pub fn is_proposer_local(command: &[u8]) -> bool {
     OWN_AFFAIRS.iter().any(|name| command.starts_with(name))
 }
 
@@ -1037,7 +1041,7 @@ fn encode_reply(reply: &Reply) -> Vec<u8> {
         &Reply::Registered { now, ref bindings }
             if bindings.iter().all(|one| one.token.is_none()) =>
         {
-            encode_in_order(&Frequent::Registered { now, bindings })
+            encode_positional(&Frequent::Registered { now, bindings })
         }
         _ => encode_row(reply),
     }
@@ -1049,7 +1053,7 @@ pub fn decode_reply(bytes: &[u8]) -> Option<Reply> {
 }
 
 /// The id or version of the thing that a command has made.
-pub(crate) fn made(reply: &Reply) -> String {
+pub(crate) fn created_id(reply: &Reply) -> String {
     match reply {
         Reply::Site { version } => format!("version {version}"),
         Reply::Customer { id, .. } => id.to_string(),

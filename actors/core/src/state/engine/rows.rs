@@ -3,22 +3,22 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use crate::acd::saved_position::PlaceKey;
+use crate::acd::saved_position::SavedPositionKey;
 use crate::ids::{
     AccountId, AgentId, CallId, CampaignName, ErasureId, Extension, HoursName, InteractionId,
     KindName, LegId, Mac, NodeId, TenantId, TokenId, TrunkName,
 };
-use crate::operations::progress::Duty;
+use crate::operations::progress::ClusterJob;
 use crate::pbx::phone::PhoneName;
 use crate::pbx::subscription::SubscriptionKey;
 use crate::ports::Table;
 use crate::security::ban::BanKey;
 use crate::security::spending::Payer;
-use crate::state::engine::store::{of_tenant, site_key};
+use crate::state::engine::store::{site_key, tenant_key};
 use crate::state::engine::table::{RowKey, RowTable, StateRow};
-use crate::state::{Of, SiteRow, State};
-use crate::statistics::tally::{Subject, figure_key};
-use crate::voicemail::mailbox::MessageKey;
+use crate::state::{SiteRow, State, TenantKey};
+use crate::statistics::tally::{Subject, stats_key};
+use crate::voicemail::mailbox::VoicemailKey;
 
 /// The site in force. Earlier versions stay on disk.
 impl StateRow for Arc<SiteRow> {
@@ -62,26 +62,26 @@ keys! {
     NodeId: |id| id.0.to_be_bytes().to_vec();
     CallId: |id| id.0.to_be_bytes().to_vec();
     InteractionId: |id| id.0.to_be_bytes().to_vec();
-    Of<AccountId>: |key| of_tenant(&key.0, key.1.as_str());
+    TenantKey<AccountId>: |key| tenant_key(&key.0, key.1.as_str());
     LegId: |id| id.0.to_be_bytes().to_vec();
     TokenId: |id| id.0.to_be_bytes().to_vec();
     ErasureId: |id| id.0.to_be_bytes().to_vec();
     Mac: |mac| mac.0.to_vec();
     IpAddr: |address| address.to_string().into_bytes();
-    TenantId: |tenant| of_tenant(tenant, "");
-    Of<Extension>: |key| of_tenant(&key.0, key.1.as_str());
-    Of<AgentId>: |key| of_tenant(&key.0, key.1.as_str());
-    Of<TrunkName>: |key| of_tenant(&key.0, key.1.as_str());
-    Of<HoursName>: |key| of_tenant(&key.0, key.1.as_str());
-    Of<KindName>: |key| of_tenant(&key.0, key.1.as_str());
-    Of<CampaignName>: |key| of_tenant(&key.0, key.1.as_str());
-    Of<Payer>: |key| of_tenant(&key.0, &key.1.to_string());
+    TenantId: |tenant| tenant_key(tenant, "");
+    TenantKey<Extension>: |key| tenant_key(&key.0, key.1.as_str());
+    TenantKey<AgentId>: |key| tenant_key(&key.0, key.1.as_str());
+    TenantKey<TrunkName>: |key| tenant_key(&key.0, key.1.as_str());
+    TenantKey<HoursName>: |key| tenant_key(&key.0, key.1.as_str());
+    TenantKey<KindName>: |key| tenant_key(&key.0, key.1.as_str());
+    TenantKey<CampaignName>: |key| tenant_key(&key.0, key.1.as_str());
+    TenantKey<Payer>: |key| tenant_key(&key.0, &key.1.to_string());
     BanKey: |key| format!("{}\0{}", key.0, key.1).into_bytes();
-    Of<PhoneName>: |key| of_tenant(&key.0, &key.1.to_string());
-    Of<Duty>: |key| of_tenant(&key.0, &key.1.to_string());
-    Of<String>: |key| of_tenant(&key.0, &key.1);
-    Of<Subject>: |key| figure_key(&key.0, &key.1);
-    PlaceKey: |key| of_tenant(&key.0, &format!("{}\0{}", key.1, key.2));
-    SubscriptionKey: |key| of_tenant(&key.0, &format!("{}\0{}", key.1, key.2));
-    MessageKey: |key| of_tenant(&key.0, &format!("{}\0{}", key.1, key.2));
+    TenantKey<PhoneName>: |key| tenant_key(&key.0, &key.1.to_string());
+    TenantKey<ClusterJob>: |key| tenant_key(&key.0, &key.1.to_string());
+    TenantKey<String>: |key| tenant_key(&key.0, &key.1);
+    TenantKey<Subject>: |key| stats_key(&key.0, &key.1);
+    SavedPositionKey: |key| tenant_key(&key.0, &format!("{}\0{}", key.1, key.2));
+    SubscriptionKey: |key| tenant_key(&key.0, &format!("{}\0{}", key.1, key.2));
+    VoicemailKey: |key| tenant_key(&key.0, &format!("{}\0{}", key.1, key.2));
 }

@@ -28,12 +28,12 @@ pub struct Step {
     /// A fingerprint that its retries share.
     pub subject: u64,
     /// The calls that are stuck while it fails.
-    pub blocks: Option<Blocked>,
+    pub blocks: Option<BlockedCalls>,
 }
 
 /// Calls that depend on a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Blocked {
+pub enum BlockedCalls {
     /// One call.
     Call(CallId),
     /// The call that this leg is billed to.
@@ -52,17 +52,17 @@ impl Step {
     }
 
     /// `command` is `None` if `bytes` cannot be decoded.
-    pub(super) fn of_command(command: Option<&Command>, bytes: &[u8]) -> Self {
+    pub(super) fn for_command(command: Option<&Command>, bytes: &[u8]) -> Self {
         let kind = format!("command {}", variant_path(&command));
         match command {
             Some(Command::CallObserved { call, .. } | Command::CallObservedLate { call, .. }) => {
                 Self {
-                    blocks: Some(Blocked::Call(*call)),
+                    blocks: Some(BlockedCalls::Call(*call)),
                     ..Self::new("command CallObserved", call)
                 }
             }
             Some(Command::NodeDown { node, .. }) => Self {
-                blocks: Some(Blocked::Node(*node)),
+                blocks: Some(BlockedCalls::Node(*node)),
                 ..Self::new(&kind, node)
             },
             Some(Command::CallArrived(call)) => Self::new(&kind, &(&call.from.number, &call.to)),
@@ -77,14 +77,14 @@ impl Step {
         }
     }
 
-    pub(super) fn of_deadline(deadline: &Deadline) -> Self {
+    pub(super) fn for_deadline(deadline: &Deadline) -> Self {
         let blocks = match deadline {
             Deadline::Call(call)
             | Deadline::Wait(call)
             | Deadline::Clearing(call)
             | Deadline::DurationWarning(call, _)
-            | Deadline::Duration(call, _) => Some(Blocked::Call(*call)),
-            Deadline::Minute(leg) => Some(Blocked::Bill(*leg)),
+            | Deadline::Duration(call, _) => Some(BlockedCalls::Call(*call)),
+            Deadline::Minute(leg) => Some(BlockedCalls::Bill(*leg)),
             _ => None,
         };
         let kind = format!("deadline {}", variant_path(deadline));

@@ -9,17 +9,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::acd::explanation::Explanation;
+use crate::acd::explanation::RoutingExplanation;
 use crate::call::CallRow;
 use crate::call::cdr::CdrRow;
 use crate::call::{Cause, Disposition};
 use crate::clients::storage::{ClientStorageRow, storage_key};
 use crate::conversation;
-use crate::crm::Person;
-use crate::crm::rules::case_dates::CasesNoted;
-use crate::crm::rules::connector::Noted;
-use crate::crm::rules::segmentation::Touched;
-use crate::desktop::notes::Written;
+use crate::crm::DataSubject;
+use crate::crm::rules::case_dates::PendingCaseWork;
+use crate::crm::rules::connector::PendingCrmCalls;
+use crate::crm::rules::segmentation::DirtyCustomers;
+use crate::desktop::notes::SummaryEntry;
 pub use crate::encoding::{decode_row, encode_row};
 use crate::fax::FaxAttempt;
 use crate::ids::{
@@ -34,9 +34,9 @@ use crate::recording::RecordingRow;
 use crate::recording::archive::TombstoneRow;
 use crate::security::access::{AuditRow, Role};
 use crate::state::engine::machine::Wake;
-use crate::state::{Deadline, Of, State};
-use crate::statistics::counted::Counted;
-use crate::statistics::rules::counted::Contact;
+use crate::state::{Deadline, State, TenantKey};
+use crate::statistics::counted::CountedFact;
+use crate::statistics::rules::counted::QueueContact;
 use crate::tables;
 use crate::time::TimeMs;
 
@@ -47,10 +47,10 @@ pub(crate) struct Batch {
     /// Nothing is stored, so explanations need not name agents.
     pub(crate) is_dry_run: bool,
     /// Agents whose state shown may have changed with the command being applied.
-    pub(crate) noted: BTreeSet<Of<AgentId>>,
+    pub(crate) noted: BTreeSet<TenantKey<AgentId>>,
     pub(crate) deadlines: Vec<(TimeMs, Deadline, bool)>,
     /// Sealed secrets to keep, or to delete.
-    pub(crate) secrets: Vec<(Of<Extension>, Option<Vec<u8>>)>,
+    pub(crate) secrets: Vec<(TenantKey<Extension>, Option<Vec<u8>>)>,
     pub(crate) cdrs: Vec<CdrRow>,
     /// The final rows of ended calls, for the machine's observer.
     pub(crate) closed_calls: Vec<CallRow>,
@@ -63,11 +63,11 @@ pub(crate) struct Batch {
     /// Records whose contact is on the customer's timeline.
     pub(crate) recorded: usize,
     /// Callers who have come to a queue, or were answered there.
-    pub(crate) contacts: Vec<Contact>,
+    pub(crate) contacts: Vec<QueueContact>,
     /// Everything written so far by commands that write rows at once.
     pub(crate) written: blake3::Hasher,
-    pub(crate) explanations: Vec<Explanation>,
-    pub(crate) conversations: conversation::index::Pending,
+    pub(crate) explanations: Vec<RoutingExplanation>,
+    pub(crate) conversations: conversation::index::PendingConversationWork,
     /// An outbound fax may be due.
     pub(crate) fax_due: bool,
     /// Outbound fax calls that have ended, with the reason if they were not answered.
@@ -89,33 +89,33 @@ pub(crate) struct Batch {
     /// The command goes on with what an earlier one has begun, which is in the audit trail already.
     pub(crate) is_continued: bool,
     /// Written about calls whose records are there, or will be at the end of the command.
-    pub(crate) written_later: Vec<(CallId, Written)>,
+    pub(crate) written_later: Vec<(CallId, SummaryEntry)>,
     /// Wrap-ups that are over, of calls whose records are there, or will be at the end of the command.
-    pub(crate) wrapped: Vec<(CallId, Counted)>,
+    pub(crate) wrapped: Vec<(CallId, CountedFact)>,
     /// Calls whose customers stay in a company's own system.
-    pub(crate) own_crm: Noted,
+    pub(crate) own_crm: PendingCrmCalls,
     /// Contacts to sample, and reviews to open.
     pub(crate) reviews: quality::review::ReviewIntake,
     /// Customers whom flows have named for calls.
     pub(crate) identified: Vec<(CallId, CustomerId)>,
     /// Cases that the command being applied has to look at.
-    pub(crate) cases: CasesNoted,
+    pub(crate) cases: PendingCaseWork,
     /// Customers to whom something has happened, and how the numbers of their standings have changed.
-    pub(crate) touched: Touched,
+    pub(crate) touched: DirtyCustomers,
     /// Waiting calls of which a deadline has passed: those of silent strangers are looked at.
     pub(crate) silent: Vec<CallId>,
     /// Customers who were merged, and of whom something still has to go over.
-    pub(crate) merges: BTreeSet<Of<CustomerId>>,
+    pub(crate) merges: BTreeSet<TenantKey<CustomerId>>,
     /// The changes of the import batch being applied, if it is journalled.
     pub(crate) imported: Option<Vec<crate::crm::journal::ImportedChange>>,
     /// Undos whose next batch is due.
-    pub(crate) undos: Vec<Of<crate::ids::ImportRunId>>,
+    pub(crate) undos: Vec<TenantKey<crate::ids::ImportRunId>>,
     /// Calls for which tasks are wanted, or in which customers want no more calls.
-    pub(crate) tasks: crate::outbound::rules::call_list::Noted,
+    pub(crate) tasks: crate::outbound::rules::call_list::PendingTaskCalls,
     /// Rows of this entry have spoken of somebody who is erased: what they said is to leave the disks.
     pub(crate) erases: bool,
     /// The person of whom the command being applied has erased the last row.
-    pub(crate) forgotten: Option<Person>,
+    pub(crate) forgotten: Option<DataSubject>,
     /// What the command being applied has erased.
     pub(crate) erased: BTreeMap<Table, crate::crm::erasure::RowCounts>,
 }
@@ -128,7 +128,7 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
 
 /// Key of a tenant's secret for an extension, in [`Table::Secret`].
 pub fn secret_key(tenant: &TenantId, extension: &Extension) -> Vec<u8> {
-    of_tenant(tenant, extension.as_str())
+    tenant_key(tenant, extension.as_str())
 }
 
 /// The name under which the password of a trunk's account is kept among the secrets of extensions.
@@ -137,22 +137,22 @@ pub fn account_secret(trunk: &TrunkName) -> Extension {
     Extension::from(format!("trunk {trunk}"))
 }
 
-/// The beginning of the names that [`earlier_secret`] makes.
+/// The beginning of the names that [`versioned_secret`] makes.
 pub const EARLIER_SECRETS: &str = "earlier ";
 
 /// The same for a secret of this name that was in force up to this version of the site, and was then replaced or
 /// dropped. It waits there for a return to that version.
-pub fn earlier_secret(name: &Extension, version: u64) -> Extension {
-    Extension::from(format!("{}{version:020}", earlier_secrets(name)))
+pub fn versioned_secret(name: &Extension, version: u64) -> Extension {
+    Extension::from(format!("{}{version:020}", versioned_secret_prefix(name)))
 }
 
 /// The beginning of all these names for secrets of one name.
-pub fn earlier_secrets(name: &Extension) -> Extension {
+pub fn versioned_secret_prefix(name: &Extension) -> Extension {
     Extension::from(format!("{EARLIER_SECRETS}{name}\n"))
 }
 
-/// The name and version from which [`earlier_secret`] has made this name; `None` for another one.
-pub fn of_earlier_secret(name: &str) -> Option<(Extension, u64)> {
+/// The name and version from which [`versioned_secret`] has made this name; `None` for another one.
+pub fn parse_versioned_secret(name: &str) -> Option<(Extension, u64)> {
     let (name, version) = name.strip_prefix(EARLIER_SECRETS)?.rsplit_once('\n')?;
     Some((Extension::from(name), version.parse().ok()?))
 }
@@ -163,7 +163,7 @@ pub fn phone_secret(phone: Mac) -> Extension {
 }
 
 /// The same for the secret of a place where flows look something up.
-pub fn look_up_secret(look_up: &LookUpName) -> Extension {
+pub fn lookup_secret(look_up: &LookUpName) -> Extension {
     Extension::from(format!("look-up {look_up}"))
 }
 
@@ -173,24 +173,24 @@ pub fn webhook_secret(webhook: &WebhookName) -> Extension {
 }
 
 /// The same for the key with which marks of erased people are made.
-pub fn marks_secret() -> Extension {
+pub fn tombstone_secret() -> Extension {
     Extension::from("marks of erased people")
 }
 
 /// Key of something of a tenant, by its name.
-pub(crate) fn of_tenant(tenant: &TenantId, name: &str) -> Vec<u8> {
+pub(crate) fn tenant_key(tenant: &TenantId, name: &str) -> Vec<u8> {
     [tenant.as_str().as_bytes(), &[0], name.as_bytes()].concat()
 }
 
 /// Key of a tenant's site version, in [`Table::Site`].
 pub fn site_key(tenant: &TenantId, version: u64) -> Vec<u8> {
-    let mut key = of_tenant(tenant, "");
+    let mut key = tenant_key(tenant, "");
     key.extend_from_slice(&version.to_be_bytes());
     key
 }
 
 /// The text as far as the audit trail keeps it.
-pub(crate) fn cut(mut text: String) -> String {
+pub(crate) fn truncate_for_audit(mut text: String) -> String {
     let end = text.floor_char_boundary(limits::AUDIT_TEXT_BYTES);
     text.truncate(end);
     text

@@ -47,7 +47,7 @@ pub trait RowKey: Clone + Ord + 'static {
 }
 
 /// A part of the state that is stored.
-pub(crate) trait Stored {
+pub(crate) trait StoredTable {
     /// Reads all of it.
     fn load(&mut self, rows: &dyn RowsRead);
 
@@ -140,12 +140,12 @@ impl<R: StateRow> RowTable<R> {
     }
 
     /// Lets the rules look at a row that has not changed itself.
-    pub(crate) fn look_again(&mut self, key: &R::Key) {
+    pub(crate) fn mark_pending(&mut self, key: &R::Key) {
         note(&mut self.fresh, key);
     }
 
     /// The rows that the rules have to look at: those that have changed since the last time.
-    pub(crate) fn take_fresh(&mut self) -> BTreeSet<R::Key> {
+    pub(crate) fn take_pending(&mut self) -> BTreeSet<R::Key> {
         std::mem::take(&mut self.fresh)
     }
 
@@ -161,7 +161,7 @@ fn note<K: Clone + Ord>(changed: &mut BTreeSet<K>, key: &K) {
     }
 }
 
-impl<R: StateRow> Stored for RowTable<R> {
+impl<R: StateRow> StoredTable for RowTable<R> {
     fn load(&mut self, rows: &dyn RowsRead) {
         let stored = scan_all(rows, R::TABLE, Vec::new(), None)
             .filter_map(|(_, value)| decode_row::<R>(&value));

@@ -8,7 +8,7 @@ use crate::ids::AgentId;
 use crate::pbx::dial_plan::FeatureCode;
 use crate::site::Script;
 use crate::state::State;
-use crate::statistics::counted::Counted;
+use crate::statistics::counted::CountedFact;
 use crate::statistics::tally::{Fact, Subject};
 
 impl CallRow {
@@ -24,7 +24,7 @@ impl CallRow {
 
 impl State {
     /// Completes a new CDR, and counts it as an outbound or IVR call.
-    pub(crate) fn attribute(&mut self, call: &CallRow, cdr: &mut CdrRow) {
+    pub(crate) fn attribute_call(&mut self, call: &CallRow, cdr: &mut CdrRow) {
         cdr.has_outcome_per_agent = true;
         cdr.is_withheld = call.from.hidden;
         if cdr.agent.is_none() && cdr.queue.is_none() {
@@ -51,19 +51,22 @@ impl State {
             (cdr.unowned_queues, cdr.former_queues) = (Some(unowned), former);
         }
         let at = self.meta.now;
-        let counted = |agent, fact| Counted {
+        let counted = |agent, fact| CountedFact {
             at,
             queue: None,
             agent,
             fact,
         };
         let is_outbound = call.task.is_some() || call.case.is_some() || call.was_dialled_out();
-        let is_outbound = is_outbound && !cdr.was_untaken();
+        let is_outbound = is_outbound && !cdr.is_unanswered_originate();
         if is_outbound && (call.placed_by.is_some() || call.is_unattended()) {
             let fact = Fact::Outbound {
                 connected: cdr.first_answered_at().is_some()
                     || (call.is_unattended() && cdr.disposition == Disposition::Answered),
-                talk_ms: cdr.talks().next().map_or(cdr.talk_ms, |talk| talk.talk_ms),
+                talk_ms: cdr
+                    .transferred_talks()
+                    .next()
+                    .map_or(cdr.talk_ms, |talk| talk.talk_ms),
             };
             if let Some(agent) = &call.placed_by {
                 self.count_agent(&(call.tenant.clone(), agent.clone()), fact);
@@ -92,7 +95,7 @@ impl State {
     fn direct_agent(&self, call: &CallRow) -> Option<AgentId> {
         let site = self.site(&call.tenant)?;
         if call.task.is_none()
-            && FeatureCode::of(site, self.without_agent_number(&call.to)).is_some()
+            && FeatureCode::for_site(site, self.without_agent_number(&call.to)).is_some()
         {
             return None;
         }

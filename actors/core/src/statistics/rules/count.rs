@@ -15,26 +15,26 @@ use crate::operations::event::Value;
 use crate::pbx::transfer::Talk;
 use crate::ports::{RowsRead, Table};
 use crate::state::engine::store::Writer;
-use crate::state::engine::table::Stored;
-use crate::state::{Of, State};
-use crate::statistics::counted::{Counted, CountedOutcome, OutcomeTally};
+use crate::state::engine::table::StoredTable;
+use crate::state::{State, TenantKey};
+use crate::statistics::counted::{CountedFact, CountedOutcome, OutcomeCounters};
 use crate::statistics::shares::QueueOwners;
-use crate::statistics::tally::{Fact, FigureRow, Subject, Tally, interval_key, quarter_of};
+use crate::statistics::tally::{Fact, StatsCounters, StatsRow, Subject, interval_key, quarter_of};
 use crate::time::TimeMs;
 
 /// A subject, and the beginning of a quarter of an hour.
-type Quarter = (Of<Subject>, TimeMs);
+type Quarter = (TenantKey<Subject>, TimeMs);
 
 /// Counts of the entry being applied, by subject and quarter of an hour. They are added to the rows
 /// of these quarters, which are not held in memory.
 #[derive(Debug, Default)]
 pub(crate) struct Intervals {
-    pub(crate) tallies: BTreeMap<Quarter, Tally>,
+    pub(crate) tallies: BTreeMap<Quarter, StatsCounters>,
     /// How many more calls have an outcome, or fewer.
     outcomes: BTreeMap<Quarter, BTreeMap<String, i64>>,
 }
 
-impl Stored for Intervals {
+impl StoredTable for Intervals {
     fn load(&mut self, _rows: &dyn RowsRead) {}
 
     fn forget_changes(&mut self) {
@@ -44,16 +44,16 @@ impl Stored for Intervals {
     fn write_changes(&mut self, writer: &mut Writer<'_>) {
         for ((subject, quarter), counted) in std::mem::take(&mut self.tallies) {
             let key = interval_key(&subject.0, &subject.1, quarter);
-            let mut tally: Tally = writer.read(Table::Interval, &key).unwrap_or_default();
+            let mut tally: StatsCounters = writer.read(Table::Interval, &key).unwrap_or_default();
             tally.add(&counted);
             writer.put(Table::Interval, &key, &tally);
         }
         for ((subject, quarter), changes) in std::mem::take(&mut self.outcomes) {
             let table = Table::IntervalOutcome;
             let key = interval_key(&subject.0, &subject.1, quarter);
-            let mut tally: OutcomeTally = writer.read(table, &key).unwrap_or_default();
+            let mut tally: OutcomeCounters = writer.read(table, &key).unwrap_or_default();
             for (name, change) in changes {
-                tally.change(&name, change);
+                tally.adjust(&name, change);
             }
             if tally.calls.is_empty() {
                 writer.delete(table, &key);
@@ -66,11 +66,11 @@ impl Stored for Intervals {
 
 impl State {
     /// Counts a fact of `subject` that happened at `at`.
-    pub(crate) fn count(&mut self, subject: Of<Subject>, at: TimeMs, fact: Fact) {
+    pub(crate) fn count(&mut self, subject: TenantKey<Subject>, at: TimeMs, fact: Fact) {
         if let Some(share) = self.stored_share(&subject, QueueOwners::current_share) {
             self.count(share, at, fact);
         }
-        self.figure_row(&subject).tally.note(fact);
+        self.figure_row(&subject).tally.record(fact);
         self.count_in_interval(subject, at, fact);
     }
 
@@ -86,21 +86,30 @@ impl State {
     /// The second subject in which a queue's facts count, unless `select` picks the first owner's share.
     fn stored_share(
         &self,
-        (tenant, subject): &Of<Subject>,
+        (tenant, subject): &TenantKey<Subject>,
         select: impl FnOnce(&QueueOwners) -> usize,
-    ) -> Option<Of<Subject>> {
+    ) -> Option<TenantKey<Subject>> {
         let share = select(self.owners_of_queue(tenant, subject.counted_queue()?)?);
         (share > 0).then(|| (tenant.clone(), subject.share_subject(share)))
     }
 
     /// Leaves the live tally alone, whose growth the wallboard and metrics take for current traffic.
-    pub(crate) fn count_in_interval(&mut self, subject: Of<Subject>, at: TimeMs, fact: Fact) {
+    pub(crate) fn count_in_interval(
+        &mut self,
+        subject: TenantKey<Subject>,
+        at: TimeMs,
+        fact: Fact,
+    ) {
         let quarter = self.intervals.tallies.entry((subject, quarter_of(at)));
-        quarter.or_default().note(fact);
+        quarter.or_default().record(fact);
     }
 
     /// Applies a change to the live tally and to that of the current quarter.
-    pub(crate) fn count_with(&mut self, subject: Of<Subject>, change: impl Fn(&mut Tally)) {
+    pub(crate) fn count_with(
+        &mut self,
+        subject: TenantKey<Subject>,
+        change: impl Fn(&mut StatsCounters),
+    ) {
         let share = self.stored_share(&subject, QueueOwners::current_share);
         for subject in share.into_iter().chain([subject]) {
             change(&mut self.figure_row(&subject).tally);
@@ -114,7 +123,7 @@ impl State {
     }
 
     /// Counts an outcome in the current quarter.
-    pub(crate) fn count_outcome_now(&mut self, subject: Of<Subject>, name: &str) {
+    pub(crate) fn count_outcome_now(&mut self, subject: TenantKey<Subject>, name: &str) {
         if let Some(share) = self.stored_share(&subject, QueueOwners::current_share) {
             self.count_outcome_now(share, name);
         }
@@ -127,25 +136,25 @@ impl State {
     }
 
     /// The live figures of a subject, to be changed.
-    fn figure_row(&mut self, subject: &Of<Subject>) -> &mut FigureRow {
-        let new = || FigureRow::new(subject.0.clone(), subject.1.clone());
+    fn figure_row(&mut self, subject: &TenantKey<Subject>) -> &mut StatsRow {
+        let new = || StatsRow::new(subject.0.clone(), subject.1.clone());
         self.figures.get_or_insert_with(subject, new)
     }
 
     /// How fast a queue moves, to be changed.
-    fn estimator_row(&mut self, queue: &Of<Subject>) -> &mut WaitEstimator {
+    fn estimator_row(&mut self, queue: &TenantKey<Subject>) -> &mut WaitEstimator {
         self.figure_row(queue).pace.get_or_insert_default()
     }
 
     /// Counts a fact of a queue that happens now.
     pub(crate) fn count_queue(&mut self, tenant: &TenantId, queue: &QueueName, fact: Fact) {
         let subject = (tenant.clone(), Subject::Queue(queue.clone()));
-        self.estimator_row(&subject).note(fact);
+        self.estimator_row(&subject).record(fact);
         self.count(subject, self.meta.now, fact);
     }
 
     /// Counts a fact of an agent that happens now.
-    pub(crate) fn count_agent(&mut self, agent: &Of<AgentId>, fact: Fact) {
+    pub(crate) fn count_agent(&mut self, agent: &TenantKey<AgentId>, fact: Fact) {
         let subject = (agent.0.clone(), Subject::Agent(agent.1.clone()));
         self.count(subject, self.meta.now, fact);
     }
@@ -181,7 +190,7 @@ impl State {
     /// the agent who answered, if one did.
     pub(crate) fn count_departure(
         &mut self,
-        key: &Of<QueueName>,
+        key: &TenantKey<QueueName>,
         wait_ms: u64,
         how: Disposition,
     ) -> Fact {
@@ -206,7 +215,7 @@ impl State {
         };
         if matches!(fact, Fact::Abandoned { .. } | Fact::Overflowed) {
             let subject = (key.0.clone(), Subject::Queue(key.1.clone()));
-            self.estimator_row(&subject).give_up(wait_ms);
+            self.estimator_row(&subject).record_abandon(wait_ms);
         }
         self.count_queue(&key.0, &key.1, fact);
         fact
@@ -215,7 +224,7 @@ impl State {
     /// Counts the talk of a call of a queue that is over, or that of an agent who took its caller over from a
     /// colleague. Returns the fact, to be noted on the call.
     #[must_use]
-    pub(crate) fn count_talk(&mut self, call: &CallRow, talk_ms: u64) -> Option<Counted> {
+    pub(crate) fn count_talk(&mut self, call: &CallRow, talk_ms: u64) -> Option<CountedFact> {
         let queue = call.visit.as_ref().map(|visit| visit.queue.clone());
         if call.answered_at.is_none() || queue.is_none() && call.agent.is_none() {
             return None;
@@ -231,7 +240,7 @@ impl State {
         if let Some(agent) = &call.agent {
             self.count_agent(&(call.tenant.clone(), agent.clone()), fact);
         }
-        Some(Counted {
+        Some(CountedFact {
             at: self.meta.now,
             queue,
             agent: call.agent.clone(),
@@ -249,12 +258,12 @@ impl State {
         if let Some(queue) = &talk.queue {
             self.count_queue(tenant, queue, Fact::Transferred);
         }
-        self.note_counted(id, talk.queue.as_ref(), Some(agent), Fact::Transferred);
+        self.attach_fact(id, talk.queue.as_ref(), Some(agent), Fact::Transferred);
     }
 
     /// Counts an agent's time up to now, as spent in the state shown so far. To be called
     /// before that state, or the queue served, changes.
-    pub(crate) fn count_time(&mut self, key: &Of<AgentId>) {
+    pub(crate) fn count_agent_time(&mut self, key: &TenantKey<AgentId>) {
         let now = self.meta.now;
         if let Some(agent) = self.agents.get_mut(key) {
             let from = std::mem::replace(&mut agent.counted_to, now);
@@ -266,7 +275,7 @@ impl State {
     ///
     /// While nothing happens the log has no entries either, so only a deadline that no tick has followed shows a
     /// standstill. One comes at least every [`limits::EVENTS_PRUNE_EVERY_MS`]: no more than that is counted too much.
-    pub(crate) fn leave_standstill_out(&mut self, before: TimeMs) {
+    pub(crate) fn exclude_downtime(&mut self, before: TimeMs) {
         let now = self.meta.now;
         let stopped = self.deadlines.first().map(|(due, _)| before.max(*due));
         let Some(stopped) = stopped.filter(|at| now.since(*at) > limits::STANDSTILL_MS) else {
@@ -274,18 +283,18 @@ impl State {
         };
         let agents = self.agents.iter();
         let wrapping = agents.filter(|(_, agent)| agent.shown == AgentState::WrapUp);
-        let wrapping: Vec<Of<AgentId>> = wrapping.map(|(key, _)| key.clone()).collect();
+        let wrapping: Vec<TenantKey<AgentId>> = wrapping.map(|(key, _)| key.clone()).collect();
         for key in wrapping {
             if let Some(agent) = self.agents.get_mut_quietly(&key) {
                 let from = agent.counted_to;
-                agent.leave_out(stopped, now);
+                agent.exclude_interval(stopped, now);
                 self.count_span(&key, from, stopped);
             }
         }
     }
 
     /// Counts the time from `from` to `to` as spent in the state that an agent is shown in.
-    fn count_span(&mut self, key: &Of<AgentId>, from: TimeMs, to: TimeMs) {
+    fn count_span(&mut self, key: &TenantKey<AgentId>, from: TimeMs, to: TimeMs) {
         let Some(agent) = self.agents.get(key) else {
             return;
         };
@@ -316,16 +325,20 @@ impl State {
         for (at, ms) in spans(from, to) {
             self.count(subject.clone(), at, staffed(shown, productive, ms));
             if let Some(reason) = &pause {
-                self.figure_row(&subject).tally.note_pause(reason, ms);
+                self.figure_row(&subject).tally.record_pause(reason, ms);
                 let quarter = self.intervals.tallies.entry((subject.clone(), at));
-                quarter.or_default().note_pause(reason, ms);
+                quarter.or_default().record_pause(reason, ms);
             }
         }
     }
 
     /// The name under which a pause is counted. Without a list in the site, reasons are free text, so
     /// their number is limited.
-    pub(crate) fn pause_category(&self, agent: &Of<AgentId>, reason: &str) -> Option<String> {
+    pub(crate) fn pause_category(
+        &self,
+        agent: &TenantKey<AgentId>,
+        reason: &str,
+    ) -> Option<String> {
         let site = self.site(&agent.0).filter(|_| self.has_level(2))?;
         let row = self
             .figures
@@ -344,7 +357,7 @@ impl State {
     }
 
     /// Counts a fact for the client of a call, unless a queue has counted it.
-    pub(crate) fn count_for_client(&mut self, cdr: &CdrRow, counted: &Counted) {
+    pub(crate) fn count_for_client(&mut self, cdr: &CdrRow, counted: &CountedFact) {
         let is_outside_queues = matches!(
             counted.fact,
             Fact::Outbound { .. } | Fact::OutboundWrapped(_) | Fact::Ivr { .. }
@@ -360,20 +373,20 @@ impl State {
 
     /// Queues where callers who entered differ from those who left and those who wait, in words.
     /// Cheap: looks at counts only.
-    pub fn check_figures(&self) -> Vec<String> {
+    pub fn check_stats(&self) -> Vec<String> {
         let queues = self.figures.iter().filter_map(|((tenant, subject), row)| {
             let Subject::Queue(queue) = subject else {
                 return None;
             };
             let waiting = self.waiting_count(&(tenant.clone(), queue.clone()));
-            (row.tally.entered != row.tally.left() + waiting)
+            (row.tally.entered != row.tally.departures() + waiting)
                 .then(|| format!("queue {queue}: callers entered and left differ"))
         });
         queues.collect()
     }
 
     /// An agent answered: counts by how much the estimated wait was wrong.
-    pub(crate) fn count_expected(&mut self, id: CallId) {
+    pub(crate) fn count_wait_estimate_error(&mut self, id: CallId) {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
@@ -389,7 +402,7 @@ impl State {
     }
 
     /// Notes a fact on its call, counted for this queue and this agent.
-    pub(crate) fn note_counted(
+    pub(crate) fn attach_fact(
         &mut self,
         id: CallId,
         queue: Option<&QueueName>,
@@ -401,7 +414,7 @@ impl State {
             return;
         };
         if call.counted.len() < limits::COUNTED_PER_CALL {
-            call.counted.push(Counted {
+            call.counted.push(CountedFact {
                 at,
                 queue: queue.cloned(),
                 agent: agent.cloned(),
@@ -412,7 +425,7 @@ impl State {
 
     /// Notes time that an agent has spent in wrap-up on the call that is wrapped up. Does nothing for other
     /// facts.
-    fn note_wrap_up(&mut self, key: &Of<AgentId>, queue: Option<&QueueName>, fact: Fact) {
+    fn note_wrap_up(&mut self, key: &TenantKey<AgentId>, queue: Option<&QueueName>, fact: Fact) {
         let agent = self.agents.get(key);
         let last = agent.and_then(|agent| agent.workplace.last.as_ref());
         let last = last.filter(|_| matches!(fact, Fact::Wrapped(_) | Fact::OutboundWrapped(_)));
@@ -422,9 +435,9 @@ impl State {
         // The caller may have been passed on, and talk with somebody else.
         let is_live = self.calls.get(&call).is_some_and(|row| !row.recorded);
         if is_live {
-            return self.note_counted(call, queue, Some(&key.1), fact);
+            return self.attach_fact(call, queue, Some(&key.1), fact);
         }
-        let wrapped = Counted {
+        let wrapped = CountedFact {
             at: self.meta.now,
             queue: queue.cloned(),
             agent: Some(key.1.clone()),
@@ -436,7 +449,7 @@ impl State {
     /// Counts what the caller of a call that is over has said about the talk. Returns the fact, to be
     /// noted on the call.
     #[must_use]
-    pub(crate) fn count_survey(&mut self, call: &CallRow) -> Option<Counted> {
+    pub(crate) fn count_survey(&mut self, call: &CallRow) -> Option<CountedFact> {
         let survey = call.survey.as_ref()?;
         let (score, satisfied) = survey.score().zip(survey.is_satisfied())?;
         let fact = Fact::Surveyed { satisfied };
@@ -448,7 +461,7 @@ impl State {
             ("score", u64::from(score).into()),
         ];
         self.event("call.surveyed", call.id, fields);
-        Some(Counted {
+        Some(CountedFact {
             at: self.meta.now,
             queue: Some(survey.queue.clone()),
             agent: Some(survey.agent.clone()),
@@ -468,17 +481,17 @@ fn staffed(shown: AgentState, productive: bool, ms: u64) -> Fact {
 }
 
 /// An agent's time that is not counted yet: from the last count until `now`, by quarters.
-pub fn uncounted(agent: &AgentRow, now: TimeMs) -> Vec<(TimeMs, Tally)> {
+pub fn uncounted_time(agent: &AgentRow, now: TimeMs) -> Vec<(TimeMs, StatsCounters)> {
     if agent.shown == AgentState::SignedOut {
         return Vec::new();
     }
     let spans = spans(agent.counted_to, now).into_iter();
     spans
         .map(|(at, ms)| {
-            let mut tally = Tally::default();
-            tally.note(staffed(agent.shown, agent.productive, ms));
+            let mut tally = StatsCounters::default();
+            tally.record(staffed(agent.shown, agent.productive, ms));
             if let Some(reason) = &agent.counted_pause {
-                tally.note_pause(reason, ms);
+                tally.record_pause(reason, ms);
             }
             (at, tally)
         })

@@ -3,10 +3,10 @@
 //!
 //! Invariant: every answer is counted as one that did not help at most once.
 
-use crate::acd::last_contact::{ContactRow, contact_key};
-use crate::acd::rules::queue_order::Delay;
-use crate::acd::saved_position::known_by;
-use crate::acd::wait_reason::Hindrance;
+use crate::acd::last_contact::{LastContactRow, contact_key};
+use crate::acd::rules::queue_order::LiveWaitReason;
+use crate::acd::saved_position::redial_number;
+use crate::acd::wait_reason::WaitReason;
 use crate::call::CallRow;
 use crate::ids::{AgentId, CallId, QueueName};
 use crate::limits;
@@ -16,7 +16,7 @@ use crate::statistics::tally::Fact;
 
 /// A caller who has come to a queue, or was answered there.
 #[derive(Clone, Debug)]
-pub(crate) struct Contact {
+pub(crate) struct QueueContact {
     /// The call.
     pub(crate) call: CallId,
     /// The queue.
@@ -27,7 +27,7 @@ pub(crate) struct Contact {
 
 impl State {
     /// Looks at the callers who have come to queues with the last command, or were answered there.
-    pub(crate) fn note_contacts(&mut self, rows: &mut dyn Rows) {
+    pub(crate) fn track_repeat_callers(&mut self, rows: &mut dyn Rows) {
         for call in std::mem::take(&mut self.batch.own_crm.released) {
             self.note_hindrance(call);
         }
@@ -56,21 +56,26 @@ impl State {
         }
     }
 
-    fn hindrance_of(&self, id: CallId) -> Option<Hindrance> {
+    fn hindrance_of(&self, id: CallId) -> Option<WaitReason> {
         // A call that is held back for a moment is looked at when that is over.
-        let call = self.calls.get(&id).filter(|call| !call.awaits_card())?;
-        Some(match self.delay_of(call)? {
-            Delay::Rings(_) | Delay::Unheard => return None,
-            Delay::Kept(agent, _) => Hindrance::Kept(agent.clone()),
-            Delay::Skills => {
+        let call = self
+            .calls
+            .get(&id)
+            .filter(|call| !call.awaits_screen_pop())?;
+        Some(match self.live_wait_reason(call)? {
+            LiveWaitReason::Rings(_) | LiveWaitReason::Unheard => return None,
+            LiveWaitReason::Kept(agent, _) => WaitReason::Kept(agent.clone()),
+            LiveWaitReason::Skills => {
                 let visit = call.visit.as_ref()?;
                 let queue = (call.tenant.clone(), visit.queue.clone());
                 let rule = self.queue_spec(&queue)?.skills_at(visit.step);
                 let names = &rule.names() | &call.data.skill.names();
-                Hindrance::Skills(names.into_iter().cloned().collect())
+                WaitReason::Skills(names.into_iter().cloned().collect())
             }
-            Delay::NobodyAtWork => Hindrance::NobodyAtWork,
-            Delay::NobodyFree | Delay::Missed | Delay::Turn => Hindrance::AllBusy,
+            LiveWaitReason::NobodyAtWork => WaitReason::NobodyAtWork,
+            LiveWaitReason::NobodyFree | LiveWaitReason::Missed | LiveWaitReason::Turn => {
+                WaitReason::AllBusy
+            }
         })
     }
 
@@ -78,13 +83,13 @@ impl State {
     fn lasting_name(&self, call: &CallRow) -> Option<String> {
         let customer = call.customer.as_ref();
         let customer = customer.map(|customer| format!("customer {customer}"));
-        customer.or_else(|| known_by(&self.served(call)))
+        customer.or_else(|| redial_number(&self.served_party(call)))
     }
 
     fn note_served(
         &mut self,
         rows: &mut dyn Rows,
-        contact: &Contact,
+        contact: &QueueContact,
         caller: &str,
         agent: &AgentId,
     ) {
@@ -93,7 +98,7 @@ impl State {
             return;
         };
         let key = contact_key(now, &call.tenant, &contact.queue, caller);
-        let row = ContactRow {
+        let row = LastContactRow {
             at: now,
             agent: agent.clone(),
             call: contact.call,
@@ -103,7 +108,7 @@ impl State {
 
     /// A caller comes to a queue. If an agent has answered the same caller there lately, that answer has
     /// not helped.
-    fn note_return(&mut self, rows: &mut dyn Rows, contact: &Contact, caller: &str) {
+    fn note_return(&mut self, rows: &mut dyn Rows, contact: &QueueContact, caller: &str) {
         let now = self.meta.now;
         let Some(call) = self.calls.get(&contact.call) else {
             return;
@@ -112,8 +117,8 @@ impl State {
         for at in [now, now.before(limits::RESOLVED_MS)] {
             let key = contact_key(at, &tenant, queue, caller);
             let row = rows.get(Table::Contact, &key);
-            let row = row.and_then(|row| decode_row::<ContactRow>(&row));
-            let is_meant = |row: &ContactRow| {
+            let row = row.and_then(|row| decode_row::<LastContactRow>(&row));
+            let is_meant = |row: &LastContactRow| {
                 // A caller who was answered in this call is back from hold, or was passed on.
                 row.call != contact.call && now.since(row.at) <= limits::RESOLVED_MS
             };
@@ -129,7 +134,7 @@ impl State {
                 self.count_agent(&agent, Fact::CalledAgain);
             }
             let agent = Some(&agent.1).filter(|_| is_there);
-            self.note_counted(contact.call, Some(queue), agent, Fact::CalledAgain);
+            self.attach_fact(contact.call, Some(queue), agent, Fact::CalledAgain);
             return;
         }
     }

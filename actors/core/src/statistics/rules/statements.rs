@@ -4,24 +4,19 @@
 //! Invariant: the wrap-ups noted on calls and in their records add up to the wrap-up in the figures.
 
 use crate::call::CallRow;
-use crate::call::cdr::{CdrRow, record_of};
+use crate::call::cdr::{CdrRow, read_cdr};
 use crate::ids::ClientName;
 use crate::limits;
 use crate::pbx::dial_plan::Destination;
 use crate::ports::{Rows, Table};
 use crate::site::Site;
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
+use crate::state::command::{Rejection, Reply};
 use crate::statistics::statement::StatementRow;
 
 impl State {
     /// True if a caller comes to a number whose hours are closed. Emergency calls and codes do not count.
-    pub(crate) fn comes_after_hours(
-        &self,
-        site: &Site,
-        to: &str,
-        destination: &Destination,
-    ) -> bool {
+    pub(crate) fn is_after_hours(&self, site: &Site, to: &str, destination: &Destination) -> bool {
         let is_led = !matches!(
             destination,
             Destination::Emergency { .. } | Destination::Refused(_) | Destination::Code(..)
@@ -32,7 +27,7 @@ impl State {
     }
 
     /// The client company for which the caller, an extension, has called outside.
-    pub(crate) fn called_out_for(&self, call: &CallRow) -> Option<ClientName> {
+    pub(crate) fn outbound_client(&self, call: &CallRow) -> Option<ClientName> {
         let caller = call
             .from
             .extension
@@ -52,7 +47,7 @@ impl State {
                 self.count_for_client(&cdr, &wrapped);
                 continue;
             }
-            let record = record_of(rows, id);
+            let record = read_cdr(rows, id);
             let has_room = |cdr: &CdrRow| cdr.counted.len() < limits::COUNTED_PER_CALL;
             let Some(mut cdr) = record.filter(has_room) else {
                 continue;
@@ -66,9 +61,9 @@ impl State {
 
     /// Keeps a statement as its client company gets it. The first one of a month stays: a node that goes on
     /// after a death sends the same.
-    pub(crate) fn keep_statement(&mut self, rows: &mut dyn Rows, row: &StatementRow) -> Reply {
+    pub(crate) fn store_statement(&mut self, rows: &mut dyn Rows, row: &StatementRow) -> Reply {
         if self.site(&row.tenant).is_none() {
-            return Reply::Refused(Refusal::NotFound(format!("tenant {}", row.tenant)));
+            return Reply::Refused(Rejection::NotFound(format!("tenant {}", row.tenant)));
         }
         let key = row.key();
         if rows.get(Table::Statement, &key).is_none() {

@@ -1,7 +1,7 @@
 //! Splits calls between the versions of a canary, and rolls it back in the commit that completes a breach.
 
 use crate::call::cdr::CdrRow;
-use crate::call::rules::parties::known_number;
+use crate::call::rules::parties::lookup_number;
 use crate::call::{CallRow, Disposition};
 use crate::ids::CallId;
 use crate::ivr::flow::ScriptRun;
@@ -9,9 +9,9 @@ use crate::limits;
 use crate::operations::event::Value;
 use crate::security::access::AuditRow;
 use crate::site::{Script, Site};
-use crate::state::engine::store::cut;
-use crate::state::{Of, State};
-use crate::statistics::counted::Counted;
+use crate::state::engine::store::truncate_for_audit;
+use crate::state::{State, TenantKey};
+use crate::statistics::counted::CountedFact;
 use crate::targets::Goal;
 use crate::targets::canary::{
     CanaryChoice, CanaryMark, CanaryRollback, CanaryRow, CanarySpec, Cohort,
@@ -20,7 +20,7 @@ use crate::targets::metric::{Metric, Sample};
 
 impl State {
     /// Starts new and edited canaries. A rollback outlives edits, and its removal from the site for a while.
-    pub(crate) fn site_canaries(&mut self, before: Option<&Site>, site: &Site) {
+    pub(crate) fn reconcile_canaries(&mut self, before: Option<&Site>, site: &Site) {
         let is_gone = |row: &&CanaryRow| {
             row.tenant == site.tenant
                 && !site.canaries.contains_key(&row.name)
@@ -51,14 +51,14 @@ impl State {
         }
     }
 
-    pub(crate) fn start_canary(&mut self, (tenant, name): Of<String>, spec: &CanarySpec) {
+    pub(crate) fn start_canary(&mut self, (tenant, name): TenantKey<String>, spec: &CanarySpec) {
         let fields = [
             ("baseline", Value::from(spec.baseline.to_string())),
             ("candidate", spec.candidate.to_string().into()),
             ("percent", spec.percent.into()),
         ];
         self.event("canary.started", &name, fields);
-        let run = self.mint();
+        let run = self.mint_id();
         self.canaries.insert(CanaryRow {
             tenant,
             name,
@@ -82,7 +82,7 @@ impl State {
             let earlier = call.canaries.iter().find(|mark| mark.name == row.name);
             let is_candidate = match earlier {
                 Some(mark) => mark.is_candidate,
-                None => row.takes_next(spec, known_number(self.served(call)).as_deref()),
+                None => row.takes_next(spec, lookup_number(self.served_party(call)).as_deref()),
             };
             Some(CanaryChoice {
                 baseline: spec.baseline.clone(),
@@ -200,7 +200,7 @@ impl State {
         samples.fold(Sample::default(), Sample::plus)
     }
 
-    pub(crate) fn roll_back_canary(&mut self, key: &Of<String>, rollback: CanaryRollback) {
+    pub(crate) fn roll_back_canary(&mut self, key: &TenantKey<String>, rollback: CanaryRollback) {
         let fields = [
             ("target", Value::from(rollback.target.clone())),
             ("reason", rollback.reason.as_str().into()),
@@ -213,10 +213,10 @@ impl State {
                 by: "system".to_owned(),
                 token: None,
                 what: "canary rollback".to_owned(),
-                on: cut(format!("{}: {}", key.1, rollback.reason)),
+                on: truncate_for_audit(format!("{}: {}", key.1, rollback.reason)),
                 refused: None,
             };
-            let id = self.mint();
+            let id = self.mint_id();
             self.batch.audits.push((id, entry));
         }
         if let Some(row) = self.canaries.get_mut(key) {
@@ -246,7 +246,7 @@ fn measures_the_same(before: &Site, site: &Site, name: &str, spec: &CanarySpec) 
         })
 }
 
-fn sample_of_facts(goal: &Goal, site: &Site, facts: &[Counted]) -> Sample {
+fn sample_of_facts(goal: &Goal, site: &Site, facts: &[CountedFact]) -> Sample {
     facts
         .iter()
         .map(|one| goal.sample_of(site, one))

@@ -2,14 +2,14 @@
 
 use crate::operations::event::Value;
 use crate::site::Site;
-use crate::state::command::{Refusal, Reply};
-use crate::state::{Of, State};
+use crate::state::command::{Rejection, Reply};
+use crate::state::{State, TenantKey};
 use crate::targets::canary::CanaryRollback;
 use crate::targets::{TargetChange, TargetCheck, TargetRow, TargetSpec};
 
 impl State {
     /// Forgets the status of targets whose goal was changed or removed.
-    pub(crate) fn site_targets(&mut self, before: Option<&Site>, site: &Site) {
+    pub(crate) fn reconcile_targets(&mut self, before: Option<&Site>, site: &Site) {
         for (name, old) in before.iter().flat_map(|before| &before.targets) {
             if site
                 .targets
@@ -19,16 +19,16 @@ impl State {
                 self.targets.remove(&(site.tenant.clone(), name.clone()));
             }
         }
-        self.site_canaries(before, site);
+        self.reconcile_canaries(before, site);
     }
 
-    pub(crate) fn change_target(&mut self, key: Of<String>, change: TargetChange) -> Reply {
+    pub(crate) fn change_target(&mut self, key: TenantKey<String>, change: TargetChange) -> Reply {
         self.try_change_target(key, change)
-            .map_or(Reply::Refused(Refusal::Stale), |()| Reply::Done)
+            .map_or(Reply::Refused(Rejection::Stale), |()| Reply::Done)
     }
 
     /// `None` if the site has changed since the command was proposed.
-    fn try_change_target(&mut self, key: Of<String>, change: TargetChange) -> Option<()> {
+    fn try_change_target(&mut self, key: TenantKey<String>, change: TargetChange) -> Option<()> {
         let site = self.site(&key.0)?.clone();
         match change {
             TargetChange::Checked(goal, check) => {
@@ -61,7 +61,7 @@ impl State {
         Some(())
     }
 
-    fn record_check(&mut self, key: Of<String>, spec: &TargetSpec, check: TargetCheck) {
+    fn record_check(&mut self, key: TenantKey<String>, spec: &TargetSpec, check: TargetCheck) {
         let known = self.targets.get(&key);
         if known.is_some_and(|row| row.checked_to >= check.to) {
             return;

@@ -33,7 +33,7 @@ impl State {
         }
         self.batch
             .recordings
-            .extend(RecordingRow::of(call, Some(now)));
+            .extend(RecordingRow::for_call(call, Some(now)));
         self.batch.training.push(TrainingRow {
             call: call.id,
             training: training.clone(),

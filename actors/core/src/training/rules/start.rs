@@ -1,12 +1,12 @@
 //! Rings a trainee.
 
-use crate::acd::agent::Activity;
+use crate::acd::agent::AgentActivity;
 use crate::ids::AgentId;
 use crate::operations::event::Value;
 use crate::ports::Rows;
 use crate::site::RecordRule;
-use crate::state::command::{Dial, Refusal, Reply};
-use crate::state::{Of, State};
+use crate::state::command::{Dial, Rejection, Reply};
+use crate::state::{State, TenantKey};
 use crate::training::{TRAINING, Training};
 
 impl State {
@@ -14,21 +14,21 @@ impl State {
     pub(crate) fn start_training(
         &mut self,
         rows: &dyn Rows,
-        key: Of<AgentId>,
+        key: TenantKey<AgentId>,
         scenario: String,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         let row = self.agents.get(&key);
         let (tenant, agent) = key;
         let site = self
             .site(&tenant)
             .filter(|site| site.training.contains_key(&scenario));
         let site =
-            site.ok_or_else(|| Refusal::NotFound(format!("training scenario {scenario}")))?;
+            site.ok_or_else(|| Rejection::NotFound(format!("training scenario {scenario}")))?;
         let spec = site
             .agents
             .get(&agent)
-            .ok_or_else(|| Refusal::NotFound(format!("agent {agent}")))?;
-        let refusal = |why: &str| Refusal::Conflict(format!("agent {agent} {why}"));
+            .ok_or_else(|| Rejection::NotFound(format!("agent {agent}")))?;
+        let refusal = |why: &str| Rejection::Conflict(format!("agent {agent} {why}"));
         if spec.record == Some(RecordRule::Never) {
             return Err(refusal(
                 "has record = \"never\", and training calls are recorded",
@@ -50,7 +50,7 @@ impl State {
             ));
         }
         if self.occupied.contains_key(&station)
-            || row.is_some_and(|row| row.activity != Activity::Idle)
+            || row.is_some_and(|row| row.activity != AgentActivity::Idle)
         {
             return Err(refusal("is on a call or in wrap-up"));
         }
@@ -72,7 +72,8 @@ impl State {
             says: None,
             data: Default::default(),
         };
-        let (call, leg) = self.originate(rows, tenant, &wish, self.anchor(), Some(training))?;
+        let (call, leg) =
+            self.originate(rows, tenant, &wish, self.pick_anchor(), Some(training))?;
         self.event("training.started", call, fields);
         Ok(Reply::Call { call, leg })
     }

@@ -4,42 +4,42 @@
 
 use std::collections::BTreeSet;
 
-use crate::call::reconcile::{Audio, CallObserved, Phase};
+use crate::call::reconcile::{Audio, CallObserved, LegPhase};
 use crate::call::stage::{Stage, TrainingTurn};
-use crate::call::stages::Step;
+use crate::call::stages::StageHandler;
 use crate::call::stages::playback::ANSWERED;
 use crate::call::{CallRow, Cause, Disposition, LegRow};
 use crate::call_state::CallState;
 use crate::ids::{CallId, RecordingId};
-use crate::ivr::speech::Key;
+use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 use crate::operations::event::Value;
-use crate::recording::{RecordingRow, Tape};
+use crate::recording::{RecordedLegs, RecordingRow};
 use crate::state::{Deadline, State};
 
-impl Step for TrainingTurn {
+impl StageHandler for TrainingTurn {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Announcing
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, _observed: &CallObserved) -> Audio {
         match self.prompt {
-            _ if !call.is_callers(leg) || leg.held => Audio::Silence,
+            _ if !call.is_caller_leg(leg) || leg.held => Audio::Silence,
             Some(prompt) => Audio::MenuPrompt(prompt, 0),
             // An empty mix keeps RTP flowing during a long reply.
             None => Audio::Mix(BTreeSet::new()),
         }
     }
 
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         true
     }
 
-    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
         Some(ANSWERED)
     }
 
-    fn due(&self, state: &mut State, call: CallId) {
+    fn on_deadline(&self, state: &mut State, call: CallId) {
         let now = state.meta.now;
         if state
             .calls
@@ -52,13 +52,13 @@ impl Step for TrainingTurn {
         }
     }
 
-    fn played(&self, state: &mut State, call: CallId) {
+    fn on_playback_finished(&self, state: &mut State, call: CallId) {
         if self.prompt.is_some() {
             state.training_turn(call, self.played + 1, Turn::Trainee);
         }
     }
 
-    fn key(&self, state: &mut State, call: CallId, key: Key) {
+    fn on_dtmf(&self, state: &mut State, call: CallId, key: DtmfDigit) {
         if state
             .calls
             .get(&call)
@@ -76,18 +76,18 @@ enum Turn {
 }
 
 impl CallRow {
-    pub(crate) fn ends_training_reply(&self, key: Key) -> bool {
+    pub(crate) fn ends_training_reply(&self, key: DtmfDigit) -> bool {
         key.as_char() == '#'
             && matches!(&self.stage, Stage::Training(turn) if turn.prompt.is_none())
     }
 
     /// The script is recorded on the customer's channel, and the trainee on the other.
-    pub(crate) fn training_tape(&self, observed: &CallObserved) -> Option<Tape> {
+    pub(crate) fn training_recorded_legs(&self, observed: &CallObserved) -> Option<RecordedLegs> {
         let Stage::Training(turn) = &self.stage else {
             return None;
         };
         let trainee = self.caller().filter(|leg| leg.is_live() && !leg.held)?;
-        (observed.legs.get(&trainee.id)?.phase == Phase::Up).then_some(Tape {
+        (observed.legs.get(&trainee.id)?.phase == LegPhase::Up).then_some(RecordedLegs {
             recording: self.recording.id?,
             epoch: self.epoch,
             began_at: self.recording.began_at,
@@ -102,12 +102,14 @@ impl CallRow {
 impl State {
     /// The trainee has answered.
     pub(crate) fn begin_training_script(&mut self, id: CallId) {
-        let (recording, now) = (RecordingId(self.mint()), self.meta.now);
+        let (recording, now) = (RecordingId(self.mint_id()), self.meta.now);
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
         (call.recording.id, call.recording.began_at) = (Some(recording), now);
-        self.batch.recordings.extend(RecordingRow::of(call, None));
+        self.batch
+            .recordings
+            .extend(RecordingRow::for_call(call, None));
         let fields = [
             (
                 "agent",
@@ -116,7 +118,7 @@ impl State {
             ("recording", recording.to_string().into()),
         ];
         self.event("training.answered", id, fields);
-        self.at(now.plus(limits::TRAINING_CALL_MS), Deadline::Call(id));
+        self.set_deadline(now.plus(limits::TRAINING_CALL_MS), Deadline::Call(id));
         self.training_turn(id, 0, Turn::Trainee);
     }
 
@@ -142,7 +144,7 @@ impl State {
             return self.clear_call(id, ANSWERED);
         };
         if turn == Turn::Trainee {
-            self.at(next.until, Deadline::Call(id));
+            self.set_deadline(next.until, Deadline::Call(id));
         }
         if let Some(call) = self.calls.get_mut(&id) {
             call.stage = Stage::Training(next);

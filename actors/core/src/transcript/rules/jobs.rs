@@ -6,8 +6,8 @@ use crate::ports::{Rows, Table};
 use crate::quality::{Contact, Origin, ReviewRequest};
 use crate::recording::RecordingRow;
 use crate::state::State;
-use crate::state::command::{Refusal, Reply};
-use crate::state::engine::store::{Writer, cut};
+use crate::state::command::{Rejection, Reply};
+use crate::state::engine::store::{Writer, truncate_for_audit};
 use crate::transcript::{TranscriptChange, TranscriptRow};
 
 /// Stores a transcript, and moves it to the queue of `endpoint`, or out of its queue.
@@ -82,11 +82,11 @@ impl State {
         rows: &mut dyn Rows,
         id: RecordingId,
         change: TranscriptChange,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         let recording = self
             .writer(rows)
             .read::<RecordingRow>(Table::Recording, &id.0.to_be_bytes());
-        let recording = recording.ok_or_else(|| Refusal::NotFound(format!("recording {id}")))?;
+        let recording = recording.ok_or_else(|| Rejection::NotFound(format!("recording {id}")))?;
         let mut row = TranscriptRow {
             recording: id,
             error: None,
@@ -94,11 +94,11 @@ impl State {
         };
         match change {
             TranscriptChange::Request if recording.ended_at.is_none() => {
-                return Err(Refusal::Conflict(format!("{id} is still in progress")));
+                return Err(Rejection::Conflict(format!("{id} is still in progress")));
             }
             TranscriptChange::Request => {
                 let missing = || {
-                    Refusal::Conflict(format!(
+                    Rejection::Conflict(format!(
                         "no [[transcription]] section of the site file covers {id}"
                     ))
                 };
@@ -108,7 +108,7 @@ impl State {
                 store(&mut self.writer(rows), &mut row, Some(endpoint));
                 return Ok(Reply::Done);
             }
-            _ if row.pending_at.is_none() => return Err(Refusal::Stale),
+            _ if row.pending_at.is_none() => return Err(Rejection::Stale),
             TranscriptChange::Done {
                 utterances,
                 keywords,
@@ -123,7 +123,7 @@ impl State {
                 }
                 row.utterances = utterances;
             }
-            TranscriptChange::Failed(reason) => row.error = Some(cut(reason)),
+            TranscriptChange::Failed(reason) => row.error = Some(truncate_for_audit(reason)),
         }
         store(&mut self.writer(rows), &mut row, None);
         if recording.training.is_none() {

@@ -9,21 +9,25 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
-use crate::call::{CallRow, Cause, Desired, Disposition, Forwarded, LegRole, LegRow, LegTarget};
+use crate::call::{
+    CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, LegRole, LegRow, LegTarget,
+};
 use crate::cluster::orphaned_leg::OrphanedLegRow;
 use crate::ids::{CallId, LegId, TrunkName};
 use crate::limits;
 use crate::number::E164;
 use crate::operations::event::Value;
-use crate::pbx::dial_plan::{back, beyond};
+use crate::pbx::dial_plan::{hairpin_trunk, outbound_route};
 use crate::security::spending::{Limit, Payer};
 use crate::site::{Site, uri_at};
-use crate::state::{Deadline, Of, State};
-use crate::trunk::{Reach, TrunkRow, in_order, is_refusal, may_go_elsewhere};
+use crate::state::{Deadline, State, TenantKey};
+use crate::trunk::{
+    TrunkReachability, TrunkRow, is_carrier_rejection, is_failover_status, weighted_order,
+};
 
 /// How long a destination of a trunk may send nothing at all, not even 100 Trying.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TrunkPatience {
+pub struct TrunkTimeout {
     /// Then the next destination is tried, if there is one, ms.
     pub next_ms: u64,
     /// Then the leg ends, ms; `None` if it goes on for as long as SIP repeats the INVITE.
@@ -31,7 +35,7 @@ pub struct TrunkPatience {
 }
 
 /// Why no further way out was taken.
-pub(crate) enum NoWay {
+pub(crate) enum DialOutError {
     /// Every trunk that could take the call is full or too busy.
     Full,
     /// Every destination has been tried, or there is none.
@@ -55,7 +59,7 @@ impl CallRow {
     /// The destinations of trunks that have not taken the call since it rings; `None` if it may try no
     /// further one.
     fn ways_tried(&self) -> Option<BTreeSet<(TrunkName, String)>> {
-        let since = self.rings_since();
+        let since = self.ringing_since();
         let is_attempt =
             |leg: &&LegRow| leg.started_at >= since && matches!(leg.role, LegRole::Trunk(..));
         let attempts = || self.legs.iter().filter(is_attempt);
@@ -74,12 +78,12 @@ impl CallRow {
 
 impl State {
     /// Channels of a trunk in use over the whole cluster.
-    pub fn channels_in_use(&self, trunk: &Of<TrunkName>) -> usize {
+    pub fn channels_in_use(&self, trunk: &TenantKey<TrunkName>) -> usize {
         self.channels.get(trunk).map_or(0, BTreeSet::len)
     }
 
     /// Channels of a trunk that only orphaned legs hold.
-    pub fn channels_releasing(&self, trunk: &Of<TrunkName>) -> usize {
+    pub fn channels_releasing(&self, trunk: &TenantKey<TrunkName>) -> usize {
         let held = self.channels.get(trunk).into_iter().flatten();
         held.filter(|leg| self.orphaned_legs.contains_key(leg))
             .count()
@@ -87,7 +91,7 @@ impl State {
 
     /// How long the far end of this leg over a trunk may send nothing at all. `None` for other
     /// legs.
-    pub fn trunk_patience(&self, call: &CallRow, leg: &LegRow) -> Option<TrunkPatience> {
+    pub fn trunk_timeout(&self, call: &CallRow, leg: &LegRow) -> Option<TrunkTimeout> {
         let LegRole::Trunk(name, _) = &leg.role else {
             return None;
         };
@@ -95,14 +99,15 @@ impl State {
         let trunk = (call.tenant.clone(), name.clone());
         let target = leg.target.as_ref();
         let destination = target.and_then(|target| self.destination_of(&trunk, &target.uri));
-        let reach = destination.map(|destination| self.destination_reach(&trunk, &destination));
-        let (next_ms, end_ms) = if reach == Some(Reach::Down) {
+        let reach =
+            destination.map(|destination| self.destination_reachability(&trunk, &destination));
+        let (next_ms, end_ms) = if reach == Some(TrunkReachability::Down) {
             let next_ms = spec.failover_ms.min(limits::TRUNK_DOWN_MS);
             (next_ms, limits::TRUNK_DOWN_MS)
         } else {
             (spec.failover_ms, limits::TRUNK_SILENT_MS)
         };
-        Some(TrunkPatience {
+        Some(TrunkTimeout {
             next_ms,
             // An emergency call is never given up for want of another way.
             end_ms: call.emergency.is_none().then_some(end_ms),
@@ -110,7 +115,7 @@ impl State {
     }
 
     /// The trunk whose channel this leg holds while it lives.
-    pub fn trunk_of(call: &CallRow, leg: &LegRow) -> Option<Of<TrunkName>> {
+    pub fn trunk_of(call: &CallRow, leg: &LegRow) -> Option<TenantKey<TrunkName>> {
         let name = match &leg.role {
             LegRole::Caller => call.from.trunk.clone()?,
             LegRole::Trunk(name, _) => name.clone(),
@@ -120,35 +125,35 @@ impl State {
     }
 
     /// Rows for the trunks of a site; counters of known ones stay.
-    pub(crate) fn site_trunks(&mut self, site: &Site) {
+    pub(crate) fn reconcile_trunks(&mut self, site: &Site) {
         for name in site.trunks.keys() {
             let key = (site.tenant.clone(), name.clone());
             if !self.trunks.contains_key(&key) {
                 self.trunks.insert(TrunkRow::new(key.0, key.1));
             }
         }
-        self.site_destinations(site);
+        self.reconcile_destinations(site);
     }
 
     /// True when the trunk has a channel free and may begin another call now.
-    pub(crate) fn has_channel(&self, site: &Site, trunk: &Of<TrunkName>) -> bool {
+    pub(crate) fn has_trunk_capacity(&self, site: &Site, trunk: &TenantKey<TrunkName>) -> bool {
         let Some(spec) = site.trunks.get(&trunk.1) else {
             return false;
         };
         let free = self.has_free_channel(trunk, spec.channels);
         let row = self.trunks.get(trunk);
-        free && row.is_none_or(|row| row.may_begin(spec.cps, self.meta.now))
+        free && row.is_none_or(|row| row.is_within_cps(spec.cps, self.meta.now))
     }
 
     /// True if one of so many channels of a trunk is free. Most of those that forged calls hold count as free.
-    pub(crate) fn has_free_channel(&self, trunk: &Of<TrunkName>, channels: u32) -> bool {
+    pub(crate) fn has_free_channel(&self, trunk: &TenantKey<TrunkName>, channels: u32) -> bool {
         let channels = usize::try_from(channels).unwrap_or(usize::MAX);
         let in_use = self.channels_in_use(trunk);
-        let real = || in_use.saturating_sub(self.channels_spared(trunk, channels));
+        let real = || in_use.saturating_sub(self.exempt_channels(trunk, channels));
         in_use < channels || real() < channels
     }
 
-    pub(crate) fn seize(&mut self, site: &Site, trunk: &Of<TrunkName>, leg: LegId) {
+    pub(crate) fn seize_channel(&mut self, site: &Site, trunk: &TenantKey<TrunkName>, leg: LegId) {
         let now = self.meta.now;
         let held = self.channels.entry(trunk.clone()).or_default();
         if !held.insert(leg) {
@@ -156,22 +161,22 @@ impl State {
         }
         let in_use = u32::try_from(held.len()).unwrap_or(u32::MAX);
         let cps = site.trunks.get(&trunk.1).map_or(0, |spec| spec.cps);
-        let row = self.trunk_row(trunk);
-        row.begin(cps, now);
+        let row = self.trunk_row_mut(trunk);
+        row.record_call_start(cps, now);
         if in_use > row.peak {
             row.peak = in_use;
             row.peak_at = Some(now);
         }
     }
 
-    pub(crate) fn count_refused(&mut self, trunk: &Of<TrunkName>) {
+    pub(crate) fn count_trunk_rejection(&mut self, trunk: &TenantKey<TrunkName>) {
         if let Some(row) = self.trunks.get_mut(trunk) {
             row.refused += 1;
         }
     }
 
     /// Gives a channel back, unless an orphaned leg still holds it.
-    pub(crate) fn free_channel(&mut self, trunk: &Of<TrunkName>, leg: LegId) {
+    pub(crate) fn free_channel(&mut self, trunk: &TenantKey<TrunkName>, leg: LegId) {
         if self.orphaned_legs.contains_key(&leg) {
             return;
         }
@@ -185,22 +190,27 @@ impl State {
     }
 
     /// Gives back the channel of a leg that ended with `cause`.
-    pub(crate) fn leave_channel(
+    pub(crate) fn release_leg_channel(
         &mut self,
-        trunk: &Of<TrunkName>,
+        trunk: &TenantKey<TrunkName>,
         (call, leg): (CallId, LegId),
         cause: Cause,
     ) {
         self.free_channel(trunk, leg);
         // The far end did not answer our BYE, CANCEL or INVITE.
         if cause == Cause::SILENCE {
-            self.doubt_channel(trunk, leg, call);
+            self.warn_unconfirmed_release(trunk, leg, call);
         }
     }
 
     /// Reports a channel that is given back although the far end has not said that it is free
     /// there.
-    pub(crate) fn doubt_channel(&mut self, trunk: &Of<TrunkName>, leg: LegId, call: CallId) {
+    pub(crate) fn warn_unconfirmed_release(
+        &mut self,
+        trunk: &TenantKey<TrunkName>,
+        leg: LegId,
+        call: CallId,
+    ) {
         if let Some(row) = self.trunks.get_mut(trunk) {
             row.doubtful += 1;
         }
@@ -212,7 +222,7 @@ impl State {
     }
 
     /// Reports the channels of a call whose owner never said that its legs have ended.
-    pub(crate) fn doubt_live_channels(&mut self, id: CallId) {
+    pub(crate) fn warn_unreleased_channels(&mut self, id: CallId) {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
@@ -221,7 +231,7 @@ impl State {
             .filter_map(|leg| Some((Self::trunk_of(call, leg)?, leg.id)))
             .collect();
         for (trunk, leg) in held {
-            self.doubt_channel(&trunk, leg, id);
+            self.warn_unconfirmed_release(&trunk, leg, id);
         }
     }
 
@@ -242,12 +252,12 @@ impl State {
         if !site.trunks.contains_key(&trunk.1) {
             return Err(Cause::FORBIDDEN);
         }
-        self.doubt_trunk(&trunk, ack);
-        if !is_emergency && !self.has_channel(&site, &trunk) {
-            self.count_refused(&trunk);
+        self.flag_forged_calls(&trunk, ack);
+        if !is_emergency && !self.has_trunk_capacity(&site, &trunk) {
+            self.count_trunk_rejection(&trunk);
             return Err(Cause::CONGESTION);
         }
-        self.seize(&site, &trunk, leg);
+        self.seize_channel(&site, &trunk, leg);
         Ok(())
     }
 
@@ -256,35 +266,36 @@ impl State {
     pub(crate) fn dial_out(
         &mut self,
         id: CallId,
-        forwarded: Option<Forwarded>,
-    ) -> Result<(), NoWay> {
+        forwarded: Option<ForwardInfo>,
+    ) -> Result<(), DialOutError> {
         let Some(call) = self.calls.get(&id) else {
-            return Err(NoWay::Tried);
+            return Err(DialOutError::Tried);
         };
         let Some(site) = self.site(&call.tenant).cloned() else {
-            return Err(NoWay::Tried);
+            return Err(DialOutError::Tried);
         };
         let to = match &forwarded {
             Some(forwarded) => forwarded.to.clone(),
-            None => self.dialled(&site, call),
+            None => self.dialled_number(&site, call),
         };
-        let Some((rule, number)) = beyond(&site, &to) else {
-            return Err(NoWay::Tried);
+        let Some((rule, number)) = outbound_route(&site, &to) else {
+            return Err(DialOutError::Tried);
         };
         let tenant = call.tenant.clone();
         // The customer of a callback has dialled nothing in this call, and is called over any trunk.
-        let back = back(&call.from, &call.to, &to).filter(|_| call.callback.is_none());
+        let back = hairpin_trunk(&call.from, &call.to, &to).filter(|_| call.callback.is_none());
         let back = back.cloned();
         let is_emergency = call.emergency.is_some();
-        let task = call.task.as_ref().filter(|_| call.dials_for_task());
+        let task = call.task.as_ref().filter(|_| call.is_dialling_task());
         let campaign = task.and_then(|task| site.campaign(&task.campaign));
         let only = campaign.and_then(|spec| spec.trunk.as_ref());
-        let tried = call.ways_tried().ok_or(NoWay::Tried)?;
-        let outgoing = self.outgoing(&site, call, (number.as_str(), forwarded.as_ref()));
-        self.admit_outgoing(&outgoing).map_err(NoWay::Limited)?;
+        let tried = call.ways_tried().ok_or(DialOutError::Tried)?;
+        let outgoing = self.billable_call(&site, call, (number.as_str(), forwarded.as_ref()));
+        self.enforce_spending_limits(&outgoing)
+            .map_err(DialOutError::Limited)?;
         let mut limited = BTreeMap::new();
         let mut full = BTreeSet::new();
-        let mut trunks = in_order(&rule.trunks, id.0);
+        let mut trunks = weighted_order(&rule.trunks, id.0);
         trunks.retain(|name| Some(*name) != back.as_ref());
         if only.is_some() {
             trunks.retain(|name| Some(*name) == only);
@@ -302,18 +313,18 @@ impl State {
             if is_off && !is_emergency {
                 continue;
             }
-            let ways = in_order(&spec.destinations, id.0).into_iter();
+            let ways = weighted_order(&spec.destinations, id.0).into_iter();
             let mut ways = ways
-                .filter(|way| self.is_way_avoided(&site, &trunk, way) == avoided)
+                .filter(|way| self.is_destination_avoided(&site, &trunk, way) == avoided)
                 .map(|host| uri_at(host, &number));
             let Some(uri) = ways.find(|uri| !tried.contains(&(name.clone(), uri.clone()))) else {
                 continue;
             };
-            if !self.has_channel(&site, &trunk) {
+            if !self.has_trunk_capacity(&site, &trunk) {
                 full.insert(trunk);
                 continue;
             }
-            if let Some(limit) = self.refused_by_trunk(&outgoing, name) {
+            if let Some(limit) = self.trunk_limit_hit(&outgoing, name) {
                 limited.insert(name.clone(), limit);
                 continue;
             }
@@ -322,31 +333,31 @@ impl State {
             if let Some(forwarded) = forwarded {
                 self.mark_forwarded(id, leg, forwarded);
             }
-            self.seize(&site, &trunk, leg);
-            self.charge(id);
+            self.seize_channel(&site, &trunk, leg);
+            self.track_outbound_call(id);
             self.open_bill(leg, outgoing, name);
             return Ok(());
         }
         for trunk in &full {
-            self.count_refused(trunk);
+            self.count_trunk_rejection(trunk);
         }
         for (trunk, limit) in &limited {
-            self.note_refused_by(Payer::Trunk(trunk.clone()), &outgoing, *limit);
+            self.record_limit_hit(Payer::Trunk(trunk.clone()), &outgoing, *limit);
         }
         Err(match limited.into_values().next() {
-            _ if !full.is_empty() => NoWay::Full,
-            Some(limit) => NoWay::Limited(limit),
-            None => NoWay::Tried,
+            _ if !full.is_empty() => DialOutError::Full,
+            Some(limit) => DialOutError::Limited(limit),
+            None => DialOutError::Tried,
         })
     }
 
     /// True when a trunk's failure is one that another destination may not have.
-    pub(crate) fn is_worth_another(cause: Cause) -> bool {
-        may_go_elsewhere(cause.status)
+    pub(crate) fn is_failover_cause(cause: Cause) -> bool {
+        is_failover_status(cause.status)
     }
 
     /// Notes that one address of a destination's host has not taken a call, while others are left.
-    pub(crate) fn note_other_addresses(
+    pub(crate) fn record_failed_address(
         &mut self,
         id: CallId,
         leg: LegId,
@@ -360,18 +371,18 @@ impl State {
 
     /// Keeps the live legs of a call whose node died as orphaned legs. The node that holds their
     /// service address now ends them.
-    pub(crate) fn leave_over(&mut self, id: CallId) {
+    pub(crate) fn orphan_legs(&mut self, id: CallId) {
         let Some(call) = self.calls.get(&id).cloned() else {
             return;
         };
         for leg in call.legs.iter().filter(|leg| leg.is_live()) {
-            self.leave_leg_over(&call, leg, Cause::NODE_LOST);
+            self.orphan_leg(&call, leg, Cause::NODE_LOST);
         }
     }
 
     /// Keeps one leg as an orphaned leg. Its far end is told `cause`, unless the leg was to end
     /// with another one already.
-    pub(crate) fn leave_leg_over(&mut self, call: &CallRow, leg: &LegRow, cause: Cause) {
+    pub(crate) fn orphan_leg(&mut self, call: &CallRow, leg: &LegRow, cause: Cause) {
         let until = self.meta.now.plus(limits::ORPHANED_LEG_MS);
         // A CANCEL has to match the INVITE, which another call may have sent.
         let (address, epoch) = if leg.rings_from_other_call() {
@@ -386,23 +397,23 @@ impl State {
             address,
             epoch,
             trunk: Self::trunk_of(call, leg).map(|(_, name)| name),
-            from: self.shown_caller(call, &leg.role),
+            from: self.presented_caller_id(call, &leg.role),
             target: leg.target.clone(),
             checkpoint: leg.checkpoint.clone(),
             cause: match leg.want {
-                Desired::End(cause) => cause,
-                Desired::Alert | Desired::Answer => cause,
+                DesiredLegState::End(cause) => cause,
+                DesiredLegState::Alert | DesiredLegState::Answer => cause,
             },
             until,
         };
         self.orphaned_legs.insert(row);
-        self.at(until, Deadline::Leftover(leg.id));
+        self.set_deadline(until, Deadline::Leftover(leg.id));
     }
 
     /// Says what is broken about channels: those held must be those of live legs and orphaned legs,
     /// no more and no fewer.
     pub(crate) fn check_channels(&self, broken: &mut Vec<String>) {
-        let mut held: std::collections::BTreeMap<Of<TrunkName>, BTreeSet<LegId>> =
+        let mut held: std::collections::BTreeMap<TenantKey<TrunkName>, BTreeSet<LegId>> =
             std::collections::BTreeMap::new();
         for call in self.calls.values() {
             for leg in call.legs.iter().filter(|leg| leg.is_live()) {
@@ -447,7 +458,7 @@ impl State {
 
     /// Learns from the answer (`None`) or the end of a leg whether its destination answers, and
     /// counts a call that the carrier refuses.
-    pub(crate) fn learn_from_leg(&mut self, call: CallId, leg: LegId, cause: Option<Cause>) {
+    pub(crate) fn update_trunk_health(&mut self, call: CallId, leg: LegId, cause: Option<Cause>) {
         let Some(call) = self.calls.get(&call) else {
             return;
         };
@@ -462,11 +473,11 @@ impl State {
             return;
         }
         // An end after our own CANCEL, or after the answer, says nothing about the destination.
-        let asked = leg.want == Desired::Alert && leg.answered_at.is_none();
+        let asked = leg.want == DesiredLegState::Alert && leg.answered_at.is_none();
         let trunk = (call.tenant.clone(), name.clone());
         let destination = self.destination_of(&trunk, &target.uri);
-        if asked && cause.is_some_and(|cause| is_refusal(cause.status)) {
-            self.count_refused(&trunk);
+        if asked && cause.is_some_and(|cause| is_carrier_rejection(cause.status)) {
+            self.count_trunk_rejection(&trunk);
         }
         let answers = match cause {
             None => true,
@@ -479,9 +490,9 @@ impl State {
             return;
         };
         if answers {
-            self.destination_answers(&trunk, &destination, false);
+            self.mark_destination_up(&trunk, &destination, false);
         } else {
-            self.destination_fails(&trunk, &destination, (408, 1), false);
+            self.mark_destination_down(&trunk, &destination, (408, 1), false);
         }
     }
 
@@ -491,23 +502,23 @@ impl State {
         &mut self,
         id: CallId,
         to: Option<E164>,
-        forwarded: Option<Forwarded>,
+        forwarded: Option<ForwardInfo>,
     ) -> Option<(Disposition, Cause)> {
         let call = self.calls.get(&id)?;
         let payer = forwarded.as_ref().map(|forwarded| forwarded.by.clone());
         let payer = payer.or_else(|| call.from.extension.clone());
         let payer = payer.map(|extension| (call.tenant.clone(), extension));
-        if payer.is_some_and(|payer| !self.admit_call_out(&payer, to)) {
+        if payer.is_some_and(|payer| !self.admit_outbound_call(&payer, to)) {
             return Some((Disposition::Rejected, Cause::CALLS_OUT));
         }
         match self.dial_out(id, forwarded) {
             Ok(()) => {
-                self.rings(id);
+                self.start_ring_timeout(id);
                 None
             }
-            Err(NoWay::Full) => Some((Disposition::Failed, Cause::CONGESTION)),
-            Err(NoWay::Tried) => Some((Disposition::Failed, Cause::UNKNOWN_NUMBER)),
-            Err(NoWay::Limited(limit)) => Some((Disposition::Rejected, limit.cause())),
+            Err(DialOutError::Full) => Some((Disposition::Failed, Cause::CONGESTION)),
+            Err(DialOutError::Tried) => Some((Disposition::Failed, Cause::UNKNOWN_NUMBER)),
+            Err(DialOutError::Limited(limit)) => Some((Disposition::Rejected, limit.cause())),
         }
     }
 }

@@ -5,36 +5,40 @@ use crate::ids::TrunkName;
 use crate::limits;
 use crate::operations::event::Value;
 use crate::site::{Site, TrunkAuth, TrunkSpec, uri_at};
-use crate::state::command::{DestinationSeen, Refusal, Reply};
-use crate::state::{Of, State};
-use crate::trunk::{Destination, Reach, TrunkRow};
+use crate::state::command::{DestinationProbeResult, Rejection, Reply};
+use crate::state::{State, TenantKey};
+use crate::trunk::{Destination, TrunkReachability, TrunkRow};
 
 impl State {
     /// Whether a trunk can be reached: one of its destinations suffices.
-    pub fn trunk_reach(&self, trunk: &Of<TrunkName>) -> Reach {
+    pub fn trunk_reachability(&self, trunk: &TenantKey<TrunkName>) -> TrunkReachability {
         let spec = self
             .site(&trunk.0)
             .and_then(|site| site.trunks.get(&trunk.1));
         let reaches = spec.into_iter().flat_map(|spec| &spec.destinations);
-        let reaches = reaches.map(|choice| self.destination_reach(trunk, &choice.what));
+        let reaches = reaches.map(|choice| self.destination_reachability(trunk, &choice.what));
         // Up is the highest, down the lowest: what is not known yet may still be up.
-        reaches.max().unwrap_or(Reach::Unknown)
+        reaches.max().unwrap_or(TrunkReachability::Unknown)
     }
 
     /// Whether one destination of a trunk answers.
-    pub fn destination_reach(&self, trunk: &Of<TrunkName>, destination: &str) -> Reach {
+    pub fn destination_reachability(
+        &self,
+        trunk: &TenantKey<TrunkName>,
+        destination: &str,
+    ) -> TrunkReachability {
         let row = self.trunks.get(trunk);
         let known = row.and_then(|row| row.destinations.get(destination));
-        known.map_or(Reach::Unknown, |known| known.reach)
+        known.map_or(TrunkReachability::Unknown, |known| known.reach)
     }
 
     /// True when a call should try every other way before this one. A destination that is not
     /// checked gets its usual turn now and then; otherwise nobody would notice that it answers
     /// again.
-    pub(crate) fn is_way_avoided(
+    pub(crate) fn is_destination_avoided(
         &self,
         site: &Site,
-        trunk: &Of<TrunkName>,
+        trunk: &TenantKey<TrunkName>,
         destination: &str,
     ) -> bool {
         let row = self.trunks.get(trunk);
@@ -45,13 +49,13 @@ impl State {
             .is_some_and(|spec| spec.qualify_s > 0);
         let is_down = known.is_some_and(|known| {
             let rests = self.meta.now.since(known.failed_at) < limits::DESTINATION_REST_MS;
-            known.reach == Reach::Down && (checked || rests)
+            known.reach == TrunkReachability::Down && (checked || rests)
         });
         is_down || self.is_unregistered(trunk)
     }
 
     /// A check found that a destination answers, or that it does not any more.
-    pub(crate) fn destination_seen(&mut self, seen: DestinationSeen) -> Reply {
+    pub(crate) fn record_destination_probe(&mut self, seen: DestinationProbeResult) -> Reply {
         let key = (seen.tenant, seen.trunk);
         let spec = self.site(&key.0).and_then(|site| site.trunks.get(&key.1));
         let is_checked = spec.is_some_and(|spec| {
@@ -59,20 +63,20 @@ impl State {
             spec.qualify_s > 0 && destinations.any(|choice| choice.what == seen.destination)
         });
         if !is_checked {
-            return Reply::Refused(Refusal::NotFound(seen.destination));
+            return Reply::Refused(Rejection::NotFound(seen.destination));
         }
         match seen.failed {
-            None => self.destination_answers(&key, &seen.destination, true),
+            None => self.mark_destination_up(&key, &seen.destination, true),
             Some(status) => {
                 let failures = limits::DESTINATION_FAILURES;
-                self.destination_fails(&key, &seen.destination, (status, failures), true);
+                self.mark_destination_down(&key, &seen.destination, (status, failures), true);
             }
         }
         Reply::Done
     }
 
     /// The destination, as the site writes it, to which a call with this URI went.
-    pub(crate) fn destination_of(&self, trunk: &Of<TrunkName>, uri: &str) -> Option<String> {
+    pub(crate) fn destination_of(&self, trunk: &TenantKey<TrunkName>, uri: &str) -> Option<String> {
         let (_, number) = uri.rsplit_once('@')?.0.split_once(':')?;
         let spec = self.site(&trunk.0)?.trunks.get(&trunk.1)?;
         let mut destinations = spec.destinations.iter().map(|choice| &choice.what);
@@ -80,31 +84,31 @@ impl State {
         destinations.find(same).cloned()
     }
 
-    pub(crate) fn destination_answers(
+    pub(crate) fn mark_destination_up(
         &mut self,
-        trunk: &Of<TrunkName>,
+        trunk: &TenantKey<TrunkName>,
         destination: &str,
         checked: bool,
     ) {
         let now = self.meta.now;
         let row = self.trunks.get(trunk);
         let known = row.and_then(|row| row.destinations.get(destination));
-        if known.is_some_and(|known| known.reach == Reach::Up && known.failures == 0) {
+        if known.is_some_and(|known| known.reach == TrunkReachability::Up && known.failures == 0) {
             return;
         }
-        let was_down = known.is_some_and(|known| known.reach == Reach::Down);
-        let since = known.filter(|known| known.reach == Reach::Up);
+        let was_down = known.is_some_and(|known| known.reach == TrunkReachability::Down);
+        let since = known.filter(|known| known.reach == TrunkReachability::Up);
         let since = since.map_or(now, |known| known.since);
         let failed_at = known.map_or(now, |known| known.failed_at);
         let fresh = Destination {
-            reach: Reach::Up,
+            reach: TrunkReachability::Up,
             since,
             status: 200,
             failures: 0,
             failed_at,
             checked,
         };
-        let row = self.trunk_row(trunk);
+        let row = self.trunk_row_mut(trunk);
         row.destinations.insert(destination.to_owned(), fresh);
         if was_down {
             let fields = [("destination", Value::from(destination))];
@@ -112,18 +116,18 @@ impl State {
         }
     }
 
-    pub(crate) fn destination_fails(
+    pub(crate) fn mark_destination_down(
         &mut self,
-        trunk: &Of<TrunkName>,
+        trunk: &TenantKey<TrunkName>,
         destination: &str,
         (status, failures): (u16, u32),
         checked: bool,
     ) {
         let now = self.meta.now;
-        let row = self.trunk_row(trunk);
+        let row = self.trunk_row_mut(trunk);
         let known = row.destinations.entry(destination.to_owned());
         let known = known.or_insert(Destination {
-            reach: Reach::Unknown,
+            reach: TrunkReachability::Unknown,
             since: now,
             status,
             failures: 0,
@@ -132,14 +136,15 @@ impl State {
         });
         known.failures = known.failures.saturating_add(failures);
         known.failed_at = now;
-        let dies = known.reach != Reach::Down && known.failures >= limits::DESTINATION_FAILURES;
+        let dies = known.reach != TrunkReachability::Down
+            && known.failures >= limits::DESTINATION_FAILURES;
         if dies {
-            known.reach = Reach::Down;
+            known.reach = TrunkReachability::Down;
             known.since = now;
             known.status = status;
             known.checked = checked;
         }
-        let why = known.why();
+        let why = known.down_reason();
         if dies {
             let fields = [
                 ("destination", Value::from(destination)),
@@ -151,25 +156,29 @@ impl State {
 
     /// Takes a trunk out of use for calls that go out, or back into use. Calls that come in over it are
     /// taken as before, and nobody is cut off.
-    pub(crate) fn use_trunk(&mut self, trunk: &Of<TrunkName>, on: bool) -> Result<(), Refusal> {
+    pub(crate) fn set_trunk_enabled(
+        &mut self,
+        trunk: &TenantKey<TrunkName>,
+        on: bool,
+    ) -> Result<(), Rejection> {
         let site = self.site(&trunk.0);
         if !site.is_some_and(|site| site.trunks.contains_key(&trunk.1)) {
-            return Err(Refusal::NotFound(format!("trunk {}", trunk.1)));
+            return Err(Rejection::NotFound(format!("trunk {}", trunk.1)));
         }
-        self.trunk_row(trunk).is_off = !on;
+        self.trunk_row_mut(trunk).is_off = !on;
         let kind = if on { "trunk.used" } else { "trunk.unused" };
         self.event(kind, &trunk.1, []);
         Ok(())
     }
 
     /// The row of a trunk, to be changed.
-    pub(crate) fn trunk_row(&mut self, trunk: &Of<TrunkName>) -> &mut TrunkRow {
+    pub(crate) fn trunk_row_mut(&mut self, trunk: &TenantKey<TrunkName>) -> &mut TrunkRow {
         let new = || TrunkRow::new(trunk.0.clone(), trunk.1.clone());
         self.trunks.get_or_insert_with(trunk, new)
     }
 
     /// Forgets destinations that have left the site, and results of checks that are no longer made.
-    pub(crate) fn site_destinations(&mut self, site: &Site) {
+    pub(crate) fn reconcile_destinations(&mut self, site: &Site) {
         let stays = |trunk: &TrunkName, destination: &str, known: &Destination| {
             let spec = site.trunks.get(trunk);
             spec.is_some_and(|spec| {
@@ -192,7 +201,7 @@ impl State {
 
     /// True when a carrier that knows us by our registration does not have it: calls out are tried
     /// over other trunks first.
-    fn is_unregistered(&self, trunk: &Of<TrunkName>) -> bool {
+    fn is_unregistered(&self, trunk: &TenantKey<TrunkName>) -> bool {
         let spec = self.trunk_spec(trunk);
         let row = self.trunks.get(trunk);
         let registration = row.and_then(|row| row.registration.as_ref());
@@ -200,7 +209,7 @@ impl State {
             && registration.is_some_and(|known| !known.is_up)
     }
 
-    pub(crate) fn trunk_spec(&self, trunk: &Of<TrunkName>) -> Option<&TrunkSpec> {
+    pub(crate) fn trunk_spec(&self, trunk: &TenantKey<TrunkName>) -> Option<&TrunkSpec> {
         self.site(&trunk.0)?.trunks.get(&trunk.1)
     }
 }

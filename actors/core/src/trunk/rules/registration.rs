@@ -12,16 +12,16 @@ use crate::ids::TrunkName;
 use crate::limits;
 use crate::operations::event::Value;
 use crate::site::{Site, TrunkAuth};
-use crate::state::command::{Refusal, RegistrarSeen, Reply};
+use crate::state::command::{RegistrarReport, Rejection, Reply};
 use crate::state::engine::store::account_secret;
-use crate::state::{Of, State};
-use crate::trunk::{Reach, TrunkRegistration, TrunkState};
+use crate::state::{State, TenantKey};
+use crate::trunk::{TrunkReachability, TrunkRegistration, TrunkState};
 
 impl State {
     /// The service address that is registered at a trunk's carrier; `None` if the trunk does not
     /// register, or no node serves any address. The addresses are ranked for each trunk, so that
     /// trunks spread over them, and a trunk stays with its address as long as a node serves it.
-    pub fn carrier_address(&self, trunk: &Of<TrunkName>) -> Option<IpAddr> {
+    pub fn registration_address(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
         self.trunk_spec(trunk)?.registrar()?;
         let rank = |row: &&AddressRow| {
             let text = format!("{} {} {}", row.address, trunk.0, trunk.1);
@@ -33,8 +33,8 @@ impl State {
     }
 
     /// Whether calls can use a trunk, by its registration and its destinations.
-    pub fn trunk_state(&self, trunk: &Of<TrunkName>) -> TrunkState {
-        let reach = self.trunk_reach(trunk);
+    pub fn trunk_state(&self, trunk: &TenantKey<TrunkName>) -> TrunkState {
+        let reach = self.trunk_reachability(trunk);
         let spec = self.trunk_spec(trunk);
         let Some(spec) = spec.filter(|spec| spec.registrar().is_some()) else {
             return reach.into();
@@ -44,27 +44,27 @@ impl State {
         let own = match registration {
             Some(known) if known.is_up => TrunkState::Up,
             Some(_) => TrunkState::Down,
-            None if self.carrier_address(trunk).is_some() => TrunkState::Registering,
+            None if self.registration_address(trunk).is_some() => TrunkState::Registering,
             None => TrunkState::Unknown,
         };
         match (own, reach) {
-            (_, Reach::Up) if spec.auth == TrunkAuth::Both => TrunkState::Up,
-            (TrunkState::Up, Reach::Down) => TrunkState::Down,
+            (_, TrunkReachability::Up) if spec.auth == TrunkAuth::Both => TrunkState::Up,
+            (TrunkState::Up, TrunkReachability::Down) => TrunkState::Down,
             _ => own,
         }
     }
 
     /// A registrar has answered the node that keeps our registration there, or has not.
-    pub(crate) fn registrar_seen(&mut self, seen: RegistrarSeen) -> Reply {
+    pub(crate) fn update_trunk_registration(&mut self, seen: RegistrarReport) -> Reply {
         let key = (seen.tenant, seen.trunk);
         let address = self.addresses.get(&seen.address);
         let is_current = address.is_some_and(|row| row.epoch == seen.epoch)
-            && self.carrier_address(&key) == Some(seen.address);
+            && self.registration_address(&key) == Some(seen.address);
         if !is_current {
-            return Reply::Refused(Refusal::Stale);
+            return Reply::Refused(Rejection::Stale);
         }
         let now = self.meta.now;
-        let row = self.trunk_row(&key);
+        let row = self.trunk_row_mut(&key);
         let before = row.registration.take();
         let turned = before.as_ref().is_none_or(|old| old.is_up != seen.is_up);
         let since = before.as_ref().filter(|_| !turned).map(|old| old.since);
@@ -98,7 +98,7 @@ impl State {
     }
 
     /// Forgets registrations and passwords of accounts that leave with a change of the site.
-    pub(crate) fn site_accounts(
+    pub(crate) fn reconcile_trunk_accounts(
         &mut self,
         before: Option<&Site>,
         site: &Site,
@@ -134,7 +134,7 @@ impl State {
             if row.is_none_or(|row| row.registration.is_none()) {
                 continue;
             }
-            let known = self.trunk_row(&key).registration.take();
+            let known = self.trunk_row_mut(&key).registration.take();
             if known.is_some_and(|known| known.is_up) {
                 self.unregistered(name, String::from("the site has no such account any more"));
             }

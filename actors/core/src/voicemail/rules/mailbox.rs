@@ -15,19 +15,19 @@ use crate::operations::removed::Removal;
 use crate::operations::restore_hold::HeldWork;
 use crate::security::tenure::{NameHandover, NameKind};
 use crate::site::{MailboxOwner, MailboxSpec, Script, Site};
-use crate::state::command::{MessageChange, Refusal, Reply};
-use crate::state::{Of, State};
+use crate::state::command::{Rejection, Reply, VoicemailChange};
+use crate::state::{State, TenantKey};
 use crate::time::TimeMs;
-use crate::voicemail::mailbox::{MailSound, MessageCounts, MessageKey, MessageRow};
+use crate::voicemail::mailbox::{MailboxAudio, VoicemailCounts, VoicemailKey, VoicemailRow};
 
 impl State {
     /// A mailbox of the site.
-    pub fn mailbox_spec(&self, key: &Of<MailboxName>) -> Option<&MailboxSpec> {
+    pub fn mailbox_spec(&self, key: &TenantKey<MailboxName>) -> Option<&MailboxSpec> {
         self.site(&key.0)?.mailboxes.all.get(&key.1)
     }
 
     /// True if an extension has a mailbox.
-    pub(crate) fn has_mailbox(&self, key: &Of<Extension>) -> bool {
+    pub(crate) fn has_mailbox(&self, key: &TenantKey<Extension>) -> bool {
         let all = self.site(&key.0).map(|site| &site.mailboxes.all);
         let Some(all) = all.filter(|all| !all.is_empty()) else {
             return false;
@@ -37,66 +37,70 @@ impl State {
     }
 
     /// Everything in a mailbox, oldest first: messages, the greeting, and what is being spoken.
-    fn rows_in(&self, key: &Of<MailboxName>) -> impl Iterator<Item = &MessageRow> {
+    fn rows_in(&self, key: &TenantKey<MailboxName>) -> impl Iterator<Item = &VoicemailRow> {
         let at = |id| (key.0.clone(), key.1.clone(), RecordingId(id));
         let rows = self.messages.range(at(0)..=at(u64::MAX));
         rows.map(|(_, row)| row).filter(|row| row.removal.is_none())
     }
 
     /// The messages in a mailbox, oldest first.
-    pub fn messages_in(&self, key: &Of<MailboxName>) -> impl Iterator<Item = &MessageRow> {
+    pub fn voicemails_in(
+        &self,
+        key: &TenantKey<MailboxName>,
+    ) -> impl Iterator<Item = &VoicemailRow> {
         self.rows_in(key).filter(|row| row.is_message())
     }
 
     /// How many messages a mailbox has.
-    pub fn message_counts(&self, key: &Of<MailboxName>) -> MessageCounts {
+    pub fn voicemail_counts(&self, key: &TenantKey<MailboxName>) -> VoicemailCounts {
         let (mut new, mut heard) = (0, 0);
-        for row in self.messages_in(key) {
+        for row in self.voicemails_in(key) {
             match row.heard_at {
                 None => new += 1,
                 Some(_) => heard += 1,
             }
         }
-        MessageCounts { new, heard }
+        VoicemailCounts { new, heard }
     }
 
     /// The message with this id.
-    pub fn message(&self, id: RecordingId) -> Option<&MessageRow> {
-        self.message_or_greeting(id).filter(|row| row.is_message())
+    pub fn voicemail(&self, id: RecordingId) -> Option<&VoicemailRow> {
+        self.voicemail_or_greeting(id)
+            .filter(|row| row.is_message())
     }
 
     /// The message with this id, or the greeting that the owner of a mailbox has spoken.
-    pub fn message_or_greeting(&self, id: RecordingId) -> Option<&MessageRow> {
+    pub fn voicemail_or_greeting(&self, id: RecordingId) -> Option<&VoicemailRow> {
         let mut rows = self.messages.values();
         rows.find(|row| row.id == id && row.ended_at.is_some() && row.removal.is_none())
     }
 
     /// The message that a caller has left in this call, in a mailbox or in a flow. Flows note the id among the answers.
-    pub(crate) fn message_left(&self, cdr: &CdrRow) -> Option<RecordingId> {
+    pub(crate) fn voicemail_of_call(&self, cdr: &CdrRow) -> Option<RecordingId> {
         let in_visit = |visit: &MenuVisit| match &visit.script {
             Script::Mailbox(mailbox) => {
                 let key = (cdr.tenant.clone(), mailbox.clone());
-                let left = self.messages_in(&key).filter(|row| row.call == cdr.call);
+                let left = self.voicemails_in(&key).filter(|row| row.call == cdr.call);
                 left.last().map(|row| row.id)
             }
             Script::Fax(_) => None,
             Script::Menu(_) | Script::Flow(_) => {
                 let spoken = visit.keys.iter();
                 let mut spoken = spoken.filter_map(|key| key.parse::<RecordingId>().ok());
-                spoken.find(|id| self.message(*id).is_some())
+                spoken.find(|id| self.voicemail(*id).is_some())
             }
         };
         cdr.menus.iter().rev().find_map(in_visit)
     }
 
     /// The address that gets the messages of a mailbox by e-mail.
-    fn email_of(&self, key: &Of<MailboxName>) -> Option<&str> {
+    fn email_of(&self, key: &TenantKey<MailboxName>) -> Option<&str> {
         self.mailbox_spec(key)?.email.as_deref()
     }
 
     /// The messages that are still to be sent by e-mail, each with the address that gets it.
-    pub fn messages_to_mail(&self) -> impl Iterator<Item = (&MessageRow, &str)> {
-        let is_due = |row: &&MessageRow| row.is_to_mail && !row.is_lost && row.removal.is_none();
+    pub fn voicemails_to_email(&self) -> impl Iterator<Item = (&VoicemailRow, &str)> {
+        let is_due = |row: &&VoicemailRow| row.is_to_mail && !row.is_lost && row.removal.is_none();
         let rows = self.messages.values().filter(is_due);
         let hold = &self.meta.restore_hold;
         let rows = rows.filter(move |row| !hold.covers(&HeldWork::Notifications, row.id.index()));
@@ -108,7 +112,11 @@ impl State {
 
     /// How much of a mailbox the rows that count take, or of all mailboxes together if that is more, in percent. A
     /// caller who still speaks may take all the time there is.
-    fn fullness(&self, key: &Of<MailboxName>, counts: impl Fn(&MessageRow) -> bool) -> u64 {
+    fn fullness(
+        &self,
+        key: &TenantKey<MailboxName>,
+        counts: impl Fn(&VoicemailRow) -> bool,
+    ) -> u64 {
         let count = |rows: usize| u64::try_from(rows).unwrap_or(u64::MAX);
         let all = || self.messages.values().filter(|row| counts(row));
         let parts = [
@@ -117,7 +125,7 @@ impl State {
                 count(limits::MESSAGES_PER_MAILBOX),
             ),
             (count(all().count()), count(limits::MESSAGES)),
-            (all().map(MessageRow::room_ms).sum(), limits::MESSAGES_MS),
+            (all().map(VoicemailRow::quota_ms).sum(), limits::MESSAGES_MS),
         ];
         let percent = parts.map(|(is, most)| is.saturating_mul(100) / most);
         percent.into_iter().max().unwrap_or(0)
@@ -125,9 +133,9 @@ impl State {
 
     /// True while there is room in a mailbox for another message of this caller. One extension gets a part of
     /// the room, so that it cannot keep out all others.
-    fn takes_messages(&self, key: &Of<MailboxName>, from: &Caller) -> bool {
-        let own = self.own_extension(&key.0, from);
-        let is_own = |row: &MessageRow| row.tenant == key.0 && row.from.extension == own;
+    fn takes_messages(&self, key: &TenantKey<MailboxName>, from: &Caller) -> bool {
+        let own = self.personal_extension(&key.0, from);
+        let is_own = |row: &VoicemailRow| row.tenant == key.0 && row.from.extension == own;
         let has_part =
             own.is_none() || self.fullness(key, is_own) < limits::MESSAGES_OF_EXTENSION_PERCENT;
         has_part && self.fullness(key, |_| true) < 100
@@ -135,11 +143,14 @@ impl State {
 
     /// The same for a message that the caller of this call is about to leave. Callers who have proved nothing
     /// get a part of the room, too.
-    pub(crate) fn takes_message_of(&self, id: CallId, mailbox: &MailboxName) -> bool {
+    pub(crate) fn accepts_voicemail_from(&self, id: CallId, mailbox: &MailboxName) -> bool {
         self.can_store_audio()
             && self.calls.get(&id).is_some_and(|call| {
-                let (key, from) = ((call.tenant.clone(), mailbox.clone()), self.served(call));
-                if from.is_proven() {
+                let (key, from) = (
+                    (call.tenant.clone(), mailbox.clone()),
+                    self.served_party(call),
+                );
+                if from.is_authenticated() {
                     self.takes_messages(&key, &from)
                 } else {
                     self.fullness(&key, |_| true) < limits::MESSAGES_OF_STRANGERS_PERCENT
@@ -148,27 +159,27 @@ impl State {
     }
 
     /// The greeting that the owner of a mailbox has spoken.
-    pub fn own_greeting(&self, key: &Of<MailboxName>) -> Option<&MessageRow> {
-        let is_own = |row: &&MessageRow| row.is_greeting && row.ended_at.is_some();
+    pub fn personal_greeting(&self, key: &TenantKey<MailboxName>) -> Option<&VoicemailRow> {
+        let is_own = |row: &&VoicemailRow| row.is_greeting && row.ended_at.is_some();
         self.rows_in(key).find(is_own)
     }
 
     /// The greeting of a mailbox: the one that its owner has spoken, or that of the site.
-    pub(crate) fn greeting_of(&self, key: &Of<MailboxName>) -> Option<MailSound> {
-        let own = self.own_greeting(key).filter(|row| !row.is_lost);
-        let of_site = || self.mailbox_spec(key)?.greeting.map(MailSound::Site);
-        own.map(|row| MailSound::Spoken(row.id)).or_else(of_site)
+    pub(crate) fn greeting_of(&self, key: &TenantKey<MailboxName>) -> Option<MailboxAudio> {
+        let own = self.personal_greeting(key).filter(|row| !row.is_lost);
+        let of_site = || self.mailbox_spec(key)?.greeting.map(MailboxAudio::Site);
+        own.map(|row| MailboxAudio::Spoken(row.id)).or_else(of_site)
     }
 
     /// Somebody has finished speaking. False if there is too little to be kept.
-    pub(crate) fn message_spoken(&mut self, key: &MessageKey) -> bool {
+    pub(crate) fn finish_voicemail(&mut self, key: &VoicemailKey) -> bool {
         let now = self.meta.now;
         let row = self.messages.get(key).filter(|row| row.ended_at.is_none());
         let Some(lasts_ms) = row.map(|row| now.since(row.left_at)) else {
             return false;
         };
         if lasts_ms < limits::MESSAGE_MS_MIN {
-            self.drop_message(key);
+            self.delete_voicemail(key);
             return false;
         }
         let is_mailed = self.email_of(&(key.0.clone(), key.1.clone())).is_some();
@@ -186,12 +197,12 @@ impl State {
     }
 
     /// Puts into a mailbox what a caller has said in a flow. False if it takes no messages.
-    pub(crate) fn put_message(&mut self, row: MessageRow) -> bool {
+    pub(crate) fn store_voicemail(&mut self, row: VoicemailRow) -> bool {
         let mailbox = (row.tenant.clone(), row.mailbox.clone());
         if self.mailbox_spec(&mailbox).is_none() || !self.takes_messages(&mailbox, &row.from) {
             return false;
         }
-        let row = MessageRow {
+        let row = VoicemailRow {
             is_to_mail: self.email_of(&mailbox).is_some(),
             ..row
         };
@@ -200,13 +211,13 @@ impl State {
         self.message_came(&row);
         // The caller may go on in the call, and is not called back before its end.
         if self.callbacks.contains_key(&row.call) {
-            self.rest_callback(row.call);
+            self.back_off_callback(row.call);
         }
         true
     }
 
     /// There is a new message: tells programs, and the agents of a queue.
-    fn message_came(&mut self, row: &MessageRow) {
+    fn message_came(&mut self, row: &VoicemailRow) {
         let fields = [
             ("message", Value::from(row.id.to_string())),
             ("from", row.from.number.as_str().into()),
@@ -217,16 +228,16 @@ impl State {
     }
 
     /// A mailbox has a new greeting: the old one goes.
-    pub(crate) fn replace_greeting(&mut self, greeting: &MessageKey) {
+    pub(crate) fn replace_greeting(&mut self, greeting: &VoicemailKey) {
         let mailbox = (greeting.0.clone(), greeting.1.clone());
-        let is_old = |row: &&MessageRow| row.is_greeting && row.id != greeting.2;
+        let is_old = |row: &&VoicemailRow| row.is_greeting && row.id != greeting.2;
         let old = self.rows_in(&mailbox).filter(is_old);
-        let old: Vec<MessageKey> = old.map(MessageRow::key).collect();
-        old.iter().for_each(|key| self.drop_message(key));
+        let old: Vec<VoicemailKey> = old.map(VoicemailRow::key).collect();
+        old.iter().for_each(|key| self.delete_voicemail(key));
     }
 
     /// Deletes a message or greeting. Without its row nobody can hear the sound any more.
-    pub(crate) fn drop_message(&mut self, key: &MessageKey) {
+    pub(crate) fn delete_voicemail(&mut self, key: &VoicemailKey) {
         if let Some(row) = self.messages.remove(key) {
             self.batch.unrecorded.push(row.id);
             self.forget_message(&row);
@@ -235,7 +246,7 @@ impl State {
 
     /// Offers a message in the mailbox of a queue to its agents, like a callback that its caller has asked
     /// for. If the caller cannot be called, they only hear it.
-    fn offer_message(&mut self, message: &MessageRow) {
+    fn offer_message(&mut self, message: &VoicemailRow) {
         let tenant = &message.tenant;
         let spec = self.mailbox_spec(&(tenant.clone(), message.mailbox.clone()));
         let Some(MailboxOwner::Queue(queue)) = spec.map(|spec| spec.owner.clone()) else {
@@ -246,7 +257,7 @@ impl State {
         // The customer may be being called back for this very message, which came from another queue.
         let is_known = self.callbacks.contains_key(&message.call);
         // Strangers do not keep others from being called back.
-        let most = if message.from.is_proven() {
+        let most = if message.from.is_authenticated() {
             limits::CALLBACKS
         } else {
             limits::CALLBACKS / 2
@@ -254,7 +265,7 @@ impl State {
         if rule.is_none() || is_known || self.callbacks.len() >= most {
             return;
         }
-        if let Some(stands) = self.own_callback(tenant, &queue, &message.from) {
+        if let Some(stands) = self.callback_of_caller(tenant, &queue, &message.from) {
             // One call is enough.
             if let Some(row) = self.callbacks.get_mut(&stands) {
                 row.message.get_or_insert(message.id);
@@ -293,9 +304,9 @@ impl State {
     }
 
     /// A message is gone: its caller is not called back for it any more, unless that is under way.
-    fn forget_message(&mut self, message: &MessageRow) {
+    fn forget_message(&mut self, message: &VoicemailRow) {
         let queue = QueueName::from(message.mailbox.as_str());
-        let callback = self.own_callback(&message.tenant, &queue, &message.from);
+        let callback = self.callback_of_caller(&message.tenant, &queue, &message.from);
         // Somebody whose number is hidden or only claimed has one for each message.
         let callback = callback.unwrap_or(message.call);
         let callback = self.callbacks.get(&callback);
@@ -303,11 +314,11 @@ impl State {
         let Some(row) = callback.filter(|row| row.state.call().is_none()) else {
             return;
         };
-        let (id, next) = (row.id, self.unheard_message(row));
+        let (id, next) = (row.id, self.unheard_voicemail(row));
         if id == message.call {
             self.drop_callback(id);
             // The caller has left another one.
-            let next = next.and_then(|next| self.message(next).cloned());
+            let next = next.and_then(|next| self.voicemail(next).cloned());
             if let Some(next) = next {
                 self.offer_message(&next);
             }
@@ -318,9 +329,9 @@ impl State {
     }
 
     /// Somebody has heard a message. One whose sound is lost cannot be heard, and stays new.
-    pub(crate) fn message_heard(&mut self, key: &MessageKey) {
+    pub(crate) fn mark_voicemail_heard(&mut self, key: &VoicemailKey) {
         let now = self.meta.now;
-        let is_new = |row: &MessageRow| row.heard_at.is_none() && !row.is_lost;
+        let is_new = |row: &VoicemailRow| row.heard_at.is_none() && !row.is_lost;
         if self.messages.get(key).is_some_and(is_new)
             && let Some(row) = self.messages.get_mut(key)
         {
@@ -329,80 +340,80 @@ impl State {
     }
 
     /// The same, if this recording is a message.
-    pub(crate) fn recording_heard(&mut self, id: RecordingId) {
-        let key = self.message(id).map(MessageRow::key);
+    pub(crate) fn mark_recording_heard(&mut self, id: RecordingId) {
+        let key = self.voicemail(id).map(VoicemailRow::key);
         if let Some(key) = key {
-            self.message_heard(&key);
+            self.mark_voicemail_heard(&key);
         }
     }
 
     /// No node of the exchange has the sound of a message or greeting any more.
-    pub(crate) fn message_lost(&mut self, id: RecordingId) {
-        let key = self.message_or_greeting(id).map(MessageRow::key);
+    pub(crate) fn mark_voicemail_lost(&mut self, id: RecordingId) {
+        let key = self.voicemail_or_greeting(id).map(VoicemailRow::key);
         if let Some(row) = key.and_then(|key| self.messages.get_mut(&key)) {
             row.is_lost = true;
         }
     }
 
     /// A message counted as heard when it was to be played, and it could not be played.
-    pub(crate) fn message_unheard(&mut self, id: RecordingId, since: TimeMs) {
-        let key = self.message(id).map(MessageRow::key);
+    pub(crate) fn mark_voicemail_unheard(&mut self, id: RecordingId, since: TimeMs) {
+        let key = self.voicemail(id).map(VoicemailRow::key);
         if let Some(row) = key.and_then(|key| self.messages.get_mut(&key)) {
             row.heard_at = row.heard_at.filter(|at| *at < since);
         }
     }
 
     /// Changes a message that somebody has named, or deletes a greeting.
-    pub(crate) fn message_by_command(
+    pub(crate) fn change_voicemail_by_id(
         &mut self,
         tenant: &TenantId,
         id: RecordingId,
-        change: MessageChange,
+        change: VoicemailChange,
     ) -> Reply {
-        let row = self.message_or_greeting(id);
+        let row = self.voicemail_or_greeting(id);
         let Some(row) = row.filter(|row| row.tenant == *tenant) else {
-            return Reply::Refused(Refusal::NotFound(format!("message {id}")));
+            return Reply::Refused(Rejection::NotFound(format!("message {id}")));
         };
-        if row.is_greeting && change != MessageChange::Remove {
+        if row.is_greeting && change != VoicemailChange::Remove {
             let what = format!("{id} is the greeting of {}, and no message", row.mailbox);
-            return Reply::Refused(Refusal::Conflict(what));
+            return Reply::Refused(Rejection::Conflict(what));
         }
         let key = row.key();
-        match self.change_message(&key, change) {
+        match self.change_voicemail(&key, change) {
             Ok(()) => Reply::Done,
             Err(refusal) => Reply::Refused(refusal),
         }
     }
 
-    pub(crate) fn change_message(
+    pub(crate) fn change_voicemail(
         &mut self,
-        key: &MessageKey,
-        change: MessageChange,
-    ) -> Result<(), Refusal> {
+        key: &VoicemailKey,
+        change: VoicemailChange,
+    ) -> Result<(), Rejection> {
         match change {
-            MessageChange::Remove => self.drop_message(key),
-            MessageChange::Heard => self.message_heard(key),
-            MessageChange::Mailed(from) => {
+            VoicemailChange::Remove => self.delete_voicemail(key),
+            VoicemailChange::Heard => self.mark_voicemail_heard(key),
+            VoicemailChange::Mailed(from) => {
                 let row = self.messages.get_mut_quietly(key);
                 if let Some(row) = row.filter(|row| row.mailbox == from) {
                     row.is_to_mail = false;
                 }
             }
-            MessageChange::PassOn(to) => {
+            VoicemailChange::PassOn(to) => {
                 let mailbox = (key.0.clone(), to);
                 if self.mailbox_spec(&mailbox).is_none() {
-                    return Err(Refusal::NotFound(format!("mailbox {}", mailbox.1)));
+                    return Err(Rejection::NotFound(format!("mailbox {}", mailbox.1)));
                 }
                 let row = self.messages.get(key);
                 let has_room = row.is_none_or(|row| self.takes_messages(&mailbox, &row.from));
                 if mailbox.1 == key.1 || !has_room {
                     let what = format!("the mailbox {} does not take it", mailbox.1);
-                    return Err(Refusal::Conflict(what));
+                    return Err(Rejection::Conflict(what));
                 }
                 let is_to_mail = self.email_of(&mailbox).is_some();
                 if let Some(row) = self.messages.remove(key) {
                     self.forget_message(&row);
-                    let row = MessageRow {
+                    let row = VoicemailRow {
                         mailbox: mailbox.1,
                         heard_at: None,
                         is_to_mail,
@@ -418,29 +429,32 @@ impl State {
 
     /// The voicemail and greetings that `site` would take out of use. Messages stay accessible while
     /// their extension or queue remains, even without a mailbox.
-    pub fn orphaned_messages(&self, site: &Site) -> impl Iterator<Item = &MessageRow> {
+    pub fn orphaned_voicemails(&self, site: &Site) -> impl Iterator<Item = &VoicemailRow> {
         let in_use = self.messages.values().filter(|row| row.removal.is_none());
         in_use.filter(|row| row.tenant == site.tenant && !has_owner(site, row))
     }
 
     /// The voicemail and greetings that a handover takes out of use.
-    pub fn handed_over_messages(
+    pub fn handed_over_voicemails(
         &self,
         tenant: &TenantId,
         handover: NameHandover<'_>,
-    ) -> impl Iterator<Item = &MessageRow> {
+    ) -> impl Iterator<Item = &VoicemailRow> {
         let has_mailbox = matches!(handover.kind, NameKind::Extension | NameKind::Queue);
         let key = (tenant.clone(), MailboxName::from(handover.name));
-        let rows: Vec<&MessageRow> = self.rows_in(&key).filter(|_| has_mailbox).collect();
+        let rows: Vec<&VoicemailRow> = self.rows_in(&key).filter(|_| has_mailbox).collect();
         rows.into_iter()
     }
 
     /// Takes the voicemail of removed mailboxes out of use: another person may get that extension.
-    pub(crate) fn site_mailboxes(&mut self, site: &Site, removal: Removal) {
-        let orphaned: Vec<MessageKey> = self.orphaned_messages(site).map(MessageRow::key).collect();
+    pub(crate) fn reconcile_mailboxes(&mut self, site: &Site, removal: Removal) {
+        let orphaned: Vec<VoicemailKey> = self
+            .orphaned_voicemails(site)
+            .map(VoicemailRow::key)
+            .collect();
         for key in orphaned {
             if !self.has_level(2) {
-                self.drop_message(&key);
+                self.delete_voicemail(&key);
             } else if let Some(row) = self.messages.get_mut(&key) {
                 row.removal = Some(removal);
             }
@@ -448,9 +462,9 @@ impl State {
     }
 
     /// Restores the voicemail of mailboxes that return with a rollback to `version`.
-    pub(crate) fn restore_messages(&mut self, site: &Site, version: u64) {
+    pub(crate) fn restore_voicemails(&mut self, site: &Site, version: u64) {
         let tenures = self.tenures(&site.tenant);
-        let returns = |row: &MessageRow| {
+        let returns = |row: &VoicemailRow| {
             let was_there = row.removal.is_some_and(|removal| {
                 let resumes = |kind| {
                     tenures.resumes(kind, row.mailbox.as_str(), removal.version - 1, |term| {
@@ -469,7 +483,7 @@ impl State {
     }
 }
 
-fn has_owner(site: &Site, row: &MessageRow) -> bool {
+fn has_owner(site: &Site, row: &VoicemailRow) -> bool {
     let name = row.mailbox.as_str();
     let is_named = || {
         site.extensions.contains_key(&Extension::from(name))

@@ -7,26 +7,26 @@
 
 use crate::call::CallRow;
 use crate::call::reconcile::{Audio, CallObserved};
-use crate::call::stage::{Speaking, Stage};
+use crate::call::stage::{Stage, VoiceCapture};
 use crate::ids::{CallId, MailboxName, RecordingId};
-use crate::ivr::flow::{Expects, MenuAnswer};
-use crate::ivr::speech::Key;
+use crate::ivr::flow::{ExpectedInput, MenuAnswer};
+use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 use crate::state::{Deadline, State};
-use crate::voicemail::mailbox::{MailSound, MessageKey, MessageRow, Spoken};
+use crate::voicemail::mailbox::{CallerRecording, MailboxAudio, VoicemailKey, VoicemailRow};
 
 /// Ends what a caller speaks.
 const END: char = '#';
 
-impl Speaking {
+impl VoiceCapture {
     /// The only key that changes something. Somebody may press others while speaking, as often as they like.
-    pub(crate) fn expects(&self) -> Expects {
-        Expects::Only(Key::parse(END).filter(|_| !self.is_done))
+    pub(crate) fn expected_digits(&self) -> ExpectedInput {
+        ExpectedInput::Only(DtmfDigit::parse(END).filter(|_| !self.is_done))
     }
 }
 
 /// A stage in which the caller is in a mailbox, and may speak there.
-pub(crate) trait InMailbox: Sized {
+pub(crate) trait MailboxStage: Sized {
     /// True if the caller speaks the greeting of the mailbox there, and no message.
     const IS_GREETING: bool;
 
@@ -34,11 +34,11 @@ pub(crate) trait InMailbox: Sized {
     fn mailbox(&self) -> &MailboxName;
 
     /// The same stage, in which the caller speaks, and hears this meanwhile.
-    fn with(self, speaking: Speaking, hears: Option<MailSound>) -> Self;
+    fn with_record_phase(self, speaking: VoiceCapture, hears: Option<MailboxAudio>) -> Self;
 }
 
 /// How it goes on when somebody who speaks has pressed a key, or the time for that is over.
-pub(crate) enum Spoke<S> {
+pub(crate) enum RecordTransition<S> {
     /// Nothing: the second copy of the sound is awaited.
     Waits,
     /// The caller speaks on, or has finished, in this stage.
@@ -51,7 +51,7 @@ pub(crate) enum Spoke<S> {
 pub(crate) fn mailbox_audio(
     call: &CallRow,
     observed: &CallObserved,
-    hears: Option<&MailSound>,
+    hears: Option<&MailboxAudio>,
 ) -> Audio {
     let is_answered = observed.answering == Some(call.prompts);
     match hears.filter(|_| !is_answered) {
@@ -67,29 +67,29 @@ fn speaks_on(answer: &MenuAnswer) -> bool {
 
 impl CallRow {
     /// How far the caller has come who speaks, into a mailbox or for a flow.
-    pub(crate) fn speaking(&self) -> Option<&Speaking> {
+    pub(crate) fn record_phase(&self) -> Option<&VoiceCapture> {
         match &self.stage {
-            Stage::VoicemailDeposit(leaving) => leaving.speaking(),
-            Stage::VoicemailRetrieval(collecting) => collecting.speaking(),
-            Stage::Ivr(guided) => guided.speaking(),
+            Stage::VoicemailDeposit(leaving) => leaving.record_phase(),
+            Stage::VoicemailRetrieval(collecting) => collecting.record_phase(),
+            Stage::Ivr(guided) => guided.voice_capture(),
             _ => None,
         }
     }
 
     /// The sound that the caller speaks now, into a mailbox or for a flow.
-    pub fn speaks(&self) -> Option<Spoken> {
-        let speaking = self.speaking().filter(|speaking| !speaking.is_done);
+    pub fn caller_recording(&self) -> Option<CallerRecording> {
+        let speaking = self.record_phase().filter(|speaking| !speaking.is_done);
         speaking.map(|speaking| speaking.spoken)
     }
 
     /// The sound that the caller has spoken so. The caller waits until two nodes have it.
-    pub fn saves(&self) -> Option<Spoken> {
-        let speaking = self.speaking().filter(|speaking| speaking.is_done);
+    pub fn replicating_recording(&self) -> Option<CallerRecording> {
+        let speaking = self.record_phase().filter(|speaking| speaking.is_done);
         speaking.map(|speaking| speaking.spoken)
     }
 
     /// The message or greeting that this sound becomes.
-    fn message_of(&self, spoken: Spoken) -> Option<MessageKey> {
+    fn message_of(&self, spoken: CallerRecording) -> Option<VoicemailKey> {
         let mailbox = self.mailbox()?.clone();
         Some((self.tenant.clone(), mailbox, spoken.recording))
     }
@@ -108,16 +108,16 @@ impl CallRow {
     pub fn prompt(&self) -> Option<(u32, u64)> {
         let wait_ms = match &self.stage {
             Stage::Ivr(guided) => return Some((guided.run.prompt, guided.wait_ms)),
-            Stage::VoicemailDeposit(leaving) => leaving.wait_ms(),
-            Stage::VoicemailRetrieval(collecting) => collecting.wait_ms(),
-            Stage::SecureDtmf(confiding) => confiding.awaits()?,
+            Stage::VoicemailDeposit(leaving) => leaving.input_timeout_ms(),
+            Stage::VoicemailRetrieval(collecting) => collecting.input_timeout_ms(),
+            Stage::SecureDtmf(confiding) => confiding.digit_timeout_ms()?,
             _ => return None,
         };
         Some((self.prompts, wait_ms))
     }
 
     /// The caller hears something else in a mailbox from now on.
-    pub(crate) fn goes_on_in_mailbox(&mut self, stage: Stage) {
+    pub(crate) fn set_mailbox_stage(&mut self, stage: Stage) {
         self.prompts = self.prompts.saturating_add(1);
         self.stage = stage;
     }
@@ -126,20 +126,24 @@ impl CallRow {
 impl State {
     /// The caller hears a tone, and speaks from now on. Returns the stage in which the call goes on, or
     /// `None` if the call is gone.
-    pub(crate) fn speak_into<S: InMailbox>(&mut self, id: CallId, stage: S) -> Option<S> {
+    pub(crate) fn start_mailbox_recording<S: MailboxStage>(
+        &mut self,
+        id: CallId,
+        stage: S,
+    ) -> Option<S> {
         let speaking = self.begin_speaking(id, stage.mailbox(), S::IS_GREETING)?;
-        Some(stage.with(speaking, Some(MailSound::Tone)))
+        Some(stage.with_record_phase(speaking, Some(MailboxAudio::Tone)))
     }
 
     /// Somebody who speaks has pressed a key, or the time for that is over.
-    pub(crate) fn speaking_answered<S: InMailbox>(
+    pub(crate) fn handle_record_input<S: MailboxStage>(
         &mut self,
         id: CallId,
-        (stage, speaking): (S, Speaking),
+        (stage, speaking): (S, VoiceCapture),
         answer: &MenuAnswer,
-    ) -> Spoke<S> {
+    ) -> RecordTransition<S> {
         if speaking.is_done {
-            return Spoke::Waits;
+            return RecordTransition::Waits;
         }
         let speaking = if speaks_on(answer) {
             Some(speaking)
@@ -147,8 +151,8 @@ impl State {
             self.end_speaking(id, speaking)
         };
         match speaking {
-            Some(speaking) => Spoke::GoesOn(stage.with(speaking, None)),
-            None => Spoke::TooLittle(stage),
+            Some(speaking) => RecordTransition::GoesOn(stage.with_record_phase(speaking, None)),
+            None => RecordTransition::TooLittle(stage),
         }
     }
 
@@ -158,14 +162,14 @@ impl State {
         id: CallId,
         mailbox: &MailboxName,
         is_greeting: bool,
-    ) -> Option<Speaking> {
-        let (now, recording) = (self.meta.now, RecordingId(self.mint()));
+    ) -> Option<VoiceCapture> {
+        let (now, recording) = (self.meta.now, RecordingId(self.mint_id()));
         let call = self.calls.get(&id)?;
-        let row = MessageRow {
+        let row = VoicemailRow {
             id: recording,
             tenant: call.tenant.clone(),
             mailbox: mailbox.clone(),
-            from: self.served(call),
+            from: self.served_party(call),
             to: call.to.clone(),
             customer: call.customer.clone(),
             call: id,
@@ -185,12 +189,12 @@ impl State {
             limits::MESSAGE_MS_MAX
         };
         let until = now.plus(longest_ms);
-        self.at(until, Deadline::Call(id));
-        let spoken = Spoken {
+        self.set_deadline(until, Deadline::Call(id));
+        let spoken = CallerRecording {
             recording,
             since: now,
         };
-        Some(Speaking {
+        Some(VoiceCapture {
             spoken,
             is_done: false,
             until,
@@ -199,14 +203,14 @@ impl State {
 
     /// The caller has finished, and waits until the sound is safe. `None` if there is too little of it to
     /// be kept.
-    fn end_speaking(&mut self, id: CallId, speaking: Speaking) -> Option<Speaking> {
+    fn end_speaking(&mut self, id: CallId, speaking: VoiceCapture) -> Option<VoiceCapture> {
         let key = self.spoken_key(id)?;
-        if !self.message_spoken(&key) {
+        if !self.finish_voicemail(&key) {
             return None;
         }
         let until = self.meta.now.plus(limits::MESSAGE_SAVED_MS);
-        self.at(until, Deadline::Call(id));
-        Some(Speaking {
+        self.set_deadline(until, Deadline::Call(id));
+        Some(VoiceCapture {
             is_done: true,
             until,
             ..speaking
@@ -214,35 +218,35 @@ impl State {
     }
 
     /// The message or greeting that the caller speaks now.
-    fn spoken_key(&self, id: CallId) -> Option<MessageKey> {
+    fn spoken_key(&self, id: CallId) -> Option<VoicemailKey> {
         let call = self.calls.get(&id)?;
-        call.message_of(call.speaks()?)
+        call.message_of(call.caller_recording()?)
     }
 
     /// If the caller has spoken a greeting, it takes the place of the old one, or is dropped.
-    pub(crate) fn settle_greeting(&mut self, id: CallId, is_kept: bool) {
+    pub(crate) fn finish_greeting(&mut self, id: CallId, is_kept: bool) {
         let call = self.calls.get(&id);
-        let key = call.and_then(|call| call.message_of(call.saves()?));
+        let key = call.and_then(|call| call.message_of(call.replicating_recording()?));
         let row = key.and_then(|key| self.messages.get(&key));
-        match row.filter(|row| row.is_greeting).map(MessageRow::key) {
+        match row.filter(|row| row.is_greeting).map(VoicemailRow::key) {
             Some(key) if is_kept => self.replace_greeting(&key),
-            Some(key) => self.drop_message(&key),
+            Some(key) => self.delete_voicemail(&key),
             None => {}
         }
     }
 
     /// The call ends. A message is kept as far as the caller has spoken it, a greeting only if it is complete.
-    pub(crate) fn stop_speaking(&mut self, id: CallId) {
-        self.stop_words(id);
-        self.settle_greeting(id, true);
+    pub(crate) fn stop_mailbox_recording(&mut self, id: CallId) {
+        self.stop_spoken_answer(id);
+        self.finish_greeting(id, true);
         let Some(key) = self.spoken_key(id) else {
             return;
         };
         let row = self.messages.get(&key);
         if row.is_some_and(|row| row.is_greeting) {
-            self.drop_message(&key);
+            self.delete_voicemail(&key);
         } else {
-            self.message_spoken(&key);
+            self.finish_voicemail(&key);
         }
     }
 }

@@ -4,35 +4,35 @@
 //!
 //! Invariant: a message counts as heard only if it was played, or nearly all of it.
 
-use crate::acd::agent::Activity;
+use crate::acd::agent::AgentActivity;
 use crate::acd::callback::CallbackRow;
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{Stage, VoicemailPreview};
-use crate::call::stages::Step;
+use crate::call::stages::StageHandler;
 use crate::call::stages::playback::ANSWERED;
 use crate::call::{CallRow, Cause, Disposition, LegRow};
 use crate::call_state::CallState;
 use crate::ids::{AgentId, CallId, RecordingId};
-use crate::ivr::speech::{Announcement, Key, Language};
+use crate::ivr::speech::{Announcement, DtmfDigit, Language};
 use crate::limits;
 use crate::state::State;
-use crate::voicemail::mailbox::MessageRow;
+use crate::voicemail::mailbox::VoicemailRow;
 
-impl Step for VoicemailPreview {
+impl StageHandler for VoicemailPreview {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Announcing
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, _observed: &CallObserved) -> Audio {
         match self.missing {
-            _ if !call.is_callers(leg) => Audio::Silence,
+            _ if !call.is_caller_leg(leg) => Audio::Silence,
             Some(language) => Audio::Say(language, Announcement::SoundMissing),
             None => Audio::Replay(self.message, 0, 0),
         }
     }
 
     /// The callback is offered anew instead.
-    fn survives_takeover(&self, _call: &CallRow) -> bool {
+    fn survives_failover(&self, _call: &CallRow) -> bool {
         false
     }
 
@@ -40,32 +40,32 @@ impl Step for VoicemailPreview {
         None
     }
 
-    fn caller_left(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
         None
     }
 
     /// The agent has hung up. The customer waits on, unless nothing is left to be done.
-    fn left(&self, state: &mut State, call: CallId, leg: &LegRow) {
+    fn on_leg_ended(&self, state: &mut State, call: CallId, leg: &LegRow) {
         let row = state.calls.get(&call);
-        if row.is_some_and(|row| row.is_callers(leg)) {
+        if row.is_some_and(|row| row.is_caller_leg(leg)) {
             state.leave_message(call, self);
             state.clear_call(call, (Disposition::Abandoned, Cause::CANCELLED));
         }
     }
 
-    fn due(&self, _state: &mut State, _call: CallId) {}
+    fn on_deadline(&self, _state: &mut State, _call: CallId) {}
 
-    fn played(&self, state: &mut State, call: CallId) {
+    fn on_playback_finished(&self, state: &mut State, call: CallId) {
         if !state.hears_next_message(call, self)
             && !state.needs_no_call(call)
-            && !state.may_not_call(call)
+            && !state.end_barred_callback(call)
         {
             state.dial_behind_message(call, self);
         }
     }
 
-    fn key(&self, state: &mut State, call: CallId, _key: Key) {
-        if !state.hears_next_message(call, self) && !state.may_not_call(call) {
+    fn on_dtmf(&self, state: &mut State, call: CallId, _key: DtmfDigit) {
+        if !state.hears_next_message(call, self) && !state.end_barred_callback(call) {
             state.dial_behind_message(call, self);
         }
     }
@@ -73,14 +73,19 @@ impl Step for VoicemailPreview {
 
 impl CallRow {
     /// True while an agent hears the message of a customer to be called back.
-    pub(crate) fn plays_message(&self) -> bool {
+    pub(crate) fn is_voicemail_preview(&self) -> bool {
         matches!(self.stage, Stage::VoicemailPreview(_))
     }
 }
 
 impl State {
     /// The agent has answered, and hears the message first.
-    pub(crate) fn hears_message(&mut self, id: CallId, agent: &AgentId, message: RecordingId) {
+    pub(crate) fn start_voicemail_preview(
+        &mut self,
+        id: CallId,
+        agent: &AgentId,
+        message: RecordingId,
+    ) {
         let since = self.meta.now;
         let Some(call) = self.calls.get_mut(&id) else {
             return;
@@ -92,9 +97,9 @@ impl State {
             missing: None,
         });
         let key = (call.tenant.clone(), agent.clone());
-        self.count_time(&key);
+        self.count_agent_time(&key);
         if let Some(agent) = self.agents.get_mut(&key) {
-            agent.activity = Activity::Talking(id);
+            agent.activity = AgentActivity::Talking(id);
             agent.missed = 0;
         }
     }
@@ -102,11 +107,11 @@ impl State {
     /// The agent has heard a message. True if the customer has left another one, which follows.
     fn hears_next_message(&mut self, id: CallId, hearing: &VoicemailPreview) -> bool {
         if hearing.missing.is_none() {
-            self.recording_heard(hearing.message);
+            self.mark_recording_heard(hearing.message);
         }
         let origin = self.calls.get(&id).and_then(|call| call.callback);
         let row = origin.and_then(|origin| self.callbacks.get(&origin));
-        let next = row.and_then(|row| self.unheard_message(row));
+        let next = row.and_then(|row| self.unheard_voicemail(row));
         // It is still new if its sound is missing.
         let next = next.filter(|next| *next != hearing.message);
         let since = self.meta.now;
@@ -134,10 +139,10 @@ impl State {
         if !self.has_heard_most(hearing) {
             return;
         }
-        self.recording_heard(hearing.message);
+        self.mark_recording_heard(hearing.message);
         let row = self.callbacks.get(&origin);
         // The customer may have left another one.
-        let is_last = row.is_some_and(|row| self.unheard_message(row).is_none());
+        let is_last = row.is_some_and(|row| self.unheard_voicemail(row).is_none());
         if is_last && !self.needs_no_call(id) {
             self.drop_callback(origin);
             self.event("callback.given_up", origin, []);
@@ -147,7 +152,7 @@ impl State {
     /// True if not much is left of the message that an agent hears, or it was deleted meanwhile.
     fn has_heard_most(&self, hearing: &VoicemailPreview) -> bool {
         let heard_ms = self.meta.now.since(hearing.since);
-        let lasts_ms = self.message(hearing.message).map(MessageRow::length_ms);
+        let lasts_ms = self.voicemail(hearing.message).map(VoicemailRow::length_ms);
         let needed_ms = lasts_ms.unwrap_or(0) * limits::MESSAGE_HEARD_PERCENT / 100;
         hearing.missing.is_none() && heard_ms >= needed_ms
     }
@@ -160,13 +165,13 @@ impl State {
         let Some(row) = row.filter(|row| row.has_talked) else {
             return false;
         };
-        self.take_callback_back(row.id, row.came_in);
+        self.cancel_callback(row.id, row.came_in);
         true
     }
 
     /// Ends the callback of somebody whom the exchange may not call: the number is closed, hidden, or only claimed.
     /// The agent is told so, and sees to it in another way. False for everybody else.
-    pub(crate) fn may_not_call(&mut self, id: CallId) -> bool {
+    pub(crate) fn end_barred_callback(&mut self, id: CallId) -> bool {
         let origin = self.calls.get(&id).and_then(|call| call.callback);
         let row = origin.and_then(|origin| self.callbacks.get(&origin));
         let found = row.and_then(|row| Some((row.id, self.not_called(row)?)));
@@ -175,7 +180,7 @@ impl State {
         };
         self.drop_callback(origin);
         self.event("callback.given_up", origin, []);
-        self.tell(id, (language, Announcement::NotCalled), ANSWERED);
+        self.announce_and_hang_up(id, (language, Announcement::NotCalled), ANSWERED);
         true
     }
 
@@ -183,7 +188,7 @@ impl State {
     fn not_called(&self, row: &CallbackRow) -> Option<Language> {
         let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()))?;
         let rule = spec.treatment.callback.as_ref()?;
-        let may_call = self.can_be_dialled(&row.tenant, &row.from, rule);
+        let may_call = self.is_caller_dialable(&row.tenant, &row.from, rule);
         (!may_call).then_some(spec.treatment.language)
     }
 

@@ -6,45 +6,45 @@
 
 mod dtmf;
 
-use super::common::{InMailbox, mailbox_audio};
+use super::common::{MailboxStage, mailbox_audio};
 use crate::call::reconcile::{Audio, CallObserved};
-use crate::call::stage::{RetrievalStep, Speaking, Stage, VoicemailRetrieval};
-use crate::call::stages::playback::{ANSWERED, Announces};
-use crate::call::stages::unanswered;
-use crate::call::{CallRow, Cause, Desired, Disposition};
+use crate::call::stage::{RetrievalStep, Stage, VoiceCapture, VoicemailRetrieval};
+use crate::call::stages::playback::{ANSWERED, PlaybackStage};
+use crate::call::stages::unanswered_ending;
+use crate::call::{CallRow, Cause, DesiredLegState, Disposition};
 use crate::ids::{CallId, Extension, MailboxName};
-use crate::ivr::flow::Expects;
+use crate::ivr::flow::ExpectedInput;
 use crate::limits;
 use crate::site::Script;
-use crate::state::{Of, State};
-use crate::voicemail::mailbox::MailSound;
-use crate::voicemail::prompts::MailWords;
+use crate::state::{State, TenantKey};
+use crate::voicemail::mailbox::MailboxAudio;
+use crate::voicemail::prompts::VoicemailPrompt;
 
-impl Announces for VoicemailRetrieval {
-    fn sound(&self, call: &CallRow, observed: &CallObserved) -> Audio {
+impl PlaybackStage for VoicemailRetrieval {
+    fn playback_audio(&self, call: &CallRow, observed: &CallObserved) -> Audio {
         mailbox_audio(call, observed, self.hears.as_ref())
     }
 
     fn ending(&self, cause: Cause) -> (Disposition, Cause) {
         match self.step {
-            RetrievalStep::Pin => unanswered(cause),
+            RetrievalStep::Pin => unanswered_ending(cause),
             _ => ANSWERED,
         }
     }
 
-    fn is_last(&self) -> bool {
+    fn ends_call(&self) -> bool {
         false
     }
 }
 
-impl InMailbox for VoicemailRetrieval {
+impl MailboxStage for VoicemailRetrieval {
     const IS_GREETING: bool = true;
 
     fn mailbox(&self) -> &MailboxName {
         &self.mailbox
     }
 
-    fn with(self, speaking: Speaking, hears: Option<MailSound>) -> Self {
+    fn with_record_phase(self, speaking: VoiceCapture, hears: Option<MailboxAudio>) -> Self {
         Self {
             step: RetrievalStep::Speaks(speaking),
             hears,
@@ -54,7 +54,7 @@ impl InMailbox for VoicemailRetrieval {
 }
 
 impl VoicemailRetrieval {
-    pub(crate) fn speaking(&self) -> Option<&Speaking> {
+    pub(crate) fn record_phase(&self) -> Option<&VoiceCapture> {
         match &self.step {
             RetrievalStep::Speaks(speaking) => Some(speaking),
             _ => None,
@@ -62,7 +62,7 @@ impl VoicemailRetrieval {
     }
 
     /// How long the exchange waits for a key behind what the owner hears, ms.
-    pub(crate) fn wait_ms(&self) -> u64 {
+    pub(crate) fn input_timeout_ms(&self) -> u64 {
         match self.step {
             RetrievalStep::Pin
             | RetrievalStep::Choices
@@ -77,8 +77,8 @@ impl VoicemailRetrieval {
     }
 
     /// The same messages, with another step and these words.
-    pub(crate) fn says(self, step: RetrievalStep, words: Vec<MailWords>) -> Self {
-        let hears = Some(MailSound::Words(self.language, words));
+    pub(crate) fn with_prompts(self, step: RetrievalStep, words: Vec<VoicemailPrompt>) -> Self {
+        let hears = Some(MailboxAudio::Words(self.language, words));
         Self {
             step,
             hears,
@@ -90,10 +90,10 @@ impl VoicemailRetrieval {
 impl State {
     /// Somebody wants to hear the messages of an extension: at its own phone, or at another one, where a PIN
     /// is needed.
-    pub(crate) fn collect_messages(
+    pub(crate) fn start_voicemail_retrieval(
         &mut self,
         id: CallId,
-        at: &Of<Extension>,
+        at: &TenantKey<Extension>,
         of: Option<Extension>,
     ) {
         let now = self.meta.now;
@@ -105,15 +105,15 @@ impl State {
         let spec = spec.map(|spec| (spec.language, spec.pin.is_some()));
         let answered = self.calls.get_mut(&id).and_then(|call| {
             let first = call.legs.first_mut()?;
-            first.want = Desired::Answer;
+            first.want = DesiredLegState::Answer;
             Some(())
         });
         let fits = spec.filter(|(_, has_pin)| answered.is_some() && (is_own || *has_pin));
         let Some((language, _)) = fits else {
-            return self.refuse_by_tone(id);
+            return self.reject_with_tone(id);
         };
         if !is_own && self.is_pin_barred(&self.pin_counts_for(id, &key.1)) {
-            return self.refuse_by_tone(id);
+            return self.reject_with_tone(id);
         }
         let collecting = VoicemailRetrieval {
             mailbox: key.1.clone(),
@@ -125,7 +125,7 @@ impl State {
             failed: 0,
         };
         if let Some(call) = self.calls.get_mut(&id) {
-            call.note_menu(Some(&Script::Mailbox(key.1)), now);
+            call.track_menu_visit(Some(&Script::Mailbox(key.1)), now);
             if let Some(visit) = call.menus.last_mut() {
                 visit.collects = true;
             }
@@ -133,37 +133,37 @@ impl State {
         if is_own {
             self.count_messages(id, collecting);
         } else {
-            let asked = collecting.says(RetrievalStep::Pin, vec![MailWords::Pin]);
-            self.collects(id, asked);
+            let asked = collecting.with_prompts(RetrievalStep::Pin, vec![VoicemailPrompt::Pin]);
+            self.set_retrieval_stage(id, asked);
         }
     }
 
     /// The keys that answer the present prompt.
-    pub(crate) fn collecting_expects(
+    pub(crate) fn retrieval_expected_digits(
         &self,
         call: &CallRow,
         collecting: &VoicemailRetrieval,
-    ) -> Expects {
+    ) -> ExpectedInput {
         match collecting.step {
             RetrievalStep::Pin => {
                 let key = (call.tenant.clone(), collecting.mailbox.clone());
                 let pin = self.mailbox_spec(&key).and_then(|spec| spec.pin.clone());
-                pin.map_or(Expects::Outdated, Expects::Code)
+                pin.map_or(ExpectedInput::Outdated, ExpectedInput::Code)
             }
-            RetrievalStep::Dials => Expects::Digits(limits::MAILBOX_DIGITS),
-            RetrievalStep::Speaks(speaking) => speaking.expects(),
-            _ => Expects::Key,
+            RetrievalStep::Dials => ExpectedInput::Digits(limits::MAILBOX_DIGITS),
+            RetrievalStep::Speaks(speaking) => speaking.expected_digits(),
+            _ => ExpectedInput::Key,
         }
     }
 
-    pub(crate) fn collects(&mut self, id: CallId, collecting: VoicemailRetrieval) {
+    pub(crate) fn set_retrieval_stage(&mut self, id: CallId, collecting: VoicemailRetrieval) {
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
         if call.prompts >= limits::MAILBOX_PROMPTS {
             return self.clear_call(id, ANSWERED);
         }
-        call.goes_on_in_mailbox(Stage::VoicemailRetrieval(collecting));
+        call.set_mailbox_stage(Stage::VoicemailRetrieval(collecting));
     }
 
     /// Tells the owner how many messages there are. Those that nobody has heard come first.
@@ -173,10 +173,10 @@ impl State {
         };
         let key = (call.tenant.clone(), collecting.mailbox.clone());
         let (new, heard): (Vec<_>, Vec<_>) = self
-            .messages_in(&key)
+            .voicemails_in(&key)
             .partition(|message| message.heard_at.is_none());
         let count = |messages: usize| u16::try_from(messages).unwrap_or(u16::MAX);
-        let words = MailWords::Count {
+        let words = VoicemailPrompt::Count {
             new: count(new.len()),
             heard: count(heard.len()),
         };
@@ -187,12 +187,15 @@ impl State {
             failed: 0,
             ..collecting
         };
-        self.collects(id, collecting.says(RetrievalStep::Counted, vec![words]));
+        self.set_retrieval_stage(
+            id,
+            collecting.with_prompts(RetrievalStep::Counted, vec![words]),
+        );
     }
 
     /// The extensions for which a wrong PIN counts: the one at whose phone it is typed, and the one that has
     /// the mailbox.
-    fn pin_counts_for(&self, id: CallId, mailbox: &MailboxName) -> Vec<Of<Extension>> {
+    fn pin_counts_for(&self, id: CallId, mailbox: &MailboxName) -> Vec<TenantKey<Extension>> {
         let Some(call) = self.calls.get(&id) else {
             return Vec::new();
         };
@@ -203,10 +206,10 @@ impl State {
     }
 
     /// True after so many wrong PINs for one of these extensions that none is taken.
-    fn is_pin_barred(&self, extensions: &[Of<Extension>]) -> bool {
+    fn is_pin_barred(&self, extensions: &[TenantKey<Extension>]) -> bool {
         let now = self.meta.now;
         let rows = extensions.iter().filter_map(|key| self.usage.get(key));
-        let mut wrong = rows.map(|row| row.wrong_pins_lately(now));
+        let mut wrong = rows.map(|row| row.recent_wrong_pins(now));
         wrong.any(|wrong| wrong >= limits::MAILBOX_PINS)
     }
 }

@@ -1,7 +1,7 @@
 //! The fax outbox and the channels of a line.
 
 use strowger_core::call::Cause;
-use strowger_core::conversation::{MessageId, Outbound, Status};
+use strowger_core::conversation::{MessageId, MessageStatus, OutboundMessage};
 use strowger_core::fax::{FaxAttempt, FaxChange, header};
 use strowger_core::ids::CallId;
 use strowger_core::limits::{FAX_LEASE_MS, FAX_RESULT_MS};
@@ -35,10 +35,10 @@ fn sending() -> (World, MessageId) {
 }
 
 fn submit(world: &mut World) -> MessageId {
-    let mut fax = Outbound {
+    let mut fax = OutboundMessage {
         account: "fax:office".into(),
-        content: Content::text("pages"),
-        ..Outbound::default()
+        content: MessageContent::text("pages"),
+        ..OutboundMessage::default()
     };
     fax.to.address = "1004".to_owned();
     fax.content
@@ -84,7 +84,7 @@ fn report(world: &mut World, attempt: FaxAttempt, error: Option<&str>) {
     assert_eq!(world.propose(Command::Fax(tenant(), change)), Reply::Done);
 }
 
-fn progress(world: &World, id: MessageId) -> (Status, u32) {
+fn progress(world: &World, id: MessageId) -> (MessageStatus, u32) {
     read::message(&world.copy.rows, id)
         .map(|message| (message.status, message.attempts))
         .expect("stored")
@@ -93,7 +93,7 @@ fn progress(world: &World, id: MessageId) -> (Status, u32) {
 #[test]
 fn failed_transmission_is_retried_until_the_attempts_run_out() {
     let (mut world, fax) = sending();
-    for (failures, status) in [(0, Status::Queued), (1, Status::Failed)] {
+    for (failures, status) in [(0, MessageStatus::Queued), (1, MessageStatus::Failed)] {
         let attempt = transmit(&mut world);
         report(&mut world, attempt, Some("training failed"));
         assert_eq!(
@@ -112,16 +112,16 @@ fn attempt_without_result_leaves_the_fax_unknown_until_one_arrives() {
     world.advance(RETRY_MS);
     let (call, _) = only_call(&world);
     world.ends(call, world.far_leg(call), Cause::BUSY);
-    assert_eq!(progress(&world, fax), (Status::Unknown, 2));
+    assert_eq!(progress(&world, fax), (MessageStatus::Unknown, 2));
     report(&mut world, first, None);
-    assert_eq!(progress(&world, fax), (Status::Sent, 2));
+    assert_eq!(progress(&world, fax), (MessageStatus::Sent, 2));
 }
 
 #[test]
 fn full_line_queues_outbound_faxes_and_is_busy_for_callers() {
     let (mut world, _) = sending();
     let second = submit(&mut world);
-    assert_eq!(progress(&world, second), (Status::Queued, 0));
+    assert_eq!(progress(&world, second), (MessageStatus::Queued, 0));
     world.call("1001", "4010");
     assert_eq!(
         world.invite_at(1, "1002", "4010"),
@@ -137,11 +137,11 @@ fn fax_of_a_removed_line_fails_and_can_be_retried_after_a_rollback() {
     let second = submit(&mut world);
     configure(&mut world, site());
     transmit(&mut world);
-    assert_eq!(progress(&world, second), (Status::Failed, 0));
+    assert_eq!(progress(&world, second), (MessageStatus::Failed, 0));
     configure(&mut world, with_line());
     act(&mut world, second.conversation, "", Act::Retry(1));
     world.advance(1);
-    assert_eq!(progress(&world, second), (Status::Sending, 1));
+    assert_eq!(progress(&world, second), (MessageStatus::Sending, 1));
 }
 
 #[test]
@@ -163,6 +163,6 @@ fn a_restore_redials_no_fax() {
     let queued = submit(&mut world);
     crate::restore_hold::restore(&mut world);
     world.advance(3 * FAX_LEASE_MS);
-    assert_eq!(progress(&world, ringing), (Status::Unknown, 1));
-    assert_eq!(progress(&world, queued), (Status::Unknown, 0));
+    assert_eq!(progress(&world, ringing), (MessageStatus::Unknown, 1));
+    assert_eq!(progress(&world, queued), (MessageStatus::Unknown, 0));
 }

@@ -1,6 +1,8 @@
 //! Threading, the outbox, wrap-up, retention and erasure.
 
-use strowger_core::conversation::{Attachment, MessageId, Outbound, Routing, SendResult, Status};
+use strowger_core::conversation::{
+    Attachment, InboundRouting, MessageId, MessageStatus, OutboundMessage, SendResult,
+};
 use strowger_core::crm::case::read_case;
 use strowger_core::limits::DAY_MS;
 use strowger_core::ports::Table;
@@ -22,17 +24,17 @@ const TABLES: [Table; 8] = [
 ];
 
 fn send(world: &mut World, account: &str, to: &str) -> MessageId {
-    let to = Party {
+    let to = ConversationParty {
         address: to.to_owned(),
-        ..Party::default()
+        ..ConversationParty::default()
     };
     commit(
         world,
-        Change::Start(Outbound {
+        Change::Start(OutboundMessage {
             account: account.into(),
             to,
-            content: Content::text("news"),
-            ..Outbound::default()
+            content: MessageContent::text("news"),
+            ..OutboundMessage::default()
         }),
     )
     .message
@@ -51,11 +53,11 @@ fn claim(world: &mut World, account: &str) -> Vec<MessageId> {
     .claimed
 }
 
-fn delivery(world: &World, id: MessageId) -> Status {
+fn delivery(world: &World, id: MessageId) -> MessageStatus {
     read::message(&world.copy.rows, id).expect("stored").status
 }
 
-fn with_file(world: &mut World, from: &str) -> Inbound {
+fn with_file(world: &mut World, from: &str) -> InboundMessage {
     let mut file = Attachment {
         bytes: 20_000,
         ..Attachment::default()
@@ -79,7 +81,7 @@ fn with_file(world: &mut World, from: &str) -> Inbound {
 fn a_repeated_message_only_moves_the_cursor() {
     let mut world = staffed(&[]);
     let replies = ["1", "2"].map(|cursor| {
-        let message = Inbound {
+        let message = InboundMessage {
             dedup: Some("id".to_owned()),
             cursor: Some(cursor.to_owned()),
             ..with_file(&mut world, "a@example.org")
@@ -114,14 +116,14 @@ fn only_the_recipient_reopens_a_thread_and_gets_the_same_agent() {
         &mut world,
         Change::Settle(EMAIL.into(), sent, SendResult::Sent(vec!["<1>".to_owned()])),
     );
-    let answer = |from| Inbound {
+    let answer = |from| InboundMessage {
         thread: vec!["<1>".to_owned()],
         ..inbound(EMAIL, from, "re")
     };
     let id = receive(
         &mut world,
-        Inbound {
-            routing: Routing::Store,
+        InboundMessage {
+            routing: InboundRouting::Store,
             ..answer("A@example.org")
         },
     );
@@ -150,7 +152,7 @@ fn an_unsettled_claim_becomes_unknown_until_it_is_retried() {
     world.advance(1_000);
     assert_eq!(
         (claim(&mut world, SMS), delivery(&world, id)),
-        (vec![], Status::Unknown)
+        (vec![], MessageStatus::Unknown)
     );
     assert_eq!(read::problems(&world.copy.rows, None, 9), [id]);
     act(&mut world, id.conversation, "", Act::Retry(1));
@@ -164,9 +166,9 @@ fn an_unsettled_claim_becomes_unknown_until_it_is_retried() {
         ),
     );
     for (part, expected) in [
-        ("a", Status::Sent),
-        ("a", Status::Sent),
-        ("b", Status::Delivered),
+        ("a", MessageStatus::Sent),
+        ("a", MessageStatus::Sent),
+        ("b", MessageStatus::Delivered),
     ] {
         commit(
             &mut world,
@@ -191,7 +193,7 @@ fn a_restore_does_not_resend_the_outbox() {
     let mut world = staffed(&[]);
     let id = send(&mut world, SMS, LEE);
     restore_hold::restore(&mut world);
-    assert_eq!(delivery(&world, id), Status::Unknown);
+    assert_eq!(delivery(&world, id), MessageStatus::Unknown);
     let new = send(&mut world, SMS, LEE);
     assert_eq!(claim(&mut world, SMS), []);
     restore_hold::resume_all(&mut world);
@@ -206,7 +208,7 @@ fn a_held_account_keeps_its_rewound_cursor() {
     };
     let cursor = || Change::Cursor(EMAIL.into(), "7".to_owned());
     restore_hold::restore(&mut world);
-    let polled = Inbound {
+    let polled = InboundMessage {
         cursor: Some("7".to_owned()),
         ..inbound(EMAIL, "lee@example.org", "again")
     };
@@ -281,8 +283,8 @@ fn retention_leaves_no_row_behind() {
     with_file(&mut world, "never sent");
     receive(
         &mut world,
-        Inbound {
-            routing: Routing::SetAside("broken".to_owned()),
+        InboundMessage {
+            routing: InboundRouting::SetAside("broken".to_owned()),
             ..inbound(EMAIL, "", "")
         },
     );
@@ -304,7 +306,7 @@ fn retention_spares_a_queued_message() {
     let id = send(&mut world, EMAIL, "a@example.org");
     world.now += 181 * DAY_MS;
     world.advance(1_000);
-    assert_eq!(delivery(&world, id), Status::Queued);
+    assert_eq!(delivery(&world, id), MessageStatus::Queued);
 }
 
 #[test]
@@ -328,7 +330,7 @@ fn erasure_follows_a_merge_and_finds_unlinked_conversations() {
             customer: Some("old".into()),
             case: None,
         },
-        Act::Draft(Content::text("Dear Lee")),
+        Act::Draft(MessageContent::text("Dear Lee")),
     ] {
         act(&mut world, chat, "amy", action);
     }

@@ -1,11 +1,11 @@
 //! The ACD's rules for conversations, and their blending with calls.
 
 use strowger_core::acd::agent::AgentState;
-use strowger_core::acd::explanation::{Exclusion, Explanation};
+use strowger_core::acd::explanation::{Exclusion, RoutingExplanation};
 use strowger_core::acd::skill::SkillRule;
 use strowger_core::ids::{AgentId, QueueName};
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{Closed, QueueSpec, RelaxStep, Target};
+use strowger_core::site::{AfterHoursAction, QueueSpec, RelaxStep, Target};
 use strowger_core::state::decode_row;
 
 use super::*;
@@ -104,7 +104,7 @@ fn a_vip_goes_first_to_an_agent_without_a_phone() {
         .copy
         .rows
         .scan(Table::Explanation, &ids[0].0.to_be_bytes(), None, 1);
-    let why: Explanation = decode_row(&stored[0].1).expect("an explanation");
+    let why: RoutingExplanation = decode_row(&stored[0].1).expect("an explanation");
     assert_eq!(
         (&why.winners[0], &why.excluded[0]),
         (&"bob".into(), &("amy".into(), Exclusion::Capacity))
@@ -171,7 +171,7 @@ fn conversations_overflow_only_to_queues() {
 fn a_backlog_is_released_when_business_hours_begin() {
     let (mut world, mut site) = (
         World::at_work(&["amy"]),
-        with_accounts(hours::site_with(Closed::Told(Default::default()))),
+        with_accounts(hours::site_with(AfterHoursAction::Told(Default::default()))),
     );
     site.accounts
         .values_mut()

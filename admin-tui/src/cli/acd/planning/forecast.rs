@@ -55,7 +55,7 @@ pub struct ForecastArgs {
 #[derive(Debug, clap::Args)]
 pub struct FormatArgs {
     /// Read a column, given by heading or number, as start, date or calls. Repeatable
-    #[arg(long, value_name = "COLUMN=FIELD", value_parser = table::mapping)]
+    #[arg(long, value_name = "COLUMN=FIELD", value_parser = table::parse_mapping)]
     map: Vec<(String, String)>,
     /// Sheet of the workbook; by default the visible one with matching columns
     #[arg(long, value_name = "NAME")]

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, Shape};
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// Parses a share below 100 %: `30%`, `30` or `0.3`.
 fn share(text: &str) -> Result<f64, String> {
@@ -36,7 +36,7 @@ fn usage(what: impl Into<String>, next: impl Into<String>) -> Failure {
 
 fn print_notes(notes: &[String]) {
     for note in notes {
-        eprintln!("{}", clean(note));
+        eprintln!("{}", sanitise(note));
     }
 }
 

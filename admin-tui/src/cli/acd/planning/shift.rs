@@ -25,9 +25,9 @@ pub enum ShiftVerb {
         notation: NotationArgs,
     },
     /// List shifts
-    List(Selection),
+    List(ShiftFilterArgs),
     /// Remove the shifts that start in --period
-    Remove(Selection),
+    Remove(ShiftFilterArgs),
     /// Compare scheduled agents with the forecast need, by half hour
     Coverage {
         /// Up to 31 days, such as tomorrow, next-week or 2026-03-02..2026-03-08
@@ -44,12 +44,12 @@ pub enum ShiftVerb {
         chart: Option<PathBuf>,
     },
     /// Show each agent's schedule adherence and live status
-    Adherence(Selection),
+    Adherence(ShiftFilterArgs),
 }
 
 /// Selects days and agents.
 #[derive(Debug, clap::Args)]
-pub struct Selection {
+pub struct ShiftFilterArgs {
     /// Such as yesterday, tomorrow, next-week or 2026-03-02..2026-03-08; lists default to today
     #[arg(long)]
     period: Option<String>,
@@ -61,7 +61,7 @@ pub struct Selection {
     agent: Option<String>,
 }
 
-impl Selection {
+impl ShiftFilterArgs {
     fn filter<R>(self, request: Request<R>) -> Request<R> {
         request.params(&[
             ("period", self.period),

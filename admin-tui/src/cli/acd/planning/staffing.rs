@@ -147,7 +147,7 @@ impl StaffingArgs {
             .agents
             .map(|agents| erlang::after_shrinkage(agents.into(), shrinkage));
         let available = given
-            .or_else(|| erlang::fewest(suffices))
+            .or_else(|| erlang::min_servers(suffices))
             .ok_or_else(|| too_large(erlangs, "agents"))?;
         let service = load.service(available);
         Ok(json!({
@@ -167,7 +167,7 @@ impl StaffingArgs {
 
     fn trunk(&self, erlangs: f64) -> Result<Value, Failure> {
         let needed = self.blocking.and_then(|limit| {
-            erlang::fewest(|channels| erlang::blocking(channels, erlangs) <= limit)
+            erlang::min_servers(|channels| erlang::blocking(channels, erlangs) <= limit)
         });
         let channels = self
             .channels

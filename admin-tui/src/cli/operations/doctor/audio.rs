@@ -6,7 +6,7 @@ use super::{Check, Outcome, check};
 
 /// Finds sound that no machine has any more. Somebody waits for an answer to a message; a recording of a call is only
 /// missed.
-pub(super) fn recordings_have_sound(cluster: &Cluster) -> Check {
+pub(super) fn check_recording_audio(cluster: &Cluster) -> Check {
     let (calls, messages) = (cluster.recordings_lost, cluster.messages_lost);
     let mut lost = Vec::new();
     if messages > 0 {
@@ -44,7 +44,7 @@ mod tests {
         ] {
             let mut cluster = cluster(None);
             (cluster.recordings_lost, cluster.messages_lost) = (calls, messages);
-            let found = recordings_have_sound(&cluster);
+            let found = check_recording_audio(&cluster);
             assert_eq!(found.outcome, outcome, "{calls}, {messages}");
             assert!(found.detail.starts_with(words), "{}", found.detail);
         }

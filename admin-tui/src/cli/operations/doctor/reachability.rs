@@ -1,12 +1,12 @@
 //! Checks that people reach each other: phones are there, talks have sound, and callers from outside get in. The nodes
 //! see that and raise alarms.
 
-use strowger_api::{Alarm, CallSound};
+use strowger_api::{Alarm, CallAudioQuality};
 
 use super::{Check, Outcome, check, with_remedy};
 
 /// Many phones that lose their registration together are told in an alarm, and so are phones whose service address is gone.
-pub(super) fn phones_stay(alarms: &[Alarm]) -> Check {
+pub(super) fn check_registrations(alarms: &[Alarm]) -> Check {
     let fine = "no mass loss of registrations";
     told_in(
         alarms,
@@ -17,10 +17,11 @@ pub(super) fn phones_stay(alarms: &[Alarm]) -> Check {
 
 /// Talks that are silent in both directions or in one. Those that raise no alarm, such as calls from one machine, are
 /// a warning.
-pub(super) fn talks_have_sound(alarms: &[Alarm], calls: &[CallSound]) -> Check {
+pub(super) fn check_call_audio(alarms: &[Alarm], calls: &[CallAudioQuality]) -> Check {
     let (name, fine) = ("talks have sound", "no calls with missing audio");
     let told = told_in(alarms, &["SW0644", "SW0636"], (name, fine));
-    let lacks = |call: &&CallSound| !call.no_sound_from.is_empty() || !call.no_sound_to.is_empty();
+    let lacks =
+        |call: &&CallAudioQuality| !call.no_sound_from.is_empty() || !call.no_sound_to.is_empty();
     let silent = calls.iter().filter(lacks).count();
     if told.outcome != Outcome::Fine || silent == 0 {
         return told;
@@ -33,7 +34,7 @@ pub(super) fn talks_have_sound(alarms: &[Alarm], calls: &[CallSound]) -> Check {
 
 /// Callers from outside who are refused, mostly because the site lacks an address or number of a carrier; or who get no
 /// answer at a service address. A node without quorum or with a full disk refuses them too.
-pub(super) fn callers_get_in(alarms: &[Alarm]) -> Check {
+pub(super) fn check_inbound_calls(alarms: &[Alarm]) -> Check {
     let codes = [
         "SW0654", "SW0655", "SW0646", "SW0635", "SW0623", "SW0605", "SW0126",
     ];
@@ -78,20 +79,20 @@ mod tests {
         };
         let told = |outcome| (Outcome::Fine, outcome, "it fails; mend it".to_owned());
         let (warning, wrong) = (told(Outcome::Warning), told(Outcome::Wrong));
-        let sound = |alarms: &[Alarm]| talks_have_sound(alarms, &[]);
+        let sound = |alarms: &[Alarm]| check_call_audio(alarms, &[]);
         assert_eq!(found(sound, "SW0644", "critical"), wrong);
         assert_eq!(found(sound, "SW0636", "warning"), warning);
-        assert_eq!(found(phones_stay, "SW0645", "critical"), wrong);
-        assert_eq!(found(phones_stay, "SW0645", "warning"), warning);
-        assert_eq!(found(callers_get_in, "SW0646", "warning"), warning);
+        assert_eq!(found(check_registrations, "SW0645", "critical"), wrong);
+        assert_eq!(found(check_registrations, "SW0645", "warning"), warning);
+        assert_eq!(found(check_inbound_calls, "SW0646", "warning"), warning);
     }
 
     #[test]
     fn silent_call_is_a_warning_without_an_alarm() {
-        let mut calls = [CallSound::default(), CallSound::default()];
-        assert_eq!(talks_have_sound(&[], &calls).outcome, Outcome::Fine);
+        let mut calls = [CallAudioQuality::default(), CallAudioQuality::default()];
+        assert_eq!(check_call_audio(&[], &calls).outcome, Outcome::Fine);
         calls[1].no_sound_from.push("2000".to_owned());
-        let found = talks_have_sound(&[], &calls);
+        let found = check_call_audio(&[], &calls);
         assert_eq!(found.outcome, Outcome::Warning);
         assert!(found.detail.contains("1 of 2"), "{}", found.detail);
     }

@@ -59,12 +59,12 @@ fn each_check_finds_its_fault() {
     assert_eq!(one_leader(&nodes).outcome, Outcome::Wrong);
     assert_eq!(lag_is_small(&nodes).outcome, Outcome::Wrong);
     assert_eq!(one_version(&nodes).outcome, Outcome::Wrong);
-    let mut figures = Figures {
+    let mut figures = CallStats {
         offered: 5,
         answered: 3,
         abandoned: 1,
         waiting: 1,
-        ..Figures::default()
+        ..CallStats::default()
     };
     assert_eq!(figures_add_up(&[figures.clone()]).outcome, Outcome::Fine);
     figures.node_lost = 1;

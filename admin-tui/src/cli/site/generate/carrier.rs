@@ -20,7 +20,7 @@ pub(super) struct Carrier {
 
 impl Carrier {
     /// Reads several, see [`Carrier::of`].
-    pub(super) fn all(hosts: &[String]) -> Result<Vec<Self>, Failure> {
+    pub(super) fn parse_all(hosts: &[String]) -> Result<Vec<Self>, Failure> {
         hosts.iter().map(|host| Self::of(host)).collect()
     }
 
@@ -99,7 +99,7 @@ impl Carrier {
 }
 
 /// The carriers with the names of their trunks.
-pub(super) fn named(carriers: &[Carrier]) -> impl Iterator<Item = (String, &Carrier)> {
+pub(super) fn with_trunk_names(carriers: &[Carrier]) -> impl Iterator<Item = (String, &Carrier)> {
     (1..).zip(carriers).map(|(place, carrier)| match place {
         1 => ("carrier".to_owned(), carrier),
         _ => (format!("carrier{place}"), carrier),
@@ -107,6 +107,6 @@ pub(super) fn named(carriers: &[Carrier]) -> impl Iterator<Item = (String, &Carr
 }
 
 /// Name of the file with the password for a trunk.
-pub(super) fn secret(trunk: &str) -> String {
+pub(super) fn secret_file(trunk: &str) -> String {
     format!("{trunk}.secret")
 }

@@ -20,8 +20,8 @@ pub(super) struct Country {
 
 impl Country {
     /// The country of these letters or with this calling code.
-    pub(super) fn of(text: &str) -> Result<Self, Failure> {
-        if let Some(known) = countries::named(text) {
+    pub(super) fn parse(text: &str) -> Result<Self, Failure> {
+        if let Some(known) = countries::lookup(text) {
             return Ok(Self {
                 code: known.code.to_owned(),
                 zone: Some(known.zone),

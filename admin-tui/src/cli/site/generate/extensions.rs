@@ -16,7 +16,7 @@ const DID_DIGITS: usize = 7;
 
 /// The phones of the company.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct People {
+pub(super) struct ExtensionRoster {
     /// Ranges of extensions whose passwords are still to be made.
     ranges: Vec<String>,
     /// Extensions of a table, in its order.
@@ -30,16 +30,16 @@ pub(super) struct People {
 
 /// Extensions that count up, such as `b000-b099`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Run<'r> {
+pub(super) struct ExtensionRange<'r> {
     prefix: &'r str,
     width: usize,
     first: u64,
     last: u64,
 }
 
-impl<'r> Run<'r> {
+impl<'r> ExtensionRange<'r> {
     /// Reads a range, or a single extension.
-    pub(super) fn of(range: &'r str) -> Option<Self> {
+    pub(super) fn parse(range: &'r str) -> Option<Self> {
         let (first, last) = range.split_once('-').unwrap_or((range, range));
         let (prefix, from) = split(first)?;
         let (other, to) = split(last)?;
@@ -74,9 +74,9 @@ fn split(name: &str) -> Option<(&str, &str)> {
     (digits > 0 && name.chars().all(plain)).then(|| name.split_at(name.len() - digits))
 }
 
-impl People {
+impl ExtensionRoster {
     /// Ranges with commas between them, or the name of a table.
-    pub(super) fn of(text: &str, options: &Options) -> Result<Self, Failure> {
+    pub(super) fn parse(text: &str, options: &Options) -> Result<Self, Failure> {
         let path = Path::new(text.trim());
         let ending = path.extension().unwrap_or_default();
         if ["csv", "tsv", "txt", "xlsx"]
@@ -90,7 +90,7 @@ impl People {
 
     fn ranges(ranges: &[String]) -> Result<Self, Failure> {
         for range in ranges {
-            if Run::of(range).is_none() {
+            if ExtensionRange::parse(range).is_none() {
                 let what = format!("invalid extension range \"{range}\"");
                 let next = "use a range such as 1001-1020, or a file such as phones.csv";
                 return Err(misused(what, next));
@@ -188,8 +188,9 @@ impl People {
     }
 
     /// True if this is one of the extensions.
-    pub(super) fn has(&self, number: &str) -> bool {
-        let in_range = |range: &String| Run::of(range).is_some_and(|run| run.has(number));
+    pub(super) fn contains(&self, number: &str) -> bool {
+        let in_range =
+            |range: &String| ExtensionRange::parse(range).is_some_and(|run| run.has(number));
         self.listed.iter().any(|person| person.extension == number)
             || self.ranges.iter().any(in_range)
     }
@@ -212,8 +213,11 @@ impl People {
                 })
                 .collect();
         }
-        let runs = self.ranges.iter().filter_map(|range| Run::of(range));
-        let names = runs.flat_map(Run::names).take(count);
+        let runs = self
+            .ranges
+            .iter()
+            .filter_map(|range| ExtensionRange::parse(range));
+        let names = runs.flat_map(ExtensionRange::names).take(count);
         names.map(|extension| (extension, "")).collect()
     }
 
@@ -297,7 +301,7 @@ fn runs<'p>(people: impl Iterator<Item = &'p User>) -> Vec<String> {
         was_named = person.name.is_some();
         let follows = |last: &str| {
             let range = format!("{last}-{extension}");
-            Run::of(&range).is_some_and(|run| run.last == run.first + 1)
+            ExtensionRange::parse(&range).is_some_and(|run| run.last == run.first + 1)
         };
         match runs.last_mut() {
             Some((_, last)) if !is_alone && follows(last) => last.clone_from(extension),

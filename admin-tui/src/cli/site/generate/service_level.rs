@@ -29,7 +29,7 @@ impl ServiceLevel {
     }
 
     /// The one with this word.
-    pub fn of(word: &str) -> Result<Self, Failure> {
+    pub fn parse(word: &str) -> Result<Self, Failure> {
         let known = Self::ALL.into_iter().find(|one| one.as_str() == word);
         known.ok_or_else(|| {
             let what = format!("unknown service level formula \"{word}\"");

@@ -67,7 +67,7 @@ fn carrier_that_wants_a_registration_gets_one() {
         assert!(text.contains(part), "{part}: {text}");
     }
     for wrong in ["@sip.telco.example", "a b@sip.telco.example", "co1@"] {
-        Carrier::all(&[wrong.to_owned()]).expect_err(wrong);
+        Carrier::parse_all(&[wrong.to_owned()]).expect_err(wrong);
     }
 }
 
@@ -216,7 +216,7 @@ fn facts_that_do_not_fit_are_refused() {
     });
     let usual = usual.expect("possible");
     assert_eq!(usual.name, "Müller-Söhne-GmbH");
-    assert!(text::of(&usual).contains("configuration for Müller & Söhne GmbH."));
+    assert!(text::render_site(&usual).contains("configuration for Müller & Söhne GmbH."));
     assert_eq!(usual.domain, "mller-shne-gmbh.invalid");
     assert_eq!(usual.number, "4000");
     let country = usual.country.expect("known");
@@ -261,7 +261,7 @@ fn a_wrong_answer_is_asked_for_again() {
     assert_eq!(plan.domain, "a-meyer-co.invalid");
     assert_eq!((&*plan.number, &*plan.queue), ("030123450", "main"));
     assert_eq!(plan.place.addresses, ["192.0.2.10"]);
-    let text = text::of(&plan);
+    let text = text::render_site(&plan);
     for part in [
         "name = \"carrier2\"\ndestinations = [\"sip:192.0.2.60:5060\"]\n",
         "strip = 1\ntrunks = [\"carrier\", \"carrier2\"]",

@@ -2,13 +2,13 @@
 
 use super::carrier::{self, Carrier};
 use super::{Plan, USUAL_NUMBERS};
-use crate::text::clean;
+use crate::text::sanitise;
 
 /// People who answer the queue to begin with. The file says how to add more.
 const AGENTS: usize = 3;
 
 /// The whole file.
-pub(super) fn of(plan: &Plan) -> String {
+pub(super) fn render_site(plan: &Plan) -> String {
     let parts = [
         head(plan),
         cluster(plan),
@@ -183,7 +183,7 @@ fn agents(plan: &Plan) -> String {
         let name = if name.is_empty() {
             String::new()
         } else {
-            format!("    # {}", clean(name))
+            format!("    # {}", sanitise(name))
         };
         text.push_str(&format!(
             "\n[[agent]]\nid = \"a{extension}\"{name}\nextension = \"{extension}\"\n\
@@ -240,7 +240,7 @@ fn trunk(plan: &Plan) -> String {
         (true, false) => ("", "+4930123450"),
     };
     let mut text = String::new();
-    for (name, carrier) in carrier::named(&trunks) {
+    for (name, carrier) in carrier::with_trunk_names(&trunks) {
         text.push_str(&format!(
             "\
 [[trunk]]
@@ -252,7 +252,9 @@ name = \"{name}\"
             way = way_to(&name, carrier)
         ));
     }
-    let names: Vec<String> = carrier::named(&trunks).map(|(name, _)| name).collect();
+    let names: Vec<String> = carrier::with_trunk_names(&trunks)
+        .map(|(name, _)| name)
+        .collect();
     let way = match names.as_slice() {
         [only] => format!("trunk = \"{only}\""),
         _ => format!(
@@ -272,7 +274,7 @@ name = \"{name}\"
 /// The lines that say how a carrier and the exchange find and know each other.
 fn way_to(name: &str, carrier: &Carrier) -> String {
     if let Some(keys) = &carrier.preset {
-        return keys.replace(super::presets::SECRET, &carrier::secret(name));
+        return keys.replace(super::presets::SECRET, &carrier::secret_file(name));
     }
     let servers = &carrier.servers;
     let Some(account) = &carrier.account else {
@@ -283,7 +285,7 @@ fn way_to(name: &str, carrier: &Carrier) -> String {
             list(sources)
         );
     };
-    let (registrar, secret) = (servers.concat(), carrier::secret(name));
+    let (registrar, secret) = (servers.concat(), carrier::secret_file(name));
     format!(
         "\
 auth = \"register\"

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize, Serializer};
-use strowger_core::cluster::host::Host;
+use strowger_core::cluster::host::HostReport;
 
 fn as_empty_map<T, S: Serializer>(_: &T, serializer: S) -> Result<S::Ok, S::Error> {
     BTreeMap::<u64, ()>::new().serialize(serializer)
@@ -53,7 +53,7 @@ pub struct NodeRow {
     #[serde(skip_deserializing)]
     conditions: Vec<()>,
     #[serde(skip_deserializing)]
-    host: Host,
+    host: HostReport,
 }
 
 #[derive(Deserialize, Serialize)]

@@ -17,22 +17,22 @@ use serde::de::DeserializeOwned;
 use strowger_cluster::identity::Identity;
 use strowger_core::acd::agent::AgentRow;
 use strowger_core::acd::callback::CallbackRow;
-use strowger_core::acd::explanation::Explanation;
-use strowger_core::acd::saved_position::PlaceRow;
+use strowger_core::acd::explanation::RoutingExplanation;
+use strowger_core::acd::saved_position::SavedPositionRow;
 use strowger_core::call::CallRow;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::cluster::address::{AddressRow, NodeRow};
 use strowger_core::cluster::meta::{META_KEY, MetaRow};
-use strowger_core::crm::{Customer, ImportRow, Interaction, Reject, keys};
+use strowger_core::crm::{Customer, ImportRow, Interaction, RejectedRow, keys};
 use strowger_core::encoding::{self, encode};
 use strowger_core::operations::event::EventRow;
 use strowger_core::pbx::business_hours::HoursRow;
 use strowger_core::pbx::registration::RegistrationRow;
 use strowger_core::ports::Table;
 use strowger_core::state::{Deadline, SiteRow};
-use strowger_core::statistics::tally::{FigureRow, Tally};
+use strowger_core::statistics::tally::{StatsCounters, StatsRow};
 use strowger_core::trunk::TrunkRow;
-use strowger_platform::secrets::{Hashes, SealKey};
+use strowger_platform::secrets::{DigestHashes, SealKey};
 
 /// The feature level of converted data. The postcard format numbered its levels separately.
 pub(super) const LEVEL: u32 = 1;
@@ -70,13 +70,13 @@ pub(super) fn convert(
         Table::Callback => transcode::<call::CallbackRow, CallbackRow>(value)?,
         Table::Cdr => transcode::<call::CdrRow, CdrRow>(value)?,
         Table::Agent => transcode::<acd::AgentRow, AgentRow>(value)?,
-        Table::Place => transcode::<acd::PlaceRow, PlaceRow>(value)?,
-        Table::Explanation => transcode::<acd::Explanation, Explanation>(value)?,
-        Table::Figure => transcode::<acd::FigureRow, FigureRow>(value)?,
-        Table::Interval => transcode::<acd::Tally, Tally>(value)?,
+        Table::Place => transcode::<acd::PlaceRow, SavedPositionRow>(value)?,
+        Table::Explanation => transcode::<acd::Explanation, RoutingExplanation>(value)?,
+        Table::Figure => transcode::<acd::FigureRow, StatsRow>(value)?,
+        Table::Interval => transcode::<acd::Tally, StatsCounters>(value)?,
         Table::Trunk => transcode::<acd::TrunkRow, TrunkRow>(value)?,
         Table::Interaction => transcode::<crm::Interaction, Interaction>(value)?,
-        Table::CustomerImport if is_reject(key) => transcode::<crm::Reject, Reject>(value)?,
+        Table::CustomerImport if is_reject(key) => transcode::<crm::Reject, RejectedRow>(value)?,
         Table::CustomerImport => transcode::<crm::ImportRow, ImportRow>(value)?,
         Table::CdrByCall | Table::CustomerByNumber => value.to_vec(),
         Table::Customer => return customer(key, value),
@@ -115,7 +115,7 @@ fn timer(key: &[u8]) -> Result<Vec<NewRow>, String> {
 fn secret(seal: &SealKey, key: &[u8], sealed: &[u8]) -> Result<Vec<u8>, String> {
     let plain = seal.open_secret(key, sealed);
     let plain = plain.ok_or("decryption failed: the key belongs to another cluster")?;
-    let hashes: Hashes = upgrade::<cluster::Hashes, _>(&plain)?;
+    let hashes: DigestHashes = upgrade::<cluster::Hashes, _>(&plain)?;
     Ok(seal.seal_secret(key, &encode(&hashes)))
 }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use strowger_cluster::copy::Taken;
+use strowger_cluster::copy::CopyPosition;
 
 use super::decode;
 
@@ -40,11 +40,11 @@ struct Proposal {
 }
 
 /// Decodes the last applied log position, and the members' addresses at that position.
-pub fn applied(bytes: &[u8]) -> Result<(Taken, BTreeMap<u64, String>), String> {
+pub fn applied(bytes: &[u8]) -> Result<(CopyPosition, BTreeMap<u64, String>), String> {
     let (last, _, (_, members)): (Option<LogId>, Option<LogId>, Membership) = decode(bytes)?;
     let (term, leader, index) = last.ok_or("the node has applied no log entry")?;
     Ok((
-        Taken {
+        CopyPosition {
             term,
             leader,
             index,

@@ -8,38 +8,42 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use strowger_api as api;
 use strowger_api::ops::BoardQuery;
-use strowger_core::acd::abandoned::UnreachedRow;
-use strowger_service::error::Refused;
-use strowger_service::named::One;
+use strowger_core::acd::abandoned::AbandonedCallerRow;
+use strowger_service::error::ApiError;
+use strowger_service::named::JsonResult;
 use strowger_service::reader::Reader;
 
-pub async fn show(reader: Reader, Query(wanted): Query<BoardQuery>) -> Result<Response, Refused> {
-    reader.board(wanted.queue).await.map(shared)
+pub async fn show(reader: Reader, Query(wanted): Query<BoardQuery>) -> Result<Response, ApiError> {
+    reader.board(wanted.queue).await.map(cached_json)
 }
 
 /// An answer in JSON that was made for several readers.
-pub(crate) fn shared(json: Bytes) -> Response {
+pub(crate) fn cached_json(json: Bytes) -> Response {
     let kind = [(header::CONTENT_TYPE, "application/json")];
     (kind, Body::from(json)).into_response()
 }
 
-pub async fn unreached(reader: Reader) -> Result<Json<Vec<api::Unreached>>, Refused> {
-    reader.unreached().await
+pub async fn abandoned_callers(
+    reader: Reader,
+) -> Result<Json<Vec<api::AbandonedCaller>>, ApiError> {
+    reader.abandoned_callers().await
 }
 
 /// Refuses to put a caller among the callbacks of a queue that the bearer does not see.
-pub(crate) fn permit_callback(reader: &Reader, action: &api::Action) -> Result<(), Refused> {
+pub(crate) fn permit_callback(reader: &Reader, action: &api::Action) -> Result<(), ApiError> {
     let api::Action::CallbackTake { caller } = action else {
         return Ok(());
     };
-    let is_visible = |id| reader.get::<UnreachedRow>(&id).is_some();
-    if reader.scope.is_everything() || caller.parse().ok().is_none_or(is_visible) {
+    let is_visible = |id| reader.get::<AbandonedCallerRow>(&id).is_some();
+    if reader.scope.is_unrestricted() || caller.parse().ok().is_none_or(is_visible) {
         return Ok(());
     }
     // The answer is the same as for a caller who is not there.
-    Err(Refused::not_found(UnreachedRow::missing(caller)))
+    Err(ApiError::not_found(AbandonedCallerRow::not_found_message(
+        caller,
+    )))
 }
 
-pub async fn overview(reader: Reader) -> One<api::Overview> {
+pub async fn overview(reader: Reader) -> JsonResult<api::Overview> {
     reader.overview().await
 }

@@ -6,25 +6,25 @@ use strowger_api as api;
 use strowger_core::acd::agent::AgentRow;
 use strowger_core::ids::{AgentId, QueueName};
 use strowger_core::state::command::Command;
-use strowger_platform::fault::{Fault, code};
-use strowger_service::error::{Body, Refused};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
-use strowger_service::security::access_scope::Thing;
-use strowger_service::security::principal::about;
+use strowger_service::security::access_scope::ScopedResource;
+use strowger_service::security::principal::set_audit_target;
 
 use crate::limits;
 
 pub async fn start_loan(
     reader: Reader,
     Body(loan): Body<api::NewLoan>,
-) -> Result<Json<api::Queue>, Refused> {
+) -> Result<Json<api::Queue>, ApiError> {
     let api::NewLoan {
         queue,
         agent,
         for_s,
     } = loan;
     if !(1..=limits::LOAN_SECONDS_MAX).contains(&for_s) {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             format!("invalid loan duration of {for_s} s"),
             "use 1 second to 30 days",
         ));
@@ -35,22 +35,22 @@ pub async fn start_loan(
         let spec = site.agents.get(&AgentId::from(agent.as_str()));
         let mut queues = spec.into_iter().flat_map(|spec| &spec.queues);
         let is_unassigned =
-            spec.is_some_and(|spec| spec.queues.is_empty()) && !reader.scope.is_clients();
+            spec.is_some_and(|spec| spec.queues.is_empty()) && !reader.scope.is_client_scope();
         is_unassigned
-            || reader.sees(Thing::Agent(&agent))
+            || reader.sees(ScopedResource::Agent(&agent))
                 && queues.any(|queue| reader.scope.has_queue(queue))
     };
-    if !is_own && !reader.scope.is_everything() {
+    if !is_own && !reader.scope.is_unrestricted() {
         return Err(reader.forbid(&format!("may not lend agent {agent}")));
     }
-    about(&format!("{agent} to {queue} for {for_s} s"));
+    set_audit_target(&format!("{agent} to {queue} for {for_s} s"));
     change(&reader, &queue, &agent, Some(for_s * 1_000)).await
 }
 
 pub async fn end_loan(
     reader: Reader,
     Path((queue, agent)): Path<(String, String)>,
-) -> Result<Json<api::Queue>, Refused> {
+) -> Result<Json<api::Queue>, ApiError> {
     change(&reader, &queue, &agent, None).await
 }
 
@@ -59,13 +59,13 @@ async fn change(
     name: &str,
     agent: &str,
     for_ms: Option<u64>,
-) -> Result<Json<api::Queue>, Refused> {
-    reader.permit_things(std::iter::once(("queue", name)))?;
+) -> Result<Json<api::Queue>, ApiError> {
+    reader.permit_resources(std::iter::once(("queue", name)))?;
     if !reader.has_level(2) {
         let what = "agent loans require feature level 2, which is not active yet";
-        return Err(Fault::new(code::REFUSED, what, "upgrade all nodes first").into());
+        return Err(OperatorError::new(code::REFUSED, what, "upgrade all nodes first").into());
     }
-    let unknown = || Refused::not_found(format!("queue {name}"));
+    let unknown = || ApiError::not_found(format!("queue {name}"));
     let tenant = reader.site().map_err(|_| unknown())?.tenant.clone();
     let (key, queue) = (
         (tenant.clone(), AgentId::from(agent)),
@@ -80,7 +80,7 @@ async fn change(
     reader.commit(&command).await?;
     let has_loan = |row: &AgentRow| row.loans.contains_key(&queue);
     reader
-        .applied(&key, |row| row.is_some_and(has_loan) == for_ms.is_some())
+        .wait_applied(&key, |row| row.is_some_and(has_loan) == for_ms.is_some())
         .await;
     reader
         .queues()

@@ -25,7 +25,7 @@ routes! {
     shift_adherence => planning::shift_adherence,
     overview => board::overview,
     board => board::show,
-    callback_unreached => board::unreached,
+    callback_unreached => board::abandoned_callers,
     outage_list => outages::list,
     outage_start => outages::start,
     outage_end => outages::end,

@@ -14,11 +14,11 @@ use strowger_core::site::Site;
 use strowger_core::state::command::Command;
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;
-use strowger_service::commit::{WORDS_MAX, defect};
-use strowger_service::error::{Body, Refused};
+use strowger_service::commit::{WORDS_MAX, internal_error};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
-use strowger_service::security::access_scope::{AccessScope, ClientPart};
-use strowger_service::security::principal::about;
+use strowger_service::security::access_scope::{AccessScope, ClientScope};
+use strowger_service::security::principal::set_audit_target;
 use strowger_service::view::acd::outages::outage;
 
 use crate::api::pbx::blocklist::patterns;
@@ -35,11 +35,11 @@ pub async fn list(reader: Reader) -> Json<Vec<api::Outage>> {
 pub async fn start(
     reader: Reader,
     Body(new): Body<api::NewOutage>,
-) -> Result<Json<api::Outage>, Refused> {
+) -> Result<Json<api::Outage>, ApiError> {
     let site = reader.level_2_site("outage mode")?;
     let (for_s, callback) = (new.for_s.unwrap_or(DEFAULT_S), new.callback.unwrap_or(true));
     if !(1..=MAX_S).contains(&for_s) {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             format!("invalid duration of {for_s} s"),
             "use 1 second to 7 days",
         ));
@@ -49,8 +49,8 @@ pub async fn start(
     let callers = patterns(&site, &new.callers)?;
     let filters = strowger_core::encoding::encode(&(&queues, &numbers, &callers));
     let id = format!("outage_{:.16}", blake3::hash(&filters).to_hex().as_str());
-    about(&id);
-    reader.majority().await?;
+    set_audit_target(&id);
+    reader.require_quorum().await?;
     let (label, wav) = notice(&reader, new).await?;
     let notice = reader.store_notice(&wav).await?;
     let started_at = reader.now();
@@ -74,44 +74,44 @@ pub async fn start(
         .await?;
     let is_stored = |stored: &OutageRow| stored.until == row.until;
     reader
-        .applied(&row.id, |row| row.is_some_and(is_stored))
+        .wait_applied(&row.id, |row| row.is_some_and(is_stored))
         .await;
     Ok(Json(outage(&reader.get(&row.id).unwrap_or(row))))
 }
 
-pub async fn end(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Outage>, Refused> {
+pub async fn end(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Outage>, ApiError> {
     let row = reader.get::<OutageRow>(&id);
-    let mut row = row.ok_or_else(|| Refused::not_found(format!("outage {id}")))?;
+    let mut row = row.ok_or_else(|| ApiError::not_found(format!("outage {id}")))?;
     if !reader.scope.owns_outage(&row) {
         return Err(reader.forbid("may not end an outage that affects other queues"));
     }
     reader.commit(&Command::OutageEnd(id)).await?;
     reader
-        .applied::<OutageRow>(&row.id, |row| row.is_none())
+        .wait_applied::<OutageRow>(&row.id, |row| row.is_none())
         .await;
     row.until = reader.now();
     Ok(Json(outage(&row)))
 }
 
 /// The queue filter. It is never empty for a scoped token, since that would mean every queue.
-fn queues(reader: &Reader, site: &Site, names: &[String]) -> Result<BTreeSet<QueueName>, Refused> {
-    reader.permit_things(names.iter().map(|name| ("queue", name.as_str())))?;
+fn queues(reader: &Reader, site: &Site, names: &[String]) -> Result<BTreeSet<QueueName>, ApiError> {
+    reader.permit_resources(names.iter().map(|name| ("queue", name.as_str())))?;
     let named: BTreeSet<QueueName> = names
         .iter()
         .map(|name| QueueName::from(name.as_str()))
         .collect();
     if let Some(unknown) = named.iter().find(|name| !site.queues.contains_key(*name)) {
-        return Err(Refused::unknown(
+        return Err(ApiError::unknown_name(
             "queue",
             unknown.as_str(),
             site.queues.keys().map(QueueName::as_str),
         ));
     }
-    if !named.is_empty() || reader.scope.is_everything() {
+    if !named.is_empty() || reader.scope.is_unrestricted() {
         return Ok(named);
     }
     match &reader.scope {
-        AccessScope::Queues(queues, _) | AccessScope::Client(ClientPart { queues, .. })
+        AccessScope::Queues(queues, _) | AccessScope::Client(ClientScope { queues, .. })
             if !queues.is_empty() =>
         {
             Ok(queues.clone())
@@ -125,10 +125,10 @@ fn numbers(
     site: &Site,
     scope: &AccessScope,
     texts: &[String],
-) -> Result<BTreeSet<String>, Refused> {
-    let directory = Directory::of(site);
+) -> Result<BTreeSet<String>, ApiError> {
+    let directory = Directory::from_site(site);
     let find = |text: &String| {
-        let number = directory.find_here(
+        let number = directory.resolve_internal(
             site,
             &Subscriber {
                 text: text.clone(),
@@ -137,7 +137,7 @@ fn numbers(
         );
         let is_hidden = matches!(scope, AccessScope::Client(part) if site.client_of_number(&number).is_some_and(|client| *client != part.name));
         if is_hidden || !site.numbers.contains_key(&number) {
-            return Err(Refused::not_found(format!("[[number]] {text}")));
+            return Err(ApiError::not_found(format!("[[number]] {text}")));
         }
         Ok(number)
     };
@@ -145,22 +145,22 @@ fn numbers(
 }
 
 /// The label of the notice, and its audio as WAV.
-async fn notice(reader: &Reader, new: api::NewOutage) -> Result<(String, Vec<u8>), Refused> {
+async fn notice(reader: &Reader, new: api::NewOutage) -> Result<(String, Vec<u8>), ApiError> {
     let (label, length_ms, wav) = match (new.text, new.file) {
         (Some(text), None) => {
             let utterance = crate::api::ivr::tts::utterance(reader, &text, new.voice)?;
-            let voices = reader.voices();
-            let spoken = voices.speak(&utterance, limits::TEXT_SPOKEN).await;
-            let clip = spoken.map_err(|why| why.fault(&utterance.text))?;
+            let voices = reader.tts();
+            let spoken = voices.synthesize(&utterance, limits::TEXT_SPOKEN).await;
+            let clip = spoken.map_err(|why| why.to_diagnostic(&utterance.text))?;
             (text, clip.duration_ms(), clip.to_wav())
         }
         (None, Some(file)) if new.voice.is_none() => {
             tokio::task::spawn_blocking(move || transcode(file))
                 .await
-                .map_err(|error| defect(&error))??
+                .map_err(|error| internal_error(&error))??
         }
         _ => {
-            return Err(Refused::bad_request(
+            return Err(ApiError::bad_request(
                 "the notice is missing or ambiguous",
                 "give either `text` with an optional `voice`, or `file`",
             ));
@@ -168,7 +168,7 @@ async fn notice(reader: &Reader, new: api::NewOutage) -> Result<(String, Vec<u8>
     };
     if length_ms > OUTAGE_NOTICE_MS {
         let what = format!("the notice lasts {} s", length_ms.div_ceil(1_000));
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             what,
             &format!("shorten it to {} s", OUTAGE_NOTICE_MS / 1_000),
         ));
@@ -176,7 +176,7 @@ async fn notice(reader: &Reader, new: api::NewOutage) -> Result<(String, Vec<u8>
     Ok((label.replace(char::is_control, " "), wav))
 }
 
-fn transcode(file: api::OutageFile) -> Result<(String, u64, Vec<u8>), Refused> {
+fn transcode(file: api::OutageFile) -> Result<(String, u64, Vec<u8>), ApiError> {
     let bytes = STANDARD.decode(&file.base64).ok();
     let bytes = bytes.filter(|bytes| {
         bytes.len() <= api::OUTAGE_FILE_BYTES_MAX && file.name.chars().count() <= WORDS_MAX
@@ -186,7 +186,7 @@ fn transcode(file: api::OutageFile) -> Result<(String, u64, Vec<u8>), Refused> {
             "send up to {} MiB as base64, with a name of up to {WORDS_MAX} characters",
             api::OUTAGE_FILE_BYTES_MAX >> 20
         );
-        Refused::bad_request("invalid or oversized audio file", &next)
+        ApiError::bad_request("invalid or oversized audio file", &next)
     })?;
     let clip = strowger_site::sound::decode(&file.name, &bytes)?;
     Ok((file.name, clip.duration_ms(), clip.to_wav()))

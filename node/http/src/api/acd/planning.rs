@@ -13,10 +13,10 @@ use strowger_planning::forecast::{Holidays, Request};
 use strowger_planning::limits::{HORIZON_DAYS_MAX, SHIFTS_MAX};
 use strowger_planning::local_time;
 use strowger_service::acd::planning::{Period, Planner};
-use strowger_service::commit::defect;
-use strowger_service::error::{Body, Refused};
+use strowger_service::commit::internal_error;
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
-use strowger_service::security::principal::about;
+use strowger_service::security::principal::set_audit_target;
 use tokio::sync::Semaphore;
 
 /// These requests may read months of statistics, so further ones wait.
@@ -29,10 +29,10 @@ const COVERAGE_DAYS_MAX: u64 = 31;
 pub async fn forecast_calls(
     reader: Reader,
     Query(query): Query<ForecastQuery>,
-) -> Result<Json<api::Forecast>, Refused> {
+) -> Result<Json<api::Forecast>, ApiError> {
     let Ok(interval_min @ (15 | 30 | 60 | 1_440)) = u16::try_from(query.interval_min.unwrap_or(30))
     else {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "invalid interval",
             "use 15, 30, 60 or 1440 minutes",
         ));
@@ -41,7 +41,7 @@ pub async fn forecast_calls(
         .days
         .is_some_and(|days| !(1..=HORIZON_DAYS_MAX).contains(&days))
     {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "invalid number of days",
             &format!("use 1 to {HORIZON_DAYS_MAX}"),
         ));
@@ -49,7 +49,7 @@ pub async fn forecast_calls(
     let mut holidays = Holidays::new();
     for text in query.holidays.iter().flat_map(|list| list.split(',')) {
         let day = local_time::parse(text, None)
-            .map_err(|error| Refused::bad_request(error.what, &error.next))?;
+            .map_err(|error| ApiError::bad_request(error.what, &error.next))?;
         holidays.insert(day.date(), None);
     }
     plan(&reader, move |planner| {
@@ -69,7 +69,7 @@ pub async fn forecast_calls(
 pub async fn list_shifts(
     reader: Reader,
     Query(query): Query<ShiftQuery>,
-) -> Result<Json<Vec<api::Shift>>, Refused> {
+) -> Result<Json<Vec<api::Shift>>, ApiError> {
     plan(&reader, move |planner| {
         select_shifts(&query, planner).map(|period| Json(planner.shifts(period)))
     })
@@ -79,7 +79,7 @@ pub async fn list_shifts(
 pub async fn import_shifts(
     reader: Reader,
     Body(import): Body<api::ShiftImport>,
-) -> Result<Json<api::ShiftsImported>, Refused> {
+) -> Result<Json<api::ShiftsImported>, ApiError> {
     reader.level_2_site("shift planning")?;
     let (rows, summary) = plan(&reader, move |planner| planner.prepare_import(&import)).await?;
     if !summary.dry_run {
@@ -91,10 +91,10 @@ pub async fn import_shifts(
 pub async fn remove_shifts(
     reader: Reader,
     Query(query): Query<ShiftQuery>,
-) -> Result<Json<Value>, Refused> {
+) -> Result<Json<Value>, ApiError> {
     reader.level_2_site("shift planning")?;
     if query.period.is_none() {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "missing period",
             "give the days to clear, such as --period tomorrow",
         ));
@@ -105,7 +105,7 @@ pub async fn remove_shifts(
     .await?;
     let count = rows.len();
     if count > SHIFTS_MAX {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             format!("the period has more than {SHIFTS_MAX} shifts"),
             "choose a shorter one",
         ));
@@ -120,10 +120,10 @@ pub async fn remove_shifts(
 pub async fn shift_coverage(
     reader: Reader,
     Query(query): Query<CoverageQuery>,
-) -> Result<Json<api::Coverage>, Refused> {
+) -> Result<Json<api::Coverage>, ApiError> {
     let shrinkage = query.shrinkage.unwrap_or(0.0);
     if !(0.0..1.0).contains(&shrinkage) {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             format!("invalid shrinkage {shrinkage}"),
             "use a fraction such as 0.3",
         ));
@@ -140,7 +140,7 @@ pub async fn shift_coverage(
 pub async fn shift_adherence(
     reader: Reader,
     Query(query): Query<ShiftQuery>,
-) -> Result<Json<Vec<api::Adherence>>, Refused> {
+) -> Result<Json<Vec<api::Adherence>>, ApiError> {
     plan(&reader, move |planner| {
         select_shifts(&query, planner)
             .and_then(|period| planner.adherence(period))
@@ -149,7 +149,7 @@ pub async fn shift_adherence(
     .await
 }
 
-fn select_shifts(query: &ShiftQuery, planner: &mut Planner<'_>) -> Result<Period, Refused> {
+fn select_shifts(query: &ShiftQuery, planner: &mut Planner<'_>) -> Result<Period, ApiError> {
     planner.select(query.queue.as_deref(), query.agent.as_deref())?;
     planner.period(query.period.as_deref(), PERIOD_DAYS_MAX)
 }
@@ -157,9 +157,12 @@ fn select_shifts(query: &ShiftQuery, planner: &mut Planner<'_>) -> Result<Period
 /// Runs `work` on a blocking thread, within the request's scope.
 async fn plan<T: Send + 'static>(
     reader: &Reader,
-    work: impl FnOnce(&mut Planner<'_>) -> Result<T, Refused> + Send + 'static,
-) -> Result<T, Refused> {
-    let permit = RUNNING.acquire().await.map_err(|error| defect(&error))?;
+    work: impl FnOnce(&mut Planner<'_>) -> Result<T, ApiError> + Send + 'static,
+) -> Result<T, ApiError> {
+    let permit = RUNNING
+        .acquire()
+        .await
+        .map_err(|error| internal_error(&error))?;
     let task = reader.blocking(move |reader| {
         let _permit = permit;
         work(&mut reader.planner()?)
@@ -168,15 +171,18 @@ async fn plan<T: Send + 'static>(
 }
 
 /// Commits the rows, and waits until this node can read them.
-async fn replace(reader: &Reader, days: Vec<ShiftRow>) -> Result<(), Refused> {
-    about(&format!("{} agent-days", days.len()));
+async fn replace(reader: &Reader, days: Vec<ShiftRow>) -> Result<(), ApiError> {
+    set_audit_target(&format!("{} agent-days", days.len()));
     reader.commit(&Command::Shifts(days.clone())).await?;
     let days = Arc::new(days);
     reader
-        .stored(move |reader| {
+        .wait_stored(move |reader| {
             let is_stored = |day: &ShiftRow| {
-                let row =
-                    reader.at::<ShiftRow>(&ShiftRow::key_of(&day.tenant, &day.agent, day.day));
+                let row = reader.row_by_key::<ShiftRow>(&ShiftRow::key_of(
+                    &day.tenant,
+                    &day.agent,
+                    day.day,
+                ));
                 row.map(|row| row.entries).unwrap_or_default() == day.entries
             };
             days.iter().all(is_stored).then_some(())

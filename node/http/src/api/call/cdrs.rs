@@ -20,32 +20,32 @@ use strowger_core::call::CallRow;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::ids::{AgentId, CallId, CdrId, ClientName};
 use strowger_core::site::Site;
-use strowger_core::statistics::counted::Countable;
+use strowger_core::statistics::counted::DrillDownStat;
 use strowger_core::statistics::statement::StatementFigure;
 use strowger_core::time::TimeMs;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_service::call::cdr_search::facets::{self, Facets};
-use strowger_service::call::cdr_search::{Filter, Number, Order};
-use strowger_service::clients::billing::Excerpt;
-use strowger_service::error::Refused;
+use strowger_service::call::cdr_search::{CdrSearchFilter, NumberFilter, Order};
+use strowger_service::clients::billing::StatementCalls;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_service::security::principal::scope;
-use strowger_statistics::Of;
+use strowger_statistics::StatsGrouping;
 use tokio::sync::mpsc;
 
 use crate::limits;
 
 /// A search that has not begun yet.
-struct Wanted {
-    filter: Filter,
+struct CdrSelection {
+    filter: CdrSearchFilter,
     order: Order,
     limit: usize,
     /// Time zone of the tenant.
     timezone: String,
 }
 
-pub async fn cdrs(reader: Reader, Query(asked): Query<CdrQuery>) -> Result<Response, Refused> {
-    let Wanted {
+pub async fn cdrs(reader: Reader, Query(asked): Query<CdrQuery>) -> Result<Response, ApiError> {
+    let CdrSelection {
         filter,
         order,
         limit,
@@ -69,7 +69,7 @@ pub async fn cdrs(reader: Reader, Query(asked): Query<CdrQuery>) -> Result<Respo
                 }
                 text.push_str(&record);
             }
-            if search.next().is_none() {
+            if search.next_cursor().is_none() {
                 break;
             }
             let part = Bytes::from(std::mem::take(&mut text));
@@ -88,30 +88,32 @@ pub async fn cdrs(reader: Reader, Query(asked): Query<CdrQuery>) -> Result<Respo
 pub async fn page(
     reader: Reader,
     Query(asked): Query<CdrQuery>,
-) -> Result<Json<api::CdrPage>, Refused> {
+) -> Result<Json<api::CdrPage>, ApiError> {
     let wanted = wanted(&reader, &asked).await?;
     let limit = wanted.limit.clamp(1, limits::PAGE_MAX);
     let page = reader.blocking(move |reader| {
         let mut search = reader.search_cdrs(wanted.filter, wanted.order);
         api::CdrPage {
             records: reader.next_cdrs(&mut search, limit, asked.last.is_some()),
-            next: search.next().map(|key| hex::encode(key.to_be_bytes())),
+            next: search
+                .next_cursor()
+                .map(|key| hex::encode(key.to_be_bytes())),
             timezone: wanted.timezone,
         }
     });
     page.await.map(Json)
 }
 
-pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Cdr>, Refused> {
+pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Cdr>, ApiError> {
     let call = id.parse::<CallId>().ok();
-    let by_key = || reader.at(&id.parse::<CdrId>().ok()?.0.to_be_bytes());
+    let by_key = || reader.row_by_key(&id.parse::<CdrId>().ok()?.0.to_be_bytes());
     let row = call.map_or_else(by_key, |call| reader.row::<CdrRow>(call));
     let row = row.ok_or_else(|| missing(&reader, &id, call))?;
     Ok(Json(reader.cdr(&row, true)))
 }
 
 /// The refusal for a record that is not there, or that the bearer does not see.
-fn missing(reader: &Reader, id: &str, call: Option<CallId>) -> Refused {
+fn missing(reader: &Reader, id: &str, call: Option<CallId>) -> ApiError {
     let is_live = call.is_some_and(|call| reader.get::<CallRow>(&call).is_some());
     let (what, next) = if is_live {
         (
@@ -124,16 +126,19 @@ fn missing(reader: &Reader, id: &str, call: Option<CallId>) -> Refused {
             "use an id from the CALL column of `strowger cdr list`",
         )
     };
-    Refused(Fault::new(code::NOT_FOUND, what, next))
+    ApiError(OperatorError::new(code::NOT_FOUND, what, next))
 }
 
 /// The calls of a statement that a request means, if it means one.
-async fn excerpt(reader: &Reader, asked: &CdrQuery) -> Result<Option<Arc<Excerpt>>, Refused> {
+async fn excerpt(
+    reader: &Reader,
+    asked: &CdrQuery,
+) -> Result<Option<Arc<StatementCalls>>, ApiError> {
     let figure = asked.statement.as_deref().map(|name| {
-        StatementFigure::named(name).ok_or_else(|| {
+        StatementFigure::from_name(name).ok_or_else(|| {
             let all = StatementFigure::ALL.map(StatementFigure::as_str).join(", ");
             let what = format!("unknown statement item \"{name}\"");
-            Refused::bad_request(what, &format!("use one of {all}"))
+            ApiError::bad_request(what, &format!("use one of {all}"))
         })
     });
     let figure = figure.transpose()?;
@@ -142,40 +147,40 @@ async fn excerpt(reader: &Reader, asked: &CdrQuery) -> Result<Option<Arc<Excerpt
         (None, _) if figure.is_none() => return Ok(None),
         _ => {
             let what = "listing a statement's calls requires a month and a client";
-            return Err(Refused::bad_request(what, "specify month and client"));
+            return Err(ApiError::bad_request(what, "specify month and client"));
         }
     };
-    let month = reader.month(&client, text)?;
-    Ok(Some(Arc::new(reader.excerpt(month, figure).await?)))
+    let month = reader.billing_month(&client, text)?;
+    Ok(Some(Arc::new(reader.statement_calls(month, figure).await?)))
 }
 
-async fn wanted(reader: &Reader, asked: &CdrQuery) -> Result<Wanted, Refused> {
+async fn wanted(reader: &Reader, asked: &CdrQuery) -> Result<CdrSelection, ApiError> {
     let statement = excerpt(reader, asked).await?;
     let customer = reader.named_customer(asked.customer.as_deref()).await?;
     let (zone, site) = (reader.zone(), reader.site().ok());
-    let team = reader.named(Of::Team, asked.team.as_deref())?;
+    let team = reader.resolve_filter(StatsGrouping::Team, asked.team.as_deref())?;
     let team = team.map(|team| members(site.as_deref(), &team));
     let number = asked.number.as_deref();
     let mask = reader.mask.clone();
     let counted = asked.counted.as_deref().map(|name| {
-        Countable::named(name).ok_or_else(|| {
-            let all = Countable::ALL.map(Countable::as_str).join(", ");
+        DrillDownStat::from_name(name).ok_or_else(|| {
+            let all = DrillDownStat::ALL.map(DrillDownStat::as_str).join(", ");
             let what = format!("cannot list calls for statistic \"{name}\"");
-            Refused::bad_request(what, &format!("use one of {all}"))
+            ApiError::bad_request(what, &format!("use one of {all}"))
         })
     });
-    let mut filter = Filter {
+    let mut filter = CdrSearchFilter {
         scope: reader.scope.clone(),
-        from: moment(asked.from.as_deref(), &zone)?,
-        to: moment(asked.to.as_deref(), &zone)?,
-        number: number.map(|number| Number::new(site, number).seen_through(mask)),
-        queue: reader.named(Of::Queue, asked.queue.as_deref())?,
-        agent: reader.named(Of::Agent, asked.agent.as_deref())?,
+        from: parse_time(asked.from.as_deref(), &zone)?,
+        to: parse_time(asked.to.as_deref(), &zone)?,
+        number: number.map(|number| NumberFilter::new(site, number).with_mask(mask)),
+        queue: reader.resolve_filter(StatsGrouping::Queue, asked.queue.as_deref())?,
+        agent: reader.resolve_filter(StatsGrouping::Agent, asked.agent.as_deref())?,
         team,
         customer,
         gave_up: asked.gave_up.unwrap_or(false),
         trunk: asked.trunk.clone(),
-        client: reader.named(Of::Client, asked.client.as_deref())?,
+        client: reader.resolve_filter(StatsGrouping::Client, asked.client.as_deref())?,
         counted: counted.transpose()?,
         outcome: asked.outcome.clone(),
         statement,
@@ -183,7 +188,7 @@ async fn wanted(reader: &Reader, asked: &CdrQuery) -> Result<Wanted, Refused> {
         misses: None,
     };
     add_facets(reader, asked, &mut filter)?;
-    let filter = crate::api::targets::narrow(
+    let filter = crate::api::targets::narrow_filter(
         reader,
         filter,
         asked.target.as_deref(),
@@ -191,14 +196,14 @@ async fn wanted(reader: &Reader, asked: &CdrQuery) -> Result<Wanted, Refused> {
     )
     .await?;
     let order = match asked.last {
-        None => Order::OldestFirst(cursor(asked.after.as_deref())?),
+        None => Order::OldestFirst(parse_page_cursor(asked.after.as_deref())?),
         Some(_) => {
             let end = reader.next_id();
-            let before = cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
+            let before = parse_page_cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
             Order::NewestFirst(before.min(end))
         }
     };
-    Ok(Wanted {
+    Ok(CdrSelection {
         filter,
         order,
         limit: asked.last.or(asked.limit).unwrap_or(limits::PAGE_DEFAULT),
@@ -207,7 +212,11 @@ async fn wanted(reader: &Reader, asked: &CdrQuery) -> Result<Wanted, Refused> {
 }
 
 /// Adds the free-text search and the drill-down filters of reports.
-fn add_facets(reader: &Reader, asked: &CdrQuery, filter: &mut Filter) -> Result<(), Refused> {
+fn add_facets(
+    reader: &Reader,
+    asked: &CdrQuery,
+    filter: &mut CdrSearchFilter,
+) -> Result<(), ApiError> {
     let zone = reader.zone();
     if asked.segment.is_some() && !reader.sees_names() {
         return Err(reader.forbid("has no access to customers and cannot filter by segment"));
@@ -226,7 +235,7 @@ fn add_facets(reader: &Reader, asked: &CdrQuery, filter: &mut Filter) -> Result<
     }
     if words.len() > limits::SEARCH_WORDS_MAX {
         let next = format!("use at most {}", limits::SEARCH_WORDS_MAX);
-        return Err(Refused::bad_request("too many search words", &next));
+        return Err(ApiError::bad_request("too many search words", &next));
     }
     filter.facets = reader.site().ok().map(|site| Facets {
         terms: facets::terms(&words, &site, &reader.mask),
@@ -245,31 +254,31 @@ fn members(site: Option<&Site>, team: &str) -> BTreeSet<AgentId> {
     let agents = site.into_iter().flat_map(|site| &site.agents);
     let own = agents.filter(|(_, spec)| {
         let is_own = spec.team.as_ref().is_some_and(|own| own.as_str() == team);
-        is_own && scope().is_everything()
+        is_own && scope().is_unrestricted()
     });
     own.map(|(agent, _)| agent.clone()).collect()
 }
 
 /// The time that a text means, if there is one.
-pub(crate) fn moment(text: Option<&str>, zone: &TimeZone) -> Result<Option<TimeMs>, Refused> {
+pub(crate) fn parse_time(text: Option<&str>, zone: &TimeZone) -> Result<Option<TimeMs>, ApiError> {
     let read = |text: &str| {
         let now = strowger_platform::clock::wall();
-        strowger_statistics::relative_moment(text, now, zone).ok_or_else(|| {
+        strowger_statistics::parse_relative_time(text, now, zone).ok_or_else(|| {
             let next = "use a time such as today, yesterday, 2026-11-22, 2026-11-22 09:00 or 2026-11-22T09:00:00Z";
-            Refused::bad_request(format!("invalid time \"{text}\""), next)
+            ApiError::bad_request(format!("invalid time \"{text}\""), next)
         })
     };
     text.map(read).transpose()
 }
 
 /// The position that a cursor stands for.
-pub(crate) fn cursor(text: Option<&str>) -> Result<Option<u64>, Refused> {
+pub(crate) fn parse_page_cursor(text: Option<&str>) -> Result<Option<u64>, ApiError> {
     let Some(text) = text.filter(|text| !text.is_empty()) else {
         return Ok(None);
     };
     let key = hex::decode(text).ok().and_then(|key| key.try_into().ok());
     let key = key.map(u64::from_be_bytes).ok_or_else(|| {
-        Refused::bad_request(format!("invalid cursor \"{text}\""), "use a CDR's cursor")
+        ApiError::bad_request(format!("invalid cursor \"{text}\""), "use a CDR's cursor")
     });
     key.map(Some)
 }

@@ -7,10 +7,10 @@ use strowger_core::call::data::Variables;
 use strowger_core::ids::{Extension, TenantId};
 use strowger_core::security::access::Role;
 use strowger_core::state::command::{Command, Dial, Reply};
-use strowger_dialplan::directory::called;
-use strowger_platform::fault::{Fault, code};
-use strowger_service::commit::unexpected;
-use strowger_service::error::Refused;
+use strowger_dialplan::directory::called_e164;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_service::commit::unexpected_reply;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 
 use crate::api::pbx::forwarding;
@@ -25,11 +25,11 @@ fn may_open(reader: &Reader, extension: &str) -> bool {
 }
 
 /// Rings a phone at which the exchange plays or speaks something, and answers with the call.
-pub(crate) async fn ring(
+pub(crate) async fn originate_playback(
     reader: &Reader,
     tenant: TenantId,
     wish: Dial,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let command = Command::Dial {
         id: String::new(),
         tenant,
@@ -37,7 +37,7 @@ pub(crate) async fn ring(
     };
     match reader.commit(&command).await? {
         Reply::Call { call, .. } => Ok(Json(serde_json::json!({ "call": call.to_string() }))),
-        other => Err(unexpected(&other)),
+        other => Err(unexpected_reply(&other)),
     }
 }
 
@@ -48,28 +48,28 @@ pub async fn dial(
     (extension, to): (String, String),
     auto_answer: bool,
     data: Variables,
-) -> Result<Json<CommandOutcome>, Refused> {
+) -> Result<Json<CommandOutcome>, ApiError> {
     if auto_answer && !may_open(reader, &extension) {
         let what = format!(
             "token {} may not auto-answer another user's phone",
             reader.name
         );
         let next = "omit auto_answer, or use the agent's token";
-        return Err(Refused(Fault::new(code::FORBIDDEN, what, next)));
+        return Err(ApiError(OperatorError::new(code::FORBIDDEN, what, next)));
     }
     if to.len() > limits::USER_BYTES_MAX {
         let what = "the number is too long";
-        return Err(Refused::bad_request(what, "enter the number as dialled"));
+        return Err(ApiError::bad_request(what, "enter the number as dialled"));
     }
     let to = reader.resolve_redial(&tenant, &extension, to)?;
-    let to = forwarding::as_written(reader, vec![to]).await;
+    let to = forwarding::normalise_numbers(reader, vec![to]).await;
     let to = to.into_iter().next().unwrap_or_default();
     let extension = Extension::from(extension);
     let site = reader.site().ok();
-    let from = Caller::at_extension(extension.clone());
+    let from = Caller::from_extension(extension.clone());
     let wish = Dial {
         extension,
-        called: site.and_then(|site| called(&site, &from, &to)),
+        called: site.and_then(|site| called_e164(&site, &from, &to)),
         to,
         auto_answer,
         plays: None,
@@ -89,6 +89,6 @@ pub async fn dial(
             call: Some(call.to_string()),
             later: false,
         })),
-        other => Err(unexpected(&other)),
+        other => Err(unexpected_reply(&other)),
     }
 }

@@ -14,10 +14,10 @@ use strowger_core::ids::AgentId;
 use strowger_core::ivr::speech::Language;
 use strowger_document::{Cell, Document, Field, Form, Section, Table};
 use strowger_reporting::format::{NONE, duration, translator, url};
-use strowger_service::commit::defect;
-use strowger_service::error::Refused;
+use strowger_service::commit::internal_error;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
-use strowger_service::security::access_scope::Thing;
+use strowger_service::security::access_scope::ScopedResource;
 use strowger_service::security::permissions::Permissions;
 use strowger_service::view;
 
@@ -53,7 +53,7 @@ fn label(word: &str, language: Language) -> &str {
 }
 
 /// Shows calls in the browser, newest first, with a player for each recording.
-pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Response, Refused> {
+pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Response, ApiError> {
     let Query(mut query): Query<Parameters> = parse(&uri)?;
     query.retain(|_, value| !value.is_empty());
     let language = language(
@@ -84,10 +84,10 @@ pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Respon
         Ok(found) => found,
         Err(error) => return respond(document, Some(error)).await,
     };
-    let masked = serde_json::to_string(&calls).map(|json| reader.mask.json(json));
+    let masked = serde_json::to_string(&calls).map(|json| reader.mask.redact_json(json));
     let calls: Vec<Cdr> = masked
         .and_then(|json| serde_json::from_str(&json))
-        .map_err(|error| defect(&error))?;
+        .map_err(|error| internal_error(&error))?;
     let heads = [
         t("Started", "开始时间"),
         t("From", "主叫"),
@@ -124,9 +124,9 @@ pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Respon
     respond(document, None).await
 }
 
-fn parse<T: serde::de::DeserializeOwned>(uri: &Uri) -> Result<Query<T>, Refused> {
+fn parse<T: serde::de::DeserializeOwned>(uri: &Uri) -> Result<Query<T>, ApiError> {
     Query::try_from_uri(uri)
-        .map_err(|error| Refused::bad_request(error.body_text(), "correct the filter"))
+        .map_err(|error| ApiError::bad_request(error.body_text(), "correct the filter"))
 }
 
 /// This page's URL with some parameters replaced.
@@ -142,7 +142,7 @@ fn link(query: &Parameters, changes: &[(&str, &str)]) -> String {
 async fn search(
     reader: &Reader,
     query: &Parameters,
-) -> Result<(Vec<Cdr>, Option<String>), Refused> {
+) -> Result<(Vec<Cdr>, Option<String>), ApiError> {
     let (mut calls, mut next) = (Vec::new(), query.get("before").cloned());
     for _ in 0..limits::HISTORY_SCANS_MAX {
         let last = (limits::PAGE_DEFAULT - calls.len()).to_string();
@@ -155,7 +155,7 @@ async fn search(
         );
         let uri = uri
             .parse::<Uri>()
-            .map_err(|error| Refused::bad_request(error.to_string(), "shorten the filter"))?;
+            .map_err(|error| ApiError::bad_request(error.to_string(), "shorten the filter"))?;
         let page = cdrs::page(reader.clone(), parse(&uri)?).await?.0;
         calls.extend(page.records);
         next = page.next;
@@ -167,8 +167,8 @@ async fn search(
 }
 
 fn local(time: &str, zone: &TimeZone, form: &str) -> String {
-    let at = cdrs::moment(Some(time), zone).ok().flatten();
-    at.map(|at| strowger_statistics::written(at, zone, form))
+    let at = cdrs::parse_time(Some(time), zone).ok().flatten();
+    at.map(|at| strowger_statistics::format_time(at, zone, form))
         .unwrap_or_default()
 }
 
@@ -264,7 +264,7 @@ fn agent_name(reader: &Reader, id: String) -> String {
     let site = reader
         .site()
         .ok()
-        .filter(|_| reader.sees(Thing::Agent(&id)));
+        .filter(|_| reader.sees(ScopedResource::Agent(&id)));
     site.and_then(|site| view::acd::agent_name(&site, &AgentId::from(id.as_str())))
         .unwrap_or(id)
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_api::{CallSound, LadderStep};
+use strowger_api::{CallAudioQuality, LadderStep};
 use strowger_cluster::Liveness;
-use strowger_core::acd::explanation::Explanation;
+use strowger_core::acd::explanation::RoutingExplanation;
 use strowger_core::call::LegRow;
 use strowger_core::ids::{CallId, NodeId};
 use strowger_core::operations::event::{EventRow, event_key};
@@ -17,10 +17,10 @@ use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_platform::peer::{self, PeerRequest, SipMessages};
 use strowger_service::call::cdr_search;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, view};
-use strowger_sip::ladder::{Carried, thread_of};
+use strowger_sip::ladder::{TracedMessage, leg_thread};
 use tokio::task::JoinSet;
 
 use crate::limits;
@@ -31,13 +31,13 @@ type Timed = (u64, LadderStep);
 /// The things about a call that are known before anybody is asked.
 struct Known {
     legs: Vec<LegRow>,
-    sound: CallSound,
+    sound: CallAudioQuality,
     /// When it ended; now for a live call.
     until: TimeMs,
 }
 
 fn known(context: &NodeContext, rows: &dyn RowsRead, call: CallId) -> Option<Known> {
-    let (now, sounds) = (context.now(), context.gauges.sounds());
+    let (now, sounds) = (context.now(), context.gauges.live_quality());
     let state = context.state.read();
     if let Some(row) = state.calls.get(&call) {
         return Some(Known {
@@ -47,7 +47,7 @@ fn known(context: &NodeContext, rows: &dyn RowsRead, call: CallId) -> Option<Kno
         });
     }
     drop(state);
-    let (key, row) = cdr_search::of_call(rows, call)?;
+    let (key, row) = cdr_search::find_by_call(rows, call)?;
     Some(Known {
         sound: view::call::cdr(&key, &row).sound,
         until: row.ended_at,
@@ -58,8 +58,8 @@ fn known(context: &NodeContext, rows: &dyn RowsRead, call: CallId) -> Option<Kno
 pub async fn ladder(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
-) -> Result<Json<api::Ladder>, Refused> {
-    let missing = || Refused::not_found(format!("call {id}"));
+) -> Result<Json<api::Ladder>, ApiError> {
+    let missing = || ApiError::not_found(format!("call {id}"));
     let call: CallId = id.parse().map_err(|_| missing())?;
     let rows = context.cluster.rows();
     let known = known(&context, &*rows, call).ok_or_else(missing)?;
@@ -70,11 +70,11 @@ pub async fn ladder(
         steps
     });
     let threads = known.legs.iter().flat_map(|leg| {
-        let own = thread_of(leg.id.index(), leg.id.n());
+        let own = leg_thread(leg.id.index(), leg.id.n());
         let given = Some(leg.sip_call_id.clone()).filter(|given| !given.is_empty());
         given.into_iter().chain([own])
     });
-    let (carried, silent) = carried(&context, threads.collect()).await;
+    let (carried, silent) = collect_sip_messages(&context, threads.collect()).await;
     let mut steps = deciding.await.unwrap_or_default();
     steps.extend(lost_sound(&known));
     for (node, messages) in carried {
@@ -89,10 +89,10 @@ pub async fn ladder(
 }
 
 /// The messages of these legs, by node, and the nodes that did not answer.
-pub(crate) async fn carried(
+pub(crate) async fn collect_sip_messages(
     context: &NodeContext,
     threads: Vec<String>,
-) -> (Vec<(NodeNumber, Vec<Carried>)>, Vec<NodeId>) {
+) -> (Vec<(NodeNumber, Vec<TracedMessage>)>, Vec<NodeId>) {
     let own = context.cluster.node();
     let mut silent = Vec::new();
     let mut asking: JoinSet<(NodeNumber, Option<SipMessages>)> = JoinSet::new();
@@ -108,11 +108,14 @@ pub(crate) async fn carried(
         let request = PeerRequest::Ladder(threads.clone());
         asking.spawn(async move {
             let deadline = limits::LADDER_DEADLINE;
-            (node, peer::ask(&cluster, node, &request, deadline).await)
+            (
+                node,
+                peer::send_request(&cluster, node, &request, deadline).await,
+            )
         });
     }
     let gauges = Arc::clone(&context.gauges);
-    let reading = tokio::task::spawn_blocking(move || gauges.carried(&threads)).await;
+    let reading = tokio::task::spawn_blocking(move || gauges.sip_trace(&threads)).await;
     let mut found = vec![(own, reading.unwrap_or_default())];
     while let Some(answer) = asking.join_next().await {
         match answer {
@@ -125,7 +128,7 @@ pub(crate) async fn carried(
     (found, silent)
 }
 
-pub(crate) fn message(node: NodeNumber, one: Carried) -> Timed {
+pub(crate) fn message(node: NodeNumber, one: TracedMessage) -> Timed {
     let at = i64::try_from(one.at_us).unwrap_or(i64::MAX);
     let at = jiff::Timestamp::from_microsecond(at).unwrap_or(jiff::Timestamp::MAX);
     let (from, to) = match one.is_sent {
@@ -191,7 +194,7 @@ fn choices(rows: &dyn RowsRead, call: CallId) -> Vec<Timed> {
     let page = rows.scan(Table::Explanation, &prefix, None, limits::PAGE_MAX);
     let rows = page
         .iter()
-        .filter_map(|(_, value)| decode_row::<Explanation>(value));
+        .filter_map(|(_, value)| decode_row::<RoutingExplanation>(value));
     let choices = rows.map(|row| {
         let one = view::acd::explanation(&row);
         let (winners, free) = (one.winners.join(", "), one.candidates_in_all);

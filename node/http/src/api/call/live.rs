@@ -4,17 +4,17 @@ use axum::Json;
 use axum::extract::{Path, Query};
 use strowger_api as api;
 use strowger_api::ops::CallQuery;
-use strowger_platform::fault::{Fault, code};
-use strowger_service::error::Refused;
-use strowger_service::named::One;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_service::error::ApiError;
+use strowger_service::named::JsonResult;
 use strowger_service::reader::Reader;
-use strowger_statistics::Of;
+use strowger_statistics::StatsGrouping;
 
-pub async fn calls(reader: Reader, Query(some): Query<CallQuery>) -> One<Vec<api::Call>> {
+pub async fn calls(reader: Reader, Query(some): Query<CallQuery>) -> JsonResult<Vec<api::Call>> {
     let wanted = [
-        reader.named(Of::Queue, some.queue.as_deref())?,
-        reader.named(Of::Agent, some.agent.as_deref())?,
-        reader.named(Of::Client, some.client.as_deref())?,
+        reader.resolve_filter(StatsGrouping::Queue, some.queue.as_deref())?,
+        reader.resolve_filter(StatsGrouping::Agent, some.agent.as_deref())?,
+        reader.resolve_filter(StatsGrouping::Client, some.client.as_deref())?,
     ];
     let is_meant = |call: &api::Call| {
         let own = [&call.queue, &call.agent, &call.client];
@@ -24,11 +24,11 @@ pub async fn calls(reader: Reader, Query(some): Query<CallQuery>) -> One<Vec<api
     reader.calls(is_meant).await.map(Json)
 }
 
-pub async fn call(reader: Reader, Path(id): Path<String>) -> One<api::Call> {
+pub async fn call(reader: Reader, Path(id): Path<String>) -> JsonResult<api::Call> {
     let missing = || {
         let next =
             "use `strowger call list` for live calls and `strowger cdr list` for ended calls";
-        Refused(Fault::new(
+        ApiError(OperatorError::new(
             code::NOT_FOUND,
             format!("no such live call {id}"),
             next,

@@ -12,8 +12,8 @@ pub mod why;
 routes! {
     call_list => live::calls,
     call_show => live::call,
-    call_why => why::why,
-    call_summary => why::sentence,
+    call_why => why::routing_decisions,
+    call_summary => why::explain_call,
     call_ladder => ladder::ladder,
     cdr_list => cdrs::cdrs,
     cdr_page => cdrs::page,

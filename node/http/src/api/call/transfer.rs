@@ -1,15 +1,15 @@
 //! Authorises and normalises transfer and consult commands.
 
 use strowger_api as api;
-use strowger_core::state::command::Refusal;
-use strowger_service::error::Refused;
+use strowger_core::state::command::Rejection;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 
 use crate::api::pbx::forwarding;
 use crate::limits;
 
 /// Refuses an agent who would connect the party on hold, take it back or join it, for somebody else.
-pub(crate) fn permit_answer(reader: &Reader, action: &api::Action) -> Result<(), Refused> {
+pub(crate) fn permit_consult_action(reader: &Reader, action: &api::Action) -> Result<(), ApiError> {
     let (api::Action::CallComplete { call }
     | api::Action::CallReconnect { call }
     | api::Action::CallJoin { call, to: None, .. }) = action
@@ -24,15 +24,15 @@ pub(crate) fn permit_answer(reader: &Reader, action: &api::Action) -> Result<(),
         return Ok(());
     }
     let what = format!("another party started the consult in {call}");
-    Err(Refused::by_state(&Refusal::Conflict(what)))
+    Err(ApiError::from_rejection(&Rejection::Conflict(what)))
 }
 
 /// A transfer with its number as the site writes it, and with the extension that passes the other
 /// party on: an agent cannot do that for somebody else.
-pub(crate) async fn passed_on(
+pub(crate) async fn normalise_transfer(
     reader: &Reader,
     mut action: api::Action,
-) -> Result<api::Action, Refused> {
+) -> Result<api::Action, ApiError> {
     let (to, by) = match &mut action {
         api::Action::CallTransfer { to, by, .. } => (Some(to), by),
         api::Action::CallPark { by, .. } => (None, by),
@@ -49,12 +49,12 @@ pub(crate) async fn passed_on(
     };
     if !(1..=limits::USER_BYTES_MAX).contains(&to.len()) {
         let next = "use a number such as 1003 or 701";
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "the number is missing or too long",
             next,
         ));
     }
-    let found = forwarding::as_written(reader, vec![std::mem::take(to)]).await;
+    let found = forwarding::normalise_numbers(reader, vec![std::mem::take(to)]).await;
     *to = found.into_iter().next().unwrap_or_default();
     Ok(action)
 }

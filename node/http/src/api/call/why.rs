@@ -3,23 +3,26 @@
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_service::error::Refused;
-use strowger_service::named::One;
+use strowger_service::error::ApiError;
+use strowger_service::named::JsonResult;
 use strowger_service::reader::Reader;
 use strowger_service::view;
 
-pub async fn sentence(
+pub async fn explain_call(
     reader: Reader,
     Path(id): Path<String>,
-) -> Result<Json<api::Sentence>, Refused> {
+) -> Result<Json<api::CallExplanation>, ApiError> {
     let sentence = match id.starts_with("int_") {
-        true => view::conversation::sentence(&reader.conversation(&reader.find(&id)?)),
+        true => view::conversation::routing_summary(&reader.conversation(&reader.find(&id)?)),
         false => reader.call_summary(&id)?,
     };
-    Ok(Json(api::Sentence { sentence }))
+    Ok(Json(api::CallExplanation { sentence }))
 }
 
-pub async fn why(reader: Reader, Path(id): Path<String>) -> One<Vec<api::Explanation>> {
+pub async fn routing_decisions(
+    reader: Reader,
+    Path(id): Path<String>,
+) -> JsonResult<Vec<api::Explanation>> {
     reader
         .blocking(move |reader| reader.explanations(&id))
         .await?

@@ -9,11 +9,11 @@ use futures_util::future::join_all;
 use strowger_actors::placement::ActorId;
 use strowger_api as api;
 use strowger_core::ids::NodeId;
-use strowger_core::state::command::Refusal;
+use strowger_core::state::command::Rejection;
 use strowger_platform::peer::ActorRequest;
 use strowger_service::NodeContext;
-use strowger_service::commit::note;
-use strowger_service::error::Refused;
+use strowger_service::commit::audit_request;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 
 /// A slower node is shown as unknown.
@@ -70,20 +70,20 @@ pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Actor>> {
 pub async fn crash(
     Unscoped(context): Unscoped,
     Path((kind, name)): Path<(String, String)>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let found = placement(&context)
         .into_iter()
         .find(|(id, _)| id.kind() == kind && id.name() == name);
     let Some((id, Some(node))) = found else {
-        return Err(Refused::not_found(format!("{kind} actor {name}")));
+        return Err(ApiError::not_found(format!("{kind} actor {name}")));
     };
-    note(&context).await?;
+    audit_request(&context).await?;
     if request(&context, node, ActorRequest::Crash(id))
         .await
         .is_none_or(|crashed| crashed.is_empty())
     {
         let why = format!("{node} did not confirm the crash; check `strowger actor list`");
-        return Err(Refused::by_state(&Refusal::Conflict(why)));
+        return Err(ApiError::from_rejection(&Rejection::Conflict(why)));
     }
     Ok(Json(serde_json::json!({ "node": node.to_string() })))
 }

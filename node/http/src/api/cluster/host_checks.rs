@@ -8,23 +8,23 @@ use axum::http::Method;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use strowger_api::ops::{Flag, Operation};
-use strowger_core::cluster::host::Bar;
-use strowger_core::site::{Site, TakeoverMode};
-use strowger_platform::fault::{Fault, code};
+use strowger_core::cluster::host::AddressBarReason;
+use strowger_core::site::{FailoverMode, Site};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_service::NodeContext;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::security::permissions;
 
 /// A site file as it was sent.
 #[derive(Clone, Copy)]
-pub(crate) struct Named<'a> {
+pub(crate) struct UploadedSiteFile<'a> {
     /// Its name.
     pub file: &'a str,
     /// Its text.
     pub text: &'a str,
 }
 
-impl Named<'_> {
+impl UploadedSiteFile<'_> {
     /// The file and the first line that names `address`.
     fn place(self, address: IpAddr) -> String {
         let wanted = [format!("\"{address}\""), format!("'{address}'")];
@@ -38,27 +38,27 @@ impl Named<'_> {
 
 /// Checks the service addresses of a site against the nodes and their networks, before the site
 /// is applied.
-pub(crate) async fn addresses_fit(
+pub(crate) async fn check_service_addresses(
     context: &NodeContext,
     site: &Site,
-    source: Option<Named<'_>>,
-) -> Result<(), Fault> {
+    source: Option<UploadedSiteFile<'_>>,
+) -> Result<(), OperatorError> {
     let refused = |address: IpAddr, what: String| {
         let next = "correct service_addresses in [cluster]";
-        let fault = Fault::new(code::SITE_ADDRESS, what, next);
+        let fault = OperatorError::new(code::SITE_ADDRESS, what, next);
         match source {
             Some(source) => fault.at(source.place(address)),
             None => fault,
         }
     };
-    context.gauges.networks_told().await;
+    context.gauges.wait_networks_reported().await;
     let new: Vec<IpAddr> = {
         let state = context.state.read();
         for address in &site.service_addresses {
-            if let Some(why) = state.unfit(*address, site.takeover) {
+            if let Some(why) = state.service_address_error(*address, site.takeover) {
                 let mut fault = refused(*address, strowger_api::reword(&why));
                 if state
-                    .unfit(*address, strowger_core::site::TakeoverMode::Reinvite)
+                    .service_address_error(*address, strowger_core::site::FailoverMode::Reinvite)
                     .is_none()
                 {
                     fault.next +=
@@ -73,13 +73,13 @@ pub(crate) async fn addresses_fit(
             .copied()
             .collect()
     };
-    if site.takeover != TakeoverMode::Address {
+    if site.takeover != FailoverMode::Address {
         return Ok(());
     }
-    match context.gauges.answering(new).await {
+    match context.gauges.find_address_conflict(new).await {
         None => Ok(()),
         Some((address, mac)) => {
-            let why = strowger_api::reword(&Bar::Answers(mac).to_string());
+            let why = strowger_api::reword(&AddressBarReason::Answers(mac).to_string());
             let what = format!("{address}: {why}; a service address must be an unused IP address");
             Err(refused(address, what))
         }
@@ -88,7 +88,7 @@ pub(crate) async fn addresses_fit(
 
 /// Refuses sites, imports and customers while the disks have no room. Commands to agents, calls
 /// and nodes are allowed, and so is another admin token: they are small, and operators need them.
-pub async fn with_room(
+pub async fn require_disk_space(
     State(context): State<std::sync::Arc<NodeContext>>,
     path: MatchedPath,
     request: Request,
@@ -100,17 +100,17 @@ pub async fn with_room(
     );
     let is_essential = |one: &Operation| one.flags.contains(&Flag::Essential);
     if grows
-        && !context.gauges.has_room()
-        && !permissions::of_request(request.method().as_str(), path.as_str()).any(is_essential)
+        && !context.gauges.has_disk_space()
+        && !permissions::for_request(request.method().as_str(), path.as_str()).any(is_essential)
     {
-        return Refused(no_room()).into_response();
+        return ApiError(no_room()).into_response();
     }
     next.run(request).await
 }
 
 /// The error for a change that needs room on the disks.
-fn no_room() -> Fault {
+fn no_room() -> OperatorError {
     let what = "the nodes' disks are nearly full, so new data is rejected";
     let next = "free disk space; `strowger doctor` lists the affected nodes";
-    Fault::new(code::DISK_FULL, what, next)
+    OperatorError::new(code::DISK_FULL, what, next)
 }

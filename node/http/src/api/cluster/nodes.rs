@@ -11,14 +11,14 @@ use strowger_cluster::{Liveness, MemberError};
 use strowger_core::ids::NodeId;
 use strowger_core::ports::NodeNumber;
 use strowger_core::time::TimeMs;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::peer::{self, PeerRequest, PeerStatus};
-use strowger_service::commit::note;
-use strowger_service::error::{Body, Refused};
-use strowger_service::named::{One, one};
+use strowger_service::commit::audit_request;
+use strowger_service::error::{ApiError, Body};
+use strowger_service::named::{JsonResult, find_by_name};
 use strowger_service::reader::{Bypass, Unscoped};
 use strowger_service::security::principal::scope;
-use strowger_service::view::recording::has_lost_sound;
+use strowger_service::view::recording::has_lost_audio;
 use strowger_service::{NodeContext, view};
 use tokio::task::JoinSet;
 
@@ -26,18 +26,18 @@ use crate::limits;
 
 pub async fn cluster(Bypass(context): Bypass) -> Json<api::Cluster> {
     let id = context.cluster.cluster_id().to_string();
-    let figures = context.cluster.figures();
+    let figures = context.cluster.stats();
     let members = context.cluster.members();
-    let (name, reach) = (context.cluster.name(), context.reach(&members));
-    let (recordings, messages) = context.gauges.lost_sounds();
+    let (name, reach) = (context.cluster.name(), context.reachability(&members));
+    let (recordings, messages) = context.gauges.lost_audio();
     let state = context.state.read();
     let mut cluster = view::cluster::cluster(&state, name, &id, &figures, &reach);
-    if scope().is_clients() {
+    if scope().is_client_scope() {
         // They say how many calls there are for others too.
         cluster.service_addresses.clear();
     } else {
         let lost = state.messages.values().filter(|row| row.is_message());
-        let lost = lost.filter(|row| has_lost_sound(row, &messages)).count();
+        let lost = lost.filter(|row| has_lost_audio(row, &messages)).count();
         cluster.continuous_backup = context
             .continuous_backup
             .borrow()
@@ -53,11 +53,11 @@ pub async fn nodes(Bypass(context): Bypass) -> Json<Vec<api::Node>> {
     Json(all_nodes(&context).await)
 }
 
-pub async fn node(Bypass(context): Bypass, Path(id): Path<String>) -> One<api::Node> {
+pub async fn node(Bypass(context): Bypass, Path(id): Path<String>) -> JsonResult<api::Node> {
     // A number alone is also a name of a node.
     let wanted = id.parse::<NodeId>().map(|node| node.to_string());
     let wanted = wanted.unwrap_or(id);
-    one(all_nodes(&context).await, "node", &wanted, |node| &node.id)
+    find_by_name(all_nodes(&context).await, "node", &wanted, |node| &node.id)
 }
 
 async fn all_nodes(context: &NodeContext) -> Vec<api::Node> {
@@ -72,14 +72,14 @@ async fn all_nodes(context: &NodeContext) -> Vec<api::Node> {
                 let deadline = limits::PEER_STATUS_DEADLINE;
                 (
                     node,
-                    peer::ask(&cluster, node, &PeerRequest::Status, deadline).await,
+                    peer::send_request(&cluster, node, &PeerRequest::Status, deadline).await,
                 )
             });
         }
     }
     let mut answers = BTreeMap::new();
     // While its calls hang, this node does not answer the others either.
-    if context.sign_of_life.missing().is_none() {
+    if context.sign_of_life.describe_stall().is_none() {
         let status = peer::status(&context.cluster, &context.certificates, &context.blobs).await;
         answers.insert(own, status);
     }
@@ -88,15 +88,15 @@ async fn all_nodes(context: &NodeContext) -> Vec<api::Node> {
             answers.insert(node, status);
         }
     }
-    let last_log = context.cluster.figures().last_log;
-    let reach = context.reach(&members);
+    let last_log = context.cluster.stats().last_log;
+    let reach = context.reachability(&members);
     let mut nodes = view::cluster::nodes(&context.state.read(), &reach, &answers, last_log);
     context.describe_unavailable(&mut nodes);
     nodes
 }
 
 /// Removes a node that is down from the Raft group, before the state deletes it.
-pub(crate) async fn remove(context: &NodeContext, node: NodeId) -> Result<(), Refused> {
+pub(crate) async fn remove(context: &NodeContext, node: NodeId) -> Result<(), ApiError> {
     let up = context
         .state
         .read()
@@ -106,15 +106,19 @@ pub(crate) async fn remove(context: &NodeContext, node: NodeId) -> Result<(), Re
     if up {
         let what = format!("{node} is up");
         let next = "drain it and stop its daemon before removing it";
-        return Err(Refused(Fault::new(code::REFUSED, what, next)));
+        return Err(ApiError(OperatorError::new(code::REFUSED, what, next)));
     }
     match context.cluster.remove(node.0).await {
         // It was removed from the group earlier; the state may still have it.
         Ok(()) | Err(MemberError::Unknown(_)) => Ok(()),
-        Err(MemberError::NoQuorum) => Err(Refused::no_quorum()),
+        Err(MemberError::NoQuorum) => Err(ApiError::no_quorum()),
         Err(error) => {
             let next = "check the cluster members with `strowger node list`";
-            Err(Refused(Fault::of(code::REFUSED, &error, next)))
+            Err(ApiError(OperatorError::from_error(
+                code::REFUSED,
+                &error,
+                next,
+            )))
         }
     }
 }
@@ -122,8 +126,8 @@ pub(crate) async fn remove(context: &NodeContext, node: NodeId) -> Result<(), Re
 pub async fn invite(
     Unscoped(context): Unscoped,
     Body(wish): Body<Invite>,
-) -> Result<Json<api::Invitation>, Refused> {
-    context.majority().await?;
+) -> Result<Json<api::Invitation>, ApiError> {
+    context.require_quorum().await?;
     let ttl = wish.ttl_s.clamp(1, 7 * 24 * 3_600);
     match context
         .cluster
@@ -131,16 +135,20 @@ pub async fn invite(
         .await
     {
         Ok(token) => {
-            note(&context).await?;
+            audit_request(&context).await?;
             Ok(Json(api::Invitation {
                 token: token.to_string(),
                 expires_at: TimeMs(token.expires_ms).rfc3339(),
             }))
         }
-        Err(MemberError::NoQuorum) => Err(Refused::no_quorum()),
+        Err(MemberError::NoQuorum) => Err(ApiError::no_quorum()),
         Err(error) => {
             let next = "check the cluster members with `strowger node list`";
-            Err(Refused(Fault::of(code::REFUSED, &error, next)))
+            Err(ApiError(OperatorError::from_error(
+                code::REFUSED,
+                &error,
+                next,
+            )))
         }
     }
 }

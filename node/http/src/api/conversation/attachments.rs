@@ -10,8 +10,8 @@ use strowger_api::ops::AttachmentQuery;
 use strowger_core::conversation::{AttachmentRow, ConversationRow};
 use strowger_core::ids::InteractionId;
 use strowger_core::limits::ATTACHMENT_BYTES;
-use strowger_service::crm::customers::filled;
-use strowger_service::error::Refused;
+use strowger_service::crm::customers::non_blank;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_service::{conversation, view};
 use tokio::sync::Semaphore;
@@ -24,7 +24,7 @@ pub async fn upload(
     reader: Reader,
     Query(file): Query<AttachmentQuery>,
     body: Body,
-) -> Result<Json<api::MessageAttachment>, Refused> {
+) -> Result<Json<api::MessageAttachment>, ApiError> {
     store(&reader, None, file, body).await
 }
 
@@ -33,11 +33,11 @@ pub async fn attach(
     Path(id): Path<String>,
     Query(file): Query<AttachmentQuery>,
     body: Body,
-) -> Result<Json<api::MessageAttachment>, Refused> {
+) -> Result<Json<api::MessageAttachment>, ApiError> {
     let row = reader.find::<ConversationRow>(&id)?;
     if reader
         .agent()
-        .is_some_and(|agent| row.holder() != Some(&agent))
+        .is_some_and(|agent| row.assignee() != Some(&agent))
     {
         return Err(reader.forbid(&format!("is not handling {id}")));
     }
@@ -49,14 +49,14 @@ async fn store(
     id: Option<InteractionId>,
     file: AttachmentQuery,
     body: Body,
-) -> Result<Json<api::MessageAttachment>, Refused> {
+) -> Result<Json<api::MessageAttachment>, ApiError> {
     reader.count_change()?;
-    let media_type = filled(file.media_type).unwrap_or_else(|| BINARY.to_owned());
+    let media_type = non_blank(file.media_type).unwrap_or_else(|| BINARY.to_owned());
     if file.name.is_empty()
         || file.name.contains(char::is_control)
         || media_type.contains(char::is_control)
     {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "invalid file name or media type",
             "use one line of printable characters",
         ));
@@ -76,11 +76,11 @@ async fn store(
 pub async fn download(
     reader: Reader,
     Path((id, attachment)): Path<(String, String)>,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     let id = reader.find::<ConversationRow>(&id)?.id;
     let row = reader.find::<AttachmentRow>(&attachment)?;
     if row.conversation != Some(id) {
-        return Err(Refused::not_found(format!("attachment {attachment}")));
+        return Err(ApiError::not_found(format!("attachment {attachment}")));
     }
     let (bytes, file) = (reader.download(&row).await?, row.file);
     // RFC 8187.

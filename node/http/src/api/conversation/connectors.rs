@@ -16,15 +16,15 @@ use strowger_channels::limits::{
 use strowger_channels::messenger::{NewMessage, Receipt};
 use strowger_core::conversation::Medium;
 use strowger_core::ids::AccountId;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::rate_limit::Buckets;
-use strowger_platform::secrets::{is_secret, secret_hash};
+use strowger_platform::secrets::{secret_hash, verify_secret};
 use strowger_service::NodeContext;
-use strowger_service::error::{self, Refused};
+use strowger_service::error::{self, ApiError};
 use strowger_service::reader::{ApiState, Bypass};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use crate::api::listen::Proven;
+use crate::api::listen::ConnectionAuth;
 
 static REQUESTS: Semaphore = Semaphore::const_new(CONCURRENT_REQUESTS);
 /// Only authenticated accounts get a bucket, so the site bounds their number.
@@ -40,14 +40,14 @@ pub(crate) fn public_routes() -> Router<ApiState> {
         .route("/connectors/{name}/messages", post(message))
         .route("/connectors/{name}/receipts", post(receipt))
         .layer(DefaultBodyLimit::max(REQUEST_BYTES))
-        .layer(middleware::from_fn(error::timed))
+        .layer(middleware::from_fn(error::enforce_timeout))
 }
 
 async fn message(
     Bypass(context): Bypass,
     Path(name): Path<String>,
     request: Request,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let (account, _permit) = admit(&context, &name, &request)?;
     let message: NewMessage = body(request).await?;
     message.store(&context, account).await.map(Json)
@@ -57,7 +57,7 @@ async fn receipt(
     Bypass(context): Bypass,
     Path(name): Path<String>,
     request: Request,
-) -> Result<StatusCode, Refused> {
+) -> Result<StatusCode, ApiError> {
     let (account, _permit) = admit(&context, &name, &request)?;
     let receipt: Receipt = body(request).await?;
     receipt.store(&context, &account).await?;
@@ -69,7 +69,7 @@ fn admit(
     context: &NodeContext,
     name: &str,
     request: &Request,
-) -> Result<(AccountId, SemaphorePermit<'static>), Fault> {
+) -> Result<(AccountId, SemaphorePermit<'static>), OperatorError> {
     let account = AccountId::new(Medium::Connector, name);
     let site = context.site().ok();
     let expected = site.and_then(|site| secret(context, &site, &account).ok());
@@ -81,43 +81,50 @@ fn admit(
         .zip(expected)
         .is_some_and(|((scheme, token), expected)| {
             scheme.eq_ignore_ascii_case("bearer")
-                && is_secret(token.trim(), &secret_hash(&expected))
+                && verify_secret(token.trim(), &secret_hash(&expected))
         });
     if !is_valid {
         let next = "send the content of the connector's `secret_file` as a bearer token";
-        return Err(Fault::new(
+        return Err(OperatorError::new(
             code::UNAUTHORIZED,
             "unknown connector or wrong secret",
             next,
         ));
     }
-    if let Some(connection) = request.extensions().get::<Proven>() {
-        connection.prove(1);
+    if let Some(connection) = request.extensions().get::<ConnectionAuth>() {
+        connection.mark_authenticated(1);
     }
     count_request(&account, Instant::now())?;
     let permit = REQUESTS.try_acquire().map_err(|_| {
         let what = format!("more than {CONCURRENT_REQUESTS} concurrent connector requests");
-        Fault::new(code::BUSY, what, "retry with the same `id`")
+        OperatorError::new(code::BUSY, what, "retry with the same `id`")
     })?;
     Ok((account, permit))
 }
 
-fn count_request(account: &AccountId, now: Instant) -> Result<(), Fault> {
-    if RATES.lock().take(account.clone(), REQUEST_BURST, now) {
+fn count_request(account: &AccountId, now: Instant) -> Result<(), OperatorError> {
+    if RATES
+        .lock()
+        .try_acquire(account.clone(), REQUEST_BURST, now)
+    {
         return Ok(());
     }
     let what = format!("{account} exceeded the limit of {REQUESTS_PER_SECOND} requests per second");
-    Err(Fault::new(code::BUSY, what, "retry with the same `id`"))
+    Err(OperatorError::new(
+        code::BUSY,
+        what,
+        "retry with the same `id`",
+    ))
 }
 
-async fn body<T: DeserializeOwned>(request: Request) -> Result<T, Refused> {
+async fn body<T: DeserializeOwned>(request: Request) -> Result<T, ApiError> {
     match Json::<T>::from_request(request, &()).await {
         Ok(Json(value)) => Ok(value),
         Err(rejection) if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE => {
             let what = format!("the request exceeds the limit of {REQUEST_BYTES} bytes");
-            Err(Fault::new(code::MESSAGE_LIMIT, what, "send a smaller message").into())
+            Err(OperatorError::new(code::MESSAGE_LIMIT, what, "send a smaller message").into())
         }
-        Err(rejection) => Err(Refused::bad_request(
+        Err(rejection) => Err(ApiError::bad_request(
             rejection.body_text(),
             "see docs/integrators/connector-api.md",
         )),

@@ -7,7 +7,7 @@ use strowger_api::ops::{ConversationQuery, InboxQuery, ProblemQuery};
 use strowger_core::conversation::{ConversationRow, Medium};
 use strowger_core::ids::InteractionId;
 use strowger_service::crm::customers::page_limit;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 
 const STATES: [&str; 7] = [
@@ -34,7 +34,7 @@ fn matches_filter(query: &ConversationQuery, row: &ConversationRow) -> bool {
         && query.agent.as_deref().is_none_or(|id| {
             row.attribution()
                 .agents()
-                .chain(row.holder())
+                .chain(row.assignee())
                 .any(|agent| agent.as_str() == id)
         })
         && query
@@ -52,14 +52,14 @@ fn matches_filter(query: &ConversationQuery, row: &ConversationRow) -> bool {
 }
 
 /// Validates the filter, and returns the id that the page begins below.
-fn check_filter(query: &ConversationQuery) -> Result<InteractionId, Refused> {
+fn check_filter(query: &ConversationQuery) -> Result<InteractionId, ApiError> {
     let channels = Medium::ALL.map(Medium::as_str);
     for (name, value, valid) in [
         ("state", &query.state, STATES.as_slice()),
         ("channel", &query.channel, channels.as_slice()),
     ] {
         if let Some(value) = value.as_deref().filter(|value| !valid.contains(value)) {
-            return Err(Refused::bad_request(
+            return Err(ApiError::bad_request(
                 format!("invalid {name} \"{value}\""),
                 &format!("use one of {}", valid.join(", ")),
             ));
@@ -70,16 +70,16 @@ fn check_filter(query: &ConversationQuery) -> Result<InteractionId, Refused> {
         .as_deref()
         .map_or(Ok(InteractionId(u64::MAX)), str::parse::<InteractionId>);
     before.map_err(|error| {
-        Refused::bad_request(error.to_string(), "pass the last id of the previous page")
+        ApiError::bad_request(error.to_string(), "pass the last id of the previous page")
     })
 }
 
 pub async fn list(
     reader: Reader,
     Query(mut filter): Query<ConversationQuery>,
-) -> Result<Json<Vec<api::Conversation>>, Refused> {
+) -> Result<Json<Vec<api::Conversation>>, ApiError> {
     let (before, limit) = (check_filter(&filter)?, page_limit(filter.limit));
-    if filter.address.is_some() && !reader.mask.is_open()
+    if filter.address.is_some() && !reader.mask.shows_numbers()
         || filter.customer.is_some() && reader.mask.hides_content()
     {
         return Err(reader.forbid("may not search by a masked field"));
@@ -98,14 +98,14 @@ pub async fn inbox(
     reader: Reader,
     Path(id): Path<String>,
     Query(poll): Query<InboxQuery>,
-) -> Result<Json<api::AgentInbox>, Refused> {
+) -> Result<Json<api::AgentInbox>, ApiError> {
     reader.inbox(id.into(), poll.after).await.map(Json)
 }
 
 pub async fn problems(
     reader: Reader,
     Query(query): Query<ProblemQuery>,
-) -> Result<Json<Vec<api::MessageProblem>>, Refused> {
+) -> Result<Json<Vec<api::MessageProblem>>, ApiError> {
     let found = reader.blocking(move |reader| {
         let found = reader.undelivered_messages().filter_map(|message| {
             let one = reader.conversation(&reader.row(message.id.conversation)?);

@@ -5,20 +5,20 @@ use axum::{Extension, Json};
 use strowger_api as api;
 use strowger_api::ops::MessageQuery;
 use strowger_core::conversation::{
-    AttachmentRow, Content, ConversationAction as Action, ConversationRow, Medium, Outbound, Party,
-    Sender, read,
+    AttachmentRow, ConversationAction as Action, ConversationParty, ConversationRow, Medium,
+    MessageContent, MessageSender, OutboundMessage, read,
 };
 use strowger_core::crm::field::is_email;
 use strowger_core::crm::{Case, Customer};
 use strowger_core::ids::{AccountId, CustomerId, QueueName};
 use strowger_core::limits::ATTACHMENTS;
 use strowger_core::site::Site;
-use strowger_platform::masking::Impersonal;
+use strowger_platform::masking::MaskExempt;
 use strowger_service::conversation;
-use strowger_service::crm::customers::{filled, number_of};
-use strowger_service::error::{Body, Refused};
+use strowger_service::crm::customers::{non_blank, parse_number};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
-use strowger_service::security::principal::Bearer;
+use strowger_service::security::principal::Principal;
 use strowger_service::view::conversation as view;
 
 use super::visible_case;
@@ -28,7 +28,7 @@ pub async fn list(
     reader: Reader,
     Path(id): Path<String>,
     Query(page): Query<MessageQuery>,
-) -> Result<Json<Vec<api::ConversationMessage>>, Refused> {
+) -> Result<Json<Vec<api::ConversationMessage>>, ApiError> {
     let (row, after) = (reader.find(&id)?, page.after.unwrap_or(0));
     let limit = page.limit.unwrap_or(200).min(limits::PAGE_MAX);
     reader.messages(&row, after, limit).await.map(Json)
@@ -38,13 +38,13 @@ pub async fn send(
     reader: Reader,
     Path(id): Path<String>,
     Body(new): Body<api::NewConversationMessage>,
-) -> Result<Json<api::ConversationMessage>, Refused> {
+) -> Result<Json<api::ConversationMessage>, ApiError> {
     let row = reader.find(&id)?;
     reader.count_change()?;
     let sender = if new.note {
-        Sender::Note(author(&reader))
+        MessageSender::Note(author(&reader))
     } else {
-        Sender::Agent(author(&reader))
+        MessageSender::Agent(author(&reader))
     };
     let content = content(&reader, new.text, new.attachments)?;
     let action = Action::Send {
@@ -56,12 +56,12 @@ pub async fn send(
 }
 
 /// An agent's draft is not masked, or the agent would send the masked text.
-type Draft = (Option<Extension<Impersonal>>, Json<api::ConversationDraft>);
+type Draft = (Option<Extension<MaskExempt>>, Json<api::ConversationDraft>);
 
-fn draft_view(bearer: &Bearer, content: Content) -> Draft {
+fn draft_view(bearer: &Principal, content: MessageContent) -> Draft {
     let attachments = content.attachments.iter().map(view::attachment).collect();
     (
-        bearer.agent().map(|_| Extension(Impersonal)),
+        bearer.agent().map(|_| Extension(MaskExempt)),
         Json(api::ConversationDraft {
             text: content.text,
             attachments,
@@ -69,9 +69,9 @@ fn draft_view(bearer: &Bearer, content: Content) -> Draft {
     )
 }
 
-pub async fn draft(reader: Reader, Path(id): Path<String>) -> Result<Draft, Refused> {
+pub async fn draft(reader: Reader, Path(id): Path<String>) -> Result<Draft, ApiError> {
     let id = reader.find::<ConversationRow>(&id)?.id;
-    let content = reader.at::<Content>(&id.0.to_be_bytes());
+    let content = reader.row_by_key::<MessageContent>(&id.0.to_be_bytes());
     Ok(draft_view(&reader, content.unwrap_or_default()))
 }
 
@@ -79,7 +79,7 @@ pub async fn save_draft(
     reader: Reader,
     Path(id): Path<String>,
     Body(new): Body<api::NewConversationMessage>,
-) -> Result<Draft, Refused> {
+) -> Result<Draft, ApiError> {
     let row = reader.find(&id)?;
     reader.count_change()?;
     let content = content(&reader, new.text, new.attachments)?;
@@ -90,32 +90,32 @@ pub async fn save_draft(
 pub async fn start(
     reader: Reader,
     Body(new): Body<api::NewConversation>,
-) -> Result<Json<api::ConversationMessage>, Refused> {
+) -> Result<Json<api::ConversationMessage>, ApiError> {
     let site = reader.site()?;
     reader.count_change()?;
     let (account, queue) = sending_account(&reader, &site, &new.account)?;
     if account.medium() == Medium::Sms && !new.attachments.is_empty() {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "an SMS cannot have attachments",
             "send a link instead",
         ));
     }
-    let (case, named) = (visible_case(&reader, new.case)?, filled(new.customer));
-    reader.permit_things(named.iter().map(|id| ("customer", id.as_str())))?;
+    let (case, named) = (visible_case(&reader, new.case)?, non_blank(new.customer));
+    reader.permit_resources(named.iter().map(|id| ("customer", id.as_str())))?;
     let mut customer = None;
     if let Some(id) = named
         .as_deref()
         .map(CustomerId::from)
         .or_else(|| case.as_ref()?.content.customer.clone())
     {
-        let missing = Refused::not_found(format!("customer {id} for {account}"));
+        let missing = ApiError::not_found(format!("customer {id} for {account}"));
         let found = match &case {
             Some(case) if named.is_none() => reader.customer_of_case(case),
             _ => reader.customer(id.as_str()),
         };
         customer = Some(
             found
-                .filter(|found| found.is_known_to(site.client_of_queue(&queue)))
+                .filter(|found| found.is_visible_to(site.client_of_queue(&queue)))
                 .ok_or(missing)?,
         );
     }
@@ -126,23 +126,23 @@ pub async fn start(
         (customer.as_ref(), case.as_ref()),
     );
     let address = address
-        .map_err(|what| Refused::bad_request(what, "give the recipient's address in `to`"))?;
+        .map_err(|what| ApiError::bad_request(what, "give the recipient's address in `to`"))?;
     let content = content(&reader, new.text, new.attachments)?;
     if content.is_empty() || new.subject.contains(char::is_control) {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "the message is empty, or its subject has control characters",
             "give a `text` and a one-line `subject`",
         ));
     }
-    let outbound = Outbound {
+    let outbound = OutboundMessage {
         account,
-        to: Party {
+        to: ConversationParty {
             address,
-            ..Party::default()
+            ..ConversationParty::default()
         },
         subject: new.subject,
         content,
-        sender: Sender::Agent(author(&reader)),
+        sender: MessageSender::Agent(author(&reader)),
         dedup: dedup(&reader, new.id),
         customer: customer.map(|customer| customer.profile.id),
         case: case.map(|case| case.id),
@@ -156,7 +156,7 @@ fn sending_account(
     reader: &Reader,
     site: &Site,
     name: &str,
-) -> Result<(AccountId, QueueName), Refused> {
+) -> Result<(AccountId, QueueName), ApiError> {
     let usable: Vec<_> = site
         .accounts
         .iter()
@@ -165,7 +165,7 @@ fn sending_account(
     let found = usable.iter().find(|(id, _)| id.as_str() == name);
     let found = found.map(|(id, spec)| ((*id).clone(), spec.queue.clone()));
     found.ok_or_else(|| {
-        Refused::unknown(
+        ApiError::unknown_name(
             "sending account",
             name,
             usable.iter().map(|(id, _)| id.as_str()),
@@ -196,7 +196,7 @@ fn recipient(
                 .ok_or_else(missing)
         }
         (_, "") => Err(missing()),
-        (Medium::Sms, _) => number_of(&site.numbering, to).map(|number| number.to_string()),
+        (Medium::Sms, _) => parse_number(&site.numbering, to).map(|number| number.to_string()),
         (Medium::Email, _) if !is_email(&to.to_lowercase()) => {
             Err(format!("invalid e-mail address \"{to}\""))
         }
@@ -204,26 +204,26 @@ fn recipient(
     }
 }
 
-pub(crate) fn author(bearer: &Bearer) -> String {
+pub(crate) fn author(bearer: &Principal) -> String {
     bearer
         .agent()
         .map_or_else(|| bearer.name.clone(), |agent| agent.to_string())
 }
 
 /// Idempotency keys are per author, so two who both count from 1 do not suppress each other.
-fn dedup(bearer: &Bearer, id: Option<String>) -> Option<String> {
-    filled(id).map(|id| format!("{}\n{id}", author(bearer)))
+fn dedup(bearer: &Principal, id: Option<String>) -> Option<String> {
+    non_blank(id).map(|id| format!("{}\n{id}", author(bearer)))
 }
 
 /// `apply` checks whose attachments they are.
-fn content(reader: &Reader, text: String, ids: Vec<String>) -> Result<Content, Refused> {
+fn content(reader: &Reader, text: String, ids: Vec<String>) -> Result<MessageContent, ApiError> {
     if ids.len() > ATTACHMENTS {
         return Err(conversation::too_large(format!(
             "{} attachments exceed the limit of {ATTACHMENTS}",
             ids.len()
         )));
     }
-    let mut content = Content::text(text);
+    let mut content = MessageContent::text(text);
     for id in ids {
         content
             .attachments

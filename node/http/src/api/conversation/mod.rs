@@ -13,10 +13,10 @@ use strowger_api as api;
 use strowger_core::conversation::{ConversationAction as Action, ConversationRow};
 use strowger_core::crm::Case;
 use strowger_core::crm::case::CaseOwner;
-use strowger_service::crm::customers::filled;
-use strowger_service::error::{Body, Refused};
+use strowger_service::crm::customers::non_blank;
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
-use strowger_service::security::principal::about;
+use strowger_service::security::principal::set_audit_target;
 
 routes! {
     interaction_list => lists::list,
@@ -38,7 +38,7 @@ routes! {
 pub async fn show(
     reader: Reader,
     Path(id): Path<String>,
-) -> Result<Json<api::Conversation>, Refused> {
+) -> Result<Json<api::Conversation>, ApiError> {
     let row = reader.find::<ConversationRow>(&id)?;
     Ok(Json(reader.conversation(&row)))
 }
@@ -46,7 +46,7 @@ pub async fn show(
 pub async fn remove(
     reader: Reader,
     Path(id): Path<String>,
-) -> Result<Json<api::Conversation>, Refused> {
+) -> Result<Json<api::Conversation>, ApiError> {
     let row = reader.find::<ConversationRow>(&id)?;
     reader.act(&row, Action::Delete).await?;
     Ok(Json(reader.conversation(&row)))
@@ -56,7 +56,7 @@ pub async fn command(
     reader: Reader,
     Path(id): Path<String>,
     Body(command): Body<api::ConversationCommand>,
-) -> Result<Json<api::Conversation>, Refused> {
+) -> Result<Json<api::Conversation>, ApiError> {
     use api::ConversationCommand as Command;
     let row = reader.find::<ConversationRow>(&id)?;
     reader.count_change()?;
@@ -64,38 +64,38 @@ pub async fn command(
         Command::Accept => ("accept", Action::Accept),
         Command::Decline => ("decline", Action::Decline),
         Command::Transfer { queue, agent } => {
-            let (kind, name, action) = match (filled(queue), filled(agent)) {
+            let (kind, name, action) = match (non_blank(queue), non_blank(agent)) {
                 (Some(queue), None) => ("queue", queue.clone(), Action::ToQueue(queue.into())),
                 (None, Some(agent)) => ("agent", agent.clone(), Action::ToAgent(agent.into())),
                 _ => {
-                    return Err(Refused::bad_request(
+                    return Err(ApiError::bad_request(
                         "the transfer target is missing or ambiguous",
                         "give either `queue` or `agent`",
                     ));
                 }
             };
-            if reader.scope.is_clients() {
-                reader.permit_things(std::iter::once((kind, name.as_str())))?;
+            if reader.scope.is_client_scope() {
+                reader.permit_resources(std::iter::once((kind, name.as_str())))?;
             }
-            if let Some(owner) = CaseOwner::read(&format!("{kind}:{name}")) {
+            if let Some(owner) = CaseOwner::parse(&format!("{kind}:{name}")) {
                 reader.permit_owner(&owner)?;
             }
             ("transfer", action)
         }
         Command::Link { customer, case } => {
             let (customer, case) = (
-                filled(customer),
+                non_blank(customer),
                 visible_case(&reader, case)?.map(|case| case.id),
             );
             if customer.is_none() && case.is_none() {
-                return Err(Refused::bad_request(
+                return Err(ApiError::bad_request(
                     "nothing to link",
                     "give `customer` or `case`",
                 ));
             }
             // As in a call, an agent may choose any customer of the conversation's client.
             if reader.agent().is_none() {
-                reader.permit_things(customer.iter().map(|id| ("customer", id.as_str())))?;
+                reader.permit_resources(customer.iter().map(|id| ("customer", id.as_str())))?;
             }
             (
                 "link",
@@ -108,18 +108,18 @@ pub async fn command(
         Command::Close { outcome, note } => (
             "close",
             Action::Close {
-                outcome: filled(outcome),
+                outcome: non_blank(outcome),
                 note: note.unwrap_or_default(),
             },
         ),
         Command::Retry { seq } => ("retry", Action::Retry(seq)),
         Command::Dismiss { seq } => ("dismiss", Action::Dismiss(seq)),
     };
-    about(&format!("{verb} {}", row.id));
+    set_audit_target(&format!("{verb} {}", row.id));
     reader.act(&row, action).await?;
     reader.reload(&row).await.map(Json)
 }
 
-fn visible_case(reader: &Reader, id: Option<String>) -> Result<Option<Case>, Refused> {
-    filled(id).map(|id| reader.find(&id)).transpose()
+fn visible_case(reader: &Reader, id: Option<String>) -> Result<Option<Case>, ApiError> {
+    non_blank(id).map(|id| reader.find(&id)).transpose()
 }

@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use strowger_channels::sms::callback::Callback;
 use strowger_core::site::SmsProtocol;
-use strowger_service::error::{self, Refused};
+use strowger_service::error::{self, ApiError};
 use strowger_service::reader::{ApiState, Bypass};
 
 /// A percent-encoded text of 5,000 Chinese characters fits.
@@ -19,8 +19,8 @@ pub(crate) fn public_routes() -> Router<ApiState> {
         .route("/sms/{account}/inbound", get(callback).post(callback))
         .route("/sms/{account}/receipt", get(callback).post(callback))
         .layer(DefaultBodyLimit::max(BODY_BYTES))
-        .layer(axum::middleware::from_fn(error::timed))
-        .layer(axum::middleware::map_response(error::as_json))
+        .layer(axum::middleware::from_fn(error::enforce_timeout))
+        .layer(axum::middleware::map_response(error::rejection_to_json))
 }
 
 async fn callback(
@@ -29,7 +29,7 @@ async fn callback(
     uri: Uri,
     headers: HeaderMap,
     body: Bytes,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     let callback = Callback {
         account: &account,
         is_receipt: uri.path().ends_with("/receipt"),

@@ -9,15 +9,15 @@ use std::vec::IntoIter;
 
 use axum::Json;
 use strowger_api as api;
-use strowger_core::crm::{Content, PastContact, Profile, Reject};
+use strowger_core::crm::{PastContact, Profile, RecordContent, RejectedRow};
 use strowger_core::ids::{CustomerId, TenantId};
 use strowger_core::limits as core_limits;
 use strowger_core::number::E164;
 use strowger_core::ports::RowsRead;
 use strowger_core::state::command::{Command, CrmChange, ImportBatch, Reply};
 use strowger_service::commit::commit;
-use strowger_service::crm::customers::{bad, propose, reading};
-use strowger_service::error::Refused;
+use strowger_service::crm::customers::{invalid_body, propose, read_blocking};
+use strowger_service::error::ApiError;
 use strowger_service::outbound::do_not_call;
 use strowger_service::{NodeContext, view};
 
@@ -30,16 +30,16 @@ pub(crate) enum Row {
     /// A customer who was merged into this other one. The row changes nothing.
     Merged(Profile, CustomerId),
     /// A record.
-    Record(Content),
+    Record(RecordContent),
     /// A past contact.
     Contact(Box<PastContact>),
     /// Nothing new: the customer or record has all of this from an earlier file already, and what people have written
     /// since stays. So no node has to look at the row again. Of a record, the row is still needed for doubts.
-    Same(Option<Content>),
+    Same(Option<RecordContent>),
 }
 
 /// The place of an upload in its file.
-pub(crate) struct Portion {
+pub(crate) struct BatchPosition {
     /// Id of the import.
     pub(crate) import: String,
     /// Rows of the file before it.
@@ -67,7 +67,7 @@ type Read = Box<dyn FnOnce(&dyn RowsRead) -> Rows + Send>;
 /// A batch of an import.
 pub(crate) struct Upload {
     pub(crate) tenant: TenantId,
-    pub(crate) portion: Portion,
+    pub(crate) portion: BatchPosition,
     pub(crate) read: Read,
 }
 
@@ -75,9 +75,9 @@ pub(crate) struct Upload {
 pub(crate) async fn check(
     context: &NodeContext,
     upload: Upload,
-) -> Result<Vec<api::CustomerReject>, Refused> {
+) -> Result<Vec<api::CustomerReject>, ApiError> {
     check_limits(&upload.portion)?;
-    Ok(rejects(&reading(context, upload.read).await?))
+    Ok(rejects(&read_blocking(context, upload.read).await?))
 }
 
 fn rejects(rows: &Rows) -> Vec<api::CustomerReject> {
@@ -89,21 +89,23 @@ fn rejects(rows: &Rows) -> Vec<api::CustomerReject> {
         .collect()
 }
 
-fn check_limits(portion: &Portion) -> Result<(), Refused> {
+fn check_limits(portion: &BatchPosition) -> Result<(), ApiError> {
     let size = portion.rows + portion.rejects.len();
     if size > limits::IMPORT_UPLOAD_ROWS {
         let most = limits::IMPORT_UPLOAD_ROWS;
-        return Err(bad(format!(
+        return Err(invalid_body(format!(
             "the batch has {size} rows; the maximum is {most}"
         )));
     }
     if portion.import.is_empty() || portion.import.len() > core_limits::IMPORT_TEXT_BYTES {
-        return Err(bad("the import id is empty or too long".to_owned()));
+        return Err(invalid_body(
+            "the import id is empty or too long".to_owned(),
+        ));
     }
     if portion.columns.len() > core_limits::IMPORT_COLUMNS {
         let (count, most) = (portion.columns.len(), core_limits::IMPORT_COLUMNS);
         let what = format!("the file has {count} columns; the maximum is {most}");
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             what,
             "remove unused columns, or ignore them with --map COLUMN=-",
         ));
@@ -112,10 +114,10 @@ fn check_limits(portion: &Portion) -> Result<(), Refused> {
 }
 
 /// Imports a batch.
-pub(crate) async fn take(
+pub(crate) async fn import_batch(
     context: &NodeContext,
     upload: Upload,
-) -> Result<Json<api::CustomerImport>, Refused> {
+) -> Result<Json<api::CustomerImport>, ApiError> {
     let Upload {
         tenant,
         portion,
@@ -123,14 +125,14 @@ pub(crate) async fn take(
     } = upload;
     check_limits(&portion)?;
     let zone = context.zone();
-    let today = strowger_statistics::written(context.now(), &zone, "%Y-%m-%d");
+    let today = strowger_statistics::format_time(context.now(), &zone, "%Y-%m-%d");
     let _turn = context
         .imports
         .acquire()
         .await
-        .map_err(|_| Refused::no_quorum())?;
+        .map_err(|_| ApiError::no_quorum())?;
     let owner = tenant.clone();
-    let read = reading(context, move |stored| {
+    let read = read_blocking(context, move |stored| {
         let mut rows = read(stored);
         // The order of the commands.
         rows.sort_by_key(|(line, _)| *line);
@@ -145,7 +147,7 @@ pub(crate) async fn take(
     if !context.has_level(3) {
         // First, so that no campaign can pick these customers up.
         let numbers: Vec<E164> = opt_outs.drain(..).flatten().collect();
-        for change in do_not_call::changes(&numbers, do_not_call::FLAGGED) {
+        for change in do_not_call::global_list_changes(&numbers, do_not_call::FLAGGED) {
             propose(context, None, change).await?;
         }
     }
@@ -180,7 +182,7 @@ pub(crate) async fn take(
             rejects,
             ..view::crm::import(&row)
         })),
-        _ => Err(bad("the upload has no rows".to_owned())),
+        _ => Err(invalid_body("the upload has no rows".to_owned())),
     }
 }
 
@@ -188,7 +190,7 @@ pub(crate) async fn take(
 fn unlisted(stored: &dyn RowsRead, tenant: &TenantId, rows: &Rows) -> Vec<Vec<E164>> {
     let numbers = rows.iter().filter_map(|(_, row)| match row {
         Ok(Row::Customer(profile) | Row::Merged(profile, _)) => {
-            Some(do_not_call::unlisted(stored, tenant, profile))
+            Some(do_not_call::unlisted_numbers(stored, tenant, profile))
         }
         Ok(Row::Record(_) | Row::Contact(_) | Row::Same(_)) | Err(_) => None,
     });
@@ -201,7 +203,7 @@ fn doubts(rows: &[(u64, Result<Row, String>)], today: &str) -> Vec<api::Customer
         let reason = match row {
             Ok(Row::Record(content) | Row::Same(Some(content))) => {
                 let customer = content.customer.as_ref().map(CustomerId::as_str);
-                api::record_doubt(content.kind.as_str(), customer, &content.fields, today)?
+                api::record_warning(content.kind.as_str(), customer, &content.fields, today)?
             }
             Ok(Row::Merged(profile, into)) => {
                 let id = &profile.id;
@@ -219,22 +221,22 @@ fn doubts(rows: &[(u64, Result<Row, String>)], today: &str) -> Vec<api::Customer
 
 /// The rows of an upload that no command has yet; rows that cannot be taken have become refused lines.
 struct Rest {
-    portion: Portion,
-    rows: Peekable<IntoIter<Result<Row, Reject>>>,
+    portion: BatchPosition,
+    rows: Peekable<IntoIter<Result<Row, RejectedRow>>>,
     /// Rows of the file before the next command.
     offset: u64,
     is_begun: bool,
 }
 
 impl Rest {
-    fn new(mut portion: Portion, rows: Rows) -> Self {
+    fn new(mut portion: BatchPosition, rows: Rows) -> Self {
         let refused = |line: u64, reason: String| {
             let mut reason = reason.replace(char::is_control, " ");
             let end = reason.floor_char_boundary(core_limits::IMPORT_TEXT_BYTES);
             reason.truncate(end);
-            Reject { line, reason }
+            RejectedRow { line, reason }
         };
-        let mut taken: Vec<(u64, Result<Row, Reject>)> = Vec::new();
+        let mut taken: Vec<(u64, Result<Row, RejectedRow>)> = Vec::new();
         for reject in std::mem::take(&mut portion.rejects) {
             let line = reject.line;
             taken.push((line, Err(refused(line, reject.reason))));
@@ -243,7 +245,7 @@ impl Rest {
             taken.push((line, row.map_err(|reason| refused(line, reason))));
         }
         taken.sort_by_key(|(line, _)| *line);
-        let rows: Vec<Result<Row, Reject>> = taken.into_iter().map(|(_, read)| read).collect();
+        let rows: Vec<Result<Row, RejectedRow>> = taken.into_iter().map(|(_, read)| read).collect();
         Self {
             offset: portion.offset,
             portion,
@@ -300,7 +302,7 @@ mod tests {
 
     #[test]
     fn rows_that_say_nothing_new_need_no_command_of_their_own() {
-        let portion = Portion {
+        let portion = BatchPosition {
             import: "shop.csv".to_owned(),
             offset: 0,
             restart: true,

@@ -11,10 +11,10 @@ use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_api::ops::{CaseCountQuery, CaseQuery, VersionQuery};
 use strowger_core::crm::case::{
-    CaseChange, CaseEdit, CaseList, CaseOwner, CaseState, CountBy, NOBODY, NewCase, PLACE_BYTES,
-    Search, StepTo, Term,
+    CaseChange, CaseEdit, CaseList, CaseOwner, CaseSearch, CaseState, CaseStepTarget, CountBy,
+    NOBODY, NewCase, PLACE_BYTES, SlaDuration,
 };
-use strowger_core::crm::{Case, CaseSpec, HistoryOf};
+use strowger_core::crm::{Case, CaseSpec, HistorySubject};
 use strowger_core::ids::{AgentId, CallId, CaseId, ClientName, CustomerId, KindName};
 use strowger_core::limits::DAY_MS;
 use strowger_core::site::Site;
@@ -22,17 +22,17 @@ use strowger_core::state::command::CrmChange;
 use strowger_core::time::TimeMs;
 use strowger_dialplan::phone;
 use strowger_platform::masking::Mask;
-use strowger_service::crm::customers::{bad, client_named, filled, page_limit};
+use strowger_service::crm::customers::{invalid_body, non_blank, page_limit, resolve_client};
 use strowger_service::crm::fields;
 use strowger_service::desktop::notes;
-use strowger_service::error::{Body, Refused};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::{Reader, Unscoped};
-use strowger_service::security::access_scope::{AccessScope, CaseSight};
+use strowger_service::security::access_scope::{AccessScope, CaseScope};
 use strowger_service::view;
-use strowger_statistics::Of;
+use strowger_statistics::StatsGrouping;
 
 use super::records;
-use crate::api::call::cdrs::moment;
+use crate::api::call::cdrs::parse_time;
 use crate::limits;
 
 /// Days that are counted unless a request says otherwise.
@@ -52,7 +52,7 @@ struct Filter {
 
 impl Filter {
     /// The lists that have all that is wanted, and as little else as can be.
-    fn lists(&self, scope: &CaseSight) -> Vec<CaseList> {
+    fn lists(&self, scope: &CaseScope) -> Vec<CaseList> {
         let customer = self.customer.clone().map(CaseList::Customer);
         let client = self.client.clone().map(CaseList::Client);
         let kind = self.kind.clone().map(CaseList::Kind);
@@ -82,11 +82,11 @@ impl Filter {
     }
 }
 
-fn missing(id: impl std::fmt::Display) -> Refused {
-    Refused::not_found(format!("case {id}"))
+fn missing(id: impl std::fmt::Display) -> ApiError {
+    ApiError::not_found(format!("case {id}"))
 }
 
-fn case_named(id: &str) -> Result<CaseId, Refused> {
+fn case_named(id: &str) -> Result<CaseId, ApiError> {
     id.parse().map_err(|_| missing(id))
 }
 
@@ -96,20 +96,20 @@ fn owner_named(site: &Site, text: &str) -> Result<CaseOwner, String> {
     if site.agents.contains_key(&agent) {
         return Ok(CaseOwner::Agent(agent));
     }
-    CaseOwner::read(text).ok_or_else(|| {
+    CaseOwner::parse(text).ok_or_else(|| {
         let told: String = text.chars().take(40).collect();
         format!("invalid owner \"{told}\": use agent:ID, team:NAME or queue:NAME")
     })
 }
 
 /// The filters that a request means.
-async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, Refused> {
+async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, ApiError> {
     let site = reader.site()?;
     let mut filter = Filter {
         is_overdue: wanted.overdue.unwrap_or(false),
         customer: reader.named_customer(wanted.customer.as_deref()).await?,
         client: reader
-            .named(Of::Client, wanted.client.as_deref())?
+            .resolve_filter(StatsGrouping::Client, wanted.client.as_deref())?
             .map(ClientName::from),
         kind: wanted.kind.as_deref().map(KindName::from),
         ..Filter::default()
@@ -119,17 +119,17 @@ async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, Refused> 
     {
         let kinds = site.case_kinds();
         let known = kinds.keys().map(|name| name.as_str());
-        return Err(Refused::unknown("case type", kind.as_str(), known));
+        return Err(ApiError::unknown_name("case type", kind.as_str(), known));
     }
     match wanted.state.as_deref() {
         None => filter.is_over = Some(false),
         Some("all") => {}
         Some(word) => {
-            filter.state = CaseState::named(word);
+            filter.state = CaseState::from_name(word);
             filter.is_over = filter.state.map(|state| state == CaseState::Closed);
             if filter.state.is_none() {
                 let what = format!("invalid case state \"{word}\"");
-                return Err(Refused::bad_request(
+                return Err(ApiError::bad_request(
                     what,
                     "use open, waiting, closed or all",
                 ));
@@ -143,13 +143,16 @@ async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, Refused> 
         }
         (Some(true), ..) => {
             let next = "specify an owner, such as owner=agent:ID";
-            return Err(Refused::bad_request("`mine` requires an agent token", next));
+            return Err(ApiError::bad_request(
+                "`mine` requires an agent token",
+                next,
+            ));
         }
         (_, Some(NOBODY), _) => Some(vec![None]),
         (_, Some(word), _) => Some(vec![Some(match owner_named(&site, word) {
             Ok(owner) => owner,
             Err(_) => {
-                let agent = reader.named(Of::Agent, Some(word))?;
+                let agent = reader.resolve_filter(StatsGrouping::Agent, Some(word))?;
                 CaseOwner::Agent(AgentId::from(agent.unwrap_or_default()))
             }
         })]),
@@ -161,15 +164,15 @@ async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, Refused> 
 pub async fn list(
     reader: Reader,
     Query(wanted): Query<CaseQuery>,
-) -> Result<Json<api::CasePage>, Refused> {
+) -> Result<Json<api::CasePage>, ApiError> {
     let site = reader.site()?;
     let filter = filter(&reader, &wanted).await?;
-    let after = filled(wanted.after).map(|after| {
+    let after = non_blank(wanted.after).map(|after| {
         let place = hex::decode(&after).ok();
         let place = place.filter(|place| place.len() == PLACE_BYTES);
-        place.ok_or_else(|| bad(format!("invalid case list cursor \"{after}\"")))
+        place.ok_or_else(|| invalid_body(format!("invalid case list cursor \"{after}\"")))
     });
-    let search = Search {
+    let search = CaseSearch {
         lists: filter.lists(reader.case_scope()),
         is_over: filter.is_over,
         after: after.transpose()?,
@@ -181,7 +184,7 @@ pub async fn list(
     page.await.map(Json)
 }
 
-pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::CaseKind>>, Refused> {
+pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::CaseKind>>, ApiError> {
     let site = reader.site()?;
     Ok(Json(view::crm::case_kinds(&site)))
 }
@@ -189,19 +192,19 @@ pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::CaseKind>>, Refused> 
 pub async fn count(
     reader: Reader,
     Query(counted): Query<CaseCountQuery>,
-) -> Result<Json<api::CaseCounts>, Refused> {
+) -> Result<Json<api::CaseCounts>, ApiError> {
     let word = counted.by.as_deref().unwrap_or(CountBy::Kind.as_str());
-    let by = CountBy::named(word);
+    let by = CountBy::from_name(word);
     // A client company does not know the agents of others.
-    let by = by.filter(|by| *by != CountBy::Owner || !reader.scope.is_clients());
+    let by = by.filter(|by| *by != CountBy::Owner || !reader.scope.is_client_scope());
     let by = by.ok_or_else(|| {
         let what = format!("cannot group cases by \"{word}\"");
         let all = CountBy::ALL.map(CountBy::as_str).join(", ");
-        Refused::bad_request(what, &format!("use one of {all}"))
+        ApiError::bad_request(what, &format!("use one of {all}"))
     })?;
     let zone = reader.zone();
-    let to = moment(counted.to.as_deref(), &zone)?.unwrap_or_else(|| reader.now().plus(1));
-    let from = moment(counted.from.as_deref(), &zone)?;
+    let to = parse_time(counted.to.as_deref(), &zone)?.unwrap_or_else(|| reader.now().plus(1));
+    let from = parse_time(counted.from.as_deref(), &zone)?;
     let from = from.unwrap_or_else(|| to.before(COUNTED_DAYS * DAY_MS));
     let rows = reader
         .blocking(move |reader| reader.case_counts(by, (from, to)))
@@ -214,7 +217,7 @@ pub async fn count(
     }))
 }
 
-pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Case>, Refused> {
+pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Case>, ApiError> {
     reader.case(reader.find(&id)?).await.map(Json)
 }
 
@@ -222,8 +225,8 @@ pub async fn history(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
     Query(past): Query<VersionQuery>,
-) -> Result<Json<Vec<api::PastVersion>>, Refused> {
-    let of = HistoryOf::Case(case_named(&id)?);
+) -> Result<Json<Vec<api::PastVersion>>, ApiError> {
+    let of = HistorySubject::Case(case_named(&id)?);
     records::history(&context, of, format!("case {id}"), past).await
 }
 
@@ -238,7 +241,7 @@ struct Desk {
 }
 
 impl Desk {
-    fn of(reader: &Reader) -> Result<Self, Refused> {
+    fn of(reader: &Reader) -> Result<Self, ApiError> {
         let site = reader.site()?;
         let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
         let agent = reader.agent();
@@ -254,8 +257,8 @@ impl Desk {
     /// The time that a text means: a time, the end of a day, or so long from now on.
     fn time(&self, text: &str) -> Result<TimeMs, String> {
         let text = text.trim();
-        if let Some(term) = Term::read(text) {
-            return Ok(self.now.plus(term.ms()));
+        if let Some(term) = SlaDuration::parse(text) {
+            return Ok(self.now.plus(term.as_ms()));
         }
         let is_day = text.parse::<jiff::civil::Date>().is_ok() && text.len() == 10;
         let whole = if is_day {
@@ -263,7 +266,7 @@ impl Desk {
         } else {
             text.to_owned()
         };
-        strowger_statistics::moment(&whole, &self.zone).ok_or_else(|| {
+        strowger_statistics::parse_time(&whole, &self.zone).ok_or_else(|| {
             let told: String = text.chars().take(40).collect();
             format!("invalid time \"{told}\": use a value such as 2026-11-22 09:00, 2026-11-22 or 3 days")
         })
@@ -295,10 +298,10 @@ impl Desk {
             }
             let text = text.unwrap_or_default();
             let old = old.map_or("", String::as_str);
-            texts.insert(name, self.mask.restored(&text, old));
+            texts.insert(name, self.mask.restore_masked(&text, old));
         }
         let names: Vec<String> = texts.keys().cloned().collect();
-        let mut kept = fields::kept(&self.site, &spec.fields, before, texts)?;
+        let mut kept = fields::normalise_fields(&self.site, &spec.fields, before, texts)?;
         for name in names {
             kept.entry(name).or_default();
         }
@@ -306,9 +309,9 @@ impl Desk {
     }
 
     /// A new case as somebody wishes it.
-    fn open(&self, reader: &Reader, wish: api::CaseWish) -> Result<NewCase, String> {
+    fn open(&self, reader: &Reader, wish: api::CaseRequest) -> Result<NewCase, String> {
         let site = &self.site;
-        let kind = filled(wish.kind).ok_or("missing case type (`kind`), such as complaint")?;
+        let kind = non_blank(wish.kind).ok_or("missing case type (`kind`), such as complaint")?;
         let kind = KindName::from(kind);
         if site.case_kind(&kind).is_none() {
             let known = site.case_kinds().into_keys();
@@ -324,14 +327,14 @@ impl Desk {
         let none = BTreeMap::new();
         let mut fields = self.fields(&kind, &none, wish.fields)?;
         fields.retain(|_, text| !text.is_empty());
-        let customer = filled(wish.customer);
+        let customer = non_blank(wish.customer);
         let customer = customer.map(|text| reader.resolve_customer(site, &text));
-        let number = filled(wish.number).map(|text| phone::parse(&site.numbering, &text));
-        let owner = filled(wish.owner).map(|text| owner_named(site, &text));
+        let number = non_blank(wish.number).map(|text| phone::parse(&site.numbering, &text));
+        let owner = non_blank(wish.owner).map(|text| owner_named(site, &text));
         Ok(NewCase {
-            subject: filled(wish.subject).unwrap_or_default(),
+            subject: non_blank(wish.subject).unwrap_or_default(),
             customer: customer.transpose()?,
-            client: client_named(site, wish.client, None)?,
+            client: resolve_client(site, wish.client, None)?,
             number: number.transpose()?,
             owner: owner.transpose()?,
             due: self.optional(wish.due)?,
@@ -340,12 +343,12 @@ impl Desk {
             call: call_of(wish.call)?,
             agent: self.agent.clone(),
             fields,
-            ..NewCase::of(kind)
+            ..NewCase::new(kind)
         })
     }
 
     fn optional(&self, text: Option<String>) -> Result<Option<TimeMs>, String> {
-        filled(text).map(|text| self.time(&text)).transpose()
+        non_blank(text).map(|text| self.time(&text)).transpose()
     }
 
     /// The time of a promised call, which may be `now`.
@@ -362,7 +365,7 @@ impl Desk {
         &self,
         reader: &Reader,
         before: &Case,
-        wish: api::CaseWish,
+        wish: api::CaseRequest,
     ) -> Result<CaseEdit, String> {
         let (site, content) = (&self.site, &before.content);
         let (of_new, id) = ([&wish.kind, &wish.client, &wish.number], before.id);
@@ -370,16 +373,16 @@ impl Desk {
             return Err("a case's type, client and number cannot be changed".to_owned());
         }
         let state = wish.state.map(|word| {
-            let state = CaseState::named(word.trim());
+            let state = CaseState::from_name(word.trim());
             state.ok_or("invalid case state: use open, waiting or closed")
         });
         let step = wish.step.map(|title| match title.trim() {
-            "" => StepTo::Next,
-            title => StepTo::Named(title.to_owned()),
+            "" => CaseStepTarget::Next,
+            title => CaseStepTarget::Named(title.to_owned()),
         });
-        let customer = filled(wish.customer);
+        let customer = non_blank(wish.customer);
         let customer = customer.map(|text| reader.resolve_customer(site, &text));
-        let owner = filled(wish.owner).map(|text| owner_named(site, &text));
+        let owner = non_blank(wish.owner).map(|text| owner_named(site, &text));
         let call_back = match wish.call_back {
             // It is made, or not promised any more.
             Some(text) if text.trim().is_empty() => Some(TimeMs(0)),
@@ -392,7 +395,7 @@ impl Desk {
             state: state.transpose()?,
             step,
             owner: owner.transpose()?,
-            subject: subject.map(|text| self.mask.restored(text.trim(), &content.subject)),
+            subject: subject.map(|text| self.mask.restore_masked(text.trim(), &content.subject)),
             fields: self.fields(&content.kind, &content.fields, wish.fields)?,
             customer: customer.transpose()?,
             due: self.optional(wish.due)?,
@@ -404,24 +407,24 @@ impl Desk {
 }
 
 fn call_of(text: Option<String>) -> Result<Option<CallId>, String> {
-    let call = filled(text).map(|text| text.parse::<CallId>());
+    let call = non_blank(text).map(|text| text.parse::<CallId>());
     call.transpose().map_err(|error| error.to_string())
 }
 
 /// Refuses somebody who would name a customer or a call that the own token does not show: the case would tell more of
 /// them.
-fn permit(reader: &Reader, wish: &api::CaseWish) -> Result<(), Refused> {
-    let call = call_of(wish.call.clone()).map_err(bad)?;
+fn permit(reader: &Reader, wish: &api::CaseRequest) -> Result<(), ApiError> {
+    let call = call_of(wish.call.clone()).map_err(invalid_body)?;
     if let Some(call) = call {
-        reader.permit_talk(call)?;
+        reader.permit_call_write(call)?;
     }
-    if let Some(client) = filled(wish.client.clone()) {
+    if let Some(client) = non_blank(wish.client.clone()) {
         reader.permit_client(&client.into(), call)?;
     }
-    let Some(customer) = filled(wish.customer.clone()) else {
+    let Some(customer) = non_blank(wish.customer.clone()) else {
         return Ok(());
     };
-    if reader.may_refer_to(&customer) {
+    if reader.can_refer_to(&customer) {
         return Ok(());
     }
     let customer: String = customer.chars().take(40).collect();
@@ -429,13 +432,13 @@ fn permit(reader: &Reader, wish: &api::CaseWish) -> Result<(), Refused> {
 }
 
 /// The change that a wish means. `before` is the case that it changes, if it opens none.
-pub(crate) async fn change(
+pub(crate) async fn build_change(
     reader: &Reader,
-    mut wish: api::CaseWish,
+    mut wish: api::CaseRequest,
     before: Option<Case>,
-) -> Result<CaseChange, Refused> {
+) -> Result<CaseChange, ApiError> {
     permit(reader, &wish)?;
-    let note = wish.note.take().map(|note| notes::cleaned(&note));
+    let note = wish.note.take().map(|note| notes::sanitise(&note));
     wish.note = note.transpose()?;
     let desk = Desk::of(reader)?;
     let owner = wish
@@ -450,11 +453,11 @@ pub(crate) async fn change(
         Some(before) => desk.edit(reader, before, wish).map(CaseChange::Edit),
         None => desk.open(reader, wish).map(CaseChange::Open),
     });
-    change.await?.map_err(bad)
+    change.await?.map_err(invalid_body)
 }
 
 /// How many notes a case has once a wish is written.
-fn notes_with(before: Option<&Case>, wish: &api::CaseWish) -> usize {
+fn notes_with(before: Option<&Case>, wish: &api::CaseRequest) -> usize {
     let is_written = wish
         .note
         .as_ref()
@@ -464,8 +467,8 @@ fn notes_with(before: Option<&Case>, wish: &api::CaseWish) -> usize {
 
 pub async fn create(
     reader: Reader,
-    Body(mut wish): Body<api::CaseWish>,
-) -> Result<Json<api::Case>, Refused> {
+    Body(mut wish): Body<api::CaseRequest>,
+) -> Result<Json<api::Case>, ApiError> {
     if wish.client.is_none() && wish.call.is_none() {
         // A case from a conversation belongs to its client, like one from a call.
         let mut held = reader.inbox_customers();
@@ -477,36 +480,39 @@ pub async fn create(
     }
     reader.count_change()?;
     let (command, notes) = (wish.command.clone(), notes_with(None, &wish));
-    let change = change(&reader, wish, None).await?;
+    let change = build_change(&reader, wish, None).await?;
     reader.write_case(command, change, notes).await.map(Json)
 }
 
 pub async fn patch(
     reader: Reader,
     Path(id): Path<String>,
-    Body(wish): Body<api::CaseWish>,
-) -> Result<Json<api::Case>, Refused> {
+    Body(wish): Body<api::CaseRequest>,
+) -> Result<Json<api::Case>, ApiError> {
     reader.count_change()?;
     let before = reader.find(&id)?;
     let (command, notes) = (wish.command.clone(), notes_with(Some(&before), &wish));
-    let change = change(&reader, wish, Some(before)).await?;
+    let change = build_change(&reader, wish, Some(before)).await?;
     reader.write_case(command, change, notes).await.map(Json)
 }
 
 pub async fn remove(
     reader: Reader,
     Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let case = case_named(&id)?;
     reader.propose(None, CrmChange::DeleteCase { case }).await?;
     Ok(Json(serde_json::json!({ "id": id })))
 }
 
 /// The change of a case that somebody wants to write with the end of a talk.
-pub(crate) async fn of_talk(reader: &Reader, wish: api::CaseWish) -> Result<CaseChange, Refused> {
-    let before = match filled(wish.case.clone()) {
+pub(crate) async fn wrap_up_change(
+    reader: &Reader,
+    wish: api::CaseRequest,
+) -> Result<CaseChange, ApiError> {
+    let before = match non_blank(wish.case.clone()) {
         Some(id) => Some(reader.find(&id)?),
         None => None,
     };
-    change(reader, wish, before).await
+    build_change(reader, wish, before).await
 }

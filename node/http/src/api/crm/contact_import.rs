@@ -18,13 +18,13 @@ use strowger_core::site::Site;
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_service::NodeContext;
-use strowger_service::crm::customers::{desk, filled, resolve_customer};
+use strowger_service::crm::customers::{non_blank, resolve_customer, tenant_and_site};
 use strowger_service::crm::fields;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
-use strowger_table::Form;
+use strowger_table::CellFormat;
 
-use super::batch_import::{self, Portion, Row, Upload};
+use super::batch_import::{self, BatchPosition, Row, Upload};
 
 /// Letters of a wrong value that are told.
 const TOLD: usize = 40;
@@ -42,14 +42,14 @@ pub(crate) async fn list(
     reader: &Reader,
     after: Option<String>,
     limit: usize,
-) -> Result<Json<Vec<api::Record>>, Refused> {
+) -> Result<Json<Vec<api::Record>>, ApiError> {
     let tenant = reader.site()?.tenant.clone();
-    if !reader.scope.is_everything() {
+    if !reader.scope.is_unrestricted() {
         let what = "this token can only list contacts per customer";
-        return Err(Refused::bad_request(what, "use /v1/customers/ID"));
+        return Err(ApiError::bad_request(what, "use /v1/customers/ID"));
     }
     let unknown = || {
-        Refused::bad_request(
+        ApiError::bad_request(
             "`after` is not a contact id",
             "use an id from the previous page",
         )
@@ -60,7 +60,7 @@ pub(crate) async fn list(
     let page = reader.blocking(move |reader| {
         let contacts = reader.scan(keys::customers(&tenant), after).take(limit);
         contacts
-            .map(|contact| reader.mask.record(as_record(contact, &zone)))
+            .map(|contact| reader.mask.redact_record(as_record(contact, &zone)))
             .collect()
     });
     page.await.map(Json)
@@ -116,10 +116,13 @@ fn key_of(tenant: &TenantId, id: &str) -> Option<Vec<u8>> {
 }
 
 /// Prepares a batch of past contacts.
-pub(crate) fn prepare(context: &NodeContext, upload: api::RecordUpload) -> Result<Upload, Refused> {
-    let (tenant, site) = desk(context)?;
+pub(crate) fn prepare(
+    context: &NodeContext,
+    upload: api::RecordUpload,
+) -> Result<Upload, ApiError> {
+    let (tenant, site) = tenant_and_site(context)?;
     let (lines, now) = (upload.rows, context.now());
-    let portion = Portion {
+    let portion = BatchPosition {
         import: upload.import,
         offset: upload.offset,
         restart: upload.restart,
@@ -168,7 +171,7 @@ fn contact(
 ) -> Result<Interaction, String> {
     let id = Some(line.id.trim()).filter(|id| !id.is_empty());
     let id = id.ok_or("missing id")?;
-    let customer = filled(line.customer).ok_or("missing customer")?;
+    let customer = non_blank(line.customer).ok_or("missing customer")?;
     let customer = resolve_customer(rows, site, &customer)?;
     let mut cells = Cells(line.fields);
     let date = cells.take("date").ok_or("missing date")?;
@@ -271,10 +274,13 @@ fn wrong(column: &str, text: &str, wanted: &str) -> String {
 /// A day as people write it, with or without a time by the clock of the site; or a time of RFC 3339.
 fn moment(site: &Site, text: &str) -> Option<TimeMs> {
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
-    if let Some(at) = strowger_statistics::moment(text, &zone) {
+    if let Some(at) = strowger_statistics::parse_time(text, &zone) {
         return Some(at);
     }
-    strowger_statistics::moment(&fields::locale(site).normalize(Form::Date, text)?, &zone)
+    strowger_statistics::parse_time(
+        &fields::locale(site).normalize(CellFormat::Date, text)?,
+        &zone,
+    )
 }
 
 #[cfg(test)]

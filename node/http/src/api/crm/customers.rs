@@ -9,71 +9,72 @@ use axum::extract::{Path, Query};
 use strowger_api as api;
 use strowger_api::ops::{CustomerQuery, PageQuery};
 use strowger_core::crm::from_file::FileColumns;
-use strowger_core::crm::merge::{present_id, read_merged};
-use strowger_core::crm::rules::customers::{customers_with, read_customer};
+use strowger_core::crm::merge::{canonical_id, read_merged};
+use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
 use strowger_core::crm::segmentation::customers_in;
-use strowger_core::crm::{Customer, ImportRow, Profile, Reject, keys};
+use strowger_core::crm::{Customer, ImportRow, Profile, RejectedRow, keys};
 use strowger_core::ids::{CustomerId, TenantId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::command::{CrmChange, Reply};
 use strowger_core::state::decode_row;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::masking::Mask;
-use strowger_service::commit::stored;
+use strowger_service::commit::wait_stored;
 use strowger_service::crm::customers::{
-    Written, bad, by_name, desk, line_written, number_of, page_limit, profile, propose, reading,
+    CustomerInput, by_name, input_from_line, invalid_body, normalise_profile, page_limit,
+    parse_number, propose, read_blocking, tenant_and_site,
 };
 use strowger_service::crm::word_search::by_words;
-use strowger_service::error::{Body, Refused};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::outbound::do_not_call;
 use strowger_service::reader::{Reader, Unscoped};
-use strowger_service::security::principal::Bearer;
+use strowger_service::security::principal::Principal;
 use strowger_service::{NodeContext, view};
 use strowger_table::crm::forbids_calls;
 
-use super::batch_import::{self, Portion, Row, Upload};
+use super::batch_import::{self, BatchPosition, Row, Upload};
 use super::merge;
 use crate::limits;
 
 pub async fn list(
     Unscoped(context): Unscoped,
     Query(wanted): Query<CustomerQuery>,
-) -> Result<Json<Vec<api::Customer>>, Refused> {
-    let (tenant, site) = desk(&context)?;
+) -> Result<Json<Vec<api::Customer>>, ApiError> {
+    let (tenant, site) = tenant_and_site(&context)?;
     let limit = page_limit(wanted.limit);
     let number = wanted.number.as_deref().filter(|text| !text.is_empty());
     let name = wanted.name.filter(|name| !name.is_empty());
     let is_loose = wanted.loose == Some(true);
     let id = number.or(name.as_deref()).filter(|_| is_loose);
     let id = id.map(CustomerId::from);
-    let number = match number.map(|text| number_of(&site.numbering, text)) {
+    let number = match number.map(|text| parse_number(&site.numbering, text)) {
         Some(Err(_)) if is_loose => None,
-        number => number.transpose().map_err(bad)?,
+        number => number.transpose().map_err(invalid_body)?,
     };
     if number.is_some() {
-        context.permit_numbers()?;
+        context.permit_number_search()?;
     }
     if name.is_some() {
-        context.permit_names()?;
+        context.permit_name_search()?;
     }
     let segment = wanted.segment.filter(|name| !name.is_empty());
     if let Some(name) = &segment
         && site.segment(name).is_none()
     {
         let known = site.standing.segments.iter().map(|one| one.name.as_str());
-        return Err(Refused::unknown("segment", name, known));
+        return Err(ApiError::unknown_name("segment", name, known));
     }
-    let found = reading(&context, move |rows| {
+    let found = read_blocking(&context, move |rows| {
         let after = wanted.after.filter(|after| !after.is_empty());
         let after = after.map(CustomerId::from);
         if let Some(name) = &segment {
             return customers_in(rows, &tenant, name, after.as_ref(), limit);
         }
         if let Some(id) = id {
-            let own = read_customer(rows, &tenant, &present_id(rows, &tenant, id));
+            let own = read_customer(rows, &tenant, &canonical_id(rows, &tenant, id));
             let mut found = Vec::from_iter(own);
             if let Some(number) = number {
-                found.extend(customers_with(rows, &tenant, number));
+                found.extend(customers_by_number(rows, &tenant, number));
             } else if let Some(name) = &name {
                 found.extend(by_words(rows, &tenant, name, limit));
             }
@@ -82,14 +83,14 @@ pub async fn list(
             return found;
         }
         match (number, name) {
-            (Some(number), _) => customers_with(rows, &tenant, number),
+            (Some(number), _) => customers_by_number(rows, &tenant, number),
             (None, Some(name)) => by_name(rows, &tenant, &name, after.as_ref(), limit),
             (None, None) => by_id(rows, &tenant, after.as_ref(), limit),
         }
     });
-    let (found, mask) = (found.await?, Bearer::present()?.mask);
+    let (found, mask) = (found.await?, Principal::current()?.mask);
     let shown = found.iter().take(limit).map(view::crm::customer);
-    Ok(Json(shown.map(|one| mask.customer(one)).collect()))
+    Ok(Json(shown.map(|one| mask.redact_customer(one)).collect()))
 }
 
 fn by_id(
@@ -108,7 +109,7 @@ pub async fn card(
     reader: Reader,
     Path(id): Path<String>,
     Query(page): Query<PageQuery>,
-) -> Result<Json<api::CustomerCard>, Refused> {
+) -> Result<Json<api::CustomerCard>, ApiError> {
     let limit = page_limit(page.limit);
     let after = match page.after.as_deref().filter(|after| !after.is_empty()) {
         None => None,
@@ -116,21 +117,21 @@ pub async fn card(
             hex::decode(cursor)
                 .ok()
                 .filter(|place| place.len() == 16)
-                .ok_or_else(|| bad(format!("invalid timeline cursor \"{cursor}\"")))?,
+                .ok_or_else(|| invalid_body(format!("invalid timeline cursor \"{cursor}\"")))?,
         ),
     };
-    let missing = Refused::not_found(format!("customer {id}"));
+    let missing = ApiError::not_found(format!("customer {id}"));
     let card = reader.blocking(move |reader| reader.customer_card(&id, after, limit));
     card.await?.map(Json).ok_or(missing)
 }
 
 /// A profile as it was meant by somebody who does not see all of the one before: what comes back as it was
 /// shown stays.
-fn restored(mask: &Mask, old: &Profile, mut written: Written) -> Written {
-    written.name = mask.restored(&written.name, &old.name);
+fn restored(mask: &Mask, old: &Profile, mut written: CustomerInput) -> CustomerInput {
+    written.name = mask.restore_masked(&written.name, &old.name);
     for (name, text) in &mut written.fields {
         let before = old.fields.get(name).map_or("", String::as_str);
-        *text = mask.restored(text, before);
+        *text = mask.restore_masked(text, before);
     }
     let numbers = old.numbers.iter().map(ToString::to_string);
     put_back(mask, numbers.collect(), &mut written.numbers);
@@ -142,7 +143,7 @@ fn restored(mask: &Mask, old: &Profile, mut written: Written) -> Written {
 /// Puts texts back into a list where they came back as they were shown.
 fn put_back(mask: &Mask, mut before: Vec<String>, written: &mut [String]) {
     for text in written {
-        let is_meant = |one: &String| mask.text(one) == text.as_str();
+        let is_meant = |one: &String| mask.redact_text(one) == text.as_str();
         if let Some(place) = before.iter().position(is_meant) {
             *text = before.remove(place);
         }
@@ -155,36 +156,36 @@ async fn write(
     id: Option<String>,
     profile: Profile,
     expected: Option<u64>,
-) -> Result<Json<api::Customer>, Refused> {
-    let (tenant, _) = desk(context)?;
+) -> Result<Json<api::Customer>, ApiError> {
+    let (tenant, _) = tenant_and_site(context)?;
     let flagged = (tenant.clone(), profile.clone());
     let reply = propose(context, id, CrmChange::Put { profile, expected }).await?;
-    let unlisted = reading(context, move |rows| {
-        do_not_call::unlisted(rows, &flagged.0, &flagged.1)
+    let unlisted = read_blocking(context, move |rows| {
+        do_not_call::unlisted_numbers(rows, &flagged.0, &flagged.1)
     });
-    for change in do_not_call::changes(&unlisted.await?, do_not_call::FLAGGED) {
+    for change in do_not_call::global_list_changes(&unlisted.await?, do_not_call::FLAGGED) {
         propose(context, None, change).await?;
     }
     let Reply::Customer { id, version } = reply else {
-        return Err(Refused(Fault::new(
+        return Err(ApiError(OperatorError::new(
             code::OUTCOME_UNKNOWN,
             "unexpected reply from the cluster",
             "check the current state",
         )));
     };
     let who = id.clone();
-    let found = stored(context, move |rows| {
+    let found = wait_stored(context, move |rows| {
         let found = read_customer(rows, &tenant, &who);
         found.filter(|found| found.version >= version)
     });
     let found = found.await?;
-    let found = found.ok_or_else(|| Refused::not_found(format!("customer {id}")))?;
-    let mask = Bearer::present()?.mask;
-    Ok(Json(mask.customer(view::crm::customer(&found))))
+    let found = found.ok_or_else(|| ApiError::not_found(format!("customer {id}")))?;
+    let mask = Principal::current()?.mask;
+    Ok(Json(mask.redact_customer(view::crm::customer(&found))))
 }
 
-fn written(body: api::CustomerProfile) -> (Option<String>, Option<u64>, Written) {
-    let written = Written {
+fn written(body: api::CustomerProfile) -> (Option<String>, Option<u64>, CustomerInput) {
+    let written = CustomerInput {
         name: body.name,
         tier: body.tier,
         tags: body.tags,
@@ -199,10 +200,11 @@ fn written(body: api::CustomerProfile) -> (Option<String>, Option<u64>, Written)
 pub async fn create(
     Unscoped(context): Unscoped,
     Body(body): Body<api::CustomerProfile>,
-) -> Result<Json<api::Customer>, Refused> {
+) -> Result<Json<api::Customer>, ApiError> {
     let site = context.site()?;
     let (command, _, written) = written(body);
-    let profile = profile(&site, CustomerId::from(""), written, None).map_err(bad)?;
+    let profile =
+        normalise_profile(&site, CustomerId::from(""), written, None).map_err(invalid_body)?;
     write(&context, command, profile, Some(0)).await
 }
 
@@ -210,20 +212,20 @@ pub async fn put(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
     Body(body): Body<api::CustomerProfile>,
-) -> Result<Json<api::Customer>, Refused> {
-    let (tenant, site) = desk(&context)?;
+) -> Result<Json<api::Customer>, ApiError> {
+    let (tenant, site) = tenant_and_site(&context)?;
     let (command, version, mut written) = written(body);
-    let (id, mask) = (CustomerId::from(id), Bearer::present()?.mask);
+    let (id, mask) = (CustomerId::from(id), Principal::current()?.mask);
     let customer = id.clone();
-    let old = reading(&context, move |rows| {
+    let old = read_blocking(&context, move |rows| {
         read_customer(rows, &tenant, &customer)
     })
     .await?;
     let old = old.map(|old| old.profile);
-    if let Some(old) = old.as_ref().filter(|_| !mask.is_open()) {
+    if let Some(old) = old.as_ref().filter(|_| !mask.shows_numbers()) {
         written = restored(&mask, old, written);
     }
-    let profile = profile(&site, id, written, old.as_ref()).map_err(bad)?;
+    let profile = normalise_profile(&site, id, written, old.as_ref()).map_err(invalid_body)?;
     write(&context, command, profile, version).await
 }
 
@@ -231,15 +233,15 @@ pub async fn patch(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
     Body(body): Body<api::CustomerPatch>,
-) -> Result<Json<api::Customer>, Refused> {
-    let (tenant, site) = desk(&context)?;
+) -> Result<Json<api::Customer>, ApiError> {
+    let (tenant, site) = tenant_and_site(&context)?;
     let customer = CustomerId::from(id.as_str());
-    let found = reading(&context, move |rows| {
+    let found = read_blocking(&context, move |rows| {
         read_customer(rows, &tenant, &customer)
     })
     .await?;
     let Some(found) = found else {
-        return Err(merge::missing(&context, &id).await);
+        return Err(merge::customer_not_found(&context, &id).await);
     };
     let old = found.profile;
     let mut fields = old.fields.clone();
@@ -250,7 +252,7 @@ pub async fn patch(
         }
     }
     let numbers = || old.numbers.iter().map(ToString::to_string).collect();
-    let written = Written {
+    let written = CustomerInput {
         name: body.name.unwrap_or_else(|| old.name.clone()),
         tier: body.tier.or_else(|| old.tier.clone()),
         tags: body
@@ -265,8 +267,9 @@ pub async fn patch(
             .client
             .or_else(|| old.client.as_ref().map(ToString::to_string)),
     };
-    let written = restored(&Bearer::present()?.mask, &old, written);
-    let profile = profile(&site, old.id.clone(), written, Some(&old)).map_err(bad)?;
+    let written = restored(&Principal::current()?.mask, &old, written);
+    let profile =
+        normalise_profile(&site, old.id.clone(), written, Some(&old)).map_err(invalid_body)?;
     // Without a version, a change made since this read would be overwritten unnoticed.
     let expected = Some(body.version.unwrap_or(found.version));
     write(&context, body.command, profile, expected).await
@@ -275,7 +278,7 @@ pub async fn patch(
 pub async fn remove(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let customer = CustomerId::from(id.as_str());
     super::gdpr::delete_conversations(&context, customer.clone()).await?;
     loop {
@@ -289,20 +292,20 @@ pub async fn remove(
 pub async fn import(
     Unscoped(context): Unscoped,
     Body(upload): Body<api::CustomerUpload>,
-) -> Result<Json<api::CustomerImport>, Refused> {
-    batch_import::take(&context, prepare(&context, upload)?).await
+) -> Result<Json<api::CustomerImport>, ApiError> {
+    batch_import::import_batch(&context, prepare(&context, upload)?).await
 }
 
 /// Prepares a batch of customers.
 pub(crate) fn prepare(
     context: &NodeContext,
     upload: api::CustomerUpload,
-) -> Result<Upload, Refused> {
-    let (tenant, site) = desk(context)?;
-    let (rows, mask) = (upload.rows, Bearer::present()?.mask);
+) -> Result<Upload, ApiError> {
+    let (tenant, site) = tenant_and_site(context)?;
+    let (rows, mask) = (upload.rows, Principal::current()?.mask);
     let columns: BTreeSet<String> = upload.columns.into_iter().collect();
     let overwrites = upload.overwrite;
-    let portion = Portion {
+    let portion = BatchPosition {
         import: upload.import,
         offset: upload.offset,
         restart: upload.restart,
@@ -322,15 +325,15 @@ pub(crate) fn prepare(
         // A later row with the same id counts, also if it says what is stored now.
         let mut changed: BTreeSet<CustomerId> = BTreeSet::new();
         let mut profile_of = |row| -> Result<Row, String> {
-            let (id, mut written) = line_written(row)?;
-            let is_needed = !mask.is_open() || !file.names.is_empty();
+            let (id, mut written) = input_from_line(row)?;
+            let is_needed = !mask.shows_numbers() || !file.names.is_empty();
             let known = is_needed.then(|| read_customer(stored, &site.tenant, &id));
             let known = known.flatten();
             // Texts that the sender does not see stay as they are.
-            if let Some(old) = known.as_ref().filter(|_| !mask.is_open()) {
+            if let Some(old) = known.as_ref().filter(|_| !mask.shows_numbers()) {
                 written = restored(&mask, &old.profile, written);
             }
-            let row = profile(&site, id, written, None)?;
+            let row = normalise_profile(&site, id, written, None)?;
             if has_merged && let Some(merged) = read_merged(stored, &site.tenant, &row.id) {
                 return Ok(Row::Merged(row, merged.into));
             }
@@ -364,16 +367,16 @@ fn says_nothing(
         let what = "a new customer needs a name or a number; assign columns with --map";
         return Err(what.to_owned());
     }
-    let (whole, hashes) = file.customer(known, row.clone());
+    let (whole, hashes) = file.merge_customer(known, row.clone());
     whole.check()?;
     Ok(known.is_some_and(|known| known.profile == whole && known.copied == hashes))
 }
 
 pub async fn imports(
     Unscoped(context): Unscoped,
-) -> Result<Json<Vec<api::CustomerImport>>, Refused> {
-    let (tenant, _) = desk(&context)?;
-    let found = reading(&context, move |rows| {
+) -> Result<Json<Vec<api::CustomerImport>>, ApiError> {
+    let (tenant, _) = tenant_and_site(&context)?;
+    let found = read_blocking(&context, move |rows| {
         let prefix = keys::imports(&tenant);
         let page = rows.scan(Table::CustomerImport, &prefix, None, limits::PAGE_MAX);
         let rows = page.iter().filter_map(|(_, row)| decode_row(row));
@@ -385,40 +388,40 @@ pub async fn imports(
 pub async fn progress(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
-) -> Result<Json<api::CustomerImport>, Refused> {
-    let (tenant, _) = desk(&context)?;
+) -> Result<Json<api::CustomerImport>, ApiError> {
+    let (tenant, _) = tenant_and_site(&context)?;
     let key = keys::import(&tenant, &id);
-    let found = reading(&context, move |rows| {
+    let found = read_blocking(&context, move |rows| {
         decode_row::<ImportRow>(&rows.get(Table::CustomerImport, &key)?)
     });
     let found = found.await?;
     found
         .map(|row| Json(view::crm::import(&row)))
-        .ok_or_else(|| Refused::not_found(format!("import {id}")))
+        .ok_or_else(|| ApiError::not_found(format!("import {id}")))
 }
 
 pub async fn rejects(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
     Query(page): Query<PageQuery>,
-) -> Result<Json<Vec<api::CustomerReject>>, Refused> {
-    let (tenant, _) = desk(&context)?;
+) -> Result<Json<Vec<api::CustomerReject>>, ApiError> {
+    let (tenant, _) = tenant_and_site(&context)?;
     let limit = page_limit(page.limit);
     let after = match page.after.as_deref().filter(|after| !after.is_empty()) {
         None => None,
         Some(line) => {
             let line = line
                 .parse()
-                .map_err(|_| bad(format!("invalid line number \"{line}\"")))?;
+                .map_err(|_| invalid_body(format!("invalid line number \"{line}\"")))?;
             Some(keys::reject(&tenant, &id, line))
         }
     };
-    let found = reading(&context, move |rows| {
+    let found = read_blocking(&context, move |rows| {
         let prefix = keys::rejects(&tenant, &id);
         let page = rows.scan(Table::CustomerImport, &prefix, after.as_deref(), limit);
         let lines = page.iter().filter_map(|(_, row)| decode_row(row));
         lines
-            .map(|Reject { line, reason }| api::CustomerReject {
+            .map(|RejectedRow { line, reason }| api::CustomerReject {
                 line,
                 reason: strowger_api::reword(&reason),
             })

@@ -13,15 +13,15 @@ use strowger_api as api;
 use strowger_api::ops::PersonQuery;
 use strowger_core::conversation::read::customers_at;
 use strowger_core::conversation::{ConversationAction, ConversationChange};
-use strowger_core::crm::case::{CaseList, Search, find_cases};
+use strowger_core::crm::case::{CaseList, CaseSearch, find_cases};
 use strowger_core::crm::erasure::ManualAction;
 use strowger_core::crm::field::is_email;
-use strowger_core::crm::merge::present_id;
+use strowger_core::crm::merge::canonical_id;
 use strowger_core::crm::ownership::own_emails;
-use strowger_core::crm::personal_data::Traces;
-use strowger_core::crm::rules::customers::{customers_with, read_customer};
+use strowger_core::crm::personal_data::SubjectScanner;
+use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
 use strowger_core::crm::sharing::{SharedAddresses, shared_addresses};
-use strowger_core::crm::{EraseWish, ErasureRow, Person, keys};
+use strowger_core::crm::{DataSubject, EraseRequest, ErasureRow, keys};
 use strowger_core::ids::{ClientName, CustomerId, ErasureId, TenantId};
 use strowger_core::limits::ERASURE_MARKS;
 use strowger_core::number::E164;
@@ -38,13 +38,13 @@ use strowger_core::tables::pbx::MESSAGE;
 use strowger_dialplan::{directory, numbering};
 use strowger_gdpr::manual_actions::manual_actions;
 use strowger_gdpr::subject::{Subject, conversations_of, unindexed_shared_emails};
-use strowger_platform::erasure_marks::MarksKey;
-use strowger_platform::fault::{Fault, code};
-use strowger_service::commit::{applied, note, unexpected};
-use strowger_service::crm::customers::{bad, desk, filled, reading};
-use strowger_service::error::{Body, Refused};
+use strowger_platform::erasure_marks::TombstoneKey;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_service::commit::{audit_request, unexpected_reply, wait_applied};
+use strowger_service::crm::customers::{invalid_body, non_blank, read_blocking, tenant_and_site};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Unscoped;
-use strowger_service::security::principal::{Bearer, about};
+use strowger_service::security::principal::{Principal, set_audit_target};
 use strowger_service::{NodeContext, view};
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -57,9 +57,9 @@ async fn find(
     context: &NodeContext,
     whom: PersonQuery,
     is_scoped: bool,
-) -> Result<Subject, Refused> {
-    let (tenant, site) = desk(context)?;
-    let (customer, number) = (filled(whom.customer), filled(whom.number));
+) -> Result<Subject, ApiError> {
+    let (tenant, site) = tenant_and_site(context)?;
+    let (customer, number) = (non_blank(whom.customer), non_blank(whom.number));
     let has_conversations = !context.state.read().accounts.is_empty();
     let is_unlinked = whom.unlinked == Some(true);
     let mut person = match (customer, number) {
@@ -70,51 +70,51 @@ async fn find(
             unlinked(&site, &address, whom.client.as_deref())?
         }
         _ if is_unlinked || whom.client.is_some() => {
-            return Err(Refused::bad_request(
+            return Err(ApiError::bad_request(
                 "\"unlinked\" requires a number or address, and \"client\" requires \"unlinked\""
                     .to_owned(),
                 "specify \"number\" with \"unlinked\", or only a customer",
             ));
         }
         (Some(id), None) => {
-            about(&id);
+            set_audit_target(&id);
             let (of, customer) = (tenant.clone(), CustomerId::from(id.as_str()));
             let site = Arc::clone(&site);
-            let found = reading(context, move |rows| {
-                let found = read_customer(rows, &of, &present_id(rows, &of, customer))?;
+            let found = read_blocking(context, move |rows| {
+                let found = read_customer(rows, &of, &canonical_id(rows, &of, customer))?;
                 if !is_scoped {
-                    return Some(Person::of(rows, &found));
+                    return Some(DataSubject::from_customer(rows, &found));
                 }
                 let known = match has_conversations {
                     true => unindexed_shared_emails(rows, &site, &found),
                     false => SharedAddresses::new(),
                 };
-                Some(Person::scoped(
+                Some(DataSubject::scoped(
                     rows,
                     &found,
                     shared_addresses(rows, &site, &found, known),
                 ))
             });
             let found = found.await?;
-            found.ok_or_else(|| Refused::not_found(format!("customer {id}")))?
+            found.ok_or_else(|| ApiError::not_found(format!("customer {id}")))?
         }
         (None, Some(address)) if address.contains('@') => by_email(context, address).await?,
         (None, Some(text)) => {
             let number = external_number(&site, &text)?;
             let of = tenant.clone();
-            let owner = reading(context, move |rows| {
-                let owners = customers_with(rows, &of, number);
+            let owner = read_blocking(context, move |rows| {
+                let owners = customers_by_number(rows, &of, number);
                 owners.first().map(|owner| owner.profile.id.clone())
             });
             if let Some(id) = owner.await? {
                 let what = format!("{number} belongs to customer {id}");
-                return Err(Refused::bad_request(what, HELD_ADDRESS_HINT));
+                return Err(ApiError::bad_request(what, HELD_ADDRESS_HINT));
             }
-            Person::at(number)
+            DataSubject::from_number(number)
         }
         _ => {
             let what = "specify either a customer or a non-customer's phone number".to_owned();
-            return Err(bad(what));
+            return Err(invalid_body(what));
         }
     };
     if is_scoped {
@@ -124,32 +124,36 @@ async fn find(
         tenant,
         site,
         person,
-        hears_all: Bearer::present()?.role == Role::Admin,
+        hears_all: Principal::current()?.role == Role::Admin,
     })
 }
 
-fn external_number(site: &Site, text: &str) -> Result<E164, Refused> {
-    about(text);
+fn external_number(site: &Site, text: &str) -> Result<E164, ApiError> {
+    set_audit_target(text);
     let number = numbering::e164(&site.numbering, text);
-    let number = number.ok_or_else(|| bad(format!("invalid phone number \"{text}\"")))?;
-    if directory::is_own(site, number) {
+    let number = number.ok_or_else(|| invalid_body(format!("invalid phone number \"{text}\"")))?;
+    if directory::is_own_number(site, number) {
         // Nearly every call is with somebody who has dialled it.
-        return Err(bad(format!("{number} is one of the PBX's own numbers")));
+        return Err(invalid_body(format!(
+            "{number} is one of the PBX's own numbers"
+        )));
     }
     Ok(number)
 }
 
-fn unlinked(site: &Site, address: &str, client: Option<&str>) -> Result<Person, Refused> {
+fn unlinked(site: &Site, address: &str, client: Option<&str>) -> Result<DataSubject, ApiError> {
     let client = client.map(ClientName::from);
     if let Some(name) = &client
         && !site.clients.contains_key(name)
     {
-        return Err(Refused::not_found(format!("client {name}")));
+        return Err(ApiError::not_found(format!("client {name}")));
     }
     match address.contains('@') {
-        true if is_email(&address.to_lowercase()) => Ok(Person::unlinked(address, client)),
-        true => Err(bad(format!("invalid e-mail address \"{address}\""))),
-        false => Ok(Person::unlinked(
+        true if is_email(&address.to_lowercase()) => Ok(DataSubject::unlinked(address, client)),
+        true => Err(invalid_body(format!(
+            "invalid e-mail address \"{address}\""
+        ))),
+        false => Ok(DataSubject::unlinked(
             &external_number(site, address)?.to_string(),
             client,
         )),
@@ -157,23 +161,25 @@ fn unlinked(site: &Site, address: &str, client: Option<&str>) -> Result<Person, 
 }
 
 /// The address stays out of the audit log, where an erasure would not find it.
-async fn by_email(context: &NodeContext, address: String) -> Result<Person, Refused> {
+async fn by_email(context: &NodeContext, address: String) -> Result<DataSubject, ApiError> {
     let tenant = context
         .level_2_site("a request by e-mail address")?
         .tenant
         .clone();
     if !is_email(&address.to_lowercase()) {
-        return Err(bad(format!("invalid e-mail address \"{address}\"")));
+        return Err(invalid_body(format!(
+            "invalid e-mail address \"{address}\""
+        )));
     }
-    let person = Person::with_email(&address);
-    match reading(context, move |rows| {
+    let person = DataSubject::from_email(&address);
+    match read_blocking(context, move |rows| {
         customers_at(rows, &tenant, &address)
             .into_iter()
             .find(|one| own_emails(&one.profile).contains(&address.to_lowercase()))
     })
     .await?
     {
-        Some(owner) => Err(Refused::bad_request(
+        Some(owner) => Err(ApiError::bad_request(
             format!("the address belongs to customer {}", owner.profile.id),
             HELD_ADDRESS_HINT,
         )),
@@ -181,19 +187,19 @@ async fn by_email(context: &NodeContext, address: String) -> Result<Person, Refu
     }
 }
 
-pub async fn data(
+pub async fn export_data(
     Unscoped(context): Unscoped,
     Query(whom): Query<PersonQuery>,
-) -> Result<Response, Refused> {
-    let bearer = Bearer::present()?;
-    if !bearer.mask.is_open() {
+) -> Result<Response, ApiError> {
+    let bearer = Principal::current()?;
+    if !bearer.mask.shows_numbers() {
         // The file would lack what it is for.
         return Err(context.forbid(&bearer, "has no access to unmasked numbers"));
     }
     let subject = find(&context, whom, true).await?;
     let place = scan_permit(&context)?;
-    note(&context).await?;
-    let (pieces, producer) = strowger_gdpr::export::begin(context, subject, place);
+    audit_request(&context).await?;
+    let (pieces, producer) = strowger_gdpr::export::spawn_export(context, subject, place);
     let headers = [
         (header::CONTENT_TYPE, "application/zip"),
         (header::CACHE_CONTROL, "no-store"),
@@ -205,12 +211,12 @@ pub async fn data(
         .into_response())
 }
 
-fn scan_permit(context: &NodeContext) -> Result<OwnedSemaphorePermit, Fault> {
+fn scan_permit(context: &NodeContext) -> Result<OwnedSemaphorePermit, OperatorError> {
     Arc::clone(&context.person_files)
         .try_acquire_owned()
         .map_err(|_| {
             let what = "too many personal data exports are running on this node";
-            Fault::new(
+            OperatorError::new(
                 code::BUSY,
                 what,
                 "wait for them to finish, or try another node",
@@ -221,12 +227,12 @@ fn scan_permit(context: &NodeContext) -> Result<OwnedSemaphorePermit, Fault> {
 pub async fn preview(
     Unscoped(context): Unscoped,
     Query(whom): Query<PersonQuery>,
-) -> Result<Json<api::ErasurePreview>, Refused> {
+) -> Result<Json<api::ErasurePreview>, ApiError> {
     let is_scoped = context.has_level(3);
     let subject = Arc::new(find(&context, whom, is_scoped).await?);
     let permit = scan_permit(&context)?;
     let open = open_items(&context, Arc::clone(&subject)).await?;
-    reading(&context, move |rows| {
+    read_blocking(&context, move |rows| {
         let preview = subject.traces().preview(rows);
         let actions = manual_actions(&subject, Some(rows));
         drop(permit);
@@ -244,10 +250,10 @@ pub async fn preview(
 pub(super) async fn delete_conversations(
     context: &NodeContext,
     id: CustomerId,
-) -> Result<(), Refused> {
-    let (tenant, site) = desk(context)?;
-    let linked = reading(context, move |rows| {
-        let mut person = Person::scoped(
+) -> Result<(), ApiError> {
+    let (tenant, site) = tenant_and_site(context)?;
+    let linked = read_blocking(context, move |rows| {
+        let mut person = DataSubject::scoped(
             rows,
             &read_customer(rows, &tenant, &id)?,
             SharedAddresses::new(),
@@ -255,7 +261,7 @@ pub(super) async fn delete_conversations(
         (person.numbers, person.emails) = (Vec::new(), Vec::new());
         Some(conversations_of(
             rows,
-            &Traces::new(&tenant, &site, &person),
+            &SubjectScanner::new(&tenant, &site, &person),
         ))
     });
     for row in linked.await?.unwrap_or_default() {
@@ -275,14 +281,14 @@ pub(super) async fn delete_conversations(
 }
 
 /// Things that are still to be done for a person, in words.
-async fn open_items(context: &NodeContext, subject: Arc<Subject>) -> Result<Vec<String>, Refused> {
+async fn open_items(context: &NodeContext, subject: Arc<Subject>) -> Result<Vec<String>, ApiError> {
     let shared = context.state.clone();
-    reading(context, move |rows| {
+    read_blocking(context, move |rows| {
         let (cases, traces, state) = (open_cases(rows, &subject), subject.traces(), shared.read());
         let calls = state
             .calls
             .values()
-            .filter(|call| call.tenant == subject.tenant && subject.person.is_in(call));
+            .filter(|call| call.tenant == subject.tenant && subject.person.is_in_call(call));
         let callbacks = state
             .callbacks
             .values()
@@ -309,12 +315,12 @@ async fn open_items(context: &NodeContext, subject: Arc<Subject>) -> Result<Vec<
 /// The cases that wait for a person, in words; of many, the first.
 fn open_cases(rows: &dyn RowsRead, subject: &Subject) -> Vec<String> {
     let (list, traces) = (subject.person.customer.clone(), subject.traces());
-    let search = Search {
+    let search = CaseSearch {
         lists: vec![list.map_or(CaseList::All, CaseList::Customer)],
         is_over: Some(false),
         most: limits::DESK_CASES,
         look_at: limits::CASES_READ,
-        ..Search::default()
+        ..CaseSearch::default()
     };
     let found = find_cases(rows, &subject.tenant, &search, |case| {
         traces.owns(rows, &CASE, case)
@@ -326,8 +332,8 @@ fn open_cases(rows: &dyn RowsRead, subject: &Subject) -> Vec<String> {
 
 pub async fn erase(
     Unscoped(context): Unscoped,
-    Body(wish): Body<api::ErasureWish>,
-) -> Result<Json<api::Erasure>, Refused> {
+    Body(wish): Body<api::ErasureRequest>,
+) -> Result<Json<api::Erasure>, ApiError> {
     let whom = PersonQuery {
         customer: wish.customer,
         number: wish.number,
@@ -337,12 +343,12 @@ pub async fn erase(
     let is_scoped = context.has_level(3);
     let subject = Arc::new(find(&context, whom, is_scoped).await?);
     // The audit trail says that somebody was erased, and not whom.
-    about("");
+    set_audit_target("");
     let open = open_items(&context, Arc::clone(&subject)).await?;
     if !wish.sure && !open.is_empty() {
         let what = format!("this person has open items: {}", open.join("; "));
         let next = "resolve them first, or repeat the request with \"sure\" (--yes)";
-        return Err(Refused(Fault::new(code::ERASURE_OPEN, what, next)));
+        return Err(ApiError(OperatorError::new(code::ERASURE_OPEN, what, next)));
     }
     let (mut actions, elsewhere): (Vec<_>, Vec<_>) =
         manual_actions(&subject, None).into_iter().unzip();
@@ -353,10 +359,10 @@ pub async fn erase(
         if is_scoped { actions } else { Vec::new() },
     )
     .await?;
-    applied(&context, |centre| centre.erasures.contains_key(&id)).await;
+    wait_applied(&context, |centre| centre.erasures.contains_key(&id)).await;
     let centre = context.state.read();
     let row = centre.erasures.get(&id);
-    let row = row.ok_or_else(|| Refused::not_found(format!("erasure {id}")))?;
+    let row = row.ok_or_else(|| ApiError::not_found(format!("erasure {id}")))?;
     Ok(Json(api::Erasure {
         elsewhere,
         ..view::crm::erasure(&centre, row)
@@ -368,37 +374,39 @@ async fn begin(
     context: &NodeContext,
     subject: &Subject,
     actions: Vec<ManualAction>,
-) -> Result<ErasureId, Refused> {
+) -> Result<ErasureId, ApiError> {
     let (tenant, person) = (&subject.tenant, &subject.person);
-    let known = context.vault.marks_key(&*context.cluster.rows(), tenant);
+    let known = context
+        .vault
+        .tombstone_key(&*context.cluster.rows(), tenant);
     let (key, sealed) = match known {
         Some(key) => (key, Vec::new()),
         None => {
-            let key = MarksKey::draw();
-            let sealed = context.vault.seal_marks_key(tenant, &key);
+            let key = TombstoneKey::draw();
+            let sealed = context.vault.seal_tombstone_key(tenant, &key);
             (key, sealed)
         }
     };
     // By these, lists and logs are cleaned. They keep the numbers of others who share one, and those of the house.
     let numbers = person.numbers.iter();
-    let numbers = numbers.filter(|number| !directory::is_own(&subject.site, **number));
-    let numbers = numbers.map(|number| key.of_number(*number));
-    let ids = person.ids().map(|id| key.of_customer(id));
+    let numbers = numbers.filter(|number| !directory::is_own_number(&subject.site, **number));
+    let numbers = numbers.map(|number| key.hash_number(*number));
+    let ids = person.ids().map(|id| key.hash_customer(id));
     let scope = person.scope.clone().unwrap_or_default();
     let mut claimed = Vec::new();
     for (address, clients) in &scope.shared {
         claimed.extend(
             clients
                 .iter()
-                .map(|client| key.of_unlinked(address, Some(client))),
+                .map(|client| key.hash_unlinked(address, Some(client))),
         );
         claimed.extend(
             scope
                 .is_unlinked
-                .then(|| key.of_unlinked(address, person.client())),
+                .then(|| key.hash_unlinked(address, person.client())),
         );
     }
-    let wish = EraseWish {
+    let wish = EraseRequest {
         customer: person.customer.clone(),
         number: match person.customer {
             Some(_) => None,
@@ -412,7 +420,7 @@ async fn begin(
             .cloned(),
         marks: ids
             .chain(numbers)
-            .chain(person.emails.iter().map(|address| key.of_email(address)))
+            .chain(person.emails.iter().map(|address| key.hash_email(address)))
             .chain(claimed)
             .take(ERASURE_MARKS)
             .collect(),
@@ -430,24 +438,24 @@ async fn begin(
     };
     match context.commit(&command).await? {
         Reply::Erasure { id } => Ok(id),
-        other => Err(unexpected(&other)),
+        other => Err(unexpected_reply(&other)),
     }
 }
 
 /// The newest erasures that all nodes have confirmed, newest first.
 fn confirmed(rows: &dyn RowsRead, tenant: &TenantId) -> Vec<ErasureRow> {
     let mut newest = VecDeque::new();
-    for (_, row) in scan_all(rows, Table::Erased, keys::all_erased(tenant), None) {
+    for (_, row) in scan_all(rows, Table::Erased, keys::completed_erasures(tenant), None) {
         newest.push_front(row);
         newest.truncate(limits::PAGE_DEFAULT);
     }
     newest.iter().filter_map(|row| decode_row(row)).collect()
 }
 
-pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::Erasure>>, Refused> {
-    let (tenant, _) = desk(&context)?;
+pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::Erasure>>, ApiError> {
+    let (tenant, _) = tenant_and_site(&context)?;
     let shared = context.state.clone();
-    let listing = reading(&context, move |rows| {
+    let listing = read_blocking(&context, move |rows| {
         let open: Vec<ErasureRow> = {
             let centre = shared.read();
             let open = centre.erasures.values().filter(|row| row.tenant == tenant);

@@ -9,8 +9,8 @@ use strowger_core::ids::CampaignName;
 use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_dialplan::phone;
-use strowger_service::crm::customers::{bad, reading};
-use strowger_service::error::{Body, Refused};
+use strowger_service::crm::customers::{invalid_body, read_blocking};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::{Reader, Unscoped};
 
 use super::{batch_import, cases, customers, records};
@@ -20,9 +20,9 @@ use crate::limits::IMPORT_UPLOAD_ROWS;
 pub async fn check(
     reader: Reader,
     Body(rows): Body<api::ImportCheck>,
-) -> Result<Json<Vec<CustomerReject>>, Refused> {
+) -> Result<Json<Vec<CustomerReject>>, ApiError> {
     if rows.tasks.len() + rows.cases.len() + rows.numbers.len() > IMPORT_UPLOAD_ROWS {
-        return Err(bad(format!(
+        return Err(invalid_body(format!(
             "the batch has more than {IMPORT_UPLOAD_ROWS} rows"
         )));
     }
@@ -30,17 +30,17 @@ pub async fn check(
         && rows.records.is_none()
         && rows.cases.is_empty()
         && rows.tasks.is_empty();
-    if reader.scope.is_clients() && !is_dnc {
+    if reader.scope.is_client_scope() && !is_dnc {
         return Err(reader.forbid("may import only do-not-call numbers"));
     }
     let site = reader.site()?;
     let mut rejects = Vec::new();
     if let Some(upload) = rows.customers {
-        let all = Unscoped::of(&reader)?;
+        let all = Unscoped::from_reader(&reader)?;
         rejects.extend(batch_import::check(&all, customers::prepare(&all, upload)?).await?);
     }
     if let Some(upload) = rows.records {
-        let all = Unscoped::of(&reader)?;
+        let all = Unscoped::from_reader(&reader)?;
         rejects.extend(
             batch_import::check(&all, records::prepare(&all, &rows.target, upload)?).await?,
         );
@@ -55,13 +55,13 @@ pub async fn check(
         rejects.extend(reject(index, phone::parse(&site.numbering, number).err()));
     }
     for (index, case) in (0..).zip(rows.cases) {
-        let error = cases::change(&reader, case, None).await.err();
+        let error = cases::build_change(&reader, case, None).await.err();
         rejects.extend(reject(index, error.map(|error| error.0.what.clone())));
     }
     if !rows.tasks.is_empty() {
-        let campaign = campaigns::seen(&site, &rows.target)?;
-        let all = Unscoped::of(&reader)?;
-        let checked = reading(&all, move |stored| {
+        let campaign = campaigns::visible_campaign(&site, &rows.target)?;
+        let all = Unscoped::from_reader(&reader)?;
+        let checked = read_blocking(&all, move |stored| {
             let tasks = rows.tasks.into_iter();
             tasks
                 .filter_map(|task| {
@@ -80,7 +80,7 @@ fn check_task(
     campaign: &CampaignName,
     line: api::TaskLine,
 ) -> Result<(), String> {
-    let task = campaigns::wish_of(rows, site, campaign, line)?;
+    let task = campaigns::parse_task(rows, site, campaign, line)?;
     if let Some(agent) = task.agent.filter(|agent| !site.agents.contains_key(agent)) {
         return Err(format!("no such agent {agent}"));
     }

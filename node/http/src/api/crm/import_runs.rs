@@ -12,28 +12,30 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::scan::scan_all;
 use strowger_core::state::command::{CrmChange, Reply};
 use strowger_core::state::decode_row;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_service::NodeContext;
-use strowger_service::commit::unexpected;
-use strowger_service::crm::customers::{bad, desk, filled, page_limit, propose, reading};
-use strowger_service::error::Refused;
+use strowger_service::commit::unexpected_reply;
+use strowger_service::crm::customers::{
+    invalid_body, non_blank, page_limit, propose, read_blocking, tenant_and_site,
+};
+use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
-use strowger_service::security::principal::about;
+use strowger_service::security::principal::set_audit_target;
 
-fn parse_cursor<T: std::str::FromStr>(query: &ImportRunQuery) -> Result<Option<T>, Refused> {
+fn parse_cursor<T: std::str::FromStr>(query: &ImportRunQuery) -> Result<Option<T>, ApiError> {
     let parse = |text: String| {
         text.parse()
-            .map_err(|_| bad(format!("invalid cursor \"{text}\"")))
+            .map_err(|_| invalid_body(format!("invalid cursor \"{text}\"")))
     };
-    filled(query.after.clone()).map(parse).transpose()
+    non_blank(query.after.clone()).map(parse).transpose()
 }
 
 pub async fn list_runs(
     Unscoped(context): Unscoped,
     Query(page): Query<ImportRunQuery>,
-) -> Result<Json<Vec<api::ImportRun>>, Refused> {
-    let ((tenant, _), after) = (desk(&context)?, parse_cursor(&page)?);
-    let found = reading(&context, move |rows| {
+) -> Result<Json<Vec<api::ImportRun>>, ApiError> {
+    let ((tenant, _), after) = (tenant_and_site(&context)?, parse_cursor(&page)?);
+    let found = read_blocking(&context, move |rows| {
         runs(rows, &tenant, after)
             .take(page_limit(page.limit))
             .map(|run| view(&run))
@@ -45,19 +47,19 @@ pub async fn list_runs(
 pub async fn show_run(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
-) -> Result<Json<api::ImportRun>, Refused> {
+) -> Result<Json<api::ImportRun>, ApiError> {
     Ok(Json(view(&find(&context, id).await?)))
 }
 
 pub async fn undo_run(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
-) -> Result<Json<api::ImportRun>, Refused> {
+) -> Result<Json<api::ImportRun>, ApiError> {
     let id = find(&context, id).await?.id;
-    about(&id.to_string());
+    set_audit_target(&id.to_string());
     let reply = propose(&context, None, CrmChange::UndoImport(id)).await?;
     let Reply::UndoStarted { index } = reply else {
-        return Err(unexpected(&reply));
+        return Err(unexpected_reply(&reply));
     };
     context.cluster.wait_applied(index).await;
     show_run(Unscoped(context), Path(id.to_string())).await
@@ -67,13 +69,13 @@ pub async fn spared_rows(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
     Query(page): Query<ImportRunQuery>,
-) -> Result<Json<Vec<api::SparedRow>>, Refused> {
-    let ((tenant, _), run) = (desk(&context)?, find(&context, id).await?);
+) -> Result<Json<Vec<api::SparedRow>>, ApiError> {
+    let ((tenant, _), run) = (tenant_and_site(&context)?, find(&context, id).await?);
     // Of the entries that the undo has passed, only the spared ones are left.
     let unprocessed = run.undo.map_or(run.entries, |undo| undo.remaining);
     let after = parse_cursor::<u64>(&page)?.max(unprocessed.checked_sub(1));
     let after = after.map(|seq| keys::journal_entry(&tenant, run.id, seq));
-    let found = reading(&context, move |rows| {
+    let found = read_blocking(&context, move |rows| {
         let prefix = keys::journal(&tenant, run.id);
         let entries = rows.scan(
             Table::CustomerImport,
@@ -89,10 +91,10 @@ pub async fn spared_rows(
     Ok(Json(found.await?))
 }
 
-async fn find(context: &NodeContext, id: String) -> Result<ImportRun, Refused> {
-    let (tenant, _) = desk(context)?;
+async fn find(context: &NodeContext, id: String) -> Result<ImportRun, ApiError> {
+    let (tenant, _) = tenant_and_site(context)?;
     let what = format!("no undo journal for import \"{id}\"");
-    let found = reading(context, move |rows| {
+    let found = read_blocking(context, move |rows| {
         let own = id
             .parse()
             .ok()
@@ -108,7 +110,7 @@ async fn find(context: &NodeContext, id: String) -> Result<ImportRun, Refused> {
             "`strowger import list` shows the imports of the last {} days that changed something",
             IMPORT_UNDO_MS / DAY_MS
         );
-        Refused(Fault::new(code::NOT_FOUND, what, next))
+        ApiError(OperatorError::new(code::NOT_FOUND, what, next))
     })
 }
 

@@ -9,21 +9,21 @@ use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_api::ops::ProductQuery;
 use strowger_core::crm::case::CaseOwner;
-use strowger_core::crm::lead::{self, ASKED, NEXT, OWNER, TalkLead};
+use strowger_core::crm::lead::{self, ASKED, LeadInput, NEXT, OWNER};
 use strowger_core::ids::{CallId, RecordId, TenantId};
 use strowger_core::limits::DAY_MS;
 use strowger_core::site::Site;
 use strowger_core::state::command::CrmChange;
 use strowger_core::time::TimeMs;
 use strowger_platform::masking::Mask;
-use strowger_service::crm::customers::bad;
+use strowger_service::crm::customers::invalid_body;
 use strowger_service::crm::fields;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
-use strowger_service::security::principal::about;
+use strowger_service::security::principal::set_audit_target;
 
 use crate::api::call::dial;
-use crate::api::commands::call_named;
+use crate::api::commands::parse_call_id;
 use crate::api::desktop::session::own_agent;
 use crate::limits;
 
@@ -33,8 +33,11 @@ const DAYS_MOST: u64 = 999;
 pub async fn products(
     reader: Reader,
     Query(wanted): Query<ProductQuery>,
-) -> Result<Json<Vec<api::DeskProduct>>, Refused> {
-    let (talk, site) = (reader.talk(call_named(wanted.call)?)?, reader.site()?);
+) -> Result<Json<Vec<api::DeskProduct>>, ApiError> {
+    let (talk, site) = (
+        reader.writable_call(parse_call_id(wanted.call)?)?,
+        reader.site()?,
+    );
     let words = wanted.q.unwrap_or_default();
     let most = wanted.limit.unwrap_or(limits::PRODUCTS_FOUND_MAX);
     let most = most.min(limits::PRODUCTS_FOUND_MAX);
@@ -48,7 +51,7 @@ fn day(text: &str, (now, zone): (TimeMs, &TimeZone)) -> String {
     let days = days.filter(|days| *days <= DAYS_MOST);
     days.map_or_else(
         || text.to_owned(),
-        |days| strowger_statistics::written(now.plus(days * DAY_MS), zone, "%Y-%m-%d"),
+        |days| strowger_statistics::format_time(now.plus(days * DAY_MS), zone, "%Y-%m-%d"),
     )
 }
 
@@ -61,12 +64,12 @@ fn kept(
 ) -> Result<BTreeMap<String, String>, String> {
     for (name, text) in &mut written {
         let before = before.get(name).map_or("", String::as_str);
-        *text = mask.restored(text, before);
+        *text = mask.restore_masked(text, before);
     }
     let names: Vec<String> = written.keys().cloned().collect();
     let spec = site.kind(&lead::kind());
     let spec = spec.map_or(&[][..], |spec| spec.fields.as_slice());
-    let mut kept = fields::kept(site, spec, before, written)?;
+    let mut kept = fields::normalise_fields(site, spec, before, written)?;
     for name in names {
         kept.entry(name).or_default();
     }
@@ -74,13 +77,13 @@ fn kept(
 }
 
 /// Writes down what somebody has learned in a talk: texts for the fields in [`ASKED`], in that order, and the owner.
-pub(crate) async fn write(
+pub(crate) async fn save_lead(
     reader: &Reader,
     id: String,
     call: CallId,
     texts: [Option<String>; 5],
-) -> Result<(), Refused> {
-    let (talk, site) = (reader.talk(call)?, reader.site()?);
+) -> Result<(), ApiError> {
+    let (talk, site) = (reader.writable_call(call)?, reader.site()?);
     let (now, zone) = (reader.now(), reader.zone());
     let names = ASKED.into_iter().chain([OWNER]);
     let written = names.zip(texts).filter_map(|(name, text)| {
@@ -101,11 +104,11 @@ pub(crate) async fn write(
             written,
         )
     });
-    let fields = kept.await?.map_err(bad)?;
+    let fields = kept.await?.map_err(invalid_body)?;
     if let Some(owner) = fields.get(OWNER) {
         reader.permit_owner(&CaseOwner::Agent(owner.as_str().into()))?;
     }
-    let lead = TalkLead {
+    let lead = LeadInput {
         call,
         agent: own_agent(),
         fields: fields.clone(),
@@ -126,34 +129,34 @@ pub(crate) async fn write(
         let is_done = fields.iter().all(has) || is_left_out && !now.contains_key(NEXT);
         is_done.then_some(())
     };
-    reader.stored(is_there).await.map(drop)
+    reader.wait_stored(is_there).await.map(drop)
 }
 
 /// Calls the customer of a lead that is on the agent's list, from the phone of the agent.
-pub(crate) async fn call(
+pub(crate) async fn call_lead(
     reader: &Reader,
     (id, tenant): (String, TenantId),
     lead: String,
-) -> Result<Option<CallId>, Refused> {
-    about(&lead);
+) -> Result<Option<CallId>, ApiError> {
+    set_audit_target(&lead);
     let agent = own_agent().ok_or_else(|| {
         let what = "only an agent can place this call";
-        Refused::bad_request(what, "use the agent's token")
+        ApiError::bad_request(what, "use the agent's token")
     })?;
     let station = reader
         .agent_row(agent.as_str())
         .and_then(|row| row.extension);
-    let station =
-        station.ok_or_else(|| bad("the agent is not signed in at an extension".to_owned()))?;
+    let station = station
+        .ok_or_else(|| invalid_body("the agent is not signed in at an extension".to_owned()))?;
     let station = station.to_string();
     // An agent's token begins no calls at the phone of somebody else.
     let place = [("extension", station.as_str())].into_iter();
-    reader.permit_things(place)?;
+    reader.permit_resources(place)?;
     let wanted = RecordId::from(lead.as_str());
     let number = reader.blocking(move |reader| reader.lead_number(&wanted));
     let number = number.await?.ok_or_else(|| {
         let what = format!("lead {lead} is not on your list, or its customer has no number");
-        Refused::bad_request(what, "see `leads` in /v1/desk")
+        ApiError::bad_request(what, "see `leads` in /v1/desk")
     })?;
     let begun = dial::dial(
         reader,

@@ -5,8 +5,8 @@
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::crm::case::{CaseList, Search, find_cases};
-use strowger_core::crm::merge::{LeftOut, Plan, former_of, plan, read_merged};
+use strowger_core::crm::case::{CaseList, CaseSearch, find_cases};
+use strowger_core::crm::merge::{MergeFieldConflict, MergePlan, merged_into, plan, read_merged};
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{Customer, keys};
 use strowger_core::ids::{CustomerId, TenantId};
@@ -14,32 +14,34 @@ use strowger_core::number::E164;
 use strowger_core::outbound::task::{keys as task_keys, read_opt_out};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
-use strowger_core::state::command::{CrmChange, Refusal, Reply};
+use strowger_core::state::command::{CrmChange, Rejection, Reply};
 use strowger_platform::masking::HIDDEN;
 use strowger_service::NodeContext;
-use strowger_service::commit::{stored, unexpected};
-use strowger_service::crm::customers::{bad, desk, filled, propose, reading, resolve_customer};
-use strowger_service::error::{Body, Refused};
+use strowger_service::commit::{unexpected_reply, wait_stored};
+use strowger_service::crm::customers::{
+    invalid_body, non_blank, propose, read_blocking, resolve_customer, tenant_and_site,
+};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Unscoped;
-use strowger_service::security::principal::{Bearer, about};
+use strowger_service::security::principal::{Principal, set_audit_target};
 
 use crate::limits;
 
 /// The answer to a request about a customer who is not there, or is another one now.
-pub(crate) async fn missing(context: &NodeContext, id: &str) -> Refused {
-    let not_found = || Refused::not_found(format!("customer {id}"));
-    let Ok((tenant, _)) = desk(context) else {
+pub(crate) async fn customer_not_found(context: &NodeContext, id: &str) -> ApiError {
+    let not_found = || ApiError::not_found(format!("customer {id}"));
+    let Ok((tenant, _)) = tenant_and_site(context) else {
         return not_found();
     };
     let named = CustomerId::from(id);
-    let merged = reading(context, move |rows| read_merged(rows, &tenant, &named)).await;
+    let merged = read_blocking(context, move |rows| read_merged(rows, &tenant, &named)).await;
     match merged {
         Ok(Some(row)) => {
             let what = format!(
                 "customer {id} was merged into {}: edit that customer instead",
                 row.into
             );
-            Refused::by_state(&Refusal::Conflict(what))
+            ApiError::from_rejection(&Rejection::Conflict(what))
         }
         Ok(None) => not_found(),
         Err(refused) => refused,
@@ -48,18 +50,18 @@ pub(crate) async fn missing(context: &NodeContext, id: &str) -> Refused {
 
 /// Adds to the versions of a customer who was merged into that one, and when; and unless only one version is meant, the
 /// versions of these.
-pub(crate) async fn with_former(
+pub(crate) async fn with_merged_history(
     context: &NodeContext,
     customer: CustomerId,
     (mut shown, is_one): (Vec<api::PastVersion>, bool),
-) -> Result<Json<Vec<api::PastVersion>>, Refused> {
-    let (tenant, _) = desk(context)?;
-    let read = reading(context, move |rows| {
+) -> Result<Json<Vec<api::PastVersion>>, ApiError> {
+    let (tenant, _) = tenant_and_site(context)?;
+    let read = read_blocking(context, move |rows| {
         let versions = match is_one {
             true => Vec::new(),
             false => strowger_service::view::crm::merged_history(rows, &tenant, &customer),
         };
-        (former_of(rows, &tenant, &customer), versions)
+        (merged_into(rows, &tenant, &customer), versions)
     });
     let (merged, versions) = read.await?;
     for one in merged {
@@ -70,37 +72,37 @@ pub(crate) async fn with_former(
             version.merged.push(one.from.to_string());
         }
     }
-    let mask = Bearer::present()?.mask;
-    shown.extend(versions.into_iter().map(|one| mask.version(one)));
+    let mask = Principal::current()?.mask;
+    shown.extend(versions.into_iter().map(|one| mask.redact_version(one)));
     Ok(Json(shown))
 }
 
 pub async fn merge(
     Unscoped(context): Unscoped,
     Path(from): Path<String>,
-    Body(wish): Body<api::MergeWish>,
-) -> Result<Json<api::CustomerMerge>, Refused> {
-    let into = filled(Some(wish.into)).ok_or_else(|| {
+    Body(wish): Body<api::MergeRequest>,
+) -> Result<Json<api::CustomerMerge>, ApiError> {
+    let into = non_blank(Some(wish.into)).ok_or_else(|| {
         let what = "missing merge target".to_owned();
-        bad(what)
+        invalid_body(what)
     })?;
-    about(&format!("{from} {into}"));
-    let (tenant, site) = desk(&context)?;
-    let found = reading(&context, move |rows| {
+    set_audit_target(&format!("{from} {into}"));
+    let (tenant, site) = tenant_and_site(&context)?;
+    let found = read_blocking(&context, move |rows| {
         let read = |text: &str| {
-            let id = resolve_customer(rows, &site, text).map_err(bad)?;
+            let id = resolve_customer(rows, &site, text).map_err(invalid_body)?;
             let found = read_customer(rows, &site.tenant, &id);
-            found.ok_or_else(|| Refused::not_found(format!("customer {id}")))
+            found.ok_or_else(|| ApiError::not_found(format!("customer {id}")))
         };
         if let Some(merged) = read_merged(rows, &site.tenant, &from.as_str().into()) {
             let what = format!("customer {from} was already merged into {}", merged.into);
-            return Err(Refused::by_state(&Refusal::Conflict(what)));
+            return Err(ApiError::from_rejection(&Rejection::Conflict(what)));
         }
         preview(rows, &site, &read(&from)?, &read(&into)?)
-            .map_err(|why| Refused::by_state(&Refusal::Conflict(why)))
+            .map_err(|why| ApiError::from_rejection(&Rejection::Conflict(why)))
     });
     let mut told = found.await??;
-    if Bearer::present()?.mask.hides_names() {
+    if Principal::current()?.mask.hides_names() {
         for one in &mut told.left_out {
             HIDDEN.clone_into(&mut one.stays);
             HIDDEN.clone_into(&mut one.goes);
@@ -113,13 +115,13 @@ pub async fn merge(
     let change = CrmChange::Merge(of(&told.customer), of(&told.into));
     let reply = propose(&context, wish.command, change).await?;
     let Reply::Customer { id, version } = reply else {
-        return Err(unexpected(&reply));
+        return Err(unexpected_reply(&reply));
     };
     let read = move |rows: &dyn RowsRead| {
         let found = read_customer(rows, &tenant, &id);
         found.filter(|found| found.version >= version)
     };
-    if let Some(now) = stored(&context, read).await? {
+    if let Some(now) = wait_stored(&context, read).await? {
         told.numbers = texts(&now.profile.numbers);
     }
     told.done = true;
@@ -138,7 +140,7 @@ fn preview(
     into: &Customer,
 ) -> Result<api::CustomerMerge, String> {
     let (tenant, id) = (&site.tenant, &from.profile.id);
-    let Plan { profile, left_out } = plan(from, into)?;
+    let MergePlan { profile, left_out } = plan(from, into)?;
     let refuses = |number: &&E164| read_opt_out(rows, tenant, **number).is_some();
     let (refused, others): (Vec<&E164>, Vec<&E164>) = profile.numbers.iter().partition(refuses);
     let opted_out = others.into_iter().filter(|_| !refused.is_empty());
@@ -147,8 +149,8 @@ fn preview(
         u64::try_from(page.len()).unwrap_or(u64::MAX)
     };
     let left_out = left_out.into_iter();
-    let left_out =
-        left_out.map(|LeftOut { name, stays, goes }| api::LeftOutText { name, stays, goes });
+    let left_out = left_out
+        .map(|MergeFieldConflict { name, stays, goes }| api::MergeConflict { name, stays, goes });
     Ok(api::CustomerMerge {
         customer: id.to_string(),
         into: into.profile.id.to_string(),
@@ -157,18 +159,18 @@ fn preview(
         left_out: left_out.collect(),
         opted_out: opted_out.map(ToString::to_string).collect(),
         contacts: count(Table::Interaction, &keys::timeline(tenant, id)),
-        records: count(Table::RecordByCustomer, &keys::all_of_customer(tenant, id)),
+        records: count(Table::RecordByCustomer, &keys::customer_records(tenant, id)),
         cases: cases_of(rows, tenant, id),
-        tasks: count(Table::TaskIndex, &task_keys::of_customer(tenant, id)),
+        tasks: count(Table::TaskIndex, &task_keys::by_customer(tenant, id)),
     })
 }
 
 fn cases_of(rows: &dyn RowsRead, tenant: &TenantId, customer: &CustomerId) -> u64 {
-    let search = Search {
+    let search = CaseSearch {
         lists: vec![CaseList::Customer(customer.clone())],
         most: limits::PAGE_MAX,
         look_at: limits::PAGE_MAX,
-        ..Search::default()
+        ..CaseSearch::default()
     };
     let found = find_cases(rows, tenant, &search, |_| true);
     u64::try_from(found.cases.len()).unwrap_or(u64::MAX)

@@ -14,30 +14,31 @@ use strowger_api::ops::{RecordQuery, VersionQuery};
 use strowger_core::crm::facts::CONTACT;
 use strowger_core::crm::from_file::FileColumns;
 use strowger_core::crm::history::{as_of, versions};
-use strowger_core::crm::merge::present_id;
+use strowger_core::crm::merge::canonical_id;
 use strowger_core::crm::record::read_record;
-use strowger_core::crm::{Content, HistoryOf, KindSpec, Record};
+use strowger_core::crm::{HistorySubject, KindSpec, Record, RecordContent};
 use strowger_core::ids::{CustomerId, KindName, RecordId, TenantId};
 use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_core::state::command::{CrmChange, Reply};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::masking::Mask;
-use strowger_service::commit::{stored, unexpected};
+use strowger_service::commit::{unexpected_reply, wait_stored};
 use strowger_service::crm::customers::{
-    bad, client_named, desk, filled, page_limit, propose, reading, resolve_customer,
+    invalid_body, non_blank, page_limit, propose, read_blocking, resolve_client, resolve_customer,
+    tenant_and_site,
 };
 use strowger_service::crm::fields;
-use strowger_service::error::{Body, Refused};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::{Reader, Unscoped};
-use strowger_service::security::principal::Bearer;
+use strowger_service::security::principal::Principal;
 use strowger_service::{NodeContext, view};
 
-use super::batch_import::{self, Portion, Row, Upload};
+use super::batch_import::{self, BatchPosition, Row, Upload};
 use super::{contact_import, merge};
-use crate::api::call::cdrs::moment;
+use crate::api::call::cdrs::parse_time;
 
-pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::Kind>>, Refused> {
+pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::Kind>>, ApiError> {
     let site = reader.site()?;
     let kinds = site.kinds();
     let kinds = kinds.iter().map(|(name, kind)| {
@@ -48,38 +49,38 @@ pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::Kind>>, Refused> {
 }
 
 /// The tenant, the site and a kind of record.
-fn known(site: Arc<Site>, kind: &str) -> Result<(TenantId, Arc<Site>, KindName), Refused> {
+fn known(site: Arc<Site>, kind: &str) -> Result<(TenantId, Arc<Site>, KindName), ApiError> {
     let (tenant, name) = (site.tenant.clone(), KindName::from(kind));
     if site.kind(&name).is_none() {
         let kinds = site.kinds();
         let known = kinds.keys().map(|name| name.as_str());
-        return Err(Refused::unknown("record type", kind, known));
+        return Err(ApiError::unknown_name("record type", kind, known));
     }
     Ok((tenant, site, name))
 }
 
-fn missing(kind: &KindName, id: impl std::fmt::Display) -> Refused {
-    Refused::not_found(format!("{kind} {id}"))
+fn missing(kind: &KindName, id: impl std::fmt::Display) -> ApiError {
+    ApiError::not_found(format!("{kind} {id}"))
 }
 
 pub async fn list(
     reader: Reader,
     Path(kind): Path<String>,
     Query(wanted): Query<RecordQuery>,
-) -> Result<Json<Vec<api::Record>>, Refused> {
+) -> Result<Json<Vec<api::Record>>, ApiError> {
     if kind == CONTACT && wanted.customer.is_none() {
         let limit = page_limit(wanted.limit);
-        return contact_import::list(&reader, filled(wanted.after), limit).await;
+        return contact_import::list(&reader, non_blank(wanted.after), limit).await;
     }
     let (.., kind) = known(reader.site()?, &kind)?;
-    let customer = filled(wanted.customer);
-    if customer.is_none() && !reader.scope.is_everything() {
+    let customer = non_blank(wanted.customer);
+    if customer.is_none() && !reader.scope.is_unrestricted() {
         let what = "this token can only list records per customer";
-        return Err(Refused::bad_request(what, "add customer=ID"));
+        return Err(ApiError::bad_request(what, "add customer=ID"));
     }
-    reader.permit_things(customer.iter().map(|id| ("customers", id.as_str())))?;
+    reader.permit_resources(customer.iter().map(|id| ("customers", id.as_str())))?;
     let limit = page_limit(wanted.limit);
-    let after = filled(wanted.after).map(RecordId::from);
+    let after = non_blank(wanted.after).map(RecordId::from);
     let page =
         reader.blocking(move |reader| reader.records(&kind, customer.as_deref(), after, limit));
     page.await.map(Json)
@@ -90,15 +91,15 @@ async fn read(
     tenant: &TenantId,
     kind: &KindName,
     id: &RecordId,
-) -> Result<Option<Record>, Refused> {
+) -> Result<Option<Record>, ApiError> {
     let (tenant, kind, id) = (tenant.clone(), kind.clone(), id.clone());
-    reading(context, move |rows| read_record(rows, &tenant, &kind, &id)).await
+    read_blocking(context, move |rows| read_record(rows, &tenant, &kind, &id)).await
 }
 
 pub async fn show(
     reader: Reader,
     Path((kind, id)): Path<(String, String)>,
-) -> Result<Json<api::Record>, Refused> {
+) -> Result<Json<api::Record>, ApiError> {
     let (.., kind) = known(reader.site()?, &kind)?;
     reader.record(&kind, &id).map(Json)
 }
@@ -117,8 +118,8 @@ fn content(
     site: &Site,
     kind: &KindName,
     written: Written,
-    before: Option<&Content>,
-) -> Result<Content, String> {
+    before: Option<&RecordContent>,
+) -> Result<RecordContent, String> {
     let spec = site
         .kind(kind)
         .ok_or("the record type is no longer configured")?;
@@ -129,15 +130,15 @@ fn content(
             return Err(unknown_field(kind, spec, name));
         }
     }
-    let customer = filled(written.customer);
+    let customer = non_blank(written.customer);
     let customer = customer.map(|customer| resolve_customer(rows, site, &customer));
     let client = before.and_then(|before| before.client.as_ref());
-    let content = Content {
+    let content = RecordContent {
         kind: kind.clone(),
         id: written.id,
         customer: customer.transpose()?,
-        client: client_named(site, written.client, client)?,
-        fields: fields::kept(site, &spec.fields, old, written.fields)?,
+        client: resolve_client(site, written.client, client)?,
+        fields: fields::normalise_fields(site, &spec.fields, old, written.fields)?,
     };
     content.check()?;
     Ok(content)
@@ -160,23 +161,23 @@ fn unknown_field(kind: &KindName, spec: &KindSpec, name: &str) -> String {
 async fn write(
     context: &NodeContext,
     command: Option<String>,
-    content: Content,
+    content: RecordContent,
     expected: Option<u64>,
-) -> Result<Json<api::Record>, Refused> {
-    let (tenant, _) = desk(context)?;
+) -> Result<Json<api::Record>, ApiError> {
+    let (tenant, _) = tenant_and_site(context)?;
     let named = content.kind.clone();
     let reply = propose(context, command, CrmChange::PutRecord { content, expected }).await?;
     let Reply::Record { id, version } = reply else {
-        return Err(unexpected(&reply));
+        return Err(unexpected_reply(&reply));
     };
     let (kind, own) = (named.clone(), id.clone());
-    let found = stored(context, move |rows| {
+    let found = wait_stored(context, move |rows| {
         let found = read_record(rows, &tenant, &kind, &own);
         found.filter(|found| found.version >= version)
     });
     let found = found.await?.ok_or_else(|| missing(&named, &id))?;
-    let mask = Bearer::present()?.mask;
-    Ok(Json(mask.record(view::crm::record(&found))))
+    let mask = Principal::current()?.mask;
+    Ok(Json(mask.redact_record(view::crm::record(&found))))
 }
 
 /// Normalises a record on a thread that may block, and writes it. `before` is the one that it replaces.
@@ -185,28 +186,28 @@ async fn store(
     (site, kind): (Arc<Site>, KindName),
     (command, expected): (Option<String>, Option<u64>),
     written: Written,
-    before: Option<Content>,
-) -> Result<Json<api::Record>, Refused> {
-    let made = reading(context, move |rows| {
+    before: Option<RecordContent>,
+) -> Result<Json<api::Record>, ApiError> {
+    let made = read_blocking(context, move |rows| {
         content(rows, &site, &kind, written, before.as_ref())
     });
-    let content = made.await?.map_err(bad)?;
+    let content = made.await?.map_err(invalid_body)?;
     write(context, command, content, expected).await
 }
 
 /// Values as they were meant by somebody who does not see all of those before.
-fn restored(mask: &Mask, old: &Content, fields: &mut BTreeMap<String, String>) {
+fn restored(mask: &Mask, old: &RecordContent, fields: &mut BTreeMap<String, String>) {
     for (name, text) in fields {
         let before = old.fields.get(name).map_or("", String::as_str);
-        *text = mask.restored(text, before);
+        *text = mask.restore_masked(text, before);
     }
 }
 
 pub async fn create(
     Unscoped(context): Unscoped,
     Path(kind): Path<String>,
-    Body(wish): Body<api::RecordWish>,
-) -> Result<Json<api::Record>, Refused> {
+    Body(wish): Body<api::RecordRequest>,
+) -> Result<Json<api::Record>, ApiError> {
     let (_, site, kind) = known(context.site()?, &kind)?;
     let written = Written {
         id: RecordId::from(""),
@@ -221,8 +222,8 @@ pub async fn create(
 pub async fn put(
     Unscoped(context): Unscoped,
     Path((kind, id)): Path<(String, String)>,
-    Body(wish): Body<api::RecordWish>,
-) -> Result<Json<api::Record>, Refused> {
+    Body(wish): Body<api::RecordRequest>,
+) -> Result<Json<api::Record>, ApiError> {
     let (tenant, site, kind) = known(context.site()?, &kind)?;
     let id = RecordId::from(id);
     let old = read(&context, &tenant, &kind, &id).await?;
@@ -234,7 +235,7 @@ pub async fn put(
         fields: wish.fields,
     };
     if let Some(old) = &old {
-        restored(&Bearer::present()?.mask, old, &mut written.fields);
+        restored(&Principal::current()?.mask, old, &mut written.fields);
     }
     let given = (wish.command, wish.version);
     store(&context, (site, kind), given, written, old).await
@@ -244,7 +245,7 @@ pub async fn patch(
     Unscoped(context): Unscoped,
     Path((kind, id)): Path<(String, String)>,
     Body(wish): Body<api::RecordPatch>,
-) -> Result<Json<api::Record>, Refused> {
+) -> Result<Json<api::Record>, ApiError> {
     let (tenant, site, kind) = known(context.site()?, &kind)?;
     let id = RecordId::from(id);
     let found = read(&context, &tenant, &kind, &id).await?;
@@ -257,7 +258,7 @@ pub async fn patch(
             None => drop(fields.remove(&name)),
         }
     }
-    restored(&Bearer::present()?.mask, &old, &mut fields);
+    restored(&Principal::current()?.mask, &old, &mut fields);
     let customer = || old.customer.as_ref().map(ToString::to_string);
     let client = || old.client.as_ref().map(ToString::to_string);
     let written = Written {
@@ -274,7 +275,7 @@ pub async fn patch(
 pub async fn remove(
     Unscoped(context): Unscoped,
     Path((kind, id)): Path<(String, String)>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     // Records of a kind that has left the site can be removed all the same.
     let change = CrmChange::DeleteRecord {
         kind: KindName::from(kind.as_str()),
@@ -288,8 +289,8 @@ pub async fn import(
     Unscoped(context): Unscoped,
     Path(kind): Path<String>,
     Body(upload): Body<api::RecordUpload>,
-) -> Result<Json<api::CustomerImport>, Refused> {
-    batch_import::take(&context, prepare(&context, &kind, upload)?).await
+) -> Result<Json<api::CustomerImport>, ApiError> {
+    batch_import::import_batch(&context, prepare(&context, &kind, upload)?).await
 }
 
 /// Prepares a batch of records.
@@ -297,15 +298,15 @@ pub(crate) fn prepare(
     context: &NodeContext,
     kind: &str,
     upload: api::RecordUpload,
-) -> Result<Upload, Refused> {
+) -> Result<Upload, ApiError> {
     if kind == CONTACT {
         return contact_import::prepare(context, upload);
     }
     let (tenant, site, kind) = known(context.site()?, kind)?;
-    let (rows, mask) = (upload.rows, Bearer::present()?.mask);
+    let (rows, mask) = (upload.rows, Principal::current()?.mask);
     let columns: BTreeSet<String> = upload.columns.into_iter().collect();
     let overwrites = upload.overwrite;
-    let portion = Portion {
+    let portion = BatchPosition {
         import: upload.import,
         offset: upload.offset,
         restart: upload.restart,
@@ -349,12 +350,12 @@ fn says_nothing(
     rows: &dyn RowsRead,
     tenant: &TenantId,
     file: FileColumns<'_>,
-    content: &Content,
+    content: &RecordContent,
 ) -> bool {
     let known = || read_record(rows, tenant, &content.kind, &content.id);
     let known = (!file.names.is_empty()).then(known).flatten();
     known.is_some_and(|known| {
-        let (whole, hashes) = file.record(Some(&known), content.clone());
+        let (whole, hashes) = file.merge_record(Some(&known), content.clone());
         whole == known.content && hashes == known.copied
     })
 }
@@ -366,7 +367,7 @@ fn line_content(
     kind: &KindName,
     mask: &Mask,
     row: api::RecordLine,
-) -> Result<Content, String> {
+) -> Result<RecordContent, String> {
     let id = row.id.trim();
     if id.is_empty() {
         return Err("missing id".to_owned());
@@ -377,7 +378,7 @@ fn line_content(
         client: row.client,
         fields: row.fields,
     };
-    if !mask.is_open()
+    if !mask.shows_numbers()
         && let Some(old) = read_record(rows, &site.tenant, kind, &written.id)
     {
         restored(mask, &old.content, &mut written.fields);
@@ -389,38 +390,38 @@ pub async fn customer_history(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
     Query(past): Query<VersionQuery>,
-) -> Result<Json<Vec<api::PastVersion>>, Refused> {
-    let (tenant, _) = desk(&context)?;
+) -> Result<Json<Vec<api::PastVersion>>, ApiError> {
+    let (tenant, _) = tenant_and_site(&context)?;
     let named = CustomerId::from(id.as_str());
-    let own = reading(&context, move |rows| present_id(rows, &tenant, named)).await?;
-    let (of, is_one) = (HistoryOf::Customer(own.clone()), past.at.is_some());
+    let own = read_blocking(&context, move |rows| canonical_id(rows, &tenant, named)).await?;
+    let (of, is_one) = (HistorySubject::Customer(own.clone()), past.at.is_some());
     let Json(shown) = history(&context, of, format!("customer {id}"), past).await?;
-    merge::with_former(&context, own, (shown, is_one)).await
+    merge::with_merged_history(&context, own, (shown, is_one)).await
 }
 
 pub async fn record_history(
     Unscoped(context): Unscoped,
     Path((kind, id)): Path<(String, String)>,
     Query(past): Query<VersionQuery>,
-) -> Result<Json<Vec<api::PastVersion>>, Refused> {
+) -> Result<Json<Vec<api::PastVersion>>, ApiError> {
     let (_, _, kind) = known(context.site()?, &kind)?;
     let what = format!("{kind} {id}");
-    let of = HistoryOf::Record(kind, RecordId::from(id));
+    let of = HistorySubject::Record(kind, RecordId::from(id));
     history(&context, of, what, past).await
 }
 
 pub(crate) async fn history(
     context: &NodeContext,
-    of: HistoryOf,
+    of: HistorySubject,
     what: String,
     past: VersionQuery,
-) -> Result<Json<Vec<api::PastVersion>>, Refused> {
-    let (tenant, site) = desk(context)?;
+) -> Result<Json<Vec<api::PastVersion>>, ApiError> {
+    let (tenant, site) = tenant_and_site(context)?;
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
-    let at = moment(past.at.as_deref(), &zone)?;
-    let all = reading(context, move |rows| versions(rows, &tenant, &of)).await?;
+    let at = parse_time(past.at.as_deref(), &zone)?;
+    let all = read_blocking(context, move |rows| versions(rows, &tenant, &of)).await?;
     let Some(oldest) = all.last() else {
-        return Err(Refused::not_found(what));
+        return Err(ApiError::not_found(what));
     };
     let mut shown = view::crm::history(&all);
     if let Some(at) = at {
@@ -430,11 +431,11 @@ pub(crate) async fn history(
                 _ => format!("the history of {what} is not retained that far back"),
             };
             let next = format!("the oldest version dates from {}", oldest.from);
-            return Err(Refused(Fault::new(code::NOT_FOUND, why, next)));
+            return Err(ApiError(OperatorError::new(code::NOT_FOUND, why, next)));
         };
         shown.retain(|one| one.version == held.number);
     }
-    let mask = Bearer::present()?.mask;
-    let shown = shown.into_iter().map(|one| mask.version(one));
+    let mask = Principal::current()?.mask;
+    let shown = shown.into_iter().map(|one| mask.redact_version(one));
     Ok(Json(shown.collect()))
 }

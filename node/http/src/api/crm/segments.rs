@@ -7,11 +7,11 @@ use std::time::Instant;
 use axum::extract::Query;
 use axum::{Extension, Json};
 use strowger_api as api;
-use strowger_api::ops::{SegmentTestQuery, StepsQuery};
+use strowger_api::ops::{FunnelQuery, SegmentTestQuery};
 use strowger_core::crm::facts::{CASE, CONTACT, TASK};
-use strowger_core::crm::formula::{Clock, Formula, Names, Type};
+use strowger_core::crm::formula::{Formula, FormulaSchema, Type, ZonedClock};
 use strowger_core::crm::segmentation::{
-    Rules, SEGMENTS, SortingRound, counts_of, counts_of_all, read_sorting,
+    SEGMENTS, SegmentationRound, SegmentationRules, client_counts, read_segmentation, total_counts,
 };
 use strowger_core::crm::{Customer, keys, last_import};
 use strowger_core::ids::{ClientName, CustomerId};
@@ -19,11 +19,13 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{SegmentSpec, Site};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
-use strowger_platform::masking::{HIDDEN, Impersonal, Mask};
-use strowger_service::crm::customers::{bad, client_named, desk, filled, reading};
-use strowger_service::error::Refused;
+use strowger_platform::masking::{HIDDEN, Mask, MaskExempt};
+use strowger_service::crm::customers::{
+    invalid_body, non_blank, read_blocking, resolve_client, tenant_and_site,
+};
+use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
-use strowger_service::security::principal::Bearer;
+use strowger_service::security::principal::Principal;
 use strowger_service::view;
 use tokio::sync::Semaphore;
 
@@ -54,44 +56,44 @@ static TRIES: Semaphore = Semaphore::const_new(limits::TRIES_MAX);
 
 pub async fn list(
     Unscoped(context): Unscoped,
-) -> Result<(Extension<Impersonal>, Json<api::CustomerSegments>), Refused> {
-    let (tenant, site) = desk(&context)?;
+) -> Result<(Extension<MaskExempt>, Json<api::CustomerSegments>), ApiError> {
+    let (tenant, site) = tenant_and_site(&context)?;
     let now = context.now();
-    let listing = reading(&context, move |rows| {
-        let counts = counts_of_all(rows, &tenant);
-        let sorting = read_sorting(rows, &tenant);
+    let listing = read_blocking(&context, move |rows| {
+        let counts = total_counts(rows, &tenant);
+        let sorting = read_segmentation(rows, &tenant);
         let mut listed = view::crm::customer_segments(&site, &counts, sorting.as_ref());
-        let wanted = SortingRound::of(&site, now, last_import(rows, &tenant));
+        let wanted = SegmentationRound::for_site(&site, now, last_import(rows, &tenant));
         let is_begun = sorting.is_some_and(|row| {
             let is_under_way = row.ended_at.is_none() && row.round.rules == wanted.rules;
             is_under_way || row.round.covers(&wanted)
         });
         if !is_begun && listed.customers > 0 {
             // The numbers are those of other rules, or of another day.
-            listed.sorting = Some(api::Sorting {
+            listed.sorting = Some(api::SegmentationRun {
                 state: "waiting".to_owned(),
-                ..api::Sorting::default()
+                ..api::SegmentationRun::default()
             });
         }
         listed
     });
-    Ok((Extension(Impersonal), Json(listing.await?)))
+    Ok((Extension(MaskExempt), Json(listing.await?)))
 }
 
-pub async fn steps(
+pub async fn funnel(
     Unscoped(context): Unscoped,
-    Query(wanted): Query<StepsQuery>,
-) -> Result<(Extension<Impersonal>, Json<api::CustomerSteps>), Refused> {
-    let (tenant, site) = desk(&context)?;
-    let client = client_named(&site, wanted.client, None).map_err(bad)?;
-    let counting = reading(&context, move |rows| {
+    Query(wanted): Query<FunnelQuery>,
+) -> Result<(Extension<MaskExempt>, Json<api::SalesFunnel>), ApiError> {
+    let (tenant, site) = tenant_and_site(&context)?;
+    let client = resolve_client(&site, wanted.client, None).map_err(invalid_body)?;
+    let counting = read_blocking(&context, move |rows| {
         let counts = match &client {
-            Some(client) => counts_of(rows, &tenant, client),
-            None => counts_of_all(rows, &tenant),
+            Some(client) => client_counts(rows, &tenant, client),
+            None => total_counts(rows, &tenant),
         };
-        view::crm::customer_steps(&site, client.as_ref(), &counts)
+        view::crm::customer_funnel(&site, client.as_ref(), &counts)
     });
-    Ok((Extension(Impersonal), Json(counting.await?)))
+    Ok((Extension(MaskExempt), Json(counting.await?)))
 }
 
 /// The test that customers have to pass.
@@ -101,28 +103,28 @@ enum Test {
 }
 
 impl Test {
-    fn of(site: &Site, wanted: &SegmentTestQuery) -> Result<Self, Refused> {
+    fn of(site: &Site, wanted: &SegmentTestQuery) -> Result<Self, ApiError> {
         let next = "see docs/reference/formulas.md, or `strowger segment list` for value names";
         match (&wanted.when, &wanted.name) {
             (Some(text), None) => {
                 let formula = Formula::parse(text);
                 let formula =
-                    formula.map_err(|fault| Refused::bad_request(fault.to_string(), next))?;
+                    formula.map_err(|fault| ApiError::bad_request(fault.to_string(), next))?;
                 let faults = formula.check_condition(site);
                 match faults.first() {
-                    Some(fault) => Err(Refused::bad_request(fault.to_string(), next)),
+                    Some(fault) => Err(ApiError::bad_request(fault.to_string(), next)),
                     None => Ok(Self::Formula(formula)),
                 }
             }
             (None, Some(name)) => {
                 let spec = site.segment(name);
                 let known = site.standing.segments.iter().map(|one| one.name.as_str());
-                let spec = spec.ok_or_else(|| Refused::unknown("segment", name, known))?;
+                let spec = spec.ok_or_else(|| ApiError::unknown_name("segment", name, known))?;
                 Ok(Self::Segment(spec.clone()))
             }
             (Some(_), Some(_)) | (None, None) => {
                 let what = "either a formula or a segment name is required, but not both";
-                Err(Refused::bad_request(
+                Err(ApiError::bad_request(
                     what,
                     "add when=FORMULA or name=SEGMENT",
                 ))
@@ -134,10 +136,10 @@ impl Test {
 /// Something in a formula that is hidden from somebody, who could find it out by trying one formula after the other:
 /// a text of customers, and where names are hidden any value of them.
 fn hidden_in(formula: &Formula, site: &Site, mask: &Mask) -> Option<String> {
-    if mask.is_open() {
+    if mask.shows_numbers() {
         return None;
     }
-    let uses = formula.uses();
+    let uses = formula.references();
     let own = uses.fields.into_iter().map(|name| (None, name));
     let of_records = uses.records.into_iter();
     let mut all = own.chain(of_records.map(|(kind, name)| (Some(kind), name)));
@@ -149,7 +151,7 @@ fn hidden_in(formula: &Formula, site: &Site, mask: &Mask) -> Option<String> {
             Some(TASK) => SHOWN_OF_TASKS,
             Some(_) => &["id", "customer", "client"],
         };
-        let fields = Names::fields(site, *kind).unwrap_or_default();
+        let fields = FormulaSchema::fields(site, *kind).unwrap_or_default();
         let is_hidden = match fields.get(*name) {
             Some(Type::Text | Type::Texts) => true,
             Some(_) => mask.hides_names() && *kind != Some(CONTACT),
@@ -161,23 +163,23 @@ fn hidden_in(formula: &Formula, site: &Site, mask: &Mask) -> Option<String> {
     hidden.map(|(_, name)| name.to_owned())
 }
 
-pub async fn try_out(
+pub async fn test_formula(
     Unscoped(context): Unscoped,
     Query(wanted): Query<SegmentTestQuery>,
-) -> Result<Json<api::SegmentTry>, Refused> {
+) -> Result<Json<api::SegmentPreview>, ApiError> {
     let site = context.site()?;
-    let (bearer, test) = (Bearer::present()?, Test::of(&site, &wanted)?);
+    let (bearer, test) = (Principal::current()?, Test::of(&site, &wanted)?);
     if let Test::Formula(formula) = &test
         && let Some(hidden) = hidden_in(formula, &site, &bearer.mask)
     {
         let why = format!("has no access to the customer field {hidden} and cannot search by it");
         return Err(context.forbid(&bearer, &why));
     }
-    let client = client_named(&site, wanted.client.clone(), None);
+    let client = resolve_client(&site, wanted.client.clone(), None);
     let search = Search {
         test,
-        client: client.map_err(bad)?,
-        after: filled(wanted.after).map(CustomerId::from),
+        client: client.map_err(invalid_body)?,
+        after: non_blank(wanted.after).map(CustomerId::from),
         show: wanted
             .show
             .unwrap_or(limits::PICKED)
@@ -188,7 +190,7 @@ pub async fn try_out(
     };
     // Nobody closes the semaphore.
     let _turn = TRIES.acquire().await;
-    reading(&context, move |rows| search.go(rows))
+    read_blocking(&context, move |rows| search.go(rows))
         .await
         .map(Json)
 }
@@ -207,18 +209,18 @@ struct Search {
 }
 
 impl Search {
-    fn go(self, rows: &dyn RowsRead) -> api::SegmentTry {
+    fn go(self, rows: &dyn RowsRead) -> api::SegmentPreview {
         let (site, tenant) = (&*self.site, &self.site.tenant);
-        let sorting = read_sorting(rows, tenant);
+        let sorting = read_segmentation(rows, tenant);
         let thresholds = sorting.map(|row| row.thresholds).unwrap_or_default();
-        let rules = Rules::of(site, &thresholds);
+        let rules = SegmentationRules::new(site, &thresholds);
         let rules = match &self.test {
-            Test::Formula(formula) => rules.with(formula),
+            Test::Formula(formula) => rules.with_formula(formula),
             Test::Segment(_) => rules,
         };
         let prefix = keys::customers(tenant);
         let mut after = self.after.as_ref().map(|id| keys::customer(tenant, id));
-        let mut answer = api::SegmentTry::default();
+        let mut answer = api::SegmentPreview::default();
         let until = Instant::now() + limits::TRY_TIME;
         loop {
             let most = limits::SORT_PAGE;
@@ -248,15 +250,15 @@ impl Search {
     fn look(
         &self,
         rows: &dyn RowsRead,
-        rules: &Rules<'_>,
+        rules: &SegmentationRules<'_>,
         customer: Customer,
-        answer: &mut api::SegmentTry,
+        answer: &mut api::SegmentPreview,
     ) {
         answer.looked += 1;
         let clock = self.site.clock(self.now);
         let facts = rules.facts(rows, customer, self.now);
         let is_picked = match &self.test {
-            Test::Formula(formula) => formula.holds(&facts, &clock),
+            Test::Formula(formula) => formula.matches(&facts, &clock),
             Test::Segment(spec) => facts.customer.standing.segments.contains(&spec.name),
         };
         if !is_picked {
@@ -266,7 +268,7 @@ impl Search {
         if answer.customers.len() >= self.show {
             return;
         }
-        let why = |formula: &Formula, clock: &Clock<'_>| -> Vec<String> {
+        let why = |formula: &Formula, clock: &ZonedClock<'_>| -> Vec<String> {
             let reasons = formula.explain(&facts, clock);
             reasons.iter().map(ToString::to_string).collect()
         };
@@ -281,10 +283,10 @@ impl Search {
             && spec.top_percent.is_some()
             && let Some(own) = facts.customer.standing.values.get(&spec.by)
         {
-            reasons.push(format!("{} {}: within top_percent", spec.by, own.shown()));
+            reasons.push(format!("{} {}: within top_percent", spec.by, own.display()));
         }
         let profile = &facts.customer.profile;
-        let mut picked = api::Picked {
+        let mut picked = api::SegmentMatch {
             id: profile.id.to_string(),
             name: profile.name.clone(),
             why: reasons,
@@ -300,7 +302,7 @@ impl Search {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::Shows;
+    use strowger_core::site::PrivacyLevel;
 
     use super::*;
 
@@ -308,30 +310,38 @@ mod tests {
     fn nobody_searches_by_something_hidden() {
         let site = Site::default();
         for (text, shows, wanted) in [
-            ("name contains \"Lee\"", Shows::Full, None),
-            ("name contains \"Lee\"", Shows::LastFour, Some("name")),
-            ("money > 500", Shows::LastFour, None),
-            ("money > 500", Shows::Nothing, Some("money")),
-            ("sum(purchase.price) > 500", Shows::Nothing, Some("price")),
-            ("count(purchase) > 3", Shows::Nothing, None),
+            ("name contains \"Lee\"", PrivacyLevel::Full, None),
+            (
+                "name contains \"Lee\"",
+                PrivacyLevel::LastFour,
+                Some("name"),
+            ),
+            ("money > 500", PrivacyLevel::LastFour, None),
+            ("money > 500", PrivacyLevel::Nothing, Some("money")),
+            (
+                "sum(purchase.price) > 500",
+                PrivacyLevel::Nothing,
+                Some("price"),
+            ),
+            ("count(purchase) > 3", PrivacyLevel::Nothing, None),
             (
                 "count(contact, outcome == \"sold\") > 3",
-                Shows::Nothing,
+                PrivacyLevel::Nothing,
                 None,
             ),
             (
                 "count(contact, note contains \"Lee\") > 3",
-                Shows::LastFour,
+                PrivacyLevel::LastFour,
                 Some("note"),
             ),
             (
                 "count(case, kind == \"complaint\" and open) > 0",
-                Shows::Nothing,
+                PrivacyLevel::Nothing,
                 None,
             ),
             (
                 "count(case, subject contains \"Lee\") > 0",
-                Shows::LastFour,
+                PrivacyLevel::LastFour,
                 Some("subject"),
             ),
         ] {

@@ -4,27 +4,29 @@ use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
 use strowger_core::ids::CopyName;
-use strowger_core::state::command::{Command, CopyNote, CrmChange};
+use strowger_core::state::command::{Command, CrmChange, SyncUpdate};
 use strowger_core::time::TimeMs;
-use strowger_crm::sync::Job;
-use strowger_service::error::Refused;
+use strowger_crm::sync::SyncJob;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 
-pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::CustomerCopy>> {
+pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::CustomerSync>> {
     let site = context.site();
     let (rows, now) = (context.cluster.rows(), context.now());
-    let jobs = site.map(|site| Job::all(&site, &*rows)).unwrap_or_default();
+    let jobs = site
+        .map(|site| SyncJob::all(&site, &*rows))
+        .unwrap_or_default();
     Json(jobs.iter().map(|job| shown(job, now)).collect())
 }
 
 pub async fn run(
     Unscoped(context): Unscoped,
     Path(name): Path<String>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let tenant = context.tenant();
     let change = CrmChange::Copy {
         copy: CopyName::from(name.as_str()),
-        note: CopyNote::Wanted,
+        note: SyncUpdate::Wanted,
     };
     let command = Command::Crm {
         id: String::new(),
@@ -36,7 +38,7 @@ pub async fn run(
 }
 
 /// A table as the interface shows it.
-fn shown(job: &Job, now: TimeMs) -> api::CustomerCopy {
+fn shown(job: &SyncJob, now: TimeMs) -> api::CustomerSync {
     let row = job.row.as_ref();
     let state = match row.map(|row| (row.failures, row.ended_at)) {
         None => "waiting",
@@ -46,7 +48,7 @@ fn shown(job: &Job, now: TimeMs) -> api::CustomerCopy {
     };
     let next_at = Some(job.due_at()).filter(|due_at| *due_at > now);
     let why = row.map(|row| row.failure.clone());
-    api::CustomerCopy {
+    api::CustomerSync {
         name: job.name.to_string(),
         state: state.to_owned(),
         rows: row.map_or(0, |row| row.next),

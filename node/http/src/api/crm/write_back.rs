@@ -3,29 +3,33 @@
 use axum::Json;
 use strowger_api as api;
 use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{Owed, keys};
+use strowger_core::crm::{WriteBack, keys};
 use strowger_core::ids::CrmName;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::decode_row;
 use strowger_platform::masking::HIDDEN;
 use strowger_service::call::cdr_search;
-use strowger_service::crm::customers::{desk, reading};
-use strowger_service::error::Refused;
+use strowger_service::crm::customers::{read_blocking, tenant_and_site};
+use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
-use strowger_service::security::principal::Bearer;
+use strowger_service::security::principal::Principal;
 
 use crate::limits;
 
-pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::UnwrittenCall>>, Refused> {
-    let (tenant, site) = desk(&context)?;
-    let hides_names = Bearer::present()?.mask.hides_names();
-    let listing = reading(&context, move |rows| {
+pub async fn list(
+    Unscoped(context): Unscoped,
+) -> Result<Json<Vec<api::PendingWriteBack>>, ApiError> {
+    let (tenant, site) = tenant_and_site(&context)?;
+    let hides_names = Principal::current()?.mask.hides_names();
+    let listing = read_blocking(&context, move |rows| {
         let mut calls = Vec::new();
         let written = site.crms.iter().filter(|(_, spec)| spec.calls.is_some());
         for (name, _) in written {
-            let prefix = keys::all_owed(&tenant, name);
+            let prefix = keys::write_backs(&tenant, name);
             let page = rows.scan(Table::Owed, &prefix, None, limits::PAGE_DEFAULT);
-            let owed = page.iter().filter_map(|(_, row)| decode_row::<Owed>(row));
+            let owed = page
+                .iter()
+                .filter_map(|(_, row)| decode_row::<WriteBack>(row));
             calls.extend(owed.filter_map(|owed| call(rows, name, &owed)));
         }
         calls
@@ -39,15 +43,15 @@ pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::Unwritten
 }
 
 /// A call as lists show it; `None` if its record is deleted, since it is not written any more then.
-fn call(rows: &dyn RowsRead, crm: &CrmName, owed: &Owed) -> Option<api::UnwrittenCall> {
-    let (_, record) = cdr_search::of_call(rows, owed.call)?;
+fn call(rows: &dyn RowsRead, crm: &CrmName, owed: &WriteBack) -> Option<api::PendingWriteBack> {
+    let (_, record) = cdr_search::find_by_call(rows, owed.call)?;
     let customer = record.customer.as_ref();
     let known = customer.and_then(|id| read_customer(rows, &record.tenant, id));
-    Some(api::UnwrittenCall {
+    Some(api::PendingWriteBack {
         crm: crm.to_string(),
         call: owed.call.to_string(),
         since_at: owed.since.rfc3339(),
-        number: record.outside().to_owned(),
+        number: record.external_number().to_owned(),
         agent: record.agent.as_ref().map(ToString::to_string),
         customer: customer.map(ToString::to_string),
         name: known.map(|known| known.profile.name),

@@ -9,12 +9,12 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use strowger_core::demo::{SyntheticCall, SyntheticDay};
 use strowger_core::ids::RecordingId;
-use strowger_core::recording::SoundCopy;
+use strowger_core::recording::AudioReplica;
 use strowger_core::state::command::Command;
 use strowger_recording::store::Store;
 use strowger_service::NodeContext;
-use strowger_service::commit::{applied, defect, stored};
-use strowger_service::error::{Body, Refused};
+use strowger_service::commit::{internal_error, wait_applied, wait_stored};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Unscoped;
 
 routes! {
@@ -36,7 +36,7 @@ pub struct DemoHistory {
 pub async fn load(
     Unscoped(context): Unscoped,
     Body(DemoHistory { day, audio }): Body<DemoHistory>,
-) -> Result<Json<Value>, Refused> {
+) -> Result<Json<Value>, ApiError> {
     let site = context.level_2_site("synthetic history")?;
     let recordings: Vec<RecordingId> = day
         .calls
@@ -50,7 +50,7 @@ pub async fn load(
         .ok()
         .filter(|_| fits)
         .ok_or_else(|| {
-            Refused::bad_request(
+            ApiError::bad_request(
                 "invalid or oversized history",
                 &format!(
                     "send up to {ROWS_MAX} rows and {RECORDINGS_MAX} recordings, with base64 audio"
@@ -58,7 +58,7 @@ pub async fn load(
             )
         })?;
     // A check of the empty history must not be committed after the last day.
-    applied(&context, |state| {
+    wait_applied(&context, |state| {
         !is_last || state.targets.len() == site.targets.len()
     })
     .await;
@@ -75,25 +75,25 @@ async fn store_audio(
     context: &NodeContext,
     id: RecordingId,
     audio: Vec<u8>,
-) -> Result<(), Refused> {
+) -> Result<(), ApiError> {
     let (catalog, reader) = (context.recordings(), context.recordings());
-    stored(context, move |rows| {
-        strowger_recording::catalog::is_kept(rows, id).then_some(())
+    wait_stored(context, move |rows| {
+        strowger_recording::catalog::row_exists(rows, id).then_some(())
     })
     .await?;
     catalog.propose_keys(BTreeSet::from([id])).await;
-    let key = stored(context, move |_| reader.key(id)).await?;
+    let key = wait_stored(context, move |_| reader.key(id)).await?;
     let (key, data) = key
-        .zip(context.gauges.data())
-        .ok_or_else(|| Refused::not_found(format!("recording {id}")))?;
+        .zip(context.gauges.data_dir())
+        .ok_or_else(|| ApiError::not_found(format!("recording {id}")))?;
     let samples =
         strowger_supervisor::blocking(move || Store::new(&data).import(id, &key, &audio)).await;
-    let copy = SoundCopy {
+    let copy = AudioReplica {
         recording: id,
-        samples: Some(samples.map_err(|error| defect(&error))?),
+        samples: Some(samples.map_err(|error| internal_error(&error))?),
     };
     catalog
-        .note_copies(context.cluster.node(), vec![copy])
+        .commit_replicas(context.cluster.node(), vec![copy])
         .await;
     Ok(())
 }

@@ -9,15 +9,15 @@ use strowger_core::call::CallRow;
 use strowger_core::crm::{Case, Customer, Profile};
 use strowger_core::ids::{CallId, CustomerId, TenantId};
 use strowger_core::state::command::{Command, CrmChange, Reply};
-use strowger_service::commit::unexpected;
-use strowger_service::crm::customers::filled;
-use strowger_service::error::{Body, Refused};
-use strowger_service::reader::{Bypass, Reader, Talk, Unscoped};
+use strowger_service::commit::unexpected_reply;
+use strowger_service::crm::customers::non_blank;
+use strowger_service::error::{ApiError, Body};
+use strowger_service::reader::{Bypass, Reader, Unscoped, WritableCall};
 use strowger_service::security::access_scope::AccessScope;
-use strowger_service::security::principal::about;
+use strowger_service::security::principal::set_audit_target;
 use strowger_service::view::desktop::unknown_caller;
 
-use crate::api::commands::call_named;
+use crate::api::commands::parse_call_id;
 use crate::api::crm::{customers, leads};
 use crate::limits;
 
@@ -25,7 +25,7 @@ use crate::limits;
 const NAME: &str = "name";
 
 /// True for commands that are carried out here.
-pub(crate) fn serves(action: &api::Action) -> bool {
+pub(crate) fn handles(action: &api::Action) -> bool {
     matches!(
         action,
         api::Action::KeyField { .. }
@@ -38,28 +38,28 @@ pub(crate) fn serves(action: &api::Action) -> bool {
 }
 
 /// Carries out such a command. Returns the call that it has begun.
-pub(crate) async fn serve(
+pub(crate) async fn execute(
     reader: &Reader,
     given: (String, TenantId),
     action: api::Action,
-) -> Result<Option<CallId>, Refused> {
+) -> Result<Option<CallId>, ApiError> {
     match action {
         api::Action::KeyField { call, field, value } => {
-            fill_in(reader, given.0, call_named(call)?, (field, value)).await?;
+            fill_in(reader, given.0, parse_call_id(call)?, (field, value)).await?;
             Ok(None)
         }
         api::Action::Confirm { call, field } => {
             confirm(
                 reader,
                 Some(given.0),
-                reader.talk(call_named(call)?)?,
+                reader.writable_call(parse_call_id(call)?)?,
                 field,
             )
             .await?;
             Ok(None)
         }
         api::Action::CaseCall { case } => call_back(reader, given, &case).await.map(Some),
-        api::Action::LeadCall { lead } => leads::call(reader, given, lead).await,
+        api::Action::LeadCall { lead } => leads::call_lead(reader, given, lead).await,
         api::Action::Lead {
             call,
             interest,
@@ -69,7 +69,7 @@ pub(crate) async fn serve(
             owner,
         } => {
             let texts = [interest, product, note, next, owner];
-            leads::write(reader, given.0, call_named(call)?, texts).await?;
+            leads::save_lead(reader, given.0, parse_call_id(call)?, texts).await?;
             Ok(None)
         }
         api::Action::FaqOpened { question } => {
@@ -87,8 +87,8 @@ async fn fill_in(
     id: String,
     call: CallId,
     (field, value): (String, String),
-) -> Result<(), Refused> {
-    let talk = reader.talk(call)?;
+) -> Result<(), ApiError> {
+    let talk = reader.writable_call(call)?;
     let Some(customer) = &talk.customer else {
         return meet(reader, id, call, (field.as_str(), value)).await;
     };
@@ -100,19 +100,19 @@ async fn fill_in(
     if !may_write {
         let field: String = field.chars().take(40).collect();
         let what = format!("{field} is not a customer key field");
-        return Err(Refused::bad_request(what, "see `missing` in /v1/desk"));
+        return Err(ApiError::bad_request(what, "see `missing` in /v1/desk"));
     }
     let mut change = api::CustomerPatch {
         command: Some(id),
         ..api::CustomerPatch::default()
     };
     change.set(&field, value.trim());
-    let all = Unscoped(Bypass::of(reader));
+    let all = Unscoped(Bypass::from_reader(reader));
     let _ = customers::patch(all, Path(customer.to_string()), Body(change)).await?;
     // The answer may be what was known already: nothing was written then, and the customer has confirmed it.
     let open = reader
         .customer_of(&talk)
-        .map(|row| row.unconfirmed(&site.records.customer_fields, reader.now()));
+        .map(|row| row.unconfirmed_fields(&site.records.customer_fields, reader.now()));
     match open.is_some_and(|open| open.iter().any(|one| one.name == field)) {
         true => confirm(reader, None, talk, field).await,
         false => Ok(()),
@@ -123,12 +123,12 @@ async fn fill_in(
 async fn confirm(
     reader: &Reader,
     id: Option<String>,
-    talk: Talk,
+    talk: WritableCall,
     field: String,
-) -> Result<(), Refused> {
+) -> Result<(), ApiError> {
     let customer = talk.customer.clone().ok_or_else(|| {
         let what = "no customer is linked to this call";
-        Refused::bad_request(what, "select a customer or enter a name")
+        ApiError::bad_request(what, "select a customer or enter a name")
     })?;
     let (name, now) = (field.clone(), reader.now());
     let change = CrmChange::Confirm(customer, field);
@@ -139,7 +139,7 @@ async fn confirm(
         let last = known.confirmed.get(&name)?;
         (last.at >= now.before(limits::CONFIRMED_JUST_MS)).then_some(())
     };
-    reader.stored(is_there).await.map(drop)
+    reader.wait_stored(is_there).await.map(drop)
 }
 
 /// Makes a customer of the unknown party of a talk, whose name an agent writes down.
@@ -148,15 +148,15 @@ async fn meet(
     id: String,
     call: CallId,
     (field, value): (&str, String),
-) -> Result<(), Refused> {
+) -> Result<(), ApiError> {
     let (site, row) = (reader.site()?, reader.get::<CallRow>(&call));
     let number = row.and_then(|row| unknown_caller(&site, &row));
     let number = number.filter(|_| field == NAME).ok_or_else(|| {
         let what = "no customer is linked to this call";
         let next = "enter the name during the call, or select a customer";
-        Refused::bad_request(what, next)
+        ApiError::bad_request(what, next)
     })?;
-    let Some(name) = filled(Some(value)) else {
+    let Some(name) = non_blank(Some(value)) else {
         return Ok(());
     };
     let profile = Profile {
@@ -173,7 +173,9 @@ async fn meet(
     reader.propose(Some(id), change).await?;
     // The letters that follow are for the same customer.
     let is_linked = |row: &CallRow| row.customer.is_some();
-    reader.applied(&call, |row| row.is_none_or(is_linked)).await;
+    reader
+        .wait_applied(&call, |row| row.is_none_or(is_linked))
+        .await;
     Ok(())
 }
 
@@ -182,23 +184,23 @@ async fn call_back(
     reader: &Reader,
     (id, tenant): (String, TenantId),
     case: &str,
-) -> Result<CallId, Refused> {
+) -> Result<CallId, ApiError> {
     let AccessScope::Agent(agent, _) = &reader.scope else {
         let what = "only an agent can place this call";
-        return Err(Refused::bad_request(what, "use the agent's token"));
+        return Err(ApiError::bad_request(what, "use the agent's token"));
     };
-    about(case);
+    set_audit_target(case);
     let case = reader.find::<Case>(case)?;
     let station = reader.own_agent().and_then(|row| row.extension);
     // An agent's token begins no calls at the phone of somebody else.
     let station = station
         .iter()
         .map(|station| ("extension", station.as_str()));
-    reader.permit_things(station)?;
+    reader.permit_resources(station)?;
     let change = CrmChange::CallFor(agent.clone(), case.id);
     let command = Command::Crm { id, tenant, change };
     match reader.commit(&command).await? {
         Reply::Call { call, .. } => Ok(call),
-        other => Err(unexpected(&other)),
+        other => Err(unexpected_reply(&other)),
     }
 }

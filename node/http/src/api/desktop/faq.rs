@@ -4,8 +4,8 @@ use axum::extract::Query;
 use axum::{Extension, Json};
 use strowger_api as api;
 use strowger_api::ops::FaqQuery;
-use strowger_platform::masking::Impersonal;
-use strowger_service::error::Refused;
+use strowger_platform::masking::MaskExempt;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 
 use crate::limits;
@@ -18,9 +18,9 @@ const ANSWERS: usize = 10;
 pub async fn faq(
     reader: Reader,
     Query(search): Query<FaqQuery>,
-) -> Result<(Extension<Impersonal>, Json<Vec<api::Faq>>), Refused> {
+) -> Result<(Extension<MaskExempt>, Json<Vec<api::Faq>>), ApiError> {
     let Ok(site) = reader.site() else {
-        return Ok((Extension(Impersonal), Json(Vec::new())));
+        return Ok((Extension(MaskExempt), Json(Vec::new())));
     };
     let question = search.q.unwrap_or_default();
     let question: String = question.chars().take(QUESTION_MAX).collect();
@@ -31,5 +31,5 @@ pub async fn faq(
     };
     let only = reader.requested_client(&site, search.client.as_deref())?;
     let found = reader.faq(question, only, skip, limit);
-    Ok((Extension(Impersonal), Json(found.await?)))
+    Ok((Extension(MaskExempt), Json(found.await?)))
 }

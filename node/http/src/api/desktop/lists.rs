@@ -6,17 +6,17 @@ use strowger_api as api;
 use strowger_api::ops::{HistoryQuery, SearchQuery};
 use strowger_core::crm::Customer;
 use strowger_core::limits::AUDIT_TEXT_BYTES;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
-use strowger_service::security::principal::about;
+use strowger_service::security::principal::set_audit_target;
 
 use crate::limits;
 
-fn search_text(query: &SearchQuery) -> Result<&str, Refused> {
+fn search_text(query: &SearchQuery) -> Result<&str, ApiError> {
     let text = query.q.as_deref().unwrap_or_default().trim();
     if text.chars().count() > limits::DESK_QUERY_CHARS {
         let next = format!("use at most {} characters", limits::DESK_QUERY_CHARS);
-        return Err(Refused::bad_request("the search text is too long", &next));
+        return Err(ApiError::bad_request("the search text is too long", &next));
     }
     Ok(text)
 }
@@ -24,14 +24,14 @@ fn search_text(query: &SearchQuery) -> Result<&str, Refused> {
 pub async fn directory(
     reader: Reader,
     Query(query): Query<SearchQuery>,
-) -> Result<Json<api::DeskDirectory>, Refused> {
+) -> Result<Json<api::DeskDirectory>, ApiError> {
     reader.directory(search_text(&query)?).map(Json)
 }
 
 pub async fn call_history(
     reader: Reader,
     Query(query): Query<HistoryQuery>,
-) -> Result<Json<api::DeskHistory>, Refused> {
+) -> Result<Json<api::DeskHistory>, ApiError> {
     reader.count_change()?;
     let before = query.before.unwrap_or(u64::MAX);
     reader
@@ -43,13 +43,13 @@ pub async fn call_history(
 pub async fn customer_search(
     reader: Reader,
     Query(query): Query<SearchQuery>,
-) -> Result<Json<api::DeskMatches>, Refused> {
+) -> Result<Json<api::DeskMatches>, ApiError> {
     reader.require_agent()?;
     let text = search_text(&query)?.to_owned();
     // Bytes, because one Chinese character is a whole surname.
     if text.len() < 2 {
         let next = "enter at least two letters of a name, a phone number or a customer id";
-        return Err(Refused::bad_request("the search text is too short", next));
+        return Err(ApiError::bad_request("the search text is too short", next));
     }
     let (found, is_cut) = reader.search_customers(text).await?;
     let more = is_cut || found.len() > limits::DESK_MATCHES;
@@ -61,17 +61,17 @@ pub async fn customer_search(
 
 /// Audits the ids returned, over several entries if they exceed one. The search text is left out, because erasure
 /// could not recognise a part of a name.
-async fn audit(reader: &Reader, customers: &[api::DeskMatch]) -> Result<(), Refused> {
+async fn audit(reader: &Reader, customers: &[api::DeskMatch]) -> Result<(), ApiError> {
     let mut ids = String::new();
     for customer in customers {
         if !ids.is_empty() && ids.len() + customer.id.len() > AUDIT_TEXT_BYTES {
-            about(std::mem::take(&mut ids).trim_end());
+            set_audit_target(std::mem::take(&mut ids).trim_end());
             reader.audit().await?;
         }
         ids.push_str(&customer.id);
         ids.push(' ');
     }
-    about(ids.trim_end());
+    set_audit_target(ids.trim_end());
     reader.audit().await
 }
 

@@ -12,6 +12,6 @@ routes! {
     agent_history => lists::call_history,
     customer_search => lists::customer_search,
     interaction_screen_pop => screen_pop::show,
-    agent_phone => strowger_service::desktop::softphone::begin,
+    agent_phone => strowger_service::desktop::softphone::issue_credentials,
     faq_list => faq::faq,
 }

@@ -4,13 +4,13 @@ use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
 use strowger_core::conversation::ConversationRow;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 
 pub async fn show(
     reader: Reader,
     Path(id): Path<String>,
-) -> Result<Json<api::DeskInteraction>, Refused> {
+) -> Result<Json<api::DeskInteraction>, ApiError> {
     let row = id
         .parse()
         .ok()
@@ -18,8 +18,8 @@ pub async fn show(
     let row = row.filter(|row| {
         reader
             .agent()
-            .is_none_or(|agent| row.holder() == Some(&agent))
+            .is_none_or(|agent| row.assignee() == Some(&agent))
     });
-    let row = row.ok_or_else(|| Refused::not_found(format!("open conversation {id}")))?;
+    let row = row.ok_or_else(|| ApiError::not_found(format!("open conversation {id}")))?;
     reader.screen_pop(row).await.map(Json)
 }

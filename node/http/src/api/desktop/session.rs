@@ -8,66 +8,66 @@ use axum::extract::Query;
 use strowger_api as api;
 use strowger_api::ops::DeskQuery;
 use strowger_core::crm::OfferResult;
-use strowger_core::desktop::session::TalkDraft;
+use strowger_core::desktop::session::WrapUpDraft;
 use strowger_core::ids::{AgentId, CallId, CustomerId, TenantId};
-use strowger_core::state::command::{Action, Command, CrmChange, LegAction, TalkEnd};
+use strowger_core::state::command::{Action, Command, CrmChange, LegAction, WrapUpSubmission};
 use strowger_platform::masking::HIDDEN;
-use strowger_service::desktop::notes::{self, Typed};
-use strowger_service::error::Refused;
+use strowger_service::desktop::notes::{self, DraftKind};
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
-use strowger_service::security::principal::Bearer;
+use strowger_service::security::principal::Principal;
 use strowger_service::view;
 
-use crate::api::commands::call_named;
+use crate::api::commands::parse_call_id;
 use crate::api::crm::cases;
 use crate::api::outbound::tasks;
 
 pub async fn desk(
     reader: Reader,
     Query(wanted): Query<DeskQuery>,
-) -> Result<Json<api::Desk>, Refused> {
+) -> Result<Json<api::Desk>, ApiError> {
     reader.desk(wanted.agent).await.map(Json)
 }
 
 /// The agent whose token the present request carries.
 pub(crate) fn own_agent() -> Option<AgentId> {
-    Bearer::present().ok()?.agent()
+    Principal::current().ok()?.agent()
 }
 
 /// The change that a command of an agent's screen asks for.
-pub(crate) fn wanted(action: api::Action) -> Result<Action, Refused> {
+pub(crate) fn to_core_action(action: api::Action) -> Result<Action, ApiError> {
     let text = |text: String| text.replace('\r', "");
     Ok(match action {
         api::Action::CallHangup { call } => {
-            let call = call_named(call)?;
+            let call = parse_call_id(call)?;
             match own_agent() {
                 Some(agent) => Action::Leave { call, agent },
                 None => Action::Hangup { call },
             }
         }
         api::Action::Answer { call } => Action::Answer {
-            call: call_named(call)?,
+            call: parse_call_id(call)?,
             agent: own_agent(),
         },
         api::Action::Decline { call } => Action::Decline {
-            call: call_named(call)?,
+            call: parse_call_id(call)?,
             agent: own_agent(),
         },
         api::Action::Hold { call } => Action::Hold {
-            call: call_named(call)?,
+            call: parse_call_id(call)?,
             on: true,
             agent: own_agent(),
         },
         api::Action::Resume { call } => Action::Hold {
-            call: call_named(call)?,
+            call: parse_call_id(call)?,
             on: false,
             agent: own_agent(),
         },
         api::Action::CallLeg { call, leg, action } => Action::Leg {
-            call: call_named(call)?,
+            call: parse_call_id(call)?,
             leg: leg
                 .parse()
-                .map_err(|_| Refused::not_found(format!("leg {leg}")))?,
+                .map_err(|_| ApiError::not_found(format!("leg {leg}")))?,
             action: match action {
                 api::LegAction::Answer => LegAction::Answer,
                 api::LegAction::Hold => LegAction::Hold,
@@ -77,7 +77,7 @@ pub(crate) fn wanted(action: api::Action) -> Result<Action, Refused> {
             agent: own_agent(),
         },
         api::Action::CallSecret { call, secret } => Action::AskForSecret {
-            call: call_named(call)?,
+            call: parse_call_id(call)?,
             secret,
             agent: own_agent(),
         },
@@ -101,13 +101,13 @@ pub(crate) fn wanted(action: api::Action) -> Result<Action, Refused> {
         },
         _ => {
             let next = "see /v1/openapi.json";
-            return Err(Refused::bad_request("not an agent desktop command", next));
+            return Err(ApiError::bad_request("not an agent desktop command", next));
         }
     })
 }
 
 /// True for commands that write about a talk, which may be over.
-pub(crate) fn writes(action: &api::Action) -> bool {
+pub(crate) fn is_call_annotation(action: &api::Action) -> bool {
     matches!(
         action,
         api::Action::Note { .. }
@@ -119,11 +119,11 @@ pub(crate) fn writes(action: &api::Action) -> bool {
 }
 
 /// Carries out a command that writes about a talk.
-pub(crate) async fn write(
+pub(crate) async fn annotate_call(
     reader: &Reader,
     (id, tenant): (String, TenantId),
     action: api::Action,
-) -> Result<(), Refused> {
+) -> Result<(), ApiError> {
     let (call, outcome, note) = match action {
         api::Action::EndTalk { .. } => return end_talk(reader, (id, tenant), action).await,
         api::Action::Offer { call, result } => {
@@ -142,8 +142,8 @@ pub(crate) async fn write(
         } => (call, Some(outcome), note),
         _ => return Ok(()),
     };
-    let call = call_named(call)?;
-    reader.permit_talk(call)?;
+    let call = parse_call_id(call)?;
+    reader.permit_call_write(call)?;
     let agent = own_agent();
     let note = note_on(reader, call, note)?;
     let has_note = note.is_some();
@@ -163,15 +163,19 @@ pub(crate) async fn write(
     };
     let command = Command::Act { id, tenant, action };
     match (is_outcome, has_note) {
-        (false, _) => notes::typed(reader, (call, Typed::Note), command).await,
-        (true, true) => notes::whole(reader, (call, &[Typed::Note]), &command).await,
+        (false, _) => notes::commit_debounced(reader, (call, DraftKind::Note), command).await,
+        (true, true) => notes::commit_final(reader, (call, &[DraftKind::Note]), &command).await,
         (true, false) => reader.commit(&command).await.map(drop),
     }
 }
 
 /// The note on a call as it is to be kept.
-fn note_on(reader: &Reader, call: CallId, note: Option<String>) -> Result<Option<String>, Refused> {
-    let note = note.map(|text| notes::cleaned(&text)).transpose()?;
+fn note_on(
+    reader: &Reader,
+    call: CallId,
+    note: Option<String>,
+) -> Result<Option<String>, ApiError> {
+    let note = note.map(|text| notes::sanitise(&text)).transpose()?;
     match note {
         Some(text) if text.contains(HIDDEN) => whole_note(reader, call, text).map(Some),
         note => Ok(note),
@@ -183,7 +187,7 @@ async fn end_talk(
     reader: &Reader,
     (id, tenant): (String, TenantId),
     action: api::Action,
-) -> Result<(), Refused> {
+) -> Result<(), ApiError> {
     let api::Action::EndTalk {
         call,
         outcome,
@@ -197,38 +201,41 @@ async fn end_talk(
     else {
         return Ok(());
     };
-    let call = call_named(call)?;
+    let call = parse_call_id(call)?;
     let offer = offer.map(|result| answer_named(&result)).transpose()?;
-    reader.permit_talk(call)?;
+    reader.permit_call_write(call)?;
     let agent = own_agent();
     let case = match case {
         Some(wish) => {
             let wish = whole_wish(reader, call, *wish)?;
-            Some(cases::of_talk(reader, wish).await?)
+            Some(cases::wrap_up_change(reader, wish).await?)
         }
         None => None,
     };
     let next = match next {
-        Some(wish) => Some(tasks::next_call(reader, call, *wish)?),
+        Some(wish) => Some(tasks::follow_up_task(reader, call, *wish)?),
         None => None,
     };
     if draft == Some(true) {
         if outcome.is_some() || note.is_some() || offer.is_some() || done.is_some() {
             let what = "a draft can only contain a case and a follow-up call";
-            return Err(Refused::bad_request(
+            return Err(ApiError::bad_request(
                 what,
                 "omit the other fields, or omit `draft`",
             ));
         }
-        let draft = TalkDraft { call, case, next };
+        let draft = WrapUpDraft { call, case, next };
         return keep(reader, (id, tenant), draft).await;
     }
     let note = note_on(reader, call, note)?;
     let has_draft = case.is_some() || next.is_some();
-    let texts = [(Typed::Note, note.is_some()), (Typed::Draft, has_draft)];
+    let texts = [
+        (DraftKind::Note, note.is_some()),
+        (DraftKind::Draft, has_draft),
+    ];
     let replaced = texts.into_iter().filter(|(_, is_there)| *is_there);
-    let replaced: Vec<Typed> = replaced.map(|(typed, _)| typed).collect();
-    let change = CrmChange::EndTalk(Box::new(TalkEnd {
+    let replaced: Vec<DraftKind> = replaced.map(|(typed, _)| typed).collect();
+    let change = CrmChange::EndTalk(Box::new(WrapUpSubmission {
         call,
         outcome: outcome.filter(|outcome| !outcome.is_empty()),
         note,
@@ -239,32 +246,32 @@ async fn end_talk(
         agent,
     }));
     let command = Command::Crm { id, tenant, change };
-    notes::whole(reader, (call, &replaced), &command).await
+    notes::commit_final(reader, (call, &replaced), &command).await
 }
 
 /// Keeps what an agent has begun to write about a talk.
 async fn keep(
     reader: &Reader,
     (id, tenant): (String, TenantId),
-    draft: TalkDraft,
-) -> Result<(), Refused> {
+    draft: WrapUpDraft,
+) -> Result<(), ApiError> {
     let agent = own_agent().ok_or_else(|| {
         let what = "only agents can save drafts";
-        Refused::bad_request(what, "omit `draft`")
+        ApiError::bad_request(what, "omit `draft`")
     })?;
-    let about = (draft.call, Typed::Draft);
+    let about = (draft.call, DraftKind::Draft);
     let change = CrmChange::Draft(agent, Box::new(draft));
-    notes::typed(reader, about, Command::Crm { id, tenant, change }).await
+    notes::commit_debounced(reader, about, Command::Crm { id, tenant, change }).await
 }
 
 /// The wish for a case as its writer means it, who may have been shown only the ends of the numbers in it.
 fn whole_wish(
     reader: &Reader,
     call: CallId,
-    mut wish: api::CaseWish,
-) -> Result<api::CaseWish, Refused> {
+    mut wish: api::CaseRequest,
+) -> Result<api::CaseRequest, ApiError> {
     let mask = &reader.mask;
-    let agent = reader.own_agent().filter(|_| !mask.is_open());
+    let agent = reader.own_agent().filter(|_| !mask.shows_numbers());
     let draft = agent.and_then(|row| view::desktop::draft_of(&row));
     let before = draft.filter(|draft| draft.call == call.to_string());
     let before = before.and_then(|draft| draft.case);
@@ -275,7 +282,7 @@ fn whole_wish(
     // A text that the draft lacks was shown as the case has it, and is put back from there.
     let restore = |text: &mut Option<String>, before: Option<&String>| {
         if let (Some(text), Some(before)) = (text, before) {
-            *text = mask.restored(text, before);
+            *text = mask.restore_masked(text, before);
         }
     };
     restore(&mut wish.subject, before.subject.as_ref());
@@ -288,10 +295,10 @@ fn whole_wish(
 }
 
 /// The answer to an offer that a word means.
-fn answer_named(result: &str) -> Result<OfferResult, Refused> {
-    OfferResult::named(result).ok_or_else(|| {
+fn answer_named(result: &str) -> Result<OfferResult, ApiError> {
+    OfferResult::from_name(result).ok_or_else(|| {
         let what = "invalid offer response";
-        Refused::bad_request(what, "use taken or declined")
+        ApiError::bad_request(what, "use taken or declined")
     })
 }
 
@@ -301,10 +308,10 @@ async fn answer(
     (id, tenant): (String, TenantId),
     call: String,
     result: &str,
-) -> Result<(), Refused> {
-    let call = call_named(call)?;
+) -> Result<(), ApiError> {
+    let call = parse_call_id(call)?;
     let result = answer_named(result)?;
-    reader.permit_talk(call)?;
+    reader.permit_call_write(call)?;
     let agent = own_agent();
     let action = Action::Offer {
         call,
@@ -321,18 +328,18 @@ async fn follow(
     (id, tenant): (String, TenantId),
     call: String,
     (guide, answers): (String, Vec<String>),
-) -> Result<(), Refused> {
-    let call = call_named(call)?;
-    reader.permit_talk(call)?;
+) -> Result<(), ApiError> {
+    let call = parse_call_id(call)?;
+    reader.permit_call_write(call)?;
     let mask = &reader.mask;
     let site = reader.site().ok();
-    let spec = site.as_ref().filter(|_| !mask.is_open());
+    let spec = site.as_ref().filter(|_| !mask.shows_numbers());
     let spec = spec.and_then(|site| site.workplace.guides.get(&guide));
     // Somebody may have been shown only the ends of the numbers in an answer.
     let whole = |answer: String| {
         let steps = spec.into_iter().flat_map(|spec| &spec.steps);
         let mut labels = steps.flat_map(|step| &step.choices).map(|one| &one.label);
-        let meant = labels.find(|label| mask.text(label) == answer);
+        let meant = labels.find(|label| mask.redact_text(label) == answer);
         meant.cloned().unwrap_or(answer)
     };
     let action = Action::Guide {
@@ -346,21 +353,23 @@ async fn follow(
 }
 
 /// A note as its writer means it, who may have been shown only the ends of the numbers in it.
-fn whole_note(reader: &Reader, call: CallId, text: String) -> Result<String, Refused> {
-    if reader.mask.is_open() {
+fn whole_note(reader: &Reader, call: CallId, text: String) -> Result<String, ApiError> {
+    if reader.mask.shows_numbers() {
         return Ok(text);
     }
-    let (summary, agent) = (reader.talk(call)?.summary, reader.agent());
+    let (summary, agent) = (reader.writable_call(call)?.summary, reader.agent());
     let before = summary.note_by(agent.as_ref(), &reader.name);
-    Ok(reader.mask.restored(&text, before.unwrap_or_default()))
+    Ok(reader
+        .mask
+        .restore_masked(&text, before.unwrap_or_default()))
 }
 
 /// Says which customer a call is with.
-pub(crate) async fn attach(
+pub(crate) async fn attach_customer(
     reader: &Reader,
     (id, tenant): (String, TenantId),
     (call, customer): (CallId, Option<CustomerId>),
-) -> Result<(), Refused> {
+) -> Result<(), ApiError> {
     reader.permit_customer(call, customer.as_ref()).await?;
     let change = CrmChange::Attach { call, customer };
     let command = Command::Crm { id, tenant, change };

@@ -7,22 +7,24 @@ use serde_json::json;
 use strowger_api as api;
 use strowger_api::ops::{FaxEnvelope, FaxQuery};
 use strowger_core::call::Caller;
-use strowger_core::conversation::{Content, Medium, Message, MessageId, Outbound, Party, Sender};
+use strowger_core::conversation::{
+    ConversationParty, Medium, Message, MessageContent, MessageId, MessageSender, OutboundMessage,
+};
 use strowger_core::fax::{header, subject};
 use strowger_core::ids::{AccountId, QueueName};
 use strowger_core::pbx::dial_plan::{Destination, route};
 use strowger_core::site::Site;
 use strowger_dialplan::numbering;
 use strowger_fax::{Document, FaxError, Program};
-use strowger_platform::fault::{Fault, code};
-use strowger_service::commit::defect;
-use strowger_service::crm::customers::filled;
-use strowger_service::error::Refused;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_service::commit::internal_error;
+use strowger_service::crm::customers::non_blank;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use tokio::sync::Semaphore;
 
 use super::conversation::lists;
-use super::pbx::forwarding::as_written;
+use super::pbx::forwarding::normalise_numbers;
 use crate::limits;
 
 routes! {
@@ -35,7 +37,7 @@ routes! {
 /// Each conversion takes a core, and holds its document in memory.
 static CONVERSIONS: Semaphore = Semaphore::const_new(2);
 
-pub async fn lines(reader: Reader) -> Result<Json<Vec<api::FaxLine>>, Refused> {
+pub async fn lines(reader: Reader) -> Result<Json<Vec<api::FaxLine>>, ApiError> {
     let site = reader.site().unwrap_or_default();
     let line = |name: &str| api::FaxLine {
         name: name.to_owned(),
@@ -49,10 +51,11 @@ pub async fn lines(reader: Reader) -> Result<Json<Vec<api::FaxLine>>, Refused> {
 pub async fn list(
     reader: Reader,
     Query(page): Query<FaxQuery>,
-) -> Result<Json<Vec<api::Fax>>, Refused> {
+) -> Result<Json<Vec<api::Fax>>, ApiError> {
     let filter =
         json!({ "state": "all", "channel": "fax", "before": page.after, "limit": page.limit });
-    let filter = serde_json::from_value(filter).map_err(|error| Refused(defect(&error)))?;
+    let filter =
+        serde_json::from_value(filter).map_err(|error| ApiError(internal_error(&error)))?;
     let Json(found) = lists::list(reader.clone(), Query(filter)).await?;
     reader
         .blocking(move |reader| {
@@ -66,23 +69,23 @@ pub async fn list(
         .await
 }
 
-pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Fax>, Refused> {
+pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Fax>, ApiError> {
     let fax = view(&reader, reader.conversation(&reader.find(&id)?));
     fax.map(Json)
-        .ok_or_else(|| Refused::not_found(format!("fax {id}")))
+        .ok_or_else(|| ApiError::not_found(format!("fax {id}")))
 }
 
 pub async fn send(
     reader: Reader,
     Query(envelope): Query<FaxEnvelope>,
     body: Body,
-) -> Result<Json<api::Fax>, Refused> {
+) -> Result<Json<api::Fax>, ApiError> {
     let site = reader.site()?;
     reader.count_change()?;
-    let line = choose_line(&usable_lines(&reader, &site), filled(envelope.line))?;
+    let line = choose_line(&usable_lines(&reader, &site), non_blank(envelope.line))?;
     let (dial, address) = recipient(&reader, &site, envelope.to).await?;
     let document = convert(body).await?;
-    let mut content = Content::default();
+    let mut content = MessageContent::default();
     content.headers.extend([
         (header::DIAL.to_owned(), dial),
         (header::PAGES.to_owned(), document.pages.to_string()),
@@ -97,16 +100,16 @@ pub async fn send(
             .upload(None, "fax.tiff", "image/tiff", &document.tiff)
             .await?,
     );
-    let fax = Outbound {
+    let fax = OutboundMessage {
         account: AccountId::new(Medium::Fax, &line),
-        to: Party {
+        to: ConversationParty {
             address,
-            ..Party::default()
+            ..ConversationParty::default()
         },
         subject: subject(document.pages),
         content,
-        sender: Sender::Agent(super::conversation::messages::author(&reader)),
-        ..Outbound::default()
+        sender: MessageSender::Agent(super::conversation::messages::author(&reader)),
+        ..OutboundMessage::default()
     };
     let id = reader.send(fax).await?.id.conversation;
     show(reader, Path(id.to_string())).await
@@ -116,21 +119,25 @@ pub async fn send(
 fn usable_lines<'s>(reader: &Reader, site: &'s Site) -> Vec<&'s str> {
     let is_own = |queue: &QueueName| reader.works_for(site, queue);
     let usable = site.faxes.iter().filter(|(_, spec)| {
-        reader.scope.is_everything() || spec.queue.as_ref().is_some_and(is_own)
+        reader.scope.is_unrestricted() || spec.queue.as_ref().is_some_and(is_own)
     });
     usable.map(|(name, _)| name.as_str()).collect()
 }
 
-fn choose_line(usable: &[&str], name: Option<String>) -> Result<String, Refused> {
+fn choose_line(usable: &[&str], name: Option<String>) -> Result<String, ApiError> {
     match (name, usable) {
-        (_, []) => Err(Refused::bad_request(
+        (_, []) => Err(ApiError::bad_request(
             "no fax line is available",
             "add a [[fax]] section with one of your queues to the site file",
         )),
         (Some(name), _) if usable.contains(&name.as_str()) => Ok(name),
-        (Some(name), _) => Err(Refused::unknown("fax line", &name, usable.iter().copied())),
+        (Some(name), _) => Err(ApiError::unknown_name(
+            "fax line",
+            &name,
+            usable.iter().copied(),
+        )),
         (None, [only]) => Ok((*only).to_owned()),
-        (None, _) => Err(Refused::bad_request(
+        (None, _) => Err(ApiError::bad_request(
             "there are several fax lines",
             &format!("set `line` (--line) to one of {}", usable.join(", ")),
         )),
@@ -138,18 +145,18 @@ fn choose_line(usable: &[&str], name: Option<String>) -> Result<String, Refused>
 }
 
 /// The number to dial, and the recipient's address.
-async fn recipient(reader: &Reader, site: &Site, to: String) -> Result<(String, String), Refused> {
+async fn recipient(reader: &Reader, site: &Site, to: String) -> Result<(String, String), ApiError> {
     // An unescaped plus sign in a query arrives as a space, and the rest would be another number.
-    let Some(digits) = numbering::plain(&to)
+    let Some(digits) = numbering::strip_separators(&to)
         .filter(|_| to.len() <= limits::USER_BYTES_MAX && !to.starts_with(' '))
     else {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             format!("invalid fax number \"{to:.40}\""),
             "use a number such as +4930555010; in a URL, write + as %2B",
         ));
     };
-    let dialled = as_written(reader, vec![digits]).await.concat();
-    let why = match route(site, |_| true, &Caller::at_extension("".into()), &dialled) {
+    let dialled = normalise_numbers(reader, vec![digits]).await.concat();
+    let why = match route(site, |_| true, &Caller::from_extension("".into()), &dialled) {
         Destination::Trunk { to, number } => {
             return Ok((
                 to,
@@ -157,26 +164,29 @@ async fn recipient(reader: &Reader, site: &Site, to: String) -> Result<(String, 
                     .map_or(number, |number| number.to_string()),
             ));
         }
-        Destination::Extension(extension) if !reader.scope.is_clients() => {
+        Destination::Extension(extension) if !reader.scope.is_client_scope() => {
             return Ok((extension.to_string(), extension.to_string()));
         }
         Destination::Refused(_) | Destination::Extension(_) => "no outbound route matches it",
         Destination::Emergency { .. } => "it is an emergency number",
         _ => "it is one of the PBX's own numbers",
     };
-    Err(Refused::bad_request(
+    Err(ApiError::bad_request(
         format!("cannot fax to {to}: {why}"),
         "use an external number, or the extension of a fax machine",
     ))
 }
 
-async fn convert(body: Body) -> Result<Document, Refused> {
+async fn convert(body: Body) -> Result<Document, ApiError> {
     let permit = CONVERSIONS.acquire().await;
     let converted = match to_bytes(body, api::FAX_FILE_BYTES_MAX).await {
         Ok(file) => {
             let conversion =
                 tokio::task::spawn_blocking(move || (Program::current().convert(&file), permit));
-            conversion.await.map_err(|error| Refused(defect(&error)))?.0
+            conversion
+                .await
+                .map_err(|error| ApiError(internal_error(&error)))?
+                .0
         }
         Err(_) => Err(FaxError::Document(format!(
             "the upload is incomplete or larger than {} MB",
@@ -189,7 +199,7 @@ async fn convert(body: Body) -> Result<Document, Refused> {
         } else {
             code::FAX_UNAVAILABLE
         };
-        Refused(Fault::new(code, error.to_string(), error.remedy()))
+        ApiError(OperatorError::new(code, error.to_string(), error.remedy()))
     })
 }
 

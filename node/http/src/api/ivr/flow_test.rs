@@ -9,19 +9,19 @@ use strowger_api as api;
 use strowger_api::ops::FlowTestQuery;
 use strowger_core::ids::{FlowName, HoursName, MenuName};
 use strowger_core::ivr::flow::bot::BotReport;
-use strowger_service::error::Refused;
-use strowger_service::named::One;
+use strowger_service::error::ApiError;
+use strowger_service::named::JsonResult;
 use strowger_service::reader::Unscoped;
 use strowger_service::view::pbx::route::HoursAt;
-use strowger_site::walk::Walker;
+use strowger_site::walk::SimulatedCaller;
 
 use super::lookups;
 use crate::api::pbx::route_test::time_asked;
 
-fn bot_report(query: &FlowTestQuery) -> Result<BotReport, Refused> {
+fn bot_report(query: &FlowTestQuery) -> Result<BotReport, ApiError> {
     let result = query.bot.as_deref().unwrap_or("completed");
     let status = strowger_site::walk::bot_result(result).ok_or_else(|| {
-        Refused::bad_request(
+        ApiError::bad_request(
             format!("invalid bot result \"{result}\""),
             strowger_site::walk::BOT_RESULTS,
         )
@@ -36,7 +36,7 @@ fn bot_report(query: &FlowTestQuery) -> Result<BotReport, Refused> {
         .flat_map(|text| text.split_terminator(','))
     {
         let (name, value) = pair.split_once('=').ok_or_else(|| {
-            Refused::bad_request(format!("invalid bot variable \"{pair}\""), "use NAME=VALUE")
+            ApiError::bad_request(format!("invalid bot variable \"{pair}\""), "use NAME=VALUE")
         })?;
         report.data.insert(name.to_owned(), value.to_owned());
     }
@@ -46,45 +46,45 @@ fn bot_report(query: &FlowTestQuery) -> Result<BotReport, Refused> {
 pub async fn flow(
     Unscoped(context): Unscoped,
     Query(walk): Query<FlowTestQuery>,
-) -> One<api::FlowTest> {
+) -> JsonResult<api::FlowTest> {
     let (site, zone) = (context.site()?, context.zone());
     let at = time_asked(&context, walk.at.as_ref(), &zone)?;
-    let script = strowger_site::walk::named(&site, &walk.name).ok_or_else(|| {
+    let script = strowger_site::walk::find_script(&site, &walk.name).ok_or_else(|| {
         let menus = site.menus.keys().map(MenuName::as_str);
         let known = menus.chain(site.flows.keys().map(FlowName::as_str));
-        Refused::unknown("IVR menu or flow", &walk.name, known)
+        ApiError::unknown_name("IVR menu or flow", &walk.name, known)
     })?;
     let bot = bot_report(&walk)?;
     let keys = walk.keys.unwrap_or_default();
-    if !strowger_site::walk::are_keys(&keys) {
+    if !strowger_site::walk::is_dtmf_sequence(&keys) {
         let what = format!("invalid DTMF digits \"{keys}\"");
-        return Err(Refused::bad_request(what, "for example, keys=1,2"));
+        return Err(ApiError::bad_request(what, "for example, keys=1,2"));
     }
     let own = Arc::clone(&site);
     let hours = tokio::task::spawn_blocking(move || HoursAt::new(&own, at));
     let hours = hours
         .await
-        .map_err(|error| strowger_service::commit::defect(&error))?;
+        .map_err(|error| strowger_service::commit::internal_error(&error))?;
     let open: BTreeSet<HoursName> = {
         let state = context.state.read();
         let names = site.hours.keys();
         let open = names.filter(|name| hours.is_open(&state, &site, name));
         open.cloned().collect()
     };
-    let walker = Walker {
+    let walker = SimulatedCaller {
         data: Default::default(),
         number: walk.from,
         keys,
         is_silent: walk.silent,
         bot,
     };
-    let look_up = lookups::for_walker(&context, &site.tenant);
+    let look_up = lookups::dry_run_resolver(&context, &site.tenant);
     let walking = tokio::task::spawn_blocking(move || {
         let is_open = |name: &HoursName| open.contains(name);
-        strowger_site::walk::walk(&site, script, walker, (&is_open, &look_up))
+        strowger_site::walk::simulate(&site, script, walker, (&is_open, &look_up))
     });
     let walked = walking.await;
     Ok(Json(walked.map_err(|error| {
-        strowger_service::commit::defect(&error)
+        strowger_service::commit::internal_error(&error)
     })?))
 }

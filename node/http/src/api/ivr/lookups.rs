@@ -9,56 +9,60 @@ use strowger_api::ops::LookupQuery;
 use strowger_core::ids::{LookUpName, TenantId};
 use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::limits::LOOK_UP_KEY_BYTES;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, tenant};
-use strowger_site::walk::Asked;
+use strowger_site::walk::SimulatedLookup;
 
 use crate::limits;
 
 pub async fn test(
     Unscoped(context): Unscoped,
     Query(wanted): Query<LookupQuery>,
-) -> Result<Json<api::LookUpTest>, Refused> {
+) -> Result<Json<api::LookupTest>, ApiError> {
     if !(1..=LOOK_UP_KEY_BYTES).contains(&wanted.key.len()) {
         let next = "for example, name=orders&key=471100";
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "the lookup key is missing or too long",
             next,
         ));
     }
     let tenant = tenant(&context.state.read());
-    let tested = match (tenant, context.gauges.look_ups()) {
+    let tested = match (tenant, context.gauges.lookups()) {
         (Some(tenant), Some(look_ups)) => look_ups.test(&tenant, &wanted.name, &wanted.key).await,
         _ => None,
     };
     let tested = tested.ok_or_else(|| {
         let site = context.site().unwrap_or_default();
         let known = site.look_ups.keys().map(LookUpName::as_str);
-        Refused::unknown("lookup", &wanted.name, known)
+        ApiError::unknown_name("lookup", &wanted.name, known)
     })?;
     Ok(Json(tested))
 }
 
 /// Answers what an imagined caller looks up, on a thread that may block. After some seconds there are no
 /// answers any more: `strowger` does not wait much longer for the whole way.
-pub(crate) fn for_walker(
+pub(crate) fn dry_run_resolver(
     context: &NodeContext,
     tenant: &TenantId,
-) -> impl Fn(&Asked) -> MenuAnswer + Send + use<> {
-    let (look_ups, tenant) = (context.gauges.look_ups(), tenant.clone());
+) -> impl Fn(&SimulatedLookup) -> MenuAnswer + Send + use<> {
+    let (look_ups, tenant) = (context.gauges.lookups(), tenant.clone());
     let (runtime, until) = (
         tokio::runtime::Handle::current(),
         Instant::now() + limits::LOOK_UP_TEST,
     );
-    move |asked: &Asked| {
+    move |asked: &SimulatedLookup| {
         let in_time = Instant::now() < until;
         let Some(look_ups) = look_ups.clone().filter(|_| in_time) else {
             return MenuAnswer::Silence;
         };
         match asked.clone() {
-            Asked::Value(question) => runtime.block_on(look_ups.answer(tenant.clone(), question)),
-            Asked::Secret(question) => runtime.block_on(look_ups.check(tenant.clone(), question)),
+            SimulatedLookup::Value(question) => {
+                runtime.block_on(look_ups.query(tenant.clone(), question))
+            }
+            SimulatedLookup::Secret(question) => {
+                runtime.block_on(look_ups.query_secret(tenant.clone(), question))
+            }
         }
     }
 }

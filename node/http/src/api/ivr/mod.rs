@@ -7,6 +7,6 @@ pub mod tts;
 routes! {
     flow_test => flow_test::flow,
     lookup_test => lookups::test,
-    tts_export => tts::hear,
+    tts_export => tts::preview_audio,
     tts_play => tts::play,
 }

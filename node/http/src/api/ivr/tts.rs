@@ -11,18 +11,18 @@ use strowger_core::ivr::text::{SpokenPart, SpokenText};
 use strowger_core::ivr::value::ValueKind;
 use strowger_core::state::command::Dial;
 use strowger_service::NodeContext;
-use strowger_service::error::{Body, Refused};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
-use strowger_speech::tts::of_site::SiteVoice;
-use strowger_speech::tts::{Utterance, is_voice};
+use strowger_speech::tts::of_site::SiteSynthesizer;
+use strowger_speech::tts::{Utterance, is_valid_voice_name};
 
-use crate::api::call::dial::ring;
+use crate::api::call::dial::originate_playback;
 use crate::limits;
 
 /// A voice for the texts of a site that is to be applied.
-pub(crate) fn site_voice(context: &NodeContext) -> SiteVoice {
-    let (voices, store) = (context.gauges.voices(), context.blobs.store());
-    SiteVoice::new(voices, &context.state.read(), store)
+pub(crate) fn site_voice(context: &NodeContext) -> SiteSynthesizer {
+    let (voices, store) = (context.gauges.tts(), context.blobs.store());
+    SiteSynthesizer::new(voices, &context.state.read(), store)
 }
 
 /// A text in the voice that was asked for, or in that of the site.
@@ -30,14 +30,17 @@ pub(crate) fn utterance(
     reader: &Reader,
     text: &str,
     voice: Option<String>,
-) -> Result<Utterance, Refused> {
+) -> Result<Utterance, ApiError> {
     let letters = text.chars().count();
     if !text.contains(char::is_alphanumeric) || letters > limits::TEXT_LETTERS_MAX {
         let next = format!(
             "enter a text of at most {} characters",
             limits::TEXT_LETTERS_MAX
         );
-        return Err(Refused::bad_request("the text is empty or too long", &next));
+        return Err(ApiError::bad_request(
+            "the text is empty or too long",
+            &next,
+        ));
     }
     let value = text
         .split_once('{')
@@ -45,34 +48,42 @@ pub(crate) fn utterance(
     if let Some((name, _)) = value {
         let what = format!("variable {{{name}}} only has a value during a call in an IVR flow");
         let next = "replace it with a sample value, such as twelve dollars";
-        return Err(Refused::bad_request(what, next));
+        return Err(ApiError::bad_request(what, next));
     }
-    if voice.as_deref().is_some_and(|voice| !is_voice(voice)) {
+    if voice
+        .as_deref()
+        .is_some_and(|voice| !is_valid_voice_name(voice))
+    {
         let what = "invalid TTS voice name";
-        return Err(Refused::bad_request(what, "use a name such as en-gb"));
+        return Err(ApiError::bad_request(what, "use a name such as en-gb"));
     }
     let voice = voice.or_else(|| reader.site().ok()?.voice.clone());
     Ok(Utterance::new(voice.as_deref(), text))
 }
 
-pub async fn hear(reader: Reader, Query(asked): Query<TtsQuery>) -> Result<Response, Refused> {
+pub async fn preview_audio(
+    reader: Reader,
+    Query(asked): Query<TtsQuery>,
+) -> Result<Response, ApiError> {
     let utterance = utterance(&reader, &asked.text, asked.voice)?;
-    let voices = reader.voices();
-    let spoken = voices.speak(&utterance, limits::TEXT_SPOKEN).await;
-    let clip = spoken.map_err(|why| why.fault(&utterance.text))?;
+    let voices = reader.tts();
+    let spoken = voices.synthesize(&utterance, limits::TEXT_SPOKEN).await;
+    let clip = spoken.map_err(|why| why.to_diagnostic(&utterance.text))?;
     Ok(([(header::CONTENT_TYPE, "audio/wav")], clip.to_wav()).into_response())
 }
 
 pub async fn play(
     reader: Reader,
-    Body(wish): Body<api::SayWish>,
-) -> Result<Json<serde_json::Value>, Refused> {
+    Body(wish): Body<api::TtsPreviewRequest>,
+) -> Result<Json<serde_json::Value>, ApiError> {
     let tenant = reader.site()?.tenant.clone();
     let utterance = utterance(&reader, &wish.text, wish.voice)?;
     // The node that calls the phone may be another one, and gets the sound as well.
-    let voices = reader.voices();
-    let spoken = voices.speak_for_all(&utterance, limits::TEXT_SPOKEN).await;
-    spoken.map_err(|why| why.fault(&utterance.text))?;
+    let voices = reader.tts();
+    let spoken = voices
+        .synthesize_and_share(&utterance, limits::TEXT_SPOKEN)
+        .await;
+    spoken.map_err(|why| why.to_diagnostic(&utterance.text))?;
     let text = SpokenText {
         voice: Some(utterance.voice),
         language: None,
@@ -88,5 +99,5 @@ pub async fn play(
         says: Some(text),
         data: Default::default(),
     };
-    ring(&reader, tenant, wish).await
+    originate_playback(&reader, tenant, wish).await
 }

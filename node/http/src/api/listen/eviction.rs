@@ -33,21 +33,21 @@ struct Shown {
 /// Whether a connection has shown a valid token; then strangers do not get its place. In the extensions of each
 /// request.
 #[derive(Clone, Debug, Default)]
-pub struct Proven(Arc<Mutex<Shown>>);
+pub struct ConnectionAuth(Arc<Mutex<Shown>>);
 
-impl Proven {
+impl ConnectionAuth {
     /// The rank of connections that are not ended for a newcomer, unless their token has too many.
     pub const KEPT: u8 = 2;
 
     /// Notes that the connection has shown a valid token: `rank` 1 for one of the many agents, and
-    /// [`Proven::KEPT`] for somebody who keeps the place.
-    pub fn prove(&self, rank: u8) {
+    /// [`ConnectionAuth::KEPT`] for somebody who keeps the place.
+    pub fn mark_authenticated(&self, rank: u8) {
         let mut shown = self.0.lock();
         shown.rank = shown.rank.max(rank);
     }
 
     /// Notes the token, if it may have only its share of the places.
-    pub fn belongs_to(&self, token: Option<TokenId>) {
+    pub fn set_token(&self, token: Option<TokenId>) {
         self.0.lock().token = token;
     }
 
@@ -56,7 +56,7 @@ impl Proven {
     }
 
     /// Awaits the answer to a request. Meanwhile the connection is not idle.
-    pub(super) async fn during<B, E>(
+    pub(super) async fn track_request<B, E>(
         self,
         answering: impl Future<Output = Result<Response<B>, E>>,
     ) -> Result<Response<B>, E> {
@@ -73,7 +73,7 @@ impl Proven {
 
 /// Ends a connection of the token that has the most, if these are more than `share`: the oldest idle one, or else
 /// the oldest. With `source`, only connections of this address count.
-pub(super) fn end_of_many(
+pub(super) fn evict_over_quota(
     held: &mut HashMap<IpAddr, Connections>,
     source: Option<IpAddr>,
     share: usize,
@@ -98,13 +98,13 @@ pub(super) fn end_of_many(
 
 /// Ends the oldest connection of the lowest rank, of the address that has the most of them, if that
 /// are more than the newcomer's address has.
-pub(super) fn clear_a_place(
+pub(super) fn evict_lowest_rank(
     held: &mut HashMap<IpAddr, Connections>,
     own: usize,
 ) -> Option<OwnedSemaphorePermit> {
     let all = held.values().flat_map(BTreeMap::values);
     let lowest = all.map(|one| one.proven.rank()).min()?;
-    if lowest >= Proven::KEPT {
+    if lowest >= ConnectionAuth::KEPT {
         return None;
     }
     let unproven = |connections: &Connections| {

@@ -5,20 +5,20 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use strowger_api::ops::BackupQuery;
 use strowger_platform::fault::code;
-use strowger_service::commit::note;
-use strowger_service::error::Refused;
+use strowger_service::commit::audit_request;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 
-pub async fn take(
+pub async fn download(
     Unscoped(context): Unscoped,
     Query(contents): Query<BackupQuery>,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     let body = strowger_backup::stream(&context, contents.recordings).await?;
     // Without a majority nothing can be noted, and a backup is needed all the more.
-    match note(&context).await {
+    match audit_request(&context).await {
         // The token was revoked, and this node had not heard of it yet.
-        Err(Refused(why)) if why.code == code::UNAUTHORIZED => return Err(Refused(why)),
-        Err(Refused(why)) => {
+        Err(ApiError(why)) if why.code == code::UNAUTHORIZED => return Err(ApiError(why)),
+        Err(ApiError(why)) => {
             tracing::warn!(%why, "backup could not be recorded in the audit log");
         }
         Ok(()) => {}

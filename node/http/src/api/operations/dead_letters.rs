@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 use strowger_api as api;
 use strowger_core::limits::OWED_WRITTEN;
 use strowger_core::operations::dead_letter::{DeadLetterChange, DeadLetterRow};
-use strowger_core::state::command::{Command, Refusal};
+use strowger_core::state::command::{Command, Rejection};
 use strowger_service::NodeContext;
-use strowger_service::commit::applied;
-use strowger_service::error::Refused;
+use strowger_service::commit::wait_applied;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 use strowger_service::view::operations::dead_letters::{dead_letter, id};
 
@@ -28,7 +28,7 @@ pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::DeadLetter>> {
 pub async fn resend(
     Unscoped(context): Unscoped,
     Path(selector): Path<String>,
-) -> Result<Json<Value>, Refused> {
+) -> Result<Json<Value>, ApiError> {
     let selected = select(&context, &selector)?;
     if let Some(row) = selected
         .iter()
@@ -39,7 +39,7 @@ pub async fn resend(
              file, or discard the message",
             id(row)
         );
-        return Err(Refused::by_state(&Refusal::Conflict(why)));
+        return Err(ApiError::from_rejection(&Rejection::Conflict(why)));
     }
     change(&context, &selected, DeadLetterChange::Resend).await
 }
@@ -47,10 +47,10 @@ pub async fn resend(
 pub async fn discard(
     Unscoped(context): Unscoped,
     Path(selector): Path<String>,
-) -> Result<Json<Value>, Refused> {
+) -> Result<Json<Value>, ApiError> {
     let selected = select(&context, &selector)?;
     let count = change(&context, &selected, DeadLetterChange::Remove).await?;
-    applied(&context, |state| {
+    wait_applied(&context, |state| {
         selected
             .iter()
             .all(|row| !state.dead_letters.contains_key(&row.id))
@@ -59,7 +59,7 @@ pub async fn discard(
     Ok(count)
 }
 
-fn select(context: &NodeContext, selector: &str) -> Result<Vec<DeadLetterRow>, Refused> {
+fn select(context: &NodeContext, selector: &str) -> Result<Vec<DeadLetterRow>, ApiError> {
     let state = context.state.read();
     let matches =
         |row: &&DeadLetterRow| row.delivery.receiver().1 == selector || id(row) == selector;
@@ -70,7 +70,7 @@ fn select(context: &NodeContext, selector: &str) -> Result<Vec<DeadLetterRow>, R
         .cloned()
         .collect();
     if selected.is_empty() {
-        return Err(Refused::not_found(format!(
+        return Err(ApiError::not_found(format!(
             "dead letter with the id or receiver \"{selector}\""
         )));
     }
@@ -82,7 +82,7 @@ async fn change(
     context: &NodeContext,
     rows: &[DeadLetterRow],
     change: fn(Vec<u64>) -> DeadLetterChange,
-) -> Result<Json<Value>, Refused> {
+) -> Result<Json<Value>, ApiError> {
     for batch in rows.chunks(OWED_WRITTEN) {
         let command = Command::DeadLetters(change(batch.iter().map(|row| row.id).collect()));
         context.commit(&command).await?;

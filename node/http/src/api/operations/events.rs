@@ -21,13 +21,13 @@ use strowger_core::security::access::Role;
 use strowger_core::state::command::Command;
 use strowger_core::state::decode_row;
 use strowger_core::state::engine::machine::encode_command;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Bypass;
-use strowger_service::security::access_scope::{AccessScope, Watch, event_id};
-use strowger_service::security::principal::Bearer;
+use strowger_service::security::access_scope::{AccessScope, EventScopeFilter, event_id};
+use strowger_service::security::principal::Principal;
 use strowger_service::{NodeContext, view};
 use tokio::time::{Instant, timeout};
 
@@ -76,16 +76,16 @@ pub async fn connect(
     Bypass(context): Bypass,
     Query(from): Query<EventQuery>,
     upgrade: WebSocketUpgrade,
-) -> Result<Response, Refused> {
-    let bearer = Bearer::present()?;
+) -> Result<Response, ApiError> {
+    let bearer = Principal::current()?;
     let text = from.from.as_deref();
     let start = start(text).ok_or_else(|| {
         let what = format!("invalid cursor \"{}\"", text.unwrap_or(""));
-        Refused::bad_request(what, "use from=now, from=0 or an event's cursor")
+        ApiError::bad_request(what, "use from=now, from=0 or an event's cursor")
     })?;
     let place = Place::take(&context, &bearer).ok_or_else(|| {
         let what = "too many event stream connections";
-        Refused(Fault::new(
+        ApiError(OperatorError::new(
             code::BUSY,
             what,
             "close unused connections, or try another node",
@@ -108,7 +108,7 @@ struct Place {
 }
 
 impl Place {
-    fn take(context: &Arc<NodeContext>, bearer: &Bearer) -> Option<Self> {
+    fn take(context: &Arc<NodeContext>, bearer: &Principal) -> Option<Self> {
         let mut readers = context.readers.0.lock();
         let all: usize = readers.values().sum();
         // A client's tokens share one allowance, because its administrator can create more.
@@ -155,17 +155,17 @@ enum End {
     Resync,
 }
 
-async fn serve(context: &NodeContext, mut socket: WebSocket, start: Start, bearer: Bearer) {
+async fn serve(context: &NodeContext, mut socket: WebSocket, start: Start, bearer: Principal) {
     let end = match context
-        .guarded(stream(context, &mut socket, start, bearer))
+        .while_available(stream(context, &mut socket, start, bearer))
         .await
     {
         Ok(end) => end,
         Err(refused) if refused.0.code == code::UNAVAILABLE => {
             End::Close(CLOSE_BEHIND, "node is unavailable, try another node")
         }
-        Err(Refused(fault)) => {
-            if let Ok(text) = serde_json::to_string(&fault.body()) {
+        Err(ApiError(fault)) => {
+            if let Ok(text) = serde_json::to_string(&fault.to_body()) {
                 let _ = put(&mut socket, Message::text(text)).await;
             }
             End::Close(CLOSE_ERROR, "cannot read an event")
@@ -177,7 +177,7 @@ async fn serve(context: &NodeContext, mut socket: WebSocket, start: Start, beare
         End::Resync => {
             let what = "events after this cursor are no longer retained";
             let next = "reload the current state and resume with from=now";
-            let body = Fault::new(code::RESYNC, what, next).body();
+            let body = OperatorError::new(code::RESYNC, what, next).to_body();
             if let Ok(text) = serde_json::to_string(&body) {
                 let _ = put(&mut socket, Message::text(text)).await;
             }
@@ -203,13 +203,13 @@ async fn stream(
     context: &NodeContext,
     socket: &mut WebSocket,
     start: Start,
-    bearer: Bearer,
+    bearer: Principal,
 ) -> End {
     let no_customers = bearer.hides_customers();
     let (author, mut mask) = (bearer.author, bearer.mask);
-    let mut watch = Watch::new(bearer.scope, bearer.name, no_customers);
+    let mut watch = EventScopeFilter::new(bearer.scope, bearer.name, no_customers);
     watch.exclude_namesakes(&context.state.read(), author);
-    context.desktop_seen(watch.scope());
+    context.report_desktop_open(watch.scope());
     let mut applied = context.cluster.applied();
     let mut after = match begin(context, start).await {
         Ok(after) => after,
@@ -221,11 +221,11 @@ async fn stream(
         // Mark first, then read: nothing that is applied meanwhile is missed.
         applied.mark_unchanged();
         let left = loop {
-            if let Some(bearer) = context.bearer_of(author) {
-                watch.renew(bearer.scope);
+            if let Some(bearer) = context.principal_for(author) {
+                watch.set_scope(bearer.scope);
                 mask = bearer.mask;
             }
-            let Some(left) = context.valid_for(author) else {
+            let Some(left) = context.remaining_validity(author) else {
                 return End::Close(CLOSE_REVOKED, "token expired or revoked");
             };
             match batch(context, socket, &mut after, (&mut watch, &mask)).await {
@@ -241,7 +241,7 @@ async fn stream(
             () = context.stop.cancelled() => return End::Close(CLOSE_ENDING, "node shutting down"),
             () = tokio::time::sleep(left) => {}
             _ = ping.tick() => {
-                context.desktop_seen(watch.scope());
+                context.report_desktop_open(watch.scope());
                 if let Err(end) = put(socket, Message::Ping(Vec::new().into())).await {
                     return end;
                 }
@@ -287,13 +287,13 @@ async fn is_unknown(context: &NodeContext, index: u64) -> bool {
 fn sees(
     context: &NodeContext,
     rows: &dyn RowsRead,
-    watch: &mut Watch,
+    watch: &mut EventScopeFilter,
     key: &[u8],
     event: &EventRow,
 ) -> bool {
-    let call = watch.call_of(event);
-    match call.and_then(|call| cdr_search::of_call(rows, call)) {
-        Some((_, record)) => watch.sees_by(&record, event),
+    let call = watch.call_needing_cdr(event);
+    match call.and_then(|call| cdr_search::find_by_call(rows, call)) {
+        Some((_, record)) => watch.sees_with_cdr(&record, event),
         None => watch.sees(&context.state.read(), event_id(key), event),
     }
 }
@@ -317,7 +317,7 @@ async fn batch(
     context: &NodeContext,
     socket: &mut WebSocket,
     after: &mut Vec<u8>,
-    (watch, mask): (&mut Watch, &Mask),
+    (watch, mask): (&mut EventScopeFilter, &Mask),
 ) -> Result<bool, End> {
     let rows = context.cluster.rows();
     let from = (!after.is_empty()).then_some(after.as_slice());
@@ -326,17 +326,17 @@ async fn batch(
     for (key, value) in page {
         let event = decode_row::<EventRow>(&value);
         let event = event
-            .filter(|row| watch.is_everything() || sees(context, &*rows, watch, &key, row))
+            .filter(|row| watch.is_unrestricted() || sees(context, &*rows, watch, &key, row))
             .map(|row| match watch.scope().employer() {
                 Some(_) => watch.without_foreign_author(&context.state.read(), row),
                 None => row,
             })
-            .and_then(|row| view::operations::event(&key, watch.told(row)))
+            .and_then(|row| view::operations::event(&key, watch.redact(row)))
             .map(|event| redact(context, &*rows, watch.scope(), event));
         *after = key;
         let text = event.and_then(|event| serde_json::to_string(&event).ok());
         if let Some(text) = text {
-            put(socket, Message::text(mask.json(text))).await?;
+            put(socket, Message::text(mask.redact_json(text))).await?;
         }
     }
     Ok(full)

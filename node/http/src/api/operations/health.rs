@@ -8,14 +8,14 @@ use axum::response::IntoResponse;
 use serde_json::json;
 use strowger_platform::fault::code;
 use strowger_platform::{bootstrap, memory};
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Bypass;
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::{NodeContext, view};
-use strowger_statistics::Of;
+use strowger_statistics::StatsGrouping;
 
 use crate::api::listen::Peer;
-use crate::metrics::{Readings, text};
+use crate::metrics::{MetricsSnapshot, render};
 
 pub async fn live(Bypass(context): Bypass) -> impl IntoResponse {
     let crashing = strowger_supervisor::tasks()
@@ -29,7 +29,7 @@ pub async fn live(Bypass(context): Bypass) -> impl IntoResponse {
         .filter(|state| !state.is_catching_up());
     let why: Vec<String> = crashing
         .chain(fence.map(|state| state.to_string()))
-        .chain(context.sign_of_life.missing())
+        .chain(context.sign_of_life.describe_stall())
         .collect();
     if why.is_empty() {
         return (StatusCode::OK, axum::Json(json!({ "live": true })));
@@ -43,9 +43,12 @@ pub async fn live(Bypass(context): Bypass) -> impl IntoResponse {
 pub async fn files(
     Bypass(context): Bypass,
     ConnectInfo(peer): ConnectInfo<Peer>,
-) -> Result<impl IntoResponse, Refused> {
-    let data = context.gauges.data().filter(|_| peer.0.ip().is_loopback());
-    let data = data.ok_or_else(|| Refused::not_found("path /health/files"))?;
+) -> Result<impl IntoResponse, ApiError> {
+    let data = context
+        .gauges
+        .data_dir()
+        .filter(|_| peer.0.ip().is_loopback());
+    let data = data.ok_or_else(|| ApiError::not_found("path /health/files"))?;
     Ok(axum::Json(json!({
         "token_file": bootstrap::token_file(&data),
         "ca_file": bootstrap::ca_file(&data),
@@ -66,7 +69,7 @@ pub async fn ready(
     Bypass(context): Bypass,
     ConnectInfo(peer): ConnectInfo<Peer>,
 ) -> impl IntoResponse {
-    let why = context.unready();
+    let why = context.unready_reasons();
     let status = if why.is_empty() {
         StatusCode::OK
     } else {
@@ -74,29 +77,29 @@ pub async fn ready(
     };
     let mut answer = json!({ "ready": why.is_empty(), "why": why });
     // While calls hang, the notes may wait for the same lock.
-    if peer.0.ip().is_loopback() && context.sign_of_life.missing().is_none() {
+    if peer.0.ip().is_loopback() && context.sign_of_life.describe_stall().is_none() {
         answer["notes"] = json!(notes(&context));
     }
     (status, axum::Json(answer))
 }
 
 pub async fn metrics(Bypass(context): Bypass) -> impl IntoResponse {
-    let cluster = context.cluster.figures();
+    let cluster = context.cluster.stats();
     let now = context.now();
     let (alarms, members) = (
         context.alarms(&AccessScope::Everything),
         context.cluster.members(),
     );
     let own = context.cluster.node();
-    let fenced_off = context.cluster.fenced_off().is_some();
-    let reach = context.reach(&members);
+    let fenced_off = context.cluster.fence_reason().is_some();
+    let reach = context.reachability(&members);
     let (figures, trunks, nodes, cases, calls, registrations) = {
         let state = context.state.read();
         let calls = state.calls.values().filter(|call| !call.is_training());
         let calls = u64::try_from(calls.count()).unwrap_or(u64::MAX);
         let registrations = view::pbx::registrations_count(&state);
         (
-            strowger_statistics::live(&state, Of::Queue, now),
+            strowger_statistics::live(&state, StatsGrouping::Queue, now),
             view::trunk::trunks(&state),
             view::cluster::nodes_by_state(&state, &reach, fenced_off),
             state.case_sums.values().cloned().collect::<Vec<_>>(),
@@ -108,7 +111,7 @@ pub async fn metrics(Bypass(context): Bypass) -> impl IntoResponse {
     let restarts: Vec<_> = tasks
         .map(|(name, status)| (name, status.restarts))
         .collect();
-    let mut body = text(&Readings {
+    let mut body = render(&MetricsSnapshot {
         figures: &figures,
         trunks: &trunks,
         alarms: &alarms,
@@ -121,7 +124,7 @@ pub async fn metrics(Bypass(context): Bypass) -> impl IntoResponse {
         registrations,
         cluster: &cluster,
         rtp_ports: context.gauges.rtp_ports_in_use(),
-        ladder_bytes: context.gauges.carried_bytes(),
+        ladder_bytes: context.gauges.sip_trace_bytes(),
         rtp_in_kernel: context.gauges.rtp_in_kernel(),
         media_load: context.gauges.media_load(),
         rtp_transcoded: context.gauges.rtp_transcoded(),
@@ -129,15 +132,15 @@ pub async fn metrics(Bypass(context): Bypass) -> impl IntoResponse {
         tasks: own_tasks().saturating_add(context.gauges.tasks()),
         sip_messages: context.gauges.sip_messages(),
         dropped: &context.gauges.dropped(),
-        refused: &context.gauges.refused(),
+        refused: &context.gauges.rejected_guest_calls(),
         logins_failed: context.gauges.logins_failed(),
         banned_sources: context.gauges.banned_sources(),
-        scores: &context.gauges.scores(),
+        scores: &context.gauges.mos_counts(),
         one_way_calls: context.gauges.one_way_calls(),
-        phone_files: &context.phone_files.answered(),
+        phone_files: &context.phone_files.request_counts(),
         look_ups: &context
             .gauges
-            .look_ups()
+            .lookups()
             .map_or_else(Vec::new, |own| own.counts()),
         forbidden: &context.forbidden.list(),
         event_readers: context.readers.count(),
@@ -146,7 +149,7 @@ pub async fn metrics(Bypass(context): Bypass) -> impl IntoResponse {
         memory: memory::read().unwrap_or_default(),
     });
     if let Some(progress) = &*context.continuous_backup.borrow() {
-        crate::metrics::backup_lag(&mut body, progress.lag_ms());
+        crate::metrics::append_backup_lag(&mut body, progress.lag_ms());
     }
     crate::metrics::channels::append(&mut body, &context.state.read(), now);
     let kind = "text/plain; version=0.0.4; charset=utf-8";

@@ -17,7 +17,7 @@ routes! {
     restore_resume => restore_hold::resume_hold,
     restore_discard => restore_hold::discard_hold,
     metrics => health::metrics as unchecked,
-    backup => backup::take,
+    backup => backup::download,
     openapi_document => super::openapi::document,
     health_live => health::live as unchecked,
     health_ready => health::ready as unchecked,

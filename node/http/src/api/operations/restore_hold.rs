@@ -6,10 +6,10 @@ use strowger_api as api;
 use strowger_core::operations::restore_hold::{HeldWork, RestoreHoldChange};
 use strowger_core::state::command::Command;
 use strowger_service::NodeContext;
-use strowger_service::commit::applied;
-use strowger_service::error::Refused;
+use strowger_service::commit::wait_applied;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
-use strowger_service::view::operations::restore_hold::held;
+use strowger_service::view::operations::restore_hold::restore_hold;
 
 type Holds = Json<Vec<api::RestoreHold>>;
 
@@ -21,7 +21,7 @@ pub async fn list_holds(Unscoped(context): Unscoped) -> Holds {
             .restore_hold
             .work
             .iter()
-            .map(|work| held(&state, work))
+            .map(|work| restore_hold(&state, work))
             .collect(),
     )
 }
@@ -29,7 +29,7 @@ pub async fn list_holds(Unscoped(context): Unscoped) -> Holds {
 pub async fn resume_hold(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
-) -> Result<Holds, Refused> {
+) -> Result<Holds, ApiError> {
     let items = select(&context, &id)?;
     release(&context, &items, RestoreHoldChange::Resume(items.clone())).await
 }
@@ -37,24 +37,24 @@ pub async fn resume_hold(
 pub async fn discard_hold(
     Unscoped(context): Unscoped,
     Path(id): Path<String>,
-) -> Result<Holds, Refused> {
+) -> Result<Holds, ApiError> {
     let items = select(&context, &id)?;
     let change = match id.as_str() {
         "callbacks" => RestoreHoldChange::DiscardCallbacks,
         "notifications" => RestoreHoldChange::DiscardNotifications,
         _ => {
             let next = "discard `callbacks` or `notifications`; campaigns and accounts can only be resumed";
-            return Err(Refused::bad_request(format!("cannot discard {id}"), next));
+            return Err(ApiError::bad_request(format!("cannot discard {id}"), next));
         }
     };
     release(&context, &items, change).await
 }
 
-fn select(context: &NodeContext, id: &str) -> Result<Vec<HeldWork>, Refused> {
+fn select(context: &NodeContext, id: &str) -> Result<Vec<HeldWork>, ApiError> {
     let all = context.state.read().meta.restore_hold.work.clone();
     let names: Vec<String> = all.iter().map(ToString::to_string).collect();
     if id != "all" && !names.iter().any(|name| name == id) {
-        return Err(Refused::unknown(
+        return Err(ApiError::unknown_name(
             "held item",
             id,
             names.iter().map(String::as_str),
@@ -70,14 +70,14 @@ async fn release(
     context: &NodeContext,
     items: &[HeldWork],
     change: RestoreHoldChange,
-) -> Result<Holds, Refused> {
+) -> Result<Holds, ApiError> {
     let released = items
         .iter()
-        .map(|work| held(&context.state.read(), work))
+        .map(|work| restore_hold(&context.state.read(), work))
         .collect();
     if !items.is_empty() {
         context.commit(&Command::RestoreHold(change)).await?;
-        applied(context, |state| {
+        wait_applied(context, |state| {
             !items
                 .iter()
                 .any(|work| state.meta.restore_hold.work.contains(work))

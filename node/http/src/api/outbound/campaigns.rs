@@ -8,7 +8,7 @@ use strowger_api::ops::CampaignTestQuery;
 use strowger_core::call::data::Variables;
 use strowger_core::conversation::read::customers_at;
 use strowger_core::crm::customer::Customer;
-use strowger_core::crm::rules::customers::{customers_with, read_customer};
+use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
 use strowger_core::ids::{AgentId, CampaignName, CustomerId};
 use strowger_core::limits::TASKS_PER_COMMAND;
 use strowger_core::outbound::campaign::CampaignRow;
@@ -20,18 +20,18 @@ use strowger_core::state::command::{CrmChange, Reply, TaskBatch, TaskChange, Tas
 use strowger_core::time::TimeMs;
 use strowger_dialplan::phone;
 use strowger_platform::masking::HIDDEN;
-use strowger_service::commit::unexpected;
-use strowger_service::crm::customers::{filled, propose, reading};
-use strowger_service::error::{Body, Refused};
-use strowger_service::outbound::campaign_rule::{Look, Most, Portion};
+use strowger_service::commit::unexpected_reply;
+use strowger_service::crm::customers::{non_blank, propose, read_blocking};
+use strowger_service::error::{ApiError, Body};
+use strowger_service::outbound::campaign_rule::{CampaignScan, CandidateBatch, ScanLimits};
 use strowger_service::reader::{Reader, Unscoped};
-use strowger_service::security::principal::{Bearer, scope};
+use strowger_service::security::principal::{Principal, scope};
 use strowger_service::view;
 
 use crate::limits;
 
 /// The campaign with this name, if the bearer of the present request sees it.
-pub(crate) fn seen(site: &Site, name: &str) -> Result<CampaignName, Refused> {
+pub(crate) fn visible_campaign(site: &Site, name: &str) -> Result<CampaignName, ApiError> {
     let own = scope();
     let campaigns = site.records.campaigns.keys();
     let campaigns = campaigns.filter(|one| own.sees_campaign(site, one));
@@ -39,72 +39,72 @@ pub(crate) fn seen(site: &Site, name: &str) -> Result<CampaignName, Refused> {
     let found = campaigns.iter().find(|one| one.as_str() == name);
     found.map(|one| (*one).clone()).ok_or_else(|| {
         let known = campaigns.iter().map(|one| one.as_str());
-        Refused::unknown("campaign", name, known)
+        ApiError::unknown_name("campaign", name, known)
     })
 }
 
-pub async fn list(reader: Reader) -> Result<Json<Vec<api::Campaign>>, Refused> {
+pub async fn list(reader: Reader) -> Result<Json<Vec<api::Campaign>>, ApiError> {
     reader.campaigns(None).await.map(Json)
 }
 
 pub async fn show(
     reader: Reader,
     Path(name): Path<String>,
-) -> Result<Json<api::Campaign>, Refused> {
+) -> Result<Json<api::Campaign>, ApiError> {
     shown(&reader, &name).await
 }
 
-async fn shown(reader: &Reader, name: &str) -> Result<Json<api::Campaign>, Refused> {
+async fn shown(reader: &Reader, name: &str) -> Result<Json<api::Campaign>, ApiError> {
     let site = reader.site()?;
-    let name = seen(&site, name)?;
+    let name = visible_campaign(&site, name)?;
     let told = reader.campaigns(Some(&name)).await?.pop();
     told.map(Json)
-        .ok_or_else(|| Refused::not_found(format!("campaign {name}")))
+        .ok_or_else(|| ApiError::not_found(format!("campaign {name}")))
 }
 
-pub async fn trial(
+pub async fn test_rule(
     Unscoped(context): Unscoped,
     Path(name): Path<String>,
     Query(trial): Query<CampaignTestQuery>,
-) -> Result<Json<api::CampaignTrial>, Refused> {
+) -> Result<Json<api::CampaignDryRun>, ApiError> {
     let site = context.site()?;
-    let name = seen(&site, &name)?;
-    let (now, mask) = (context.now(), Bearer::present()?.mask);
-    let after = filled(trial.after).map(|text| customer_at(&text));
+    let name = visible_campaign(&site, &name)?;
+    let (now, mask) = (context.now(), Principal::current()?.mask);
+    let after = non_blank(trial.after).map(|text| customer_at(&text));
     let after = after.transpose()?;
     let limit = trial.limit.unwrap_or(limits::CUSTOMERS_NAMED);
     let limit = limit.min(limits::CUSTOMERS_NAMED);
-    let looking = reading(&context, move |rows| {
-        let look = Look::new(&site, &name, now)?;
-        let most = Most {
+    let looking = read_blocking(&context, move |rows| {
+        let look = CampaignScan::new(&site, &name, now)?;
+        let most = ScanLimits {
             customers: limits::CUSTOMERS_TRIED,
             tasks: usize::MAX,
             time: limits::CUSTOMERS_TRY_TIME,
             named: limit,
             is_trial: true,
         };
-        Some(look.portion(rows, after.as_ref(), &most))
+        Some(look.next_batch(rows, after.as_ref(), &most))
     });
     let portion = looking.await?.ok_or_else(|| {
         let next =
             "add `when` to it in the site file, or import a call list with `strowger task import`";
-        Refused::bad_request("the campaign has no selection rule", next)
+        ApiError::bad_request("the campaign has no selection rule", next)
     })?;
     Ok(Json(tried(&portion, mask.hides_names())))
 }
 
 /// The customer after whom a trial goes on. The place is written in such a way that it never looks like a telephone
 /// number, which some are not shown.
-fn customer_at(text: &str) -> Result<CustomerId, Refused> {
+fn customer_at(text: &str) -> Result<CustomerId, ApiError> {
     let id = hex::decode(text).ok();
     let id = id.and_then(|id| String::from_utf8(id).ok());
     id.map(CustomerId::from).ok_or_else(|| {
         let next = "use `next` from the previous page";
-        Refused::bad_request("invalid `after` cursor", next)
+        ApiError::bad_request("invalid `after` cursor", next)
     })
 }
 
-fn tried(portion: &Portion, hides_names: bool) -> api::CampaignTrial {
+fn tried(portion: &CandidateBatch, hides_names: bool) -> api::CampaignDryRun {
     let people = portion.found.iter().map(view::outbound::tasks::candidate);
     let people = people.map(|mut person| {
         if hides_names {
@@ -115,7 +115,7 @@ fn tried(portion: &Portion, hides_names: bool) -> api::CampaignTrial {
         person
     });
     let next = portion.after.as_ref().filter(|_| !portion.is_last);
-    api::CampaignTrial {
+    api::CampaignDryRun {
         customers: portion.looked_at,
         found: portion.about,
         callable: portion.callable,
@@ -127,26 +127,26 @@ fn tried(portion: &Portion, hides_names: bool) -> api::CampaignTrial {
 pub async fn pause(
     reader: Reader,
     Path(name): Path<String>,
-) -> Result<Json<api::Campaign>, Refused> {
+) -> Result<Json<api::Campaign>, ApiError> {
     turn(&reader, &name, true).await
 }
 
 pub async fn resume(
     reader: Reader,
     Path(name): Path<String>,
-) -> Result<Json<api::Campaign>, Refused> {
+) -> Result<Json<api::Campaign>, ApiError> {
     turn(&reader, &name, false).await
 }
 
-async fn turn(reader: &Reader, name: &str, on: bool) -> Result<Json<api::Campaign>, Refused> {
+async fn turn(reader: &Reader, name: &str, on: bool) -> Result<Json<api::Campaign>, ApiError> {
     let (tenant, site) = (reader.tenant(), reader.site()?);
-    let campaign = seen(&site, name)?;
+    let campaign = visible_campaign(&site, name)?;
     let key = (tenant, campaign.clone());
     let change = TaskChange::Pause { campaign, on };
     reader.propose(None, CrmChange::Task(change)).await?;
     let is_paused = |row: &CampaignRow| row.is_paused;
     reader
-        .applied(&key, |row| row.is_some_and(is_paused) == on)
+        .wait_applied(&key, |row| row.is_some_and(is_paused) == on)
         .await;
     shown(reader, name).await
 }
@@ -155,20 +155,20 @@ pub async fn import(
     Unscoped(context): Unscoped,
     Path(name): Path<String>,
     Body(upload): Body<api::TaskUpload>,
-) -> Result<Json<api::TasksTaken>, Refused> {
+) -> Result<Json<api::TasksImported>, ApiError> {
     let site = context.site()?;
-    let campaign = seen(&site, &name)?;
+    let campaign = visible_campaign(&site, &name)?;
     if upload.rows.len() > limits::PAGE_MAX {
         let next = "send at most 1,000 rows per request";
-        return Err(Refused::bad_request("too many rows", next));
+        return Err(ApiError::bad_request("too many rows", next));
     }
     let own = campaign.clone();
-    let read = reading(&context, move |rows| {
+    let read = read_blocking(&context, move |rows| {
         let lines = upload.rows.into_iter();
-        let read = lines.map(|line| (line.line, wish_of(rows, &site, &own, line)));
+        let read = lines.map(|line| (line.line, parse_task(rows, &site, &own, line)));
         read.collect::<Vec<_>>()
     });
-    let mut taken = api::TasksTaken::default();
+    let mut taken = api::TasksImported::default();
     let mut wishes = Vec::new();
     for (line, wish) in read.await? {
         match wish {
@@ -190,7 +190,7 @@ pub async fn import(
             refused,
         }) = reply
         else {
-            return Err(unexpected(&reply));
+            return Err(unexpected_reply(&reply));
         };
         (taken.made, taken.known) = (taken.made + made, taken.known + known);
         let rejects = refused.into_iter().filter_map(|(place, reason)| {
@@ -210,22 +210,22 @@ pub async fn import(
 ///
 /// # Errors
 /// The fault, in words.
-pub(crate) fn wish_of(
+pub(crate) fn parse_task(
     rows: &dyn RowsRead,
     site: &Site,
     campaign: &CampaignName,
     line: api::TaskLine,
 ) -> Result<NewTask, String> {
     let told = |text: &str| text.chars().take(40).collect::<String>();
-    let number = filled(line.number).map(|text| phone::parse(&site.numbering, &text));
+    let number = non_blank(line.number).map(|text| phone::parse(&site.numbering, &text));
     let number = number.transpose()?;
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
-    let due = filled(line.due).map(|text| {
-        let due: Option<TimeMs> = strowger_statistics::moment(&text, &zone);
+    let due = non_blank(line.due).map(|text| {
+        let due: Option<TimeMs> = strowger_statistics::parse_time(&text, &zone);
         due.ok_or_else(|| format!("invalid time \"{}\"", told(&text)))
     });
-    let customer = filled(line.customer).map(CustomerId::from);
-    let id = filled(line.id).map(CustomerId::from).filter(|id| {
+    let customer = non_blank(line.customer).map(CustomerId::from);
+    let id = non_blank(line.id).map(CustomerId::from).filter(|id| {
         let owner = read_customer(rows, &site.tenant, id);
         owner
             .zip(number)
@@ -234,7 +234,7 @@ pub(crate) fn wish_of(
     let data = task_data(line.data, &zone)?;
     let known = || {
         let found = match number {
-            Some(number) => customers_with(rows, &site.tenant, number),
+            Some(number) => customers_by_number(rows, &site.tenant, number),
             None => customers_at(rows, &site.tenant, data.values.get(EMAIL)?),
         };
         only_customer(site, campaign, found)
@@ -245,8 +245,8 @@ pub(crate) fn wish_of(
         number,
         due: due.transpose()?,
         case: None,
-        agent: filled(line.agent).map(AgentId::from),
-        why: filled(line.why).unwrap_or_default(),
+        agent: non_blank(line.agent).map(AgentId::from),
+        why: non_blank(line.why).unwrap_or_default(),
         data,
     };
     if let Some(spec) = site.campaign(campaign) {
@@ -265,7 +265,7 @@ pub(crate) fn wish_of(
 fn task_data(values: Variables, zone: &TimeZone) -> Result<TaskData, String> {
     let values = values
         .into_iter()
-        .filter_map(|(name, value)| Some((name, filled(Some(value))?)));
+        .filter_map(|(name, value)| Some((name, non_blank(Some(value))?)));
     let mut data = TaskData {
         appointment: None,
         values: values.collect(),
@@ -274,7 +274,8 @@ fn task_data(values: Variables, zone: &TimeZone) -> Result<TaskData, String> {
         *address = address.trim().to_lowercase();
     }
     if let Some(text) = data.values.get_mut(APPOINTMENT) {
-        data.appointment = strowger_statistics::moment(text, zone).filter(|_| text.contains(':'));
+        data.appointment =
+            strowger_statistics::parse_time(text, zone).filter(|_| text.contains(':'));
         let local = text
             .parse::<jiff::civil::DateTime>()
             .or_else(|_| text.parse().map(|utc| zone.to_datetime(utc)));
@@ -297,7 +298,7 @@ fn only_customer(
 ) -> Option<CustomerId> {
     let spec = site.campaign(campaign);
     let client = spec.and_then(|spec| site.client_of_campaign(spec));
-    found.retain(|one| one.is_known_to(client));
+    found.retain(|one| one.is_visible_to(client));
     let [only] = found.as_slice() else {
         return None;
     };
@@ -306,21 +307,21 @@ fn only_customer(
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::Shows;
+    use strowger_core::site::PrivacyLevel;
 
     use super::*;
     use strowger_platform::masking::Mask;
 
     #[test]
     fn a_trial_goes_on_for_those_who_see_no_numbers() {
-        let portion = Portion {
+        let portion = CandidateBatch {
             after: Some("K10002345".into()),
-            ..Portion::default()
+            ..CandidateBatch::default()
         };
         let next = tried(&portion, false).next.expect("customers follow");
         let answer = format!("{{\"next\":\"{next}\"}}");
-        let mask = Mask::new(Shows::LastFour, None);
-        assert_eq!(mask.json(answer.clone()), answer);
+        let mask = Mask::new(PrivacyLevel::LastFour, None);
+        assert_eq!(mask.redact_json(answer.clone()), answer);
         assert_eq!(customer_at(&next).ok(), portion.after);
         assert!(customer_at("K1").is_err());
     }

@@ -5,20 +5,20 @@ use axum::extract::{Path, Query};
 use strowger_api as api;
 use strowger_api::ops::ComplianceQuery;
 use strowger_core::outbound::campaign::CampaignRow;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 
-use super::campaigns::seen;
+use super::campaigns::visible_campaign;
 
 pub async fn compliance_report(
     reader: Reader,
     Path(name): Path<String>,
     Query(grouping): Query<ComplianceQuery>,
-) -> Result<Json<Vec<api::Compliance>>, Refused> {
+) -> Result<Json<Vec<api::Compliance>>, ApiError> {
     let row = reader.get::<CampaignRow>(&(reader.tenant(), name.as_str().into()));
     // The report outlives its campaign, but only for principals without a scope.
     if row.is_none() {
-        seen(&*reader.site()?, &name)?;
+        visible_campaign(&*reader.site()?, &name)?;
     }
     let report =
         reader.blocking(move |reader| reader.compliance(row, grouping.daily == Some(true)));

@@ -7,7 +7,7 @@ pub mod tasks;
 routes! {
     campaign_list => campaigns::list,
     campaign_show => campaigns::show,
-    campaign_try => campaigns::trial,
+    campaign_try => campaigns::test_rule,
     campaign_compliance => compliance::compliance_report,
     campaign_pause => campaigns::pause,
     campaign_resume => campaigns::resume,

@@ -14,57 +14,59 @@ use strowger_core::outbound::task::{NewTask, OptOut, Task, TaskState, keys, read
 use strowger_core::state::command::{Command, CrmChange, NewOptOut, Reply, TaskChange, TaskReply};
 use strowger_core::time::TimeMs;
 use strowger_dialplan::{numbering, phone};
-use strowger_platform::fault::{Fault, code};
-use strowger_service::commit::{stored, unexpected};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_service::commit::{unexpected_reply, wait_stored};
 use strowger_service::crm::customers::{
-    bad, desk, filled, number_of, page_limit, propose, reading,
+    invalid_body, non_blank, page_limit, parse_number, propose, read_blocking, tenant_and_site,
 };
-use strowger_service::error::{Body, Refused};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::outbound::{dnc_repair, do_not_call};
-use strowger_service::reader::{Reader, Talk, Unscoped};
+use strowger_service::reader::{Reader, Unscoped, WritableCall};
 use strowger_service::view;
 
-use super::campaigns::{seen, wish_of};
-use crate::api::call::cdrs::moment;
-use crate::api::commands::call_named;
+use super::campaigns::{parse_task, visible_campaign};
+use crate::api::call::cdrs::parse_time;
+use crate::api::commands::parse_call_id;
 use crate::limits;
 
 pub async fn list(
     reader: Reader,
     Query(wanted): Query<TaskQuery>,
-) -> Result<Json<api::TaskPage>, Refused> {
+) -> Result<Json<api::TaskPage>, ApiError> {
     let (tenant, site) = (reader.tenant(), reader.site()?);
-    let campaign = filled(wanted.campaign).map(|name| seen(&site, &name));
+    let campaign = non_blank(wanted.campaign).map(|name| visible_campaign(&site, &name));
     let campaign = campaign.transpose()?;
-    let number = filled(wanted.number).map(|text| {
+    let number = non_blank(wanted.number).map(|text| {
         let number = numbering::e164(&site.numbering, &text).or_else(|| address_key(&text));
-        number.ok_or_else(|| bad("invalid phone number".to_owned()))
+        number.ok_or_else(|| invalid_body("invalid phone number".to_owned()))
     });
     if number.is_some() {
-        reader.permit_numbers()?;
+        reader.permit_number_search()?;
     }
-    let customer = filled(wanted.customer).map(|id| reader.follow_merges(&id));
+    let customer = non_blank(wanted.customer).map(|id| reader.follow_merges(&id));
     let list = match (number.transpose()?, &customer, &campaign) {
-        (Some(number), ..) => keys::of_number(&tenant, number),
-        (None, Some(customer), _) => keys::of_customer(&tenant, customer),
-        (None, None, Some(campaign)) => keys::of_campaign(&tenant, campaign),
+        (Some(number), ..) => keys::by_number(&tenant, number),
+        (None, Some(customer), _) => keys::by_customer(&tenant, customer),
+        (None, None, Some(campaign)) => keys::by_campaign(&tenant, campaign),
         (None, None, None) => {
             let next = "add campaign=NAME, customer=ID or number=NUMBER";
-            return Err(Refused::bad_request("a task filter is required", next));
+            return Err(ApiError::bad_request("a task filter is required", next));
         }
     };
-    let state = filled(wanted.state);
+    let state = non_blank(wanted.state);
     if let Some(word) = state
         .as_deref()
         .filter(|word| !TaskState::WORDS.contains(word))
     {
         let next = format!("use one of {}", TaskState::WORDS.join(", "));
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             format!("invalid task state \"{word}\""),
             &next,
         ));
     }
-    let after = filled(wanted.after).map(|id| task_named(&id)).transpose()?;
+    let after = non_blank(wanted.after)
+        .map(|id| task_named(&id))
+        .transpose()?;
     let limit = page_limit(wanted.limit);
     let is_meant = move |task: &Task| {
         let is_of = campaign.as_ref().is_none_or(|name| task.campaign == *name);
@@ -77,12 +79,12 @@ pub async fn list(
     page.await.map(Json)
 }
 
-fn task_named(id: &str) -> Result<TaskId, Refused> {
+fn task_named(id: &str) -> Result<TaskId, ApiError> {
     id.parse()
-        .map_err(|_| Refused::not_found(format!("task {id}")))
+        .map_err(|_| ApiError::not_found(format!("task {id}")))
 }
 
-pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Task>, Refused> {
+pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Task>, ApiError> {
     let task = reader.find(&id)?;
     let mut shown = reader.task(&task);
     for (attempt, shown) in task.attempts.iter().zip(&mut shown.attempts) {
@@ -94,10 +96,10 @@ pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Ta
 
 pub async fn create(
     Unscoped(context): Unscoped,
-    Body(wish): Body<api::TaskWish>,
-) -> Result<Json<api::Task>, Refused> {
-    let (tenant, site) = desk(&context)?;
-    let campaign = seen(&site, &wish.campaign)?;
+    Body(wish): Body<api::CreateTaskRequest>,
+) -> Result<Json<api::Task>, ApiError> {
+    let (tenant, site) = tenant_and_site(&context)?;
+    let campaign = visible_campaign(&site, &wish.campaign)?;
     let line = api::TaskLine {
         id: None,
         line: 0,
@@ -108,14 +110,16 @@ pub async fn create(
         why: wish.why,
         data: wish.data,
     };
-    let read = reading(&context, move |rows| wish_of(rows, &site, &campaign, line));
-    let wish = read.await?.map_err(bad)?;
+    let read = read_blocking(&context, move |rows| {
+        parse_task(rows, &site, &campaign, line)
+    });
+    let wish = read.await?.map_err(invalid_body)?;
     let reply = propose(&context, None, CrmChange::Task(TaskChange::Add(wish))).await?;
     let Reply::Task(TaskReply::Made { task, .. }) = reply else {
-        return Err(unexpected(&reply));
+        return Err(unexpected_reply(&reply));
     };
-    let found = stored(&context, move |rows| read_task(rows, &tenant, task)).await?;
-    let found = found.ok_or_else(|| Refused::not_found(format!("task {task}")))?;
+    let found = wait_stored(&context, move |rows| read_task(rows, &tenant, task)).await?;
+    let found = found.ok_or_else(|| ApiError::not_found(format!("task {task}")))?;
     Ok(Json(view::outbound::tasks::task(&found)))
 }
 
@@ -123,12 +127,12 @@ pub async fn edit(
     reader: Reader,
     Path(id): Path<String>,
     Body(wish): Body<api::TaskEdit>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let task: Task = reader.find(&id)?;
     let site = reader.site()?;
     if !task.state.is_open() {
         let next = "add the customer to the call list again";
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             format!("{id} is already closed"),
             next,
         ));
@@ -137,7 +141,7 @@ pub async fn edit(
     let at = match wish.due.trim() {
         // The time has to lie ahead when the change is committed.
         "now" => reader.now().plus(limits::CALL_BACK_NOW_MS),
-        due => moment(Some(due), &zone)?.unwrap_or_default(),
+        due => parse_time(Some(due), &zone)?.unwrap_or_default(),
     };
     let change = match task.case {
         Some(case) => CrmChange::Case(Box::new(CaseChange::Edit(CaseEdit {
@@ -159,10 +163,10 @@ pub async fn convert(
     reader: Reader,
     Path(id): Path<String>,
     Body(report): Body<api::TaskConversion>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let task: Task = reader.find(&id)?;
     if !reader.has_level(2) {
-        return Err(Refused(Fault::new(
+        return Err(ApiError(OperatorError::new(
             code::REFUSED,
             "conversions need feature level 2",
             "finish upgrading all nodes",
@@ -180,21 +184,21 @@ pub async fn remove(
     reader: Reader,
     Path(id): Path<String>,
     Query(reason): Query<TaskDropQuery>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let task: Task = reader.find(&id)?;
     let change = TaskChange::Drop {
         task: task.id,
-        why: filled(reason.why).unwrap_or_default(),
+        why: non_blank(reason.why).unwrap_or_default(),
     };
     reader.propose(None, CrmChange::Task(change)).await?;
     Ok(Json(serde_json::json!({ "id": id })))
 }
 
-fn dnc_client(query: &DncList, reader: &Reader) -> Result<Option<ClientName>, Refused> {
+fn dnc_client(query: &DncList, reader: &Reader) -> Result<Option<ClientName>, ApiError> {
     let client = reader.requested_client(&*reader.site()?, query.client.as_deref())?;
     if client.is_some() && !reader.has_level(2) {
         let what = "client do-not-call lists need feature level 2";
-        return Err(Refused(Fault::new(
+        return Err(ApiError(OperatorError::new(
             code::REFUSED,
             what,
             "finish upgrading all nodes",
@@ -207,17 +211,17 @@ pub async fn opt_outs(
     reader: Reader,
     Query(wanted): Query<DncQuery>,
     Query(list): Query<DncList>,
-) -> Result<Json<Vec<api::OptOut>>, Refused> {
+) -> Result<Json<Vec<api::OptOut>>, ApiError> {
     let client = dnc_client(&list, &reader)?;
     let tenant = reader.tenant();
-    let number = filled(wanted.number);
+    let number = non_blank(wanted.number);
     let number = number
         .map(|text| number_named(&reader, &text))
         .transpose()?;
-    let after = filled(wanted.after);
+    let after = non_blank(wanted.after);
     let after = after.map(|text| number_named(&reader, &text)).transpose()?;
     if number.is_some() || after.is_some() {
-        reader.permit_numbers()?;
+        reader.permit_number_search()?;
     }
     let limit = page_limit(wanted.limit);
     let finding = reader.blocking(move |reader| {
@@ -234,30 +238,30 @@ pub async fn opt_outs(
     finding.await.map(Json)
 }
 
-fn number_named(reader: &Reader, text: &str) -> Result<E164, Refused> {
-    number_of(&reader.site()?.numbering, text)
+fn number_named(reader: &Reader, text: &str) -> Result<E164, ApiError> {
+    parse_number(&reader.site()?.numbering, text)
         .or_else(|why| address_key(text).ok_or(why))
-        .map_err(bad)
+        .map_err(invalid_body)
 }
 
 pub async fn opt_out(
     reader: Reader,
     Query(list): Query<DncList>,
-    Body(wish): Body<api::OptOutWish>,
-) -> Result<Json<serde_json::Value>, Refused> {
+    Body(wish): Body<api::OptOutRequest>,
+) -> Result<Json<serde_json::Value>, ApiError> {
     if wish.numbers.len() > limits::PAGE_MAX {
         let next = "send at most 1,000 numbers per request";
-        return Err(Refused::bad_request("too many numbers", next));
+        return Err(ApiError::bad_request("too many numbers", next));
     }
-    let why = filled(wish.why).unwrap_or_default();
+    let why = non_blank(wish.why).unwrap_or_default();
     let numbers = wish.numbers.iter();
     let site = reader.site()?;
     let numbers = numbers.map(|text| {
         phone::parse(&site.numbering, text)
             .or_else(|why| address_key(text).ok_or(why))
-            .map_err(|why| Refused::bad_request(why, "correct the number; nothing was added"))
+            .map_err(|why| ApiError::bad_request(why, "correct the number; nothing was added"))
     });
-    let numbers = numbers.collect::<Result<Vec<E164>, Refused>>()?;
+    let numbers = numbers.collect::<Result<Vec<E164>, ApiError>>()?;
     let client = dnc_client(&list, &reader)?;
     if client.is_some() {
         reader.count_change()?;
@@ -272,7 +276,7 @@ pub async fn opt_in(
     reader: Reader,
     Path(number): Path<String>,
     Query(list): Query<DncList>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let found = number_named(&reader, &number)?;
     if let Some(client) = dnc_client(&list, &reader)? {
         let change = TaskChange::ClientOptIn {
@@ -281,13 +285,13 @@ pub async fn opt_in(
         };
         reader.propose(None, CrmChange::Task(change)).await?;
     } else {
-        dnc_repair::remove(&*Unscoped::of(&reader)?, found).await?;
+        dnc_repair::remove(&*Unscoped::from_reader(&reader)?, found).await?;
     }
     Ok(Json(serde_json::json!({ "number": found.to_string() })))
 }
 
 /// True for commands with which agents work off a list.
-pub(crate) fn works_off(action: &api::Action) -> bool {
+pub(crate) fn is_task_command(action: &api::Action) -> bool {
     matches!(
         action,
         api::Action::TaskNext { .. } | api::Action::TaskAgain { .. } | api::Action::OptOut { .. }
@@ -295,21 +299,21 @@ pub(crate) fn works_off(action: &api::Action) -> bool {
 }
 
 /// Carries out such a command. Returns the call that it has begun.
-pub(crate) async fn work_off(
+pub(crate) async fn run_task_command(
     reader: &Reader,
     (id, tenant): (String, TenantId),
     action: api::Action,
-) -> Result<Option<CallId>, Refused> {
+) -> Result<Option<CallId>, ApiError> {
     let change = match action {
         api::Action::TaskNext {
             agent,
             campaign,
             preview,
         } => {
-            reader.dnc_checked().await?;
+            reader.wait_dnc_checked().await?;
             let (agent, campaign) = (
                 AgentId::from(agent),
-                filled(campaign).map(CampaignName::from),
+                non_blank(campaign).map(CampaignName::from),
             );
             if preview && reader.has_level(2) {
                 TaskChange::Preview {
@@ -325,14 +329,17 @@ pub(crate) async fn work_off(
                 }
             }
         }
-        api::Action::TaskAgain { call, at, anybody } => {
-            again(reader, reader.talk(call_named(call)?)?, &at, anybody)?
-        }
+        api::Action::TaskAgain { call, at, anybody } => again(
+            reader,
+            reader.writable_call(parse_call_id(call)?)?,
+            &at,
+            anybody,
+        )?,
         api::Action::OptOut { call } => {
-            let call = call_named(call)?;
-            let talk = reader.talk(call)?;
+            let call = parse_call_id(call)?;
+            let talk = reader.writable_call(call)?;
             let (list, number) = (reader.dnc_list_of(&talk), party_of(talk)?);
-            do_not_call::addition(
+            do_not_call::add_command(
                 list,
                 vec![NewOptOut {
                     number,
@@ -352,17 +359,22 @@ pub(crate) async fn work_off(
 }
 
 /// The time of the next call, and the agent who will make it, unless anybody may.
-fn agreed(reader: &Reader, at: &str, anybody: bool) -> Result<(TimeMs, Option<AgentId>), Refused> {
-    let at = moment(Some(at), &reader.zone())?.unwrap_or_default();
+fn agreed(reader: &Reader, at: &str, anybody: bool) -> Result<(TimeMs, Option<AgentId>), ApiError> {
+    let at = parse_time(Some(at), &reader.zone())?.unwrap_or_default();
     Ok((at, reader.agent().filter(|_| !anybody)))
 }
 
-fn again(reader: &Reader, talk: Talk, at: &str, anybody: bool) -> Result<TaskChange, Refused> {
+fn again(
+    reader: &Reader,
+    talk: WritableCall,
+    at: &str,
+    anybody: bool,
+) -> Result<TaskChange, ApiError> {
     let (at, agent) = agreed(reader, at, anybody)?;
 
     let task = talk
         .task
-        .ok_or_else(|| Refused::not_found(format!("campaign for {}", talk.call)))?;
+        .ok_or_else(|| ApiError::not_found(format!("campaign for {}", talk.call)))?;
     Ok(TaskChange::Again {
         task: task.id,
         at,
@@ -371,31 +383,31 @@ fn again(reader: &Reader, talk: Talk, at: &str, anybody: bool) -> Result<TaskCha
 }
 
 /// The next call with the party of a talk, as it is written with the end of that talk.
-pub(crate) fn next_call(
+pub(crate) fn follow_up_task(
     reader: &Reader,
     call: CallId,
     wish: api::NextCall,
-) -> Result<NewTask, Refused> {
+) -> Result<NewTask, ApiError> {
     let site = reader.site()?;
     let (due, agent) = agreed(reader, &wish.at, wish.anybody)?;
-    let Talk {
+    let WritableCall {
         task,
         number,
         customer,
         ..
-    } = reader.talk(call)?;
-    let campaign = match (filled(wish.campaign), &task) {
-        (Some(name), _) => seen(&site, &name)?,
+    } = reader.writable_call(call)?;
+    let campaign = match (non_blank(wish.campaign), &task) {
+        (Some(name), _) => visible_campaign(&site, &name)?,
         (None, Some(task)) => task.campaign.clone(),
         (None, None) => {
             let next = "specify the campaign for the follow-up call";
             let what = format!("{call} was not a campaign call");
-            return Err(Refused::bad_request(what, next));
+            return Err(ApiError::bad_request(what, next));
         }
     };
     let number = task.map(|task| task.number).or(number);
     if number.is_none() && customer.is_none() {
-        return Err(bad(format!(
+        return Err(invalid_body(format!(
             "no customer or number is known for a follow-up to {call}"
         )));
     }
@@ -406,19 +418,19 @@ pub(crate) fn next_call(
         due: Some(due),
         case: None,
         agent,
-        why: filled(wish.why).unwrap_or_default(),
+        why: non_blank(wish.why).unwrap_or_default(),
         data: Default::default(),
     })
 }
 
 /// The number of the party outside in a call.
-fn party_of(talk: Talk) -> Result<E164, Refused> {
-    let Talk {
+fn party_of(talk: WritableCall) -> Result<E164, ApiError> {
+    let WritableCall {
         call, task, number, ..
     } = talk;
     let number = task.map(|task| task.number).or(number);
     number.ok_or_else(|| {
         let next = "add the number with `strowger dnc add`";
-        Refused::bad_request(format!("the remote number of {call} is unknown"), next)
+        ApiError::bad_request(format!("the remote number of {call} is unknown"), next)
     })
 }

@@ -10,10 +10,10 @@ use strowger_core::pbx::blocklist::{ANONYMOUS, BlockRow};
 use strowger_core::site::Site;
 use strowger_core::state::command::Command;
 use strowger_dialplan::numbering;
-use strowger_service::commit::{WORDS_MAX, applied};
-use strowger_service::error::{Body, Refused};
+use strowger_service::commit::{WORDS_MAX, wait_applied};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Unscoped;
-use strowger_service::security::principal::{Bearer, about};
+use strowger_service::security::principal::{Principal, set_audit_target};
 use strowger_service::view::pbx::blocklist::blocked_caller;
 
 /// Caller patterns in one request, so that its log entry does not delay calls.
@@ -34,11 +34,11 @@ pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::BlockedCaller>> 
 pub async fn add(
     Unscoped(context): Unscoped,
     Body(new): Body<api::NewBlock>,
-) -> Result<Json<Vec<api::BlockedCaller>>, Refused> {
+) -> Result<Json<Vec<api::BlockedCaller>>, ApiError> {
     let site = context.level_2_site("the blocklist")?;
     let patterns = Vec::from_iter(patterns(&site, &new.callers)?);
     if patterns.is_empty() {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "`callers` is empty",
             "give at least one caller",
         ));
@@ -48,13 +48,13 @@ pub async fn add(
         .as_ref()
         .is_some_and(|text| text.chars().count() > WORDS_MAX || text.contains(char::is_control))
     {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "invalid reason",
             &format!("use one line of at most {WORDS_MAX} characters"),
         ));
     }
-    about(&patterns.join(" "));
-    let (added_by, added_at) = (Bearer::present()?.name, context.now());
+    set_audit_target(&patterns.join(" "));
+    let (added_by, added_at) = (Principal::current()?.name, context.now());
     let keys: Vec<_> = patterns
         .iter()
         .map(|pattern| BlockRow::key_of(&site.tenant, pattern))
@@ -69,7 +69,7 @@ pub async fn add(
     };
     let entries: Vec<BlockRow> = patterns.into_iter().map(entry).collect();
     context.commit(&Command::Block(entries.clone())).await?;
-    applied(&context, |state| {
+    wait_applied(&context, |state| {
         keys.iter().all(|key| {
             state
                 .blocklist
@@ -89,7 +89,7 @@ pub async fn add(
 pub async fn remove(
     Unscoped(context): Unscoped,
     Path(caller): Path<String>,
-) -> Result<Json<Value>, Refused> {
+) -> Result<Json<Value>, ApiError> {
     let site = context.level_2_site("the blocklist")?;
     // The site's numbering may have changed since the entry was added.
     let is_listed = context
@@ -106,14 +106,14 @@ pub async fn remove(
     context
         .commit(&Command::Unblock(site.tenant.clone(), caller))
         .await?;
-    applied(&context, |state| !state.blocklist.contains_key(&key)).await;
+    wait_applied(&context, |state| !state.blocklist.contains_key(&key)).await;
     Ok(Json(json!({ "caller": key.1 })))
 }
 
 /// Normalises caller patterns.
-pub(crate) fn patterns(site: &Site, texts: &[String]) -> Result<BTreeSet<String>, Refused> {
+pub(crate) fn patterns(site: &Site, texts: &[String]) -> Result<BTreeSet<String>, ApiError> {
     if texts.len() > PATTERNS_MAX {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             format!("too many callers ({})", texts.len()),
             &format!("give at most {PATTERNS_MAX} at a time"),
         ));
@@ -121,22 +121,24 @@ pub(crate) fn patterns(site: &Site, texts: &[String]) -> Result<BTreeSet<String>
     texts.iter().map(|text| pattern(site, text)).collect()
 }
 
-fn pattern(site: &Site, text: &str) -> Result<String, Refused> {
+fn pattern(site: &Site, text: &str) -> Result<String, ApiError> {
     let text = text.trim();
     if text.eq_ignore_ascii_case(ANONYMOUS) {
         return Ok(ANONYMOUS.to_owned());
     }
     let pattern = match text.strip_suffix('*') {
-        Some(prefix) => numbering::plain(prefix).map(|digits| site.whole_number(&digits) + "*"),
+        Some(prefix) => {
+            numbering::strip_separators(prefix).map(|digits| site.normalize_number(&digits) + "*")
+        }
         None => numbering::e164(&site.numbering, text)
             .map(|number| number.to_string())
-            .or_else(|| numbering::plain(text)),
+            .or_else(|| numbering::strip_separators(text)),
     };
     pattern
         .filter(|pattern| pattern.bytes().any(|byte| byte.is_ascii_digit()))
         .ok_or_else(|| {
             let what = format!("invalid caller \"{}\"", strowger_table::cell::excerpt(text));
-            Refused::bad_request(
+            ApiError::bad_request(
                 what,
                 "use a number, a prefix such as '+49900*', or anonymous",
             )

@@ -10,19 +10,19 @@ use axum::http::{HeaderMap, header};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use strowger_api as api;
-use strowger_service::commit::defect;
-use strowger_service::error::Refused;
+use strowger_service::commit::internal_error;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
-use strowger_site::SiteRead;
+use strowger_site::ParsedSite;
 use strowger_site::import::import as merged;
 use strowger_site::sheet::Sheet;
 
-use crate::api::site::versions::{apply, plan, sealed, unsent};
+use crate::api::site::versions::{apply, mail_server_warning, plan, seal_secrets};
 
 /// The options of an import whose body is CSV. A JSON body has its own.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub struct Wish {
+pub struct ExtensionImportQuery {
     file: Option<String>,
     replace: bool,
     dry_run: bool,
@@ -30,12 +30,12 @@ pub struct Wish {
 
 pub async fn import(
     Unscoped(context): Unscoped,
-    Query(wish): Query<Wish>,
+    Query(wish): Query<ExtensionImportQuery>,
     headers: HeaderMap,
     body: Result<Bytes, BytesRejection>,
-) -> Result<Json<api::ExtensionsImported>, Refused> {
+) -> Result<Json<api::ExtensionsImported>, ApiError> {
     let body = body.map_err(|error| {
-        Refused::bad_request(error.body_text(), "import fewer extensions per request")
+        ApiError::bad_request(error.body_text(), "import fewer extensions per request")
     })?;
     let wanted = wanted(&headers, wish, &body)?;
     let row = context.site_row()?;
@@ -54,16 +54,16 @@ pub async fn import(
         dry_run,
         ..Default::default()
     };
-    let mut made = match reading.await.map_err(|error| defect(&error))? {
+    let mut made = match reading.await.map_err(|error| internal_error(&error))? {
         Ok(made) => made,
         Err(invalid) if list_rejected && !invalid.rows.is_empty() => {
             (result.dry_run, result.rejected) = (true, invalid.rows);
             return Ok(Json(result));
         }
-        Err(invalid) => return Err(Refused(*invalid.fault)),
+        Err(invalid) => return Err(ApiError(*invalid.fault)),
     };
     let rows = made.passwords.len() + made.passwordless.len();
-    let read = SiteRead {
+    let read = ParsedSite {
         ineffective: Vec::new(),
         newest_key: None,
         site: made.site,
@@ -75,7 +75,7 @@ pub async fn import(
         generated: made.passwordless,
         blobs: std::collections::BTreeMap::new(),
     };
-    let (secrets, generated) = sealed(&context, &read);
+    let (secrets, generated) = seal_secrets(&context, &read);
     made.changed.extend(secrets.iter().map(|one| one.0.clone()));
     let updated = made.changed.difference(&made.added).count();
     let count = |length: usize| u64::try_from(length).unwrap_or(u64::MAX);
@@ -83,7 +83,9 @@ pub async fn import(
     result.updated = count(updated);
     result.unchanged = count(rows.saturating_sub(made.added.len() + updated));
     result.warnings = made.warnings;
-    result.warnings.extend(unsent(&context, &read.site));
+    result
+        .warnings
+        .extend(mail_server_warning(&context, &read.site));
     if !dry_run && (!secrets.is_empty() || read.site != *row.site) {
         let plan = plan(&context, &read.site, row.version);
         let Json(change) = apply(&context, plan, read.site, read.text, secrets, generated).await?;
@@ -93,7 +95,11 @@ pub async fn import(
 }
 
 /// The import, from either kind of body.
-fn wanted(headers: &HeaderMap, wish: Wish, body: &[u8]) -> Result<api::ExtensionImport, Refused> {
+fn wanted(
+    headers: &HeaderMap,
+    wish: ExtensionImportQuery,
+    body: &[u8],
+) -> Result<api::ExtensionImport, ApiError> {
     match as_csv(headers, body)? {
         Some(text) => Ok(api::ExtensionImport {
             file: wish.file.unwrap_or_else(|| "extensions.csv".to_owned()),
@@ -107,7 +113,7 @@ fn wanted(headers: &HeaderMap, wish: Wish, body: &[u8]) -> Result<api::Extension
 }
 
 /// The text of a body that is a table in CSV; `None` if it is JSON.
-pub(crate) fn as_csv<'b>(headers: &HeaderMap, body: &'b [u8]) -> Result<Option<&'b str>, Refused> {
+pub(crate) fn as_csv<'b>(headers: &HeaderMap, body: &'b [u8]) -> Result<Option<&'b str>, ApiError> {
     let kind = headers
         .get(header::CONTENT_TYPE)
         .and_then(|value| value.to_str().ok())
@@ -115,18 +121,18 @@ pub(crate) fn as_csv<'b>(headers: &HeaderMap, body: &'b [u8]) -> Result<Option<&
     let kind = kind.split(';').next().unwrap_or_default().trim();
     if kind.eq_ignore_ascii_case("text/csv") {
         let text = std::str::from_utf8(body)
-            .map_err(|error| Refused::bad_request(error.to_string(), "send UTF-8"))?;
+            .map_err(|error| ApiError::bad_request(error.to_string(), "send UTF-8"))?;
         return Ok(Some(text));
     }
     if !kind.eq_ignore_ascii_case("application/json") {
         let next = "send it with Content-Type: application/json or text/csv";
-        return Err(Refused::bad_request("unsupported content type", next));
+        return Err(ApiError::bad_request("unsupported content type", next));
     }
     Ok(None)
 }
 
 /// The object in a JSON body.
-pub(crate) fn from_json<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refused> {
+pub(crate) fn from_json<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     serde_json::from_slice(body)
-        .map_err(|error| Refused::bad_request(error.to_string(), "see /v1/openapi.json"))
+        .map_err(|error| ApiError::bad_request(error.to_string(), "see /v1/openapi.json"))
 }

@@ -3,7 +3,7 @@
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_service::named::{One, one};
+use strowger_service::named::{JsonResult, find_by_name};
 use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, view};
 
@@ -15,7 +15,7 @@ pub async fn extensions(Unscoped(context): Unscoped) -> Json<Vec<api::ExtensionI
 
 /// All extensions, with what events tell of their phones.
 async fn all_extensions(context: &NodeContext) -> Vec<api::ExtensionInfo> {
-    let mut refused = failed_logins::refused(context).await;
+    let mut refused = failed_logins::failures_by_extension(context).await;
     let mut list = view::pbx::extensions(&context.state.read());
     for one in &mut list {
         one.refused = refused.remove(&one.extension);
@@ -26,9 +26,9 @@ async fn all_extensions(context: &NodeContext) -> Vec<api::ExtensionInfo> {
 pub async fn extension(
     Unscoped(context): Unscoped,
     Path(number): Path<String>,
-) -> One<api::ExtensionInfo> {
+) -> JsonResult<api::ExtensionInfo> {
     let list = all_extensions(&context).await;
-    one(list, "extension", &number, |one| &one.extension)
+    find_by_name(list, "extension", &number, |one| &one.extension)
 }
 
 pub async fn registrations(Unscoped(context): Unscoped) -> Json<Vec<api::Registration>> {

@@ -2,13 +2,13 @@
 //! concerned dialled them.
 
 use strowger_api::Action;
-use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;
 use strowger_service::reader::Reader;
 
 /// The same command, with its numbers as the site writes them. Takes some time with a large site.
-pub async fn dialled(reader: &Reader, mut action: Action) -> Action {
+pub async fn normalise_action(reader: &Reader, mut action: Action) -> Action {
     let Action::ExtensionForward {
         always,
         busy,
@@ -21,7 +21,7 @@ pub async fn dialled(reader: &Reader, mut action: Action) -> Action {
     };
     let mut numbers = [always, busy, no_answer, unreachable];
     let given: Vec<String> = numbers.iter().filter_map(|one| (**one).clone()).collect();
-    let mut found = as_written(reader, given).await.into_iter();
+    let mut found = normalise_numbers(reader, given).await.into_iter();
     for number in numbers.iter_mut().filter(|one| one.is_some()) {
         **number = found.next();
     }
@@ -29,20 +29,20 @@ pub async fn dialled(reader: &Reader, mut action: Action) -> Action {
 }
 
 /// Numbers as the site writes them; without a site as they are.
-pub(crate) async fn as_written(reader: &Reader, numbers: Vec<String>) -> Vec<String> {
+pub(crate) async fn normalise_numbers(reader: &Reader, numbers: Vec<String>) -> Vec<String> {
     let site = reader.site().ok();
     let Some(site) = site.filter(|_| numbers.iter().any(|number| !number.is_empty())) else {
         return numbers;
     };
     let given = numbers.clone();
     let finding = tokio::task::spawn_blocking(move || {
-        let directory = Directory::of(&site);
+        let directory = Directory::from_site(&site);
         let found = numbers.into_iter().map(|text| {
             let dialled = Subscriber {
                 text,
                 in_context: None,
             };
-            directory.find(&site, &dialled)
+            directory.resolve(&site, &dialled)
         });
         found.collect()
     });
@@ -51,13 +51,17 @@ pub(crate) async fn as_written(reader: &Reader, numbers: Vec<String>) -> Vec<Str
 
 /// The change that a command asks for. The numbers are in the order of [`ForwardWhen::ALL`]; an
 /// empty one ends the forward.
-pub fn wish(anew: bool, to: [Option<String>; 4], no_answer_s: Option<u64>) -> ForwardWish {
+pub fn forward_request(
+    anew: bool,
+    to: [Option<String>; 4],
+    no_answer_s: Option<u64>,
+) -> ForwardRequest {
     let changes = ForwardWhen::ALL.into_iter().zip(to);
     let changes = changes.filter_map(|(when, to)| {
         let to = Some(to?).filter(|to| !to.is_empty());
         Some(ForwardChange { when, to })
     });
-    ForwardWish {
+    ForwardRequest {
         anew,
         changes: changes.collect(),
         no_answer_ms: no_answer_s.map(|seconds| seconds.saturating_mul(1_000)),

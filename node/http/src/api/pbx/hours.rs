@@ -4,8 +4,8 @@ use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
 use strowger_core::ids::HoursName;
-use strowger_service::error::Refused;
-use strowger_service::named::{One, one};
+use strowger_service::error::ApiError;
+use strowger_service::named::{JsonResult, find_by_name};
 use strowger_service::reader::Unscoped;
 use strowger_service::view;
 
@@ -14,19 +14,22 @@ pub async fn all_hours(Unscoped(context): Unscoped) -> Json<Vec<api::Hours>> {
     Json(view::pbx::hours(&context.state.read(), now))
 }
 
-pub async fn hours(Unscoped(context): Unscoped, Path(name): Path<String>) -> One<api::Hours> {
+pub async fn hours(
+    Unscoped(context): Unscoped,
+    Path(name): Path<String>,
+) -> JsonResult<api::Hours> {
     let now = context.now();
     let list = view::pbx::hours(&context.state.read(), now);
-    one(list, "hours", &name, |hours| &hours.name)
+    find_by_name(list, "hours", &name, |hours| &hours.name)
 }
 
 pub async fn hours_day(
     Unscoped(context): Unscoped,
     Path((name, date)): Path<(String, String)>,
-) -> One<api::HoursDay> {
+) -> JsonResult<api::HoursDay> {
     let day = date.parse::<jiff::civil::Date>().map_err(|_| {
         let what = format!("invalid date \"{date}\"");
-        Refused::bad_request(what, "use a date such as 2027-01-01")
+        ApiError::bad_request(what, "use a date such as 2027-01-01")
     })?;
     let site = context.site().ok();
     let spec = site.as_ref().and_then(|site| {
@@ -35,7 +38,7 @@ pub async fn hours_day(
     });
     let spec = spec.ok_or_else(|| {
         let known = site.iter().flat_map(|site| site.hours.keys());
-        Refused::unknown("hours", &name, known.map(HoursName::as_str))
+        ApiError::unknown_name("hours", &name, known.map(HoursName::as_str))
     })?;
     Ok(Json(view::pbx::hours_day(&name, spec, day)))
 }

@@ -12,8 +12,8 @@ use strowger_core::pbx::provisioning::{PhoneRow, PhoneSpec};
 use strowger_core::site::Site;
 use strowger_core::state::command::{Command, Reply};
 use strowger_service::NodeContext;
-use strowger_service::commit::{applied, unexpected};
-use strowger_service::error::{Body, Refused};
+use strowger_service::commit::{unexpected_reply, wait_applied};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Unscoped;
 use strowger_service::security::principal;
 use strowger_site::phones::{Ports, models, table};
@@ -24,7 +24,7 @@ use super::extension_import::{as_csv, from_json};
 /// The options of an import whose body is CSV. A JSON body has its own.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub struct Wish {
+pub struct PhoneImportQuery {
     file: Option<String>,
     dry_run: bool,
 }
@@ -40,32 +40,32 @@ pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Phone>> {
 pub async fn show(
     Unscoped(context): Unscoped,
     Path(mac): Path<String>,
-) -> Result<Json<api::Phone>, Refused> {
+) -> Result<Json<api::Phone>, ApiError> {
     present(&context, mac_of(&mac)?)
 }
 
 pub async fn add(
     Unscoped(context): Unscoped,
-    Body(wish): Body<api::PhoneWish>,
-) -> Result<Json<api::Phone>, Refused> {
+    Body(wish): Body<api::PhoneRequest>,
+) -> Result<Json<api::Phone>, ApiError> {
     let site = context.site()?;
-    let spec = table::read_wish(&site, wish);
-    let spec = spec.map_err(|(what, next)| Refused::bad_request(what, &next))?;
+    let spec = table::parse_request(&site, wish);
+    let spec = spec.map_err(|(what, next)| ApiError::bad_request(what, &next))?;
     let mac = spec.mac;
-    principal::about(&mac.to_string());
+    principal::set_audit_target(&mac.to_string());
     put(&context, vec![spec], false).await?;
-    applied(&context, |state| state.phones.contains_key(&mac)).await;
+    wait_applied(&context, |state| state.phones.contains_key(&mac)).await;
     present(&context, mac)
 }
 
 pub async fn import(
     Unscoped(context): Unscoped,
-    Query(wish): Query<Wish>,
+    Query(wish): Query<PhoneImportQuery>,
     headers: HeaderMap,
     body: Result<Bytes, BytesRejection>,
-) -> Result<Json<api::PhonesImported>, Refused> {
+) -> Result<Json<api::PhonesImported>, ApiError> {
     let body = body.map_err(|error| {
-        Refused::bad_request(error.body_text(), "import fewer phones per request")
+        ApiError::bad_request(error.body_text(), "import fewer phones per request")
     })?;
     let wanted = match as_csv(&headers, &body)? {
         Some(text) => api::PhoneImport {
@@ -95,7 +95,7 @@ pub async fn import(
                 ..Default::default()
             }));
         }
-        Err(invalid) => return Err(Refused(*invalid.fault)),
+        Err(invalid) => return Err(ApiError(*invalid.fault)),
     };
     let known = |phone: &PhoneSpec| {
         let state = context.state.read();
@@ -130,7 +130,7 @@ pub async fn import(
 pub async fn renew(
     Unscoped(context): Unscoped,
     Path(mac): Path<String>,
-) -> Result<Json<api::Phone>, Refused> {
+) -> Result<Json<api::Phone>, ApiError> {
     let phone = mac_of(&mac)?;
     let command = Command::PhoneRenew { phone };
     context.commit(&command).await?;
@@ -138,24 +138,24 @@ pub async fn renew(
         let row = state.phones.get(&phone);
         row.is_some_and(|row| row.is_due)
     };
-    applied(&context, is_due).await;
+    wait_applied(&context, is_due).await;
     present(&context, phone)
 }
 
 pub async fn remove(
     Unscoped(context): Unscoped,
     Path(mac): Path<String>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let phone = mac_of(&mac)?;
     let command = Command::PhoneRemove { phone };
     context.commit(&command).await?;
-    applied(&context, |state| !state.phones.contains_key(&phone)).await;
+    wait_applied(&context, |state| !state.phones.contains_key(&phone)).await;
     Ok(Json(serde_json::json!({ "mac": phone.to_string() })))
 }
 
-fn mac_of(text: &str) -> Result<Mac, Refused> {
+fn mac_of(text: &str) -> Result<Mac, ApiError> {
     let mac = text.parse::<Mac>();
-    mac.map_err(|error| Refused::bad_request(error.to_string(), "see `strowger phone list`"))
+    mac.map_err(|error| ApiError::bad_request(error.to_string(), "see `strowger phone list`"))
 }
 
 /// Commits phones; how many were added and changed.
@@ -163,21 +163,21 @@ async fn put(
     context: &NodeContext,
     phones: Vec<PhoneSpec>,
     replace: bool,
-) -> Result<(u64, u64), Refused> {
+) -> Result<(u64, u64), ApiError> {
     let command = Command::PhonesAdd { phones, replace };
     match context.commit(&command).await? {
         Reply::Phones { added, changed } => Ok((added, changed)),
-        other => Err(unexpected(&other)),
+        other => Err(unexpected_reply(&other)),
     }
 }
 
-fn present(context: &NodeContext, mac: Mac) -> Result<Json<api::Phone>, Refused> {
+fn present(context: &NodeContext, mac: Mac) -> Result<Json<api::Phone>, ApiError> {
     let ports = context.phone_files.ports();
     let state = context.state.read();
     let row = state.phones.get(&mac);
     let row = row.ok_or_else(|| {
         let known: Vec<String> = state.phones.keys().map(ToString::to_string).collect();
-        Refused::unknown("phone", &mac.to_string(), known.iter().map(String::as_str))
+        ApiError::unknown_name("phone", &mac.to_string(), known.iter().map(String::as_str))
     })?;
     let site = state.site(&row.spec.tenant).map(|site| &**site);
     Ok(Json(shown(row, site, ports)))
@@ -186,7 +186,7 @@ fn present(context: &NodeContext, mac: Mac) -> Result<Json<api::Phone>, Refused>
 fn shown(row: &PhoneRow, site: Option<&Site>, ports: Ports) -> api::Phone {
     let spec = &row.spec;
     let url = site.and_then(|site| {
-        let model = models::known(site, &spec.model);
+        let model = models::find_model(site, &spec.model);
         strowger_site::phones::url(site, spec.mac, model.as_ref(), ports)
     });
     api::Phone {

@@ -6,25 +6,26 @@ use strowger_api as api;
 use strowger_core::ids::Extension;
 use strowger_core::ports::Table;
 use strowger_core::state::command::Command;
-use strowger_core::state::engine::store::{earlier_secret, secret_key};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::secrets::password;
-use strowger_service::crm::customers::desk;
-use strowger_service::error::Refused;
+use strowger_core::state::engine::store::{secret_key, versioned_secret};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::secrets::generate_password;
+use strowger_service::crm::customers::tenant_and_site;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 
 pub async fn reset(
     Unscoped(context): Unscoped,
     Path(number): Path<String>,
-) -> Result<Json<api::GeneratedSecret>, Refused> {
-    let ((tenant, site), extension) = (desk(&context)?, Extension::from(number.as_str()));
+) -> Result<Json<api::GeneratedSecret>, ApiError> {
+    let ((tenant, site), extension) =
+        (tenant_and_site(&context)?, Extension::from(number.as_str()));
     let spec = site
         .extensions
         .get(&extension)
-        .ok_or_else(|| Refused::not_found(format!("extension {number:.80}")))?;
+        .ok_or_else(|| ApiError::not_found(format!("extension {number:.80}")))?;
     if spec.contact.is_some() {
         let what = format!("extension {number} is a static device, which has no SIP password");
-        return Err(Fault::new(
+        return Err(OperatorError::new(
             code::REFUSED,
             what,
             "remove its `contact` to let it register",
@@ -32,17 +33,17 @@ pub async fn reset(
         .into());
     }
     context.require_level(3, "resetting a SIP password")?;
-    let (vault, password) = (&context.vault, password());
+    let (vault, password) = (&context.vault, generate_password());
     let current = context
         .cluster
         .rows()
         .get(Table::Secret, &secret_key(&tenant, &extension));
     let command = Command::SipPasswordReset {
-        sealed: vault.seal(&tenant, &extension, site.realm(), &password),
+        sealed: vault.seal_credentials(&tenant, &extension, site.realm(), &password),
         former: current.and_then(|sealed| {
             vault.rename(
                 &tenant,
-                (&extension, &earlier_secret(&extension, 0)),
+                (&extension, &versioned_secret(&extension, 0)),
                 &sealed,
             )
         }),

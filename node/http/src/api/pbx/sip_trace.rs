@@ -7,12 +7,12 @@ use axum::extract::Path;
 use strowger_api as api;
 use strowger_core::ids::{Extension, TrunkName};
 use strowger_service::NodeContext;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 use strowger_sip::message::{Uri, escape_user};
 use strowger_sip::trace::{account_thread, options_thread, phone_thread};
 
-use crate::api::call::ladder::{carried, message};
+use crate::api::call::ladder::{collect_sip_messages, message};
 
 /// The latest messages shown of each method.
 const MESSAGES_MAX: usize = 40;
@@ -20,7 +20,7 @@ const MESSAGES_MAX: usize = 40;
 pub async fn trunk_trace(
     Unscoped(context): Unscoped,
     Path(name): Path<String>,
-) -> Result<Json<api::SipTrace>, Refused> {
+) -> Result<Json<api::SipTrace>, ApiError> {
     let key = TrunkName::from(name.as_str());
     let trunk = context
         .state
@@ -28,13 +28,13 @@ pub async fn trunk_trace(
         .sites
         .values()
         .find_map(|row| row.site.trunks.get(&key).cloned());
-    let trunk = trunk.ok_or_else(|| Refused::not_found(format!("trunk {name}")))?;
+    let trunk = trunk.ok_or_else(|| ApiError::not_found(format!("trunk {name}")))?;
     let hosts = trunk
         .destinations
         .iter()
         .map(|to| &to.what)
         .chain(&trunk.outbound_proxy);
-    let addresses = hosts.flat_map(|uri| context.gauges.addresses_of(uri));
+    let addresses = hosts.flat_map(|uri| context.gauges.resolved_addresses(uri));
     let peers: Vec<SocketAddr> = addresses
         .filter_map(|shown| shown.split('/').next()?.parse().ok())
         .collect();
@@ -48,7 +48,7 @@ pub async fn trunk_trace(
 pub async fn extension_trace(
     Unscoped(context): Unscoped,
     Path(number): Path<String>,
-) -> Result<Json<api::SipTrace>, Refused> {
+) -> Result<Json<api::SipTrace>, ApiError> {
     let peers = phones(&context, Extension::from(number.as_str()));
     let trace = trace(
         &context,
@@ -58,7 +58,7 @@ pub async fn extension_trace(
     .await;
     // A phone with a mistyped extension has a trace too.
     if peers.is_none() && trace.steps.is_empty() {
-        return Err(Refused::not_found(format!("extension {number}")));
+        return Err(ApiError::not_found(format!("extension {number}")));
     }
     Ok(Json(trace))
 }
@@ -94,8 +94,8 @@ async fn trace(
 ) -> api::SipTrace {
     let options: Vec<String> = peers.iter().map(|peer| options_thread(peer.ip())).collect();
     let ((register, mut silent), (mut options, also_silent)) = tokio::join!(
-        carried(context, Vec::from_iter(register)),
-        carried(context, options)
+        collect_sip_messages(context, Vec::from_iter(register)),
+        collect_sip_messages(context, options)
     );
     for (_, messages) in &mut options {
         messages.retain(|one| peers.contains(&one.remote));

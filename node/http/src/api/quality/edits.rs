@@ -12,11 +12,11 @@ use strowger_core::quality::{
 };
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::command::{Command, Reply};
-use strowger_platform::fault::{Fault, code};
-use strowger_service::commit::unexpected;
-use strowger_service::error::{Body, Refused};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_service::commit::unexpected_reply;
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
-use strowger_service::view::call::summary::clock;
+use strowger_service::view::call::summary::format_duration;
 
 use super::Detail;
 
@@ -30,7 +30,7 @@ pub async fn open_review(reader: Reader, Body(new): Body<api::NewReview>) -> Det
         .is_none_or(|site| site.quality.scorecards.is_empty())
     {
         let next = "add a [[scorecard]]; see `strowger site explain scorecard`";
-        return Err(Fault::new(code::REFUSED, "the site has no scorecard", next).into());
+        return Err(OperatorError::new(code::REFUSED, "the site has no scorecard", next).into());
     }
     let request = ReviewRequest {
         contact: contact(&reader, &new.contact)?,
@@ -49,7 +49,7 @@ pub async fn open_review(reader: Reader, Body(new): Body<api::NewReview>) -> Det
 }
 
 /// The contact with this id, if the bearer sees it. A recording stands for its call.
-pub(super) fn contact(reader: &Reader, text: &str) -> Result<Contact, Refused> {
+pub(super) fn contact(reader: &Reader, text: &str) -> Result<Contact, ApiError> {
     let call = |id: CallId| reader.row::<CdrRow>(id).map(|_| Contact::Call(id));
     let found = if let Ok(id) = text.parse::<InteractionId>() {
         reader
@@ -64,7 +64,7 @@ pub(super) fn contact(reader: &Reader, text: &str) -> Result<Contact, Refused> {
     };
     found.ok_or_else(|| {
         let next = "use the call_…, rec_… or int_… id of a contact that has ended";
-        Fault::new(
+        OperatorError::new(
             code::NOT_FOUND,
             format!("no finished call or conversation {text:.64}"),
             next,
@@ -81,7 +81,7 @@ pub async fn score_review(
     let row = reader.find::<ReviewRow>(&id)?;
     permit_ruling(&reader, &row)?;
     if let Err(what) = row.form.grade(&new.answers) {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             what,
             &format!("`strowger review show {}` lists the criteria", row.id),
         ));
@@ -93,7 +93,7 @@ pub async fn score_review(
         .map_or("", |one| one.feedback.as_str());
     let feedback = reader
         .mask
-        .restored(&optional_text(&new.feedback)?, previous);
+        .restore_masked(&optional_text(&new.feedback)?, previous);
     let action = ReviewAction::Score {
         answers: new.answers,
         feedback,
@@ -103,8 +103,9 @@ pub async fn score_review(
 }
 
 /// A client's staff cannot revise or uphold somebody else's score, which may be on the client's statement.
-fn permit_ruling(reader: &Reader, row: &ReviewRow) -> Result<(), Refused> {
-    if reader.scope.is_clients() && row.current().is_some_and(|score| score.by != reader.name) {
+fn permit_ruling(reader: &Reader, row: &ReviewRow) -> Result<(), ApiError> {
+    if reader.scope.is_client_scope() && row.current().is_some_and(|score| score.by != reader.name)
+    {
         return Err(reader.forbid("may not revise or uphold another reviewer's score"));
     }
     Ok(())
@@ -129,14 +130,14 @@ fn position(
     reader: &Reader,
     row: &ReviewRow,
     new: &api::NewReviewComment,
-) -> Result<Option<u64>, Refused> {
+) -> Result<Option<u64>, ApiError> {
     let length_ms = match row.work.contact {
         Contact::Conversation(id) => {
             let last = reader
                 .row::<ConversationRow>(id)
                 .map_or(0, |row| u64::from(row.messages));
             if new.at_ms.is_some() || new.message.is_some_and(|seq| !(1..=last).contains(&seq)) {
-                return Err(Refused::bad_request(
+                return Err(ApiError::bad_request(
                     "the conversation has no such position",
                     &format!("name a message from 1 to {last}"),
                 ));
@@ -158,9 +159,9 @@ fn position(
             .at_ms
             .is_some_and(|at| at > length_ms + POSITION_SLACK_MS)
     {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "the call has no such position",
-            &format!("use a time up to {}", clock(length_ms)),
+            &format!("use a time up to {}", format_duration(length_ms)),
         ));
     }
     Ok(new.at_ms)
@@ -200,11 +201,11 @@ pub async fn close_calibration(reader: Reader, Path(id): Path<String>) -> Detail
 pub async fn delete_review(
     reader: Reader,
     Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let id = reader.find::<ReviewRow>(&id)?.id;
     propose(&reader, ReviewChange::Act(id, ReviewAction::Delete)).await?;
     reader
-        .stored(move |reader| reader.row::<ReviewRow>(id).is_none().then_some(()))
+        .wait_stored(move |reader| reader.row::<ReviewRow>(id).is_none().then_some(()))
         .await?;
     Ok(Json(serde_json::json!({ "id": id.to_string() })))
 }
@@ -214,24 +215,24 @@ async fn act(reader: &Reader, row: ReviewRow, action: ReviewAction) -> Detail {
     respond(reader, id, Some(row)).await
 }
 
-async fn propose(reader: &Reader, change: ReviewChange) -> Result<ReviewId, Refused> {
+async fn propose(reader: &Reader, change: ReviewChange) -> Result<ReviewId, ApiError> {
     match reader.commit(&Command::Review(change)).await? {
         Reply::Review(id) => Ok(id),
-        other => Err(unexpected(&other)),
+        other => Err(unexpected_reply(&other)),
     }
 }
 
 /// The review, once this node has applied the change.
 async fn respond(reader: &Reader, id: ReviewId, before: Option<ReviewRow>) -> Detail {
     let row = reader
-        .stored(move |reader| {
+        .wait_stored(move |reader| {
             reader
                 .row::<ReviewRow>(id)
                 .filter(|row| Some(row) != before.as_ref())
         })
         .await?;
     let late = || {
-        Fault::new(
+        OperatorError::new(
             code::OUTCOME_UNKNOWN,
             format!("{id} was saved, but this node cannot show it yet"),
             "reload the review",
@@ -240,10 +241,10 @@ async fn respond(reader: &Reader, id: ReviewId, before: Option<ReviewRow>) -> De
     Ok(Json(reader.review(&row.ok_or_else(late)?)))
 }
 
-fn optional_text(text: &str) -> Result<String, Refused> {
+fn optional_text(text: &str) -> Result<String, ApiError> {
     let length = text.trim().chars().count();
     if length > REVIEW_TEXT_CHARS {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             format!("the text has {length} characters"),
             &format!("use at most {REVIEW_TEXT_CHARS}"),
         ));
@@ -251,9 +252,9 @@ fn optional_text(text: &str) -> Result<String, Refused> {
     Ok(text.trim().to_owned())
 }
 
-fn required_text(text: &str) -> Result<String, Refused> {
+fn required_text(text: &str) -> Result<String, ApiError> {
     if text.trim().is_empty() {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "the text is empty",
             "enter a comment or reason",
         ));

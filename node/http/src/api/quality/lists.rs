@@ -6,30 +6,30 @@ use strowger_api as api;
 use strowger_api::ops::{ReviewFilter, ReviewQuery, ScoresQuery};
 use strowger_core::ids::{AgentId, ClientName, QueueName, ReviewId};
 use strowger_core::quality::score::ScoreRow;
-use strowger_core::quality::store::Index;
+use strowger_core::quality::store::ReviewIndex;
 use strowger_core::quality::{ReviewRow, ReviewState};
 use strowger_core::time::TimeMs;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::view;
-use strowger_statistics::quality::grouped;
-use strowger_statistics::{Of, period};
+use strowger_statistics::quality::totals_by_group;
+use strowger_statistics::{StatsGrouping, period};
 
 use super::edits::contact;
 use crate::limits;
 
 /// Resolves names and prefixes. Agents and clients filter literally, since they cannot list all they may name.
-fn resolve_filter(mut query: ReviewFilter, reader: &Reader) -> Result<ReviewFilter, Refused> {
+fn resolve_filter(mut query: ReviewFilter, reader: &Reader) -> Result<ReviewFilter, ApiError> {
     if matches!(
         reader.scope,
         AccessScope::Everything | AccessScope::Queues(..)
     ) {
-        query.agent = reader.named(Of::Agent, query.agent.as_deref())?;
-        query.queue = reader.named(Of::Queue, query.queue.as_deref())?;
+        query.agent = reader.resolve_filter(StatsGrouping::Agent, query.agent.as_deref())?;
+        query.queue = reader.resolve_filter(StatsGrouping::Queue, query.queue.as_deref())?;
     }
-    if reader.scope.is_everything() {
-        query.client = reader.named(Of::Client, query.client.as_deref())?;
+    if reader.scope.is_unrestricted() {
+        query.client = reader.resolve_filter(StatsGrouping::Client, query.client.as_deref())?;
     }
     Ok(query)
 }
@@ -51,19 +51,19 @@ fn matches_filter(
     .all(|(filter, value)| filter.is_none() || filter.as_deref() == *value)
 }
 
-fn parse_period(reader: &Reader, text: &str) -> Result<(TimeMs, TimeMs), Refused> {
+fn parse_period(reader: &Reader, text: &str) -> Result<(TimeMs, TimeMs), ApiError> {
     period::parse(text, reader.now(), &reader.zone()).ok_or_else(|| {
-        Refused::bad_request(
+        ApiError::bad_request(
             format!("invalid period \"{text}\""),
             &format!("use {}", period::FORMS),
         )
     })
 }
 
-fn parse_state(text: &str) -> Result<ReviewState, Refused> {
+fn parse_state(text: &str) -> Result<ReviewState, ApiError> {
     let names = ReviewState::ALL.map(ReviewState::as_str).join(", ");
-    ReviewState::named(text).ok_or_else(|| {
-        Refused::bad_request(
+    ReviewState::from_name(text).ok_or_else(|| {
+        ApiError::bad_request(
             format!("invalid state \"{text}\""),
             &format!("use one of {names}"),
         )
@@ -74,7 +74,7 @@ pub async fn list_reviews(
     reader: Reader,
     Query(selection): Query<ReviewFilter>,
     Query(listing): Query<ReviewQuery>,
-) -> Result<Json<Vec<api::ReviewSummary>>, Refused> {
+) -> Result<Json<Vec<api::ReviewSummary>>, ApiError> {
     let selection = resolve_filter(selection, &reader)?;
     let period = selection
         .period
@@ -93,7 +93,7 @@ pub async fn list_reviews(
         .map(str::parse::<ReviewId>)
         .transpose();
     let after = after.map_err(|why| {
-        Refused::bad_request(why.to_string(), "use the last id of the previous page")
+        ApiError::bad_request(why.to_string(), "use the last id of the previous page")
     })?;
     let limit = listing
         .limit
@@ -104,11 +104,11 @@ pub async fn list_reviews(
     let site = reader.site().unwrap_or_default();
     let list = reader.blocking(move |reader| {
         let index = match (contact, &agent, state) {
-            (Some(contact), ..) => Index::Contact(contact),
-            (None, Some(agent), Some(state)) => Index::AgentState(agent, state),
-            (None, Some(agent), None) => Index::Agent(agent),
-            (None, None, Some(state)) => Index::State(state),
-            (None, None, None) => Index::All,
+            (Some(contact), ..) => ReviewIndex::Contact(contact),
+            (None, Some(agent), Some(state)) => ReviewIndex::AgentState(agent, state),
+            (None, Some(agent), None) => ReviewIndex::Agent(agent),
+            (None, None, Some(state)) => ReviewIndex::State(state),
+            (None, None, None) => ReviewIndex::All,
         };
         let is_listed = |row: &ReviewRow| {
             state.is_none_or(|state| state == row.state)
@@ -120,7 +120,7 @@ pub async fn list_reviews(
                     &row.scorecard,
                 )
                 && period.is_none_or(|(from, to)| {
-                    ScoreRow::of(row).is_some_and(|score| (from..to).contains(&score.at))
+                    ScoreRow::from_review(row).is_some_and(|score| (from..to).contains(&score.at))
                 })
         };
         let found = reader.reviews(index, after).filter(is_listed).take(limit);
@@ -135,7 +135,7 @@ pub async fn quality_scores(
     reader: Reader,
     Query(selection): Query<ReviewFilter>,
     Query(grouping): Query<ScoresQuery>,
-) -> Result<Json<Vec<api::QualityScores>>, Refused> {
+) -> Result<Json<Vec<api::QualityScores>>, ApiError> {
     let selection = resolve_filter(selection, &reader)?;
     let (from, to) = parse_period(&reader, selection.period.as_deref().unwrap_or("30d"))?;
     let (site, zone) = (reader.site().unwrap_or_default(), reader.zone());
@@ -149,12 +149,12 @@ pub async fn quality_scores(
                 &row.scorecard,
             )
         });
-        grouped(selected, grouping.by, &site, &zone)
+        totals_by_group(selected, grouping.by, &site, &zone)
     });
     groups.await.map(Json)
 }
 
-pub async fn quality_context(reader: Reader) -> Result<Json<api::QualityContext>, Refused> {
+pub async fn quality_context(reader: Reader) -> Result<Json<api::QualityContext>, ApiError> {
     let site = reader.site().unwrap_or_default();
     let available = site
         .quality
@@ -164,8 +164,8 @@ pub async fn quality_context(reader: Reader) -> Result<Json<api::QualityContext>
             AccessScope::Everything => true,
             AccessScope::Queues(queues, _) => queues
                 .iter()
-                .any(|queue| card.serves(site.client_of_queue(queue))),
-            AccessScope::Client(part) => card.serves(Some(&part.name)),
+                .any(|queue| card.applies_to(site.client_of_queue(queue))),
+            AccessScope::Client(part) => card.applies_to(Some(&part.name)),
             AccessScope::Agent(..) => false,
         });
     Ok(Json(api::QualityContext {

@@ -8,10 +8,10 @@ use axum::extract::Path;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use strowger_api as api;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
-use strowger_service::recording::links::word;
-use strowger_service::security::principal::about;
+use strowger_service::recording::links::author_key;
+use strowger_service::security::principal::set_audit_target;
 
 routes! {
     review_list => lists::list_reviews,
@@ -29,7 +29,7 @@ routes! {
     review_context => lists::quality_context,
 }
 
-type Detail = Result<Json<api::ReviewDetail>, Refused>;
+type Detail = Result<Json<api::ReviewDetail>, ApiError>;
 
 pub async fn show_review(reader: Reader, Path(id): Path<String>) -> Detail {
     Ok(Json(reader.review(&reader.find(&id)?)))
@@ -39,17 +39,17 @@ pub async fn review_audio(
     reader: Reader,
     Path(id): Path<String>,
     headers: HeaderMap,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     let recording = reader.review_recording(&reader.find(&id)?)?.id;
-    about(&format!("{recording} in {id}"));
-    let listener = format!("{} {recording}", word(reader.author));
-    super::recording::hear(&reader, (recording, listener), &headers).await
+    set_audit_target(&format!("{recording} in {id}"));
+    let listener = format!("{} {recording}", author_key(reader.author));
+    super::recording::serve_audio(&reader, (recording, listener), &headers).await
 }
 
 pub async fn review_transcript(
     reader: Reader,
     Path(id): Path<String>,
-) -> Result<Json<api::Transcript>, Refused> {
+) -> Result<Json<api::Transcript>, ApiError> {
     let recording = reader.review_recording(&reader.find(&id)?)?;
     super::transcript::show(reader, Path(recording.id.to_string())).await
 }

@@ -3,12 +3,12 @@
 use axum::extract::Path;
 use axum::http::HeaderMap;
 use axum::response::Response;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::{Bypass, Reader};
-use strowger_service::recording::links::Link;
-use strowger_service::security::principal::{Deed, within};
+use strowger_service::recording::links::PlaybackLink;
+use strowger_service::security::principal::{AuditedAction, with_principal};
 
-use super::hear;
+use super::serve_audio;
 
 /// Plays the recording of a link. It works as long as the token with which it was made, and as long as that
 /// token sees the recording.
@@ -16,19 +16,19 @@ pub async fn open(
     Bypass(context): Bypass,
     Path(pass): Path<String>,
     headers: HeaderMap,
-) -> Result<Response, Refused> {
-    let unknown = || Refused::not_found("link; it may have expired");
-    let link = Link::read(&context.vault, &pass, context.now()).ok_or_else(unknown)?;
-    let bearer = context.bearer_of(link.author).ok_or_else(unknown)?;
+) -> Result<Response, ApiError> {
+    let unknown = || ApiError::not_found("link; it may have expired");
+    let link = PlaybackLink::verify(&context.vault, &pass, context.now()).ok_or_else(unknown)?;
+    let bearer = context.principal_for(link.author).ok_or_else(unknown)?;
     let recording = link.recording.to_string();
-    let deed = Deed {
+    let deed = AuditedAction {
         what: "recording link opened".to_owned(),
         on: recording.clone(),
     };
     let answering = async {
         let reader = Reader::new(context)?;
         let row = reader.find_recording(&recording)?;
-        hear(&reader, (row.id, pass), &headers).await
+        serve_audio(&reader, (row.id, pass), &headers).await
     };
-    within(bearer, deed, answering).await
+    with_principal(bearer, deed, answering).await
 }

@@ -11,27 +11,27 @@ use axum::extract::{Path, Query};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use strowger_api as api;
-use strowger_api::ops::{AudioQuery, Format, PlayAt, RecordingQuery};
+use strowger_api::ops::{AudioQuery, Format, PlaybackTarget, RecordingQuery};
 use strowger_core::ids::{Extension, RecordingId, TenantId};
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::command::{Command, Dial, RecordingChange};
 use strowger_recording::wav::Wav;
-use strowger_service::call::cdr_search::Number;
-use strowger_service::error::{Body, Refused};
+use strowger_service::call::cdr_search::NumberFilter;
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
-use strowger_service::recording::links::word;
-use strowger_service::security::principal::about;
-use strowger_statistics::Of;
+use strowger_service::recording::links::author_key;
+use strowger_service::security::principal::set_audit_target;
+use strowger_statistics::StatsGrouping;
 use tokio::sync::mpsc;
 
-use super::call::cdrs::{cursor, moment};
-use super::call::dial::ring;
+use super::call::cdrs::{parse_page_cursor, parse_time};
+use super::call::dial::originate_playback;
 use crate::limits;
 
 routes! {
     recording_list => list,
     recording_show => show,
-    recording_export => sound,
+    recording_export => download_audio,
     recording_link => link,
     recording_play => play,
     recording_mark => review,
@@ -48,30 +48,31 @@ fn matches_query(query: &RecordingQuery, row: &RecordingRow) -> bool {
 pub async fn list(
     reader: Reader,
     Query(asked): Query<RecordingQuery>,
-) -> Result<Json<Vec<api::Recording>>, Refused> {
+) -> Result<Json<Vec<api::Recording>>, ApiError> {
     let asked = RecordingQuery {
-        queue: reader.named(Of::Queue, asked.queue.as_deref())?,
-        agent: reader.named(Of::Agent, asked.agent.as_deref())?,
+        queue: reader.resolve_filter(StatsGrouping::Queue, asked.queue.as_deref())?,
+        agent: reader.resolve_filter(StatsGrouping::Agent, asked.agent.as_deref())?,
         ..asked
     };
     let end = reader.next_id();
-    let before = cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
+    let before = parse_page_cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
     let wanted = asked.last.unwrap_or(limits::PAGE_DEFAULT);
     let wanted = wanted.min(limits::PAGE_MAX);
     let (zone, mask) = (reader.zone(), reader.mask.clone());
     let (from, to) = (
-        moment(asked.from.as_deref(), &zone)?,
-        moment(asked.to.as_deref(), &zone)?,
+        parse_time(asked.from.as_deref(), &zone)?,
+        parse_time(asked.to.as_deref(), &zone)?,
     );
     let number = asked
         .number
         .as_deref()
-        .map(|text| Number::new(reader.site().ok(), text).seen_through(mask));
+        .map(|text| NumberFilter::new(reader.site().ok(), text).with_mask(mask));
     let list = reader.blocking(move |reader| {
         let has_number = |row: &RecordingRow| {
             number.as_ref().is_none_or(|number| {
                 // A search would reveal a withheld number.
-                (number.is(&row.from) || number.is(&row.to)) && reader.withheld(row.call).is_empty()
+                (number.matches(&row.from) || number.matches(&row.to))
+                    && reader.withheld(row.call).is_empty()
             })
         };
         reader
@@ -86,32 +87,35 @@ pub async fn list(
     list.await.map(Json)
 }
 
-pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Recording>, Refused> {
+pub async fn show(
+    reader: Reader,
+    Path(id): Path<String>,
+) -> Result<Json<api::Recording>, ApiError> {
     let row = reader.find_recording(&id)?;
     Ok(Json(reader.recording_detail(row).await))
 }
 
-pub async fn sound(
+pub async fn download_audio(
     reader: Reader,
     Path(id): Path<String>,
     Query(wanted): Query<AudioQuery>,
     headers: HeaderMap,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     let row = reader.find_recording(&id)?;
-    let listener = format!("{} {}", word(reader.author), row.id);
+    let listener = format!("{} {}", author_key(reader.author), row.id);
     match wanted.format {
-        Format::Wav => hear(&reader, (row.id, listener), &headers).await,
+        Format::Wav => serve_audio(&reader, (row.id, listener), &headers).await,
         Format::Opus => hear_opus(&reader, (row.id, listener)).await,
     }
 }
 
 /// The sound of a message in a mailbox, with one channel.
-pub(super) async fn hear_message(
+pub(super) async fn serve_voicemail(
     reader: &Reader,
     id: RecordingId,
     headers: &HeaderMap,
-) -> Result<Response, Refused> {
-    let listener = format!("{} {id}", word(reader.author));
+) -> Result<Response, ApiError> {
+    let listener = format!("{} {id}", author_key(reader.author));
     let (found, damage) = found(reader, (id, listener), headers).await?;
     let file = found.mono().await;
     let length = u64::try_from(file.len()).unwrap_or(u64::MAX);
@@ -165,7 +169,7 @@ async fn found(
     reader: &Reader,
     (id, listener): (RecordingId, String),
     request: &HeaderMap,
-) -> Result<(Wav, HeaderMap), Refused> {
+) -> Result<(Wav, HeaderMap), ApiError> {
     // A player that seeks cannot wait for the whole recording to be read.
     let found = reader
         .audio(id, !request.contains_key(header::RANGE))
@@ -179,7 +183,7 @@ async fn found(
     Ok((found, damage))
 }
 
-async fn hear_opus(reader: &Reader, heard: (RecordingId, String)) -> Result<Response, Refused> {
+async fn hear_opus(reader: &Reader, heard: (RecordingId, String)) -> Result<Response, ApiError> {
     let id = heard.0;
     let (found, damage) = found(reader, heard, &HeaderMap::new()).await?;
 
@@ -190,13 +194,13 @@ async fn hear_opus(reader: &Reader, heard: (RecordingId, String)) -> Result<Resp
     Ok((damage, headers, reader.opus(id, found)?).into_response())
 }
 
-pub(super) async fn hear(
+pub(super) async fn serve_audio(
     reader: &Reader,
     heard: (RecordingId, String),
     headers: &HeaderMap,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     let (found, damage) = found(reader, heard, headers).await?;
-    let length = found.bytes();
+    let length = found.file_size();
     let range = range(headers, length);
     let (from, to) = range.unwrap_or((0, length));
     let (sender, mut parts) = mpsc::channel(4);
@@ -212,28 +216,28 @@ pub(super) async fn hear(
 pub async fn link(
     reader: Reader,
     Path(id): Path<String>,
-) -> Result<Json<api::RecordingLink>, Refused> {
+) -> Result<Json<api::RecordingLink>, ApiError> {
     reader.recording_link(&id).await.map(Json)
 }
 
 pub async fn play(
     reader: Reader,
     Path(id): Path<String>,
-    Body(wish): Body<PlayAt>,
-) -> Result<Json<serde_json::Value>, Refused> {
+    Body(wish): Body<PlaybackTarget>,
+) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_recording(&id)?;
-    play_at(&reader, row.tenant, row.id, wish.at).await
+    play_on_phone(&reader, row.tenant, row.id, wish.at).await
 }
 
 /// Rings the phone of an extension, and plays a recording or a message there.
-pub(super) async fn play_at(
+pub(super) async fn play_on_phone(
     reader: &Reader,
     tenant: TenantId,
     id: RecordingId,
     extension: String,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     // Somebody else may sit at that phone.
-    about(&format!("{id} at {extension}"));
+    set_audit_target(&format!("{id} at {extension}"));
     reader.audio(id, false).await?;
     let wish = Dial {
         extension: Extension::from(extension),
@@ -244,14 +248,14 @@ pub(super) async fn play_at(
         says: None,
         data: Default::default(),
     };
-    ring(reader, tenant, wish).await
+    originate_playback(reader, tenant, wish).await
 }
 
 async fn change(
     reader: &Reader,
     id: &str,
     change: RecordingChange,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_recording(id)?;
     let command = Command::Recording {
         tenant: row.tenant,
@@ -265,24 +269,24 @@ async fn change(
 pub async fn review(
     reader: Reader,
     Path(id): Path<String>,
-    Body(wish): Body<api::ReviewWish>,
-) -> Result<Json<serde_json::Value>, Refused> {
-    let api::ReviewWish { mark, text } = wish;
+    Body(wish): Body<api::RecordingReviewRequest>,
+) -> Result<Json<serde_json::Value>, ApiError> {
+    let api::RecordingReviewRequest { mark, text } = wish;
     change(&reader, &id, RecordingChange::Review { mark, text }).await
 }
 
 pub async fn hold(
     reader: Reader,
     Path(id): Path<String>,
-    Body(wish): Body<api::HoldWish>,
-) -> Result<Json<serde_json::Value>, Refused> {
+    Body(wish): Body<api::LegalHoldRequest>,
+) -> Result<Json<serde_json::Value>, ApiError> {
     change(&reader, &id, RecordingChange::Hold(wish.on)).await
 }
 
 pub async fn remove(
     reader: Reader,
     Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     change(&reader, &id, RecordingChange::Remove).await
 }
 

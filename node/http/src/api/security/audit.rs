@@ -8,23 +8,23 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::security::access::AuditRow;
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
-use strowger_service::crm::customers::reading;
-use strowger_service::error::Refused;
+use strowger_service::crm::customers::read_blocking;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 use strowger_service::reverse_scan::newest_first;
 
-use crate::api::call::cdrs::{cursor, moment};
+use crate::api::call::cdrs::{parse_page_cursor, parse_time};
 use crate::limits;
 
 /// The conditions that an entry must meet.
-struct Wanted {
+struct AuditSelection {
     count: usize,
     from: Option<TimeMs>,
     to: Option<TimeMs>,
     by: Option<String>,
 }
 
-impl Wanted {
+impl AuditSelection {
     fn fits(&self, row: &AuditRow) -> bool {
         let is_by = |by: &String| {
             let id = row.token.map(|token| token.to_string());
@@ -37,22 +37,22 @@ impl Wanted {
 pub async fn list(
     Unscoped(context): Unscoped,
     Query(asked): Query<AuditQuery>,
-) -> Result<Json<Vec<api::AuditEntry>>, Refused> {
+) -> Result<Json<Vec<api::AuditEntry>>, ApiError> {
     let zone = context.zone();
     let count = asked.last.unwrap_or(limits::PAGE_DEFAULT);
-    let wanted = Wanted {
+    let wanted = AuditSelection {
         count: count.min(limits::PAGE_MAX),
-        from: moment(asked.from.as_deref(), &zone)?,
-        to: moment(asked.to.as_deref(), &zone)?,
+        from: parse_time(asked.from.as_deref(), &zone)?,
+        to: parse_time(asked.to.as_deref(), &zone)?,
         by: asked.by,
     };
     let end = context.next_id();
-    let before = cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
-    let list = reading(&context, move |rows| read(rows, &wanted, before.min(end)));
+    let before = parse_page_cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
+    let list = read_blocking(&context, move |rows| read(rows, &wanted, before.min(end)));
     list.await.map(Json)
 }
 
-fn read(rows: &dyn RowsRead, wanted: &Wanted, before: u64) -> Vec<api::AuditEntry> {
+fn read(rows: &dyn RowsRead, wanted: &AuditSelection, before: u64) -> Vec<api::AuditEntry> {
     newest_first(rows, Table::Audit, before)
         .filter_map(|(key, value)| Some((key, decode_row::<AuditRow>(&value)?)))
         .take_while(|(_, row)| Some(row.at) >= wanted.from)

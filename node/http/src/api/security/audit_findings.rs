@@ -3,7 +3,7 @@
 use axum::Json;
 use strowger_api::ops::AuditFinding;
 use strowger_core::security::access::Role;
-use strowger_core::site::{LimitSpec, Secure, Site, TrunkSpec};
+use strowger_core::site::{EncryptionPolicy, LimitSpec, Site, TrunkSpec};
 use strowger_service::reader::Unscoped;
 use strowger_site::range;
 
@@ -35,7 +35,7 @@ fn of_site(site: &Site) -> [AuditFinding; 5] {
     let extensions = site
         .extensions
         .iter()
-        .filter(|(_, spec)| spec.secure != Secure::Required);
+        .filter(|(_, spec)| spec.secure != EncryptionPolicy::Required);
     let webhooks = site
         .webhooks
         .iter()
@@ -54,12 +54,12 @@ fn of_site(site: &Site) -> [AuditFinding; 5] {
         ),
         finding(
             "trunks allow unencrypted calls",
-            trunks(|spec| spec.secure != Secure::Required),
+            trunks(|spec| spec.secure != EncryptionPolicy::Required),
             encrypt,
         ),
         finding(
             "extensions allow unencrypted calls",
-            range::folded(extensions.map(|(number, _)| number.as_str())),
+            range::collapse(extensions.map(|(number, _)| number.as_str())),
             encrypt,
         ),
         finding(

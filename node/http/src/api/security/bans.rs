@@ -9,11 +9,11 @@ use strowger_api as api;
 use strowger_core::ids::NodeId;
 use strowger_core::limits::{BAN_BY_HAND_MS, BAN_REASON_BYTES, DAY_MS};
 use strowger_core::security::ban::{BanRow, NewBan, banned_network, source_of};
-use strowger_core::state::command::{Command, Refusal};
-use strowger_service::commit::applied;
-use strowger_service::error::{Body, Refused};
+use strowger_core::state::command::{Command, Rejection};
+use strowger_service::commit::wait_applied;
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Unscoped;
-use strowger_service::security::principal::about;
+use strowger_service::security::principal::set_audit_target;
 use strowger_service::view;
 
 use crate::api::listen::Peer;
@@ -23,11 +23,11 @@ pub async fn bans(Unscoped(context): Unscoped) -> Json<Vec<api::Ban>> {
 }
 
 /// Reads an address or a network.
-fn network_of(source: &str) -> Result<IpNet, Refused> {
+fn network_of(source: &str) -> Result<IpNet, ApiError> {
     let address = source.parse::<IpAddr>().map(IpNet::from);
     address.or_else(|_| source.parse()).map_err(|_| {
         let what = format!("invalid IP address or network \"{source}\"");
-        Refused::bad_request(what, "use a value such as 198.51.100.7 or 198.51.100.0/24")
+        ApiError::bad_request(what, "use a value such as 198.51.100.7 or 198.51.100.0/24")
     })
 }
 
@@ -35,24 +35,24 @@ pub async fn ban(
     Unscoped(context): Unscoped,
     ConnectInfo(peer): ConnectInfo<Peer>,
     Body(wish): Body<api::NewBan>,
-) -> Result<Json<api::Banned>, Refused> {
+) -> Result<Json<api::ManualBan>, ApiError> {
     let network = banned_network(network_of(&wish.source)?);
-    about(&network.to_string());
+    set_audit_target(&network.to_string());
     let for_s = wish.for_s.unwrap_or(DAY_MS / 1_000);
     let lasts_ms = for_s.saturating_mul(1_000);
     if !(1_000..=BAN_BY_HAND_MS).contains(&lasts_ms) {
         let what = format!("invalid ban duration: {for_s} seconds");
-        return Err(Refused::bad_request(what, "use 1 second to 365 days"));
+        return Err(ApiError::bad_request(what, "use 1 second to 365 days"));
     }
     let reason = wish.reason.unwrap_or_default();
     if reason.len() > BAN_REASON_BYTES {
         let next = format!("use at most {BAN_REASON_BYTES} bytes");
-        return Err(Refused::bad_request("the reason is too long", &next));
+        return Err(ApiError::bad_request("the reason is too long", &next));
     }
     let own = peer.0.ip().to_canonical();
     if network.contains(&own) {
         let what = format!("{own} is your own address");
-        return Err(Refused::by_state(&Refusal::Conflict(what)));
+        return Err(ApiError::from_rejection(&Rejection::Conflict(what)));
     }
     let new = NewBan {
         network,
@@ -62,20 +62,20 @@ pub async fn ban(
     };
     context.commit(&Command::BanAdd(new)).await?;
     let key = (source_of(network.addr()), String::new());
-    applied(&context, |state| state.bans.contains_key(&key)).await;
+    wait_applied(&context, |state| state.bans.contains_key(&key)).await;
     let state = context.state.read();
     let bindings = state.registrations.values().flat_map(|row| &row.bindings);
     let phones = bindings.filter(|phone| network.contains(&phone.flow.remote.ip().to_canonical()));
-    Ok(Json(api::Banned {
+    Ok(Json(api::ManualBan {
         source: state.bans.get(&key).map(BanRow::name).unwrap_or_default(),
         phones: u64::try_from(phones.count()).unwrap_or(u64::MAX),
     }))
 }
 
-pub async fn lift(
+pub async fn unban(
     Unscoped(context): Unscoped,
     Path(source): Path<String>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let address = network_of(&source)?.network();
     let command = Command::BanLift { source: address };
     context.commit(&command).await?;
@@ -84,6 +84,6 @@ pub async fn lift(
         let mut bans = state.bans.keys();
         bans.all(|(banned, _)| *banned != own)
     };
-    applied(&context, is_free).await;
+    wait_applied(&context, is_free).await;
     Ok(Json(serde_json::json!({ "source": own.to_string() })))
 }

@@ -7,47 +7,49 @@ use serde_json::{Value, json};
 use strowger_api as api;
 use strowger_core::ids::Extension;
 use strowger_core::state::command::Command;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::public_certificate::PublicCertificate;
-use strowger_service::commit::{defect, stored};
-use strowger_service::error::Refused;
+use strowger_service::commit::{internal_error, wait_stored};
+use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, tenant};
 
 const SECRET: &str = "public certificate";
 
-pub async fn show(Unscoped(context): Unscoped) -> Result<Json<api::InstalledCertificate>, Refused> {
+pub async fn show(
+    Unscoped(context): Unscoped,
+) -> Result<Json<api::InstalledCertificate>, ApiError> {
     Ok(Json(installed(&context).ok_or_else(missing)?.summary))
 }
 
 pub async fn install(
     Unscoped(context): Unscoped,
     Json(upload): Json<api::CertificateUpload>,
-) -> Result<Json<api::InstalledCertificate>, Refused> {
+) -> Result<Json<api::InstalledCertificate>, ApiError> {
     let Some(web) = crate::api::web::configured(&context) else {
         let next = "set `name` under [web] in the site file first";
-        return Err(Refused(Fault::new(
+        return Err(ApiError(OperatorError::new(
             code::REFUSED,
             "the site has no public DNS name",
             next,
         )));
     };
     let invalid = |what: String| {
-        Refused::bad_request(
+        ApiError::bad_request(
             what,
             "provide a current certificate chain for the [web] name, and its key",
         )
     };
     let certificate = PublicCertificate::parse(&upload).map_err(invalid)?;
-    if let Some(what) = certificate.defect(&web.name, context.now()) {
+    if let Some(what) = certificate.rejection_reason(&web.name, context.now()) {
         return Err(invalid(what));
     }
-    let plain = serde_json::to_vec(&upload).map_err(|why| Refused(defect(&why)))?;
+    let plain = serde_json::to_vec(&upload).map_err(|why| ApiError(internal_error(&why)))?;
     store(&context, Some(plain)).await?;
     Ok(Json(certificate.summary))
 }
 
-pub async fn remove(Unscoped(context): Unscoped) -> Result<Json<Value>, Refused> {
+pub async fn remove(Unscoped(context): Unscoped) -> Result<Json<Value>, ApiError> {
     installed(&context).ok_or_else(missing)?;
     store(&context, None).await?;
     Ok(Json(json!({ "removed": true })))
@@ -63,16 +65,16 @@ pub(crate) fn installed(context: &NodeContext) -> Option<PublicCertificate> {
     PublicCertificate::parse(&serde_json::from_slice(&plain).ok()?).ok()
 }
 
-fn missing() -> Refused {
+fn missing() -> ApiError {
     let next = "install one with `strowger certificate install`";
-    Refused(Fault::new(
+    ApiError(OperatorError::new(
         code::NOT_FOUND,
         "no certificate is installed",
         next,
     ))
 }
 
-async fn store(context: &NodeContext, plain: Option<Vec<u8>>) -> Result<(), Refused> {
+async fn store(context: &NodeContext, plain: Option<Vec<u8>>) -> Result<(), ApiError> {
     let tenant = tenant(&context.state.read()).ok_or_else(missing)?;
     let (name, vault) = (Extension::from(SECRET), Arc::clone(&context.vault));
     let command = Command::SecretSet {
@@ -83,7 +85,7 @@ async fn store(context: &NodeContext, plain: Option<Vec<u8>>) -> Result<(), Refu
             .map(|plain| vault.seal_named(&tenant, &name, plain)),
     };
     context.commit(&command).await?;
-    stored(context, move |rows| {
+    wait_stored(context, move |rows| {
         (vault.named_secret(rows, &tenant, &name) == plain).then_some(())
     })
     .await?;

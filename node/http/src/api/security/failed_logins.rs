@@ -8,22 +8,22 @@ use strowger_core::ports::{Row, RowsRead, Table};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_service::NodeContext;
-use strowger_service::reverse_scan::Backward;
+use strowger_service::reverse_scan::ReverseScan;
 
 use crate::limits;
 
 /// Says of each extension with a wrong password since when and from where, in words. In a busy exchange
 /// it goes back no further than the newest [`limits::LOGIN_PAGES`] pages of events.
-pub async fn refused(context: &NodeContext) -> BTreeMap<String, String> {
+pub async fn failures_by_extension(context: &NodeContext) -> BTreeMap<String, String> {
     let (rows, now) = (context.cluster.rows(), context.now());
-    let end = context.cluster.figures().applied + 1;
+    let end = context.cluster.stats().applied + 1;
     let reading = strowger_supervisor::blocking(move || read(&*rows, end, now));
     // An account is an extension, or a phone with several.
     let mut refused = BTreeMap::new();
     let accounts = reading.await;
     let state = context.state.read();
     for (account, words) in accounts {
-        let phone = strowger_platform::phone_login::phone_of(&account);
+        let phone = strowger_platform::phone_login::parse_login(&account);
         let phone = phone.and_then(|phone| state.phones.get(&phone));
         let lines = phone.into_iter().flat_map(|row| &row.spec.extensions);
         refused.extend(lines.map(|line| (line.to_string(), words.clone())));
@@ -34,10 +34,10 @@ pub async fn refused(context: &NodeContext) -> BTreeMap<String, String> {
 
 /// The last failure of each account, by the events before the entry `end`.
 fn read(rows: &dyn RowsRead, end: u64, now: TimeMs) -> BTreeMap<String, String> {
-    let mut pages = Backward::new(Table::Event, end);
+    let mut pages = ReverseScan::new(Table::Event, end);
     let mut found = BTreeMap::new();
     for _ in 0..limits::LOGIN_PAGES {
-        let page = pages.page(rows);
+        let page = pages.next_page(rows);
         if page.is_empty() {
             break;
         }

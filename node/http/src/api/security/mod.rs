@@ -17,7 +17,7 @@ routes! {
     certificate_remove => certificate::remove,
     ban_list => bans::bans,
     ban_add => bans::ban,
-    ban_lift => bans::lift,
+    ban_lift => bans::unban,
     user_list => login::users::list,
     user_add => login::users::add,
     user_reset => login::users::reset,

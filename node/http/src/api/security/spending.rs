@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
 use strowger_core::security::spending::Payer;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::{Reader, Unscoped};
 use strowger_service::{tenant, view};
 
@@ -15,12 +15,12 @@ pub async fn list(reader: Reader) -> Json<Vec<api::Limit>> {
 pub async fn show(
     Unscoped(context): Unscoped,
     Path(of): Path<String>,
-) -> Result<Json<api::LimitReport>, Refused> {
-    let missing = || Refused::not_found(format!("extension, client or trunk {of}"));
+) -> Result<Json<api::LimitReport>, ApiError> {
+    let missing = || ApiError::not_found(format!("extension, client or trunk {of}"));
     let payer = of.parse::<Payer>().map_err(|_| missing())?;
     let now = context.now();
     let state = context.state.read();
-    let report =
-        tenant(&state).and_then(|own| view::security::limits::limits_of(&state, &own, payer, now));
+    let report = tenant(&state)
+        .and_then(|own| view::security::limits::limit_report(&state, &own, payer, now));
     report.map(Json).ok_or_else(missing)
 }

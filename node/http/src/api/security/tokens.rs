@@ -12,32 +12,32 @@ use strowger_core::security::access::{Author, Role, TokenRow, TokenSpec};
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::time::TimeMs;
 use strowger_platform::bootstrap;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::secrets::{secret_hash, token_secret};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::secrets::{generate_token_secret, secret_hash};
 use strowger_service::NodeContext;
-use strowger_service::commit::{applied, unexpected};
-use strowger_service::error::{Body, Refused};
+use strowger_service::commit::{unexpected_reply, wait_applied};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::{Reader, Unscoped};
-use strowger_service::security::principal::{Bearer, scope};
+use strowger_service::security::principal::{Principal, scope};
 use tokio::time::sleep;
 
 use crate::limits;
 
 pub async fn create(
     reader: Reader,
-    Body(mut wish): Body<api::TokenWish>,
-) -> Result<Json<api::NewToken>, Refused> {
+    Body(mut wish): Body<api::TokenRequest>,
+) -> Result<Json<api::NewToken>, ApiError> {
     let lasts_ms = lifetime(wish.days)?;
     if let Some(agent) = wish.agent.as_ref().filter(|_| wish.name.is_empty()) {
         wish.name = reader.default_token_name(agent);
     }
-    let secret = token_secret();
+    let secret = generate_token_secret();
     let tenant = reader.tenant();
-    let spec = spec(wish, tenant, &secret, "see `strowger token create --help`")?;
+    let spec = token_spec(wish, tenant, &secret, "see `strowger token create --help`")?;
     reader.authorise_new(&spec)?;
     if (spec.is_client_admin || spec.is_client_agent()) && !reader.has_level(2) {
         let what = "a client's administrators and agents need feature level 2";
-        return Err(Refused(Fault::new(
+        return Err(ApiError(OperatorError::new(
             code::REFUSED,
             what,
             "finish upgrading all nodes",
@@ -47,7 +47,7 @@ pub async fn create(
     match reader.commit(&command).await? {
         Reply::Token { token, ends_at } => {
             reader
-                .applied::<TokenRow>(&token, |row| row.is_some())
+                .wait_applied::<TokenRow>(&token, |row| row.is_some())
                 .await;
             Ok(Json(api::NewToken {
                 token: format!("{token}.{secret}"),
@@ -55,33 +55,33 @@ pub async fn create(
                 expires_at: ends_at.map(TimeMs::rfc3339),
             }))
         }
-        other => Err(unexpected(&other)),
+        other => Err(unexpected_reply(&other)),
     }
 }
 
 /// For how long a token is valid, ms.
-fn lifetime(days: Option<u64>) -> Result<Option<u64>, Refused> {
+fn lifetime(days: Option<u64>) -> Result<Option<u64>, ApiError> {
     let most = TOKEN_MS_MAX / DAY_MS;
     match days {
         Some(days) if days == 0 || days > most => {
             let what = format!("invalid token lifetime: {days} days");
             let next = format!("use 1 to {most} days, or omit it for no expiry");
-            Err(Refused::bad_request(what, &next))
+            Err(ApiError::bad_request(what, &next))
         }
         days => Ok(days.map(|days| days * DAY_MS)),
     }
 }
 
 /// Validates the name, role and scope of a token or user. `next` is the advice of an error.
-pub(crate) fn spec(
-    wish: api::TokenWish,
+pub(crate) fn token_spec(
+    wish: api::TokenRequest,
     tenant: TenantId,
     secret: &str,
     next: &str,
-) -> Result<TokenSpec, Refused> {
-    let role = Role::named(&wish.role).ok_or_else(|| {
+) -> Result<TokenSpec, ApiError> {
+    let role = Role::from_name(&wish.role).ok_or_else(|| {
         let what = format!("invalid role \"{}\"", wish.role);
-        Refused::bad_request(what, "use admin, supervisor, agent or reader")
+        ApiError::bad_request(what, "use admin, supervisor, agent or reader")
     })?;
     let client = wish
         .client
@@ -102,8 +102,8 @@ pub(crate) fn spec(
         client,
         is_client_admin,
     };
-    spec.check()
-        .map_err(|what| Refused::bad_request(strowger_api::reword(&what), next))?;
+    spec.validate()
+        .map_err(|what| ApiError::bad_request(strowger_api::reword(&what), next))?;
     Ok(spec)
 }
 
@@ -132,37 +132,37 @@ fn shown(row: &TokenRow) -> api::Token {
 pub async fn revoke(
     reader: Reader,
     Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let named =
         |row: &&TokenRow| row.id.to_string() == id || !row.is_session && row.spec.name == id;
     let token = reader.list().iter().find(named).map(|row| row.id);
     let token = token.filter(|_| !id.is_empty());
-    let token = token.ok_or_else(|| Refused::not_found(format!("token {id}")))?;
+    let token = token.ok_or_else(|| ApiError::not_found(format!("token {id}")))?;
     let command = Command::TokenRevoke { token };
     reader.commit(&command).await?;
     reader
-        .applied::<TokenRow>(&token, |row| row.is_none())
+        .wait_applied::<TokenRow>(&token, |row| row.is_none())
         .await;
     Ok(Json(serde_json::json!({ "id": token.to_string() })))
 }
 
-pub async fn renew_admin(Unscoped(context): Unscoped) -> Result<Json<api::AdminToken>, Refused> {
-    let bearer = Bearer::present()?;
+pub async fn renew_admin(Unscoped(context): Unscoped) -> Result<Json<api::AdminToken>, ApiError> {
+    let bearer = Principal::current()?;
     match context.commit(&Command::AdminRenew).await? {
         Reply::AdminRenewed { renewals } => {
-            applied(&context, |state| state.meta.admin_renewals >= renewals).await;
+            wait_applied(&context, |state| state.meta.admin_renewals >= renewals).await;
             Ok(Json(api::AdminToken {
                 token: context.vault.admin_token(renewals),
                 was_used: matches!(bearer.author, Author::Admin { .. }),
             }))
         }
-        other => Err(unexpected(&other)),
+        other => Err(unexpected_reply(&other)),
     }
 }
 
 /// Keeps the admin token in force in the file of this node, until the node ends.
-pub(crate) async fn keep_file(context: Arc<NodeContext>) {
-    let Some(data) = context.gauges.data() else {
+pub(crate) async fn sync_admin_token_file(context: Arc<NodeContext>) {
+    let Some(data) = context.gauges.data_dir() else {
         return;
     };
     let renewals = || context.state.read().meta.admin_renewals;

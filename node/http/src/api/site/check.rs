@@ -3,60 +3,62 @@
 use axum::Json;
 use strowger_api as api;
 use strowger_core::site::Site;
-use strowger_platform::fault::Fault;
+use strowger_platform::fault::OperatorError;
 use strowger_service::NodeContext;
-use strowger_service::commit::defect;
-use strowger_service::error::{Body, Refused};
+use strowger_service::commit::internal_error;
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Unscoped;
 use strowger_site as site;
 use strowger_site::{describe, sources};
 
-use super::files::{Lacking, stand_in};
-use super::versions::{attachments, in_force, only_tenant, unsent};
-use crate::api::cluster::host_checks::{Named, addresses_fit};
+use super::files::{MissingSecretFiles, fill_stored_secrets};
+use super::versions::{active_version, attachments, mail_server_warning, require_single_tenant};
+use crate::api::cluster::host_checks::{UploadedSiteFile, check_service_addresses};
 use crate::api::ivr::tts::site_voice;
 
 pub async fn check(
     Unscoped(context): Unscoped,
     Body(mut upload): Body<api::SiteUpload>,
-) -> Result<Json<api::SiteReport>, Refused> {
-    let lacking = stand_in(&context, &mut upload);
+) -> Result<Json<api::SiteReport>, ApiError> {
+    let lacking = fill_stored_secrets(&context, &mut upload);
     let (file, text) = (upload.file.clone(), upload.text.clone());
-    let (_, imported) = in_force(&context);
+    let (_, imported) = active_version(&context);
     let voice = site_voice(&context);
     let reading = tokio::task::spawn_blocking(move || {
         let read = || {
             let attachments = attachments(&upload)?;
-            site::read_aloud(&upload.file, &upload.text, &attachments, &imported, &voice)
+            site::read_with_tts(&upload.file, &upload.text, &attachments, &imported, &voice)
         };
-        (read(), voice.unfinished())
+        (read(), voice.incomplete_error())
     });
-    let (read, unfinished) = reading.await.map_err(|error| defect(&error))?;
+    let (read, unfinished) = reading.await.map_err(|error| internal_error(&error))?;
     let mistakes = match &read {
         Ok(read) => {
-            let named = Named {
+            let named = UploadedSiteFile {
                 file: &file,
                 text: &text,
             };
             refusals(&context, &read.site, named, &lacking).await
         }
-        Err(mistakes) => mistakes.clone().by_line(),
+        Err(mistakes) => mistakes.clone().into_sorted(),
     };
     let mut report = match read {
         Ok(read) if mistakes.is_empty() => {
             let mut report = describe::report(&read.site);
             report.topics.extend(forwards(&context, &read.site));
-            let shared = sources::doubts(&context.state.read(), &read.site);
+            let shared = sources::warnings(&context.state.read(), &read.site);
             report.warnings.extend(shared);
             report.warnings.extend_from_slice(&read.ineffective);
-            report.warnings.extend(unsent(&context, &read.site));
+            report
+                .warnings
+                .extend(mail_server_warning(&context, &read.site));
             let left = unfinished.map(|fault| format!("{}; this can take a while", fault.what));
             report.warnings.extend(left);
             report
         }
         _ => api::SiteReport::default(),
     };
-    report.mistakes = mistakes.iter().map(Fault::problem).collect();
+    report.mistakes = mistakes.iter().map(OperatorError::to_problem).collect();
     Ok(Json(report))
 }
 
@@ -68,7 +70,7 @@ fn forwards(context: &NodeContext, site: &Site) -> Option<api::SiteTopic> {
             "Port forwarding required on the router at {}",
             public.address
         ),
-        lines: context.gauges.forwards(site),
+        lines: context.gauges.port_forwards(site),
     })
 }
 
@@ -76,11 +78,11 @@ fn forwards(context: &NodeContext, site: &Site) -> Option<api::SiteTopic> {
 async fn refusals(
     context: &NodeContext,
     site: &Site,
-    named: Named<'_>,
-    lacking: &Lacking,
-) -> Vec<Fault> {
-    let tenant = only_tenant(context, &site.tenant).map_err(|refused| refused.0);
-    let addresses = addresses_fit(context, site, Some(named)).await;
+    named: UploadedSiteFile<'_>,
+    lacking: &MissingSecretFiles,
+) -> Vec<OperatorError> {
+    let tenant = require_single_tenant(context, &site.tenant).map_err(|refused| refused.0);
+    let addresses = check_service_addresses(context, site, Some(named)).await;
     let refused = [tenant, addresses, lacking.check(site)].into_iter();
     refused.filter_map(Result::err).collect()
 }

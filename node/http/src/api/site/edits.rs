@@ -10,21 +10,21 @@ use strowger_api::ops::EditOptions;
 use strowger_core::security::access::Role;
 use strowger_core::site::Site;
 use strowger_core::state::SiteRow;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_service::NodeContext;
-use strowger_service::commit::defect;
-use strowger_service::error::{Body, Refused};
-use strowger_service::named::One;
+use strowger_service::commit::internal_error;
+use strowger_service::error::{ApiError, Body};
+use strowger_service::named::JsonResult;
 use strowger_service::reader::Bypass;
 use strowger_service::security::access_scope::AccessScope;
-use strowger_service::security::principal::Bearer;
+use strowger_service::security::principal::Principal;
 use strowger_site::edit::policy::Editor;
 use strowger_site::edit::{Draft, Values};
 use strowger_site::warnings::warnings;
 use tokio::sync::Mutex;
 
 use super::files;
-use super::versions::{self, Submission};
+use super::versions::{self, SiteSubmission};
 use crate::api::ivr::tts::site_voice;
 use crate::limits;
 
@@ -36,14 +36,14 @@ static EDITING: Mutex<()> = Mutex::const_new(());
 pub async fn list_objects(
     Bypass(context): Bypass,
     Path(section): Path<String>,
-) -> One<api::SiteObjects> {
+) -> JsonResult<api::SiteObjects> {
     list(&context, section, None).await
 }
 
 pub async fn show_object(
     Bypass(context): Bypass,
     Path((section, name)): Path<(String, String)>,
-) -> One<api::SiteObjects> {
+) -> JsonResult<api::SiteObjects> {
     list(&context, section, Some(name)).await
 }
 
@@ -52,7 +52,7 @@ pub async fn create_object(
     Path(section): Path<String>,
     Query(options): Query<EditOptions>,
     Body(object): Body<api::SiteObject>,
-) -> One<api::SiteChange> {
+) -> JsonResult<api::SiteChange> {
     edit_site(
         context,
         edit_request(
@@ -70,7 +70,7 @@ pub async fn update_object(
     Path((section, name)): Path<(String, String)>,
     Query(options): Query<EditOptions>,
     Body(values): Body<Values>,
-) -> One<api::SiteChange> {
+) -> JsonResult<api::SiteChange> {
     edit_site(
         context,
         edit_request(options, EditOp::Update, (section, name), values),
@@ -82,7 +82,7 @@ pub async fn delete_object(
     context: Bypass,
     Path((section, name)): Path<(String, String)>,
     Query(options): Query<EditOptions>,
-) -> One<api::SiteChange> {
+) -> JsonResult<api::SiteChange> {
     edit_site(
         context,
         edit_request(options, EditOp::Delete, (section, name), Values::new()),
@@ -112,7 +112,7 @@ fn edit_request(
 pub async fn edit_site(
     Bypass(context): Bypass,
     Body(request): Body<api::SiteEdits>,
-) -> One<api::SiteChange> {
+) -> JsonResult<api::SiteChange> {
     let (count, bytes) = (limits::SITE_EDITS_MAX, limits::SITE_EDITS_BYTES_MAX);
     let size = serde_json::to_vec(&request.edits).map_or(0, |json| json.len());
     if !(1..=count).contains(&request.edits.len()) || size > bytes {
@@ -120,12 +120,12 @@ pub async fn edit_site(
             "the request has {} edit(s) in {size} bytes",
             request.edits.len()
         );
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             what,
             &format!("send 1 to {count} edits in at most {bytes} bytes"),
         ));
     }
-    context.majority().await?;
+    context.require_quorum().await?;
     let _turn = EDITING.lock().await;
     versions::await_version(&context, request.base.unwrap_or(0)).await;
     let mut attempts = 1;
@@ -152,12 +152,12 @@ async fn attempt(
     context: &Arc<NodeContext>,
     row: &SiteRow,
     request: &api::SiteEdits,
-) -> One<api::SiteChange> {
+) -> JsonResult<api::SiteChange> {
     let editor = editor(context)?;
     let is_client = editor.client.is_some();
     let mut draft = open(context, &row.site, &row.text).await?;
     for path in row.site.files.keys() {
-        let bytes = files::bytes(context, &row.site, path).await?;
+        let bytes = files::read_bytes(context, &row.site, path).await?;
         draft.files.insert(path.clone(), bytes);
     }
     let mut upload = api::SiteUpload {
@@ -179,20 +179,20 @@ async fn attempt(
         Ok((draft, upload))
     })
     .await?;
-    let lacking = files::stand_in(context, &mut upload);
+    let lacking = files::fill_stored_secrets(context, &mut upload);
     let voice = site_voice(context);
     let read = blocking(context, move || {
         draft.files.extend(versions::attachments(&upload)?);
         let read =
-            strowger_site::read_aloud(FILE, &upload.text, &draft.files, &draft.imported, &voice);
+            strowger_site::read_with_tts(FILE, &upload.text, &draft.files, &draft.imported, &voice);
         let read = read.map_err(|mistakes| explain(*mistakes.first, &upload.text, is_client))?;
-        voice.unfinished().map_or(Ok(read), Err)
+        voice.incomplete_error().map_or(Ok(read), Err)
     })
     .await?;
     // A race that is already lost stays out of the log.
     versions::check_base(Some(row.version), context.site_row()?.version)?;
     let unskilled = unskilled(&row.site, &read.site);
-    let submission = Submission {
+    let submission = SiteSubmission {
         file: FILE.to_owned(),
         base: row.version,
         dry_run: request.dry_run,
@@ -219,7 +219,7 @@ fn unskilled(old: &Site, new: &Site) -> Vec<String> {
                 && let Some(queue) = new
                     .queues
                     .get(name)
-                    .filter(|queue| !queue.skills.fits(&agent.skills))
+                    .filter(|queue| !queue.skills.matches(&agent.skills))
             {
                 warnings.push(format!(
                     "agent {id} lacks the skills that queue {name} requires: {}",
@@ -232,7 +232,7 @@ fn unskilled(old: &Site, new: &Site) -> Vec<String> {
 }
 
 /// Replaces the line number of a text that the author never saw with the section and key there.
-fn explain(mut fault: Fault, text: &str, is_client: bool) -> Fault {
+fn explain(mut fault: OperatorError, text: &str, is_client: bool) -> OperatorError {
     let line = fault.place.take().and_then(|place| {
         place
             .strip_prefix(FILE)?
@@ -268,8 +268,8 @@ fn explain(mut fault: Fault, text: &str, is_client: bool) -> Fault {
 }
 
 /// Withholds what concerns the rest of the site from a supervisor.
-pub(crate) fn redact(mut change: api::SiteChange, before: &Site) -> One<api::SiteChange> {
-    let bearer = Bearer::present()?;
+pub(crate) fn redact(mut change: api::SiteChange, before: &Site) -> JsonResult<api::SiteChange> {
+    let bearer = Principal::current()?;
     if bearer.role != Role::Admin {
         change.generated.retain(|secret| {
             !before
@@ -290,13 +290,13 @@ pub(crate) async fn permit_rollback(
     active: &SiteRow,
     (site, text): (&Site, &str),
     changes_passwords: bool,
-) -> Result<(), Refused> {
+) -> Result<(), ApiError> {
     let editor = editor(context)?;
     if editor.is_admin {
         return Ok(());
     }
     if changes_passwords {
-        return Err(context.forbid(&Bearer::present()?, "may not roll back passwords"));
+        return Err(context.forbid(&Principal::current()?, "may not roll back passwords"));
     }
     let active = open(context, &active.site, &active.text).await?;
     let earlier = open(context, &Arc::new(site.clone()), text).await?;
@@ -307,7 +307,7 @@ async fn list(
     context: &NodeContext,
     section: String,
     name: Option<String>,
-) -> One<api::SiteObjects> {
+) -> JsonResult<api::SiteObjects> {
     let (row, editor) = (context.site_row()?, editor(context)?);
     let draft = open(context, &row.site, &row.text).await?;
     blocking(context, move || {
@@ -318,18 +318,18 @@ async fn list(
 }
 
 /// Opens a version with its extension tables.
-async fn open(context: &NodeContext, site: &Arc<Site>, text: &str) -> Result<Draft, Refused> {
+async fn open(context: &NodeContext, site: &Arc<Site>, text: &str) -> Result<Draft, ApiError> {
     let (shared, text) = (Arc::clone(site), text.to_owned());
     let mut draft = blocking(context, move || Draft::new(shared, &text)).await?;
     for path in draft.table_paths() {
-        let bytes = files::bytes(context, site, &path).await?;
+        let bytes = files::read_bytes(context, site, &path).await?;
         draft.files.insert(path, bytes);
     }
     Ok(draft)
 }
 
-fn editor(context: &NodeContext) -> Result<Editor, Refused> {
-    let bearer = Bearer::present()?;
+fn editor(context: &NodeContext) -> Result<Editor, ApiError> {
+    let bearer = Principal::current()?;
     let is_client_admin = bearer.scope.is_client_admin();
     let (queues, client) = match bearer.scope {
         AccessScope::Everything => (None, None),
@@ -344,21 +344,21 @@ fn editor(context: &NodeContext) -> Result<Editor, Refused> {
         queues,
         client,
         is_client_admin,
-        ..Editor::in_state(&context.state.read())
+        ..Editor::from_state(&context.state.read())
     })
 }
 
 /// Runs CPU-bound work off the runtime, and attributes a denial to the token.
 async fn blocking<T: Send + 'static>(
     context: &NodeContext,
-    work: impl FnOnce() -> Result<T, Fault> + Send + 'static,
-) -> Result<T, Refused> {
+    work: impl FnOnce() -> Result<T, OperatorError> + Send + 'static,
+) -> Result<T, ApiError> {
     match tokio::task::spawn_blocking(work)
         .await
-        .map_err(|error| defect(&error))?
+        .map_err(|error| internal_error(&error))?
     {
         Err(fault) if fault.code == code::FORBIDDEN => {
-            let mut refused = context.forbid(&Bearer::present()?, &fault.what);
+            let mut refused = context.forbid(&Principal::current()?, &fault.what);
             refused.0.next =
                 "ask an administrator; see docs/supervisors/configuration.md".to_owned();
             Err(refused)

@@ -8,14 +8,14 @@ use base64::Engine as _;
 use strowger_api as api;
 use strowger_core::ports::Table;
 use strowger_core::site::Site;
-use strowger_core::state::engine::store::{look_up_secret, secret_key};
-use strowger_platform::fault::{Fault, code};
+use strowger_core::state::engine::store::{lookup_secret, secret_key};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_service::NodeContext;
-use strowger_service::error::Refused;
-use strowger_site::kept::{SecretFile, SecretOf, secret_files};
+use strowger_service::error::ApiError;
+use strowger_site::kept::{SecretFile, SecretOwner, secret_files};
 
 /// Files with secrets that did not come along with a site.
-pub(crate) struct Lacking {
+pub(crate) struct MissingSecretFiles {
     files: Vec<SecretFile>,
     /// The site in force, whose secrets stand in for them.
     present: Arc<Site>,
@@ -23,7 +23,10 @@ pub(crate) struct Lacking {
 
 /// Puts secrets of the site in force in the place of files that did not come along. Where there is none, the reader of
 /// the site reports the file as missing.
-pub(crate) fn stand_in(context: &NodeContext, upload: &mut api::SiteUpload) -> Lacking {
+pub(crate) fn fill_stored_secrets(
+    context: &NodeContext,
+    upload: &mut api::SiteUpload,
+) -> MissingSecretFiles {
     let present = context.site().unwrap_or_default();
     let mut files = secret_files(&upload.text);
     files.retain(|file| !upload.attachments.contains_key(&file.path));
@@ -41,34 +44,34 @@ pub(crate) fn stand_in(context: &NodeContext, upload: &mut api::SiteUpload) -> L
         let secret = secret.map(|secret| (path.to_owned(), base64.encode(secret)));
         upload.attachments.extend(secret);
     }
-    Lacking { files, present }
+    MissingSecretFiles { files, present }
 }
 
-impl Lacking {
+impl MissingSecretFiles {
     /// Refuses a site that would send a stored secret to another place than before.
     ///
     /// # Errors
     /// It names the file that is needed.
-    pub(crate) fn check(&self, new: &Site) -> Result<(), Fault> {
+    pub(crate) fn check(&self, new: &Site) -> Result<(), OperatorError> {
         let mut files = self.files.iter();
-        let other = files.find(|file| !file.of.has_same_place(&self.present, new));
+        let other = files.find(|file| !file.of.has_same_destination(&self.present, new));
         let Some(file) = other else { return Ok(()) };
         let what = format!("file \"{}\" is missing", file.path);
         let next = "provide the file: the stored secret belongs to a different address or account";
-        Err(Fault::new(code::SITE_ATTACHMENT, what, next))
+        Err(OperatorError::new(code::SITE_ATTACHMENT, what, next))
     }
 }
 
-fn secret(context: &NodeContext, site: &Site, of: &SecretOf) -> Option<String> {
+fn secret(context: &NodeContext, site: &Site, of: &SecretOwner) -> Option<String> {
     let (rows, vault, tenant) = (context.cluster.rows(), &context.vault, &site.tenant);
     match of {
-        SecretOf::Trunk(name) => vault.account_password(&*rows, tenant, name),
-        SecretOf::LookUp(name) => {
+        SecretOwner::Trunk(name) => vault.account_password(&*rows, tenant, name),
+        SecretOwner::LookUp(name) => {
             let host = site.host_of(name)?;
-            let sealed = rows.get(Table::Secret, &secret_key(tenant, &look_up_secret(name)))?;
-            vault.open_look_up(tenant, (name, &host), &sealed)
+            let sealed = rows.get(Table::Secret, &secret_key(tenant, &lookup_secret(name)))?;
+            vault.open_lookup(tenant, (name, &host), &sealed)
         }
-        SecretOf::Webhook(name) => {
+        SecretOwner::Webhook(name) => {
             let url = site.webhooks.get(name)?.url.as_str();
             vault.webhook_secret(&*rows, tenant, (name, url))
         }
@@ -79,30 +82,30 @@ fn secret(context: &NodeContext, site: &Site, of: &SecretOf) -> Option<String> {
 ///
 /// # Errors
 /// The site has no such file, or no node that can be reached has it.
-pub(crate) async fn content(
+pub(crate) async fn read_base64(
     context: &NodeContext,
     site: &Site,
     path: &str,
-) -> Result<String, Refused> {
-    Ok(base64::engine::general_purpose::STANDARD.encode(bytes(context, site, path).await?))
+) -> Result<String, ApiError> {
+    Ok(base64::engine::general_purpose::STANDARD.encode(read_bytes(context, site, path).await?))
 }
 
 /// The same, not encoded.
-pub(crate) async fn bytes(
+pub(crate) async fn read_bytes(
     context: &NodeContext,
     site: &Site,
     path: &str,
-) -> Result<Vec<u8>, Refused> {
+) -> Result<Vec<u8>, ApiError> {
     let id = site.files.get(path).copied();
-    let id =
-        id.ok_or_else(|| Refused::not_found(format!("file \"{path}\" in the site configuration")))?;
+    let id = id
+        .ok_or_else(|| ApiError::not_found(format!("file \"{path}\" in the site configuration")))?;
     // Another node may have it.
     context.blobs.repair_one(&context.cluster, id).await;
     let bytes = context.blobs.store().get(id).await;
     let bytes = bytes.ok_or_else(|| {
         let what = format!("file \"{path}\" is not available on any reachable node");
         let next = "start the nodes that are down";
-        Refused(Fault::new(code::BLOB_MAJORITY, what, next))
+        ApiError(OperatorError::new(code::BLOB_MAJORITY, what, next))
     })?;
     Ok(bytes)
 }

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use strowger_core::acd::agent::Activity;
+use strowger_core::acd::agent::AgentActivity;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::crm::{self, Customer};
 use strowger_core::ids::{ClientName, TenantId};
@@ -15,10 +15,10 @@ use strowger_core::site::Site;
 use strowger_core::state::{State, decode_row};
 use strowger_core::statistics::statement::statement_key;
 use strowger_core::time::TimeMs;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_service::NodeContext;
-use strowger_service::crm::customers::reading;
-use strowger_service::error::Refused;
+use strowger_service::crm::customers::read_blocking;
+use strowger_service::error::ApiError;
 
 /// How the warning about the voicemail of a name that changes hands begins.
 pub(super) const VOICEMAIL_WARNING: &str = "the previous holder's voicemail";
@@ -29,7 +29,7 @@ pub(super) async fn check(
     site: &Site,
     base: u64,
     rollback: Option<u64>,
-) -> Result<Vec<String>, Refused> {
+) -> Result<Vec<String>, ApiError> {
     let tenures = context.state.read().tenures_after(site, rollback);
     let handovers: Vec<NameHandover<'_>> = tenures.name_handovers(base + 1).collect();
     let mut warnings = Vec::new();
@@ -41,7 +41,7 @@ pub(super) async fn check(
             let (tenant, client) = (site.tenant.clone(), ClientName::from(name));
             let terms = tenures.terms(handover.kind, name).iter();
             let spans: Vec<_> = terms.filter_map(id_range).collect();
-            let found = reading(context, move |rows| {
+            let found = read_blocking(context, move |rows| {
                 client_data(rows, &tenant, &client, &spans)
             })
             .await?;
@@ -54,7 +54,11 @@ pub(super) async fn check(
         }
         if let Some((data, next)) = obstacle {
             let what = format!("{kind} {name} would pass to another holder, but still has {data}");
-            return Err(Refused(Fault::new(code::NAME_HAS_DATA, what, next)));
+            return Err(ApiError(OperatorError::new(
+                code::NAME_HAS_DATA,
+                what,
+                next,
+            )));
         }
         if is_reuse && matches!(handover.kind, NameKind::Agent | NameKind::Queue) {
             warnings.push(format!("{kind} {name} does not inherit the history, users and tokens of the removed one; `strowger site rollback` restores that one"));
@@ -62,7 +66,7 @@ pub(super) async fn check(
         let count = context
             .state
             .read()
-            .handed_over_messages(&site.tenant, handover)
+            .handed_over_voicemails(&site.tenant, handover)
             .filter(|row| row.is_message())
             .count();
         if count > 0 {
@@ -98,8 +102,10 @@ fn live_obstacle(
         }
         NameKind::Agent if handover.is_reuse() => {
             let agent = state.agents.get(&(tenant.clone(), name.into()))?;
-            let is_busy = matches!(agent.activity, Activity::Offered(_) | Activity::Talking(_))
-                || !agent.inbox.slots.is_empty();
+            let is_busy = matches!(
+                agent.activity,
+                AgentActivity::Offered(_) | AgentActivity::Talking(_)
+            ) || !agent.inbox.slots.is_empty();
             is_busy.then_some((
                 "a call or conversation",
                 "wait until it has ended, or choose another ID",

@@ -9,32 +9,32 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::scan::scan_all;
 use strowger_core::site::Site;
 use strowger_core::state::engine::store::{
-    EARLIER_SECRETS, account_secret, earlier_secret, look_up_secret, of_earlier_secret, secret_key,
-    webhook_secret,
+    EARLIER_SECRETS, account_secret, lookup_secret, parse_versioned_secret, secret_key,
+    versioned_secret, webhook_secret,
 };
 use strowger_platform::secrets::Vault;
 use strowger_service::NodeContext;
-use strowger_site::kept::SecretOf;
+use strowger_site::kept::SecretOwner;
 use strowger_site::range;
 
-use super::versions::Secret;
+use super::versions::SealedSecret;
 
 /// The secrets of an earlier version.
-pub(crate) struct Returning {
+pub(crate) struct RestoredSecrets {
     /// Those of trunks, look-ups and webhooks, and those of extensions that have another one now.
-    pub(crate) secrets: Vec<Secret>,
+    pub(crate) secrets: Vec<SealedSecret>,
     /// Lines for the list of changes.
     pub(crate) lines: Vec<String>,
 }
 
 /// The secrets to be set aside when `new` takes the place of the site in force, which has this version. `changes` are
 /// the secrets that come with it.
-pub(crate) fn replaced(
+pub(crate) fn secrets_to_archive(
     context: &NodeContext,
     new: &Site,
-    changes: &[Secret],
+    changes: &[SealedSecret],
     version: u64,
-) -> Vec<Secret> {
+) -> Vec<SealedSecret> {
     let present = context.state.read().site(&new.tenant).cloned();
     let Some(present) = present else {
         return Vec::new();
@@ -47,8 +47,8 @@ pub(crate) fn replaced(
     };
     // The password of a trunk belongs to its account, and goes with it.
     let moved = present.trunks.keys().filter(|trunk| {
-        let account = SecretOf::Trunk((*trunk).clone());
-        !account.has_same_place(&present, new)
+        let account = SecretOwner::Trunk((*trunk).clone());
+        !account.has_same_destination(&present, new)
     });
     let moved: BTreeSet<Extension> = moved.map(account_secret).collect();
     let changed = changes.iter().filter_map(|(name, sealed)| {
@@ -65,7 +65,11 @@ pub(crate) fn replaced(
 }
 
 /// The secrets to be put in force with `earlier`, the site of this version.
-pub(crate) fn returning(context: &NodeContext, earlier: &Site, version: u64) -> Returning {
+pub(crate) fn secrets_to_restore(
+    context: &NodeContext,
+    earlier: &Site,
+    version: u64,
+) -> RestoredSecrets {
     let rows = context.cluster.rows();
     let kept = Kept {
         vault: &context.vault,
@@ -83,11 +87,11 @@ pub(crate) fn returning(context: &NodeContext, earlier: &Site, version: u64) -> 
     let mut lines: Vec<String> = others
         .map(|name| format!("~ password of {name} changed"))
         .collect();
-    let extensions = range::folded(extensions.into_iter().map(Extension::as_str)).join(", ");
+    let extensions = range::collapse(extensions.into_iter().map(Extension::as_str)).join(", ");
     if !extensions.is_empty() {
         lines.push(format!("~ passwords of extensions {extensions} changed"));
     }
-    Returning { secrets, lines }
+    RestoredSecrets { secrets, lines }
 }
 
 /// The names under which the secrets of a site are kept.
@@ -97,7 +101,7 @@ fn names(site: &Site) -> BTreeSet<Extension> {
     let trunks = site.trunks.keys().map(account_secret);
     let webhooks = site.webhooks.keys().map(webhook_secret);
     let all = extensions.chain(trunks).chain(webhooks);
-    all.chain(hosts.keys().map(look_up_secret)).collect()
+    all.chain(hosts.keys().map(lookup_secret)).collect()
 }
 
 /// The secrets of a tenant, as they are kept.
@@ -123,9 +127,9 @@ impl Kept<'_> {
     }
 
     /// The secret in force under the name for that of this version.
-    fn set_aside(&self, name: &Extension, version: u64) -> Option<Secret> {
+    fn set_aside(&self, name: &Extension, version: u64) -> Option<SealedSecret> {
         let sealed = self.present(name)?;
-        let aside = earlier_secret(name, version);
+        let aside = versioned_secret(name, version);
         let sealed = self.vault.rename(self.tenant, (name, &aside), &sealed)?;
         Some((aside, sealed))
     }
@@ -136,7 +140,7 @@ impl Kept<'_> {
         &self,
         names: BTreeSet<Extension>,
         version: u64,
-    ) -> (Vec<Secret>, Vec<Extension>) {
+    ) -> (Vec<SealedSecret>, Vec<Extension>) {
         let aside = self.aside_since(version);
         let (mut secrets, mut changed) = (Vec::new(), Vec::new());
         for name in names {
@@ -157,13 +161,13 @@ impl Kept<'_> {
 
     /// The secrets that were in force with a version and were set aside since, by name, each with the name under
     /// which it is kept now.
-    fn aside_since(&self, version: u64) -> BTreeMap<Extension, Secret> {
+    fn aside_since(&self, version: u64) -> BTreeMap<Extension, SealedSecret> {
         let prefix = secret_key(self.tenant, &Extension::from(EARLIER_SECRETS));
         let mut found = BTreeMap::new();
         for (key, sealed) in scan_all(self.rows, Table::Secret, prefix, None) {
             let key = std::str::from_utf8(&key).ok();
             let aside = key.and_then(|key| Some(key.split_once('\0')?.1));
-            let of = aside.and_then(|aside| Some((aside, of_earlier_secret(aside)?)));
+            let of = aside.and_then(|aside| Some((aside, parse_versioned_secret(aside)?)));
             // The first one from that version on was in force with it: they come in the order of versions.
             if let Some((aside, (name, last))) = of
                 && last >= version
@@ -216,7 +220,8 @@ mod tests {
             let aside = kept.set_aside(&extension, version);
             let key = secret_key(&tenant, &extension);
             rows.0.remove(&key);
-            let sealed = password.map(|word| vault.seal(&tenant, &extension, "t.example", word));
+            let sealed =
+                password.map(|word| vault.seal_credentials(&tenant, &extension, "t.example", word));
             rows.0.extend(sealed.map(|sealed| (key, sealed)));
             let aside = aside.map(|(name, sealed)| (secret_key(&tenant, &name), sealed));
             rows.0.extend(aside);
@@ -230,10 +235,10 @@ mod tests {
             let all = BTreeSet::from([extension.clone()]);
             let (secrets, changed) = kept.of_version(all, version);
             let opened = secrets.first().map(|(name, sealed)| {
-                let opened = vault.open(&tenant, name, sealed);
+                let opened = vault.open_credentials(&tenant, name, sealed);
                 opened.expect("sealed under its own name")
             });
-            let wanted = password.map(|word| Credentials::of("1020", "t.example", word));
+            let wanted = password.map(|word| Credentials::from_password("1020", "t.example", word));
             assert!(opened == wanted, "version {version}");
             assert_eq!(changed.len(), secrets.len());
         }

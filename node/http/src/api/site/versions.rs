@@ -16,25 +16,25 @@ use strowger_core::ports::Table;
 use strowger_core::site::Site;
 use strowger_core::state::command::{Command, Reply, SiteApply};
 use strowger_core::state::engine::store::{
-    account_secret, look_up_secret, secret_key, site_key, webhook_secret,
+    account_secret, lookup_secret, secret_key, site_key, webhook_secret,
 };
 use strowger_core::state::{SiteRow, decode_row};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::secrets::{Credentials, password};
-use strowger_service::commit::{applied, commit, defect};
-use strowger_service::error::{Body, Refused};
-use strowger_service::named::One;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::secrets::{Credentials, generate_password};
+use strowger_service::commit::{commit, internal_error, wait_applied};
+use strowger_service::error::{ApiError, Body};
+use strowger_service::named::JsonResult;
 use strowger_service::reader::{Bypass, Unscoped};
-use strowger_service::security::principal::about;
+use strowger_service::security::principal::set_audit_target;
 use strowger_service::site::inactive_level;
 use strowger_service::{NodeContext, tenant};
 use strowger_site as site;
 use strowger_site::diff::{self, Difference, difference};
-use strowger_site::{SiteRead, sources, warnings};
-use strowger_speech::tts::of_site::SiteVoice;
+use strowger_site::{ParsedSite, sources, warnings};
+use strowger_speech::tts::of_site::SiteSynthesizer;
 
 use super::{edits, files, secret_history};
-use crate::api::cluster::host_checks::{Named, addresses_fit};
+use crate::api::cluster::host_checks::{UploadedSiteFile, check_service_addresses};
 use crate::api::ivr::tts::site_voice;
 use crate::limits;
 
@@ -44,19 +44,19 @@ pub(crate) const VOICEMAIL_WARNING: &str = "removed voicemail boxes contain";
 pub async fn upload(
     Unscoped(context): Unscoped,
     Body(mut upload): Body<api::SiteUpload>,
-) -> One<api::SiteChange> {
+) -> JsonResult<api::SiteChange> {
     let (dry_run, file) = (upload.dry_run, upload.file.clone());
     await_version(&context, upload.base.unwrap_or(0)).await;
-    let lacking = files::stand_in(&context, &mut upload);
-    let (base, imported) = in_force(&context);
+    let lacking = files::fill_stored_secrets(&context, &mut upload);
+    let (base, imported) = active_version(&context);
     check_base(upload.base, base)?;
     let voice = site_voice(&context);
     let reading = tokio::task::spawn_blocking(move || read(&upload, &imported, &voice));
-    let read = reading.await.map_err(|error| defect(&error))??;
+    let read = reading.await.map_err(|error| internal_error(&error))??;
     submit(
         &context,
         read,
-        Submission {
+        SiteSubmission {
             file,
             base,
             dry_run,
@@ -69,20 +69,20 @@ pub async fn upload(
 
 /// Waits briefly for this node to apply a version that the client may have seen on another.
 pub(crate) async fn await_version(context: &NodeContext, version: u64) {
-    applied(context, |state| {
+    wait_applied(context, |state| {
         state.sites.values().all(|row| row.version >= version)
     })
     .await;
 }
 
 /// Rejects a stale base version early. The state machine repeats the check when it applies the change.
-pub(crate) fn check_base(base: Option<u64>, active: u64) -> Result<(), Fault> {
+pub(crate) fn check_base(base: Option<u64>, active: u64) -> Result<(), OperatorError> {
     let Some(base) = base.filter(|base| *base != active) else {
         return Ok(());
     };
     let what =
         format!("the change is based on site version {base}, but version {active} is active");
-    Err(Fault::new(
+    Err(OperatorError::new(
         code::REFUSED,
         what,
         "fetch the active configuration and repeat the change",
@@ -90,11 +90,11 @@ pub(crate) fn check_base(base: Option<u64>, active: u64) -> Result<(), Fault> {
 }
 
 /// The circumstances of a validated site.
-pub(crate) struct Submission {
+pub(crate) struct SiteSubmission {
     pub(crate) file: String,
     pub(crate) base: u64,
     pub(crate) dry_run: bool,
-    pub(crate) lacking: files::Lacking,
+    pub(crate) lacking: files::MissingSecretFiles,
     /// An edit's diff is short enough for the audit log.
     pub(crate) is_edit: bool,
 }
@@ -102,30 +102,30 @@ pub(crate) struct Submission {
 /// Compares a validated site with the active one and, unless this is a dry run, commits it.
 pub(crate) async fn submit(
     context: &Arc<NodeContext>,
-    mut read: SiteRead,
-    submission: Submission,
-) -> One<api::SiteChange> {
-    let Submission {
+    mut read: ParsedSite,
+    submission: SiteSubmission,
+) -> JsonResult<api::SiteChange> {
+    let SiteSubmission {
         file,
         base,
         dry_run,
         lacking,
         is_edit,
     } = submission;
-    only_tenant(context, &read.site.tenant)?;
+    require_single_tenant(context, &read.site.tenant)?;
     // The keys of level 2 are gated by their values, in `apply` below.
     let active = context.state.read().meta.feature_level.max(2);
     if let Some(key) = read.newest_key.as_ref().filter(|key| key.level > active) {
         let fault = inactive_level(&format!("`{}`", key.name), key.level);
-        return Err(Refused(fault.at(key.place.clone())));
+        return Err(ApiError(fault.at(key.place.clone())));
     }
     keep_realm(context, &mut read.site);
     lacking.check(&read.site)?;
-    let named = Named {
+    let named = UploadedSiteFile {
         file: &file,
         text: &read.text,
     };
-    addresses_fit(context, &read.site, Some(named)).await?;
+    check_service_addresses(context, &read.site, Some(named)).await?;
     let mut plan = plan(context, &read.site, base);
     plan.warnings.extend_from_slice(&read.ineffective);
     plan.name_phones(context, &read.site);
@@ -137,14 +137,14 @@ pub(crate) async fn submit(
     } else {
         fresh_passwords(context, &mut read)
     };
-    let (secrets, mut generated) = sealed(context, &read);
+    let (secrets, mut generated) = seal_secrets(context, &read);
     generated.extend(fresh);
     plan.name_passwords(context, &read, &secrets);
     if dry_run || (secrets.is_empty() && is_in_force(context, &read)) {
         return Ok(Json(plan.change(plan.base, true, Vec::new())));
     }
     if is_edit {
-        about(&format!(
+        set_audit_target(&format!(
             "version {}: {}",
             base + 1,
             plan.difference.lines.join("; ")
@@ -152,13 +152,15 @@ pub(crate) async fn submit(
     }
     for bytes in read.blobs.values() {
         let put = context.blobs.store().put(bytes).await;
-        put.map_err(|error| Fault::new(code::DATA_FOLDER, error.to_string(), "free disk space"))?;
+        put.map_err(|error| {
+            OperatorError::new(code::DATA_FOLDER, error.to_string(), "free disk space")
+        })?;
     }
     apply(context, plan, read.site, read.text, secrets, generated).await
 }
 
 /// True if the site file is that of the version before `base`, as when it is applied again after a rollback.
-fn is_previous(context: &NodeContext, read: &SiteRead, base: u64) -> bool {
+fn is_previous(context: &NodeContext, read: &ParsedSite, base: u64) -> bool {
     let key = site_key(&read.site.tenant, base.saturating_sub(1));
     let row = context.cluster.rows().get(Table::Site, &key);
     row.and_then(|value| decode_row::<SiteRow>(&value))
@@ -166,7 +168,7 @@ fn is_previous(context: &NodeContext, read: &SiteRead, base: u64) -> bool {
 }
 
 /// Generates the passwords of added extensions. Otherwise one that a rollback left behind would be reused, unseen.
-fn fresh_passwords(context: &NodeContext, read: &mut SiteRead) -> Vec<api::GeneratedSecret> {
+fn fresh_passwords(context: &NodeContext, read: &mut ParsedSite) -> Vec<api::GeneratedSecret> {
     let Some(active) = context.state.read().site(&read.site.tenant).cloned() else {
         return Vec::new();
     };
@@ -176,7 +178,7 @@ fn fresh_passwords(context: &NodeContext, read: &mut SiteRead) -> Vec<api::Gener
         .iter()
         .filter(|one| !active.extensions.contains_key(*one))
     {
-        let password = password();
+        let password = generate_password();
         read.passwords.insert(extension.clone(), password.clone());
         secrets.push(api::GeneratedSecret {
             extension: extension.to_string(),
@@ -192,12 +194,12 @@ fn fresh_passwords(context: &NodeContext, read: &mut SiteRead) -> Vec<api::Gener
 fn keep_realm(context: &NodeContext, new: &mut Site) {
     let state = context.state.read();
     if let Some(row) = state.sites.get(&new.tenant) {
-        new.keep_realm(&row.site);
+        new.inherit_realm(&row.site);
     }
 }
 
 /// True if the site and its text are those in force.
-fn is_in_force(context: &NodeContext, read: &SiteRead) -> bool {
+fn is_in_force(context: &NodeContext, read: &ParsedSite) -> bool {
     let state = context.state.read();
     let row = state.sites.get(&read.site.tenant);
     row.is_some_and(|row| *row.site == read.site && row.text == read.text)
@@ -205,36 +207,45 @@ fn is_in_force(context: &NodeContext, read: &SiteRead) -> bool {
 
 /// The version in force, and the extensions imported into it. A change is worked out from both,
 /// so it is refused if the version has changed by the time of the commit.
-pub(crate) fn in_force(context: &NodeContext) -> (u64, site::import::Imported) {
+pub(crate) fn active_version(context: &NodeContext) -> (u64, site::import::ImportedExtensions) {
     let row = context.state.read().sites.values().next().cloned();
     row.map_or_else(Default::default, |row| {
-        (row.version, site::import::imported(&row.site, &row.text))
+        (
+            row.version,
+            site::import::imported_extensions(&row.site, &row.text),
+        )
     })
 }
 
 fn read(
     upload: &api::SiteUpload,
-    imported: &site::import::Imported,
-    voice: &SiteVoice,
-) -> Result<SiteRead, Fault> {
+    imported: &site::import::ImportedExtensions,
+    voice: &SiteSynthesizer,
+) -> Result<ParsedSite, OperatorError> {
     let attachments = attachments(upload)?;
-    let read = site::read_aloud(&upload.file, &upload.text, &attachments, imported, voice);
+    let read = site::read_with_tts(&upload.file, &upload.text, &attachments, imported, voice);
     let read = read.map_err(|mistakes| *mistakes.first)?;
-    voice.unfinished().map_or(Ok(read), Err)
+    voice.incomplete_error().map_or(Ok(read), Err)
 }
 
 /// The files that came with a site, by their path in it.
-pub(crate) fn attachments(upload: &api::SiteUpload) -> Result<BTreeMap<String, Vec<u8>>, Fault> {
+pub(crate) fn attachments(
+    upload: &api::SiteUpload,
+) -> Result<BTreeMap<String, Vec<u8>>, OperatorError> {
     if upload.attachments.len() > limits::SITE_ATTACHMENTS_MAX {
         let next = format!("use at most {}", limits::SITE_ATTACHMENTS_MAX);
-        return Err(Fault::new(code::SITE_ATTACHMENT, "too many files", next));
+        return Err(OperatorError::new(
+            code::SITE_ATTACHMENT,
+            "too many files",
+            next,
+        ));
     }
     let base64 = base64::engine::general_purpose::STANDARD;
     let mut attachments = BTreeMap::new();
     for (path, text) in &upload.attachments {
         let bytes = base64.decode(text).map_err(|error| {
             let what = format!("\"{path}\" is not valid base64: {error}");
-            Fault::new(
+            OperatorError::new(
                 code::BAD_REQUEST,
                 what,
                 "encode it with the standard alphabet",
@@ -246,11 +257,14 @@ pub(crate) fn attachments(upload: &api::SiteUpload) -> Result<BTreeMap<String, V
 }
 
 /// Refuses a second tenant: commands do not name one yet.
-pub(crate) fn only_tenant(context: &NodeContext, wanted: &TenantId) -> Result<(), Refused> {
+pub(crate) fn require_single_tenant(
+    context: &NodeContext,
+    wanted: &TenantId,
+) -> Result<(), ApiError> {
     match tenant(&context.state.read()) {
         Some(known) if known != *wanted => {
             let what = format!("this cluster serves tenant {known}, not {wanted}");
-            Err(Refused(Fault::new(
+            Err(ApiError(OperatorError::new(
                 code::REFUSED,
                 what,
                 "use the current tenant name",
@@ -261,13 +275,15 @@ pub(crate) fn only_tenant(context: &NodeContext, wanted: &TenantId) -> Result<()
 }
 
 /// A warning if the site sends e-mails, and this node knows no mail server.
-pub(crate) fn unsent(context: &NodeContext, site: &Site) -> Option<String> {
+pub(crate) fn mail_server_warning(context: &NodeContext, site: &Site) -> Option<String> {
     let is_mute = context.without_mail.load(Ordering::Relaxed);
-    is_mute.then(|| warnings::unsent(site)).flatten()
+    is_mute
+        .then(|| warnings::missing_smtp_warning(site))
+        .flatten()
 }
 
 /// The consequences of applying a site now.
-pub(crate) struct Plan {
+pub(crate) struct SitePlan {
     base: u64,
     /// The earlier version that is put in force again.
     rollback: Option<u64>,
@@ -278,7 +294,7 @@ pub(crate) struct Plan {
     warnings: Vec<String>,
 }
 
-pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> Plan {
+pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> SitePlan {
     let state = context.state.read();
     let row = state.sites.get(&new.tenant);
     let difference = difference(row.map(|row| &*row.site), new);
@@ -306,9 +322,9 @@ pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> Plan {
         .filter(|agent| state.agent_state(agent) != AgentState::SignedOut)
         .count();
     let mut warnings = warnings::warnings(new);
-    warnings.extend(sources::doubts(&state, new));
-    warnings.extend(unsent(context, new));
-    Plan {
+    warnings.extend(sources::warnings(&state, new));
+    warnings.extend(mail_server_warning(context, new));
+    SitePlan {
         base,
         rollback: None,
         calls: u64::try_from(calls).unwrap_or(u64::MAX),
@@ -318,19 +334,21 @@ pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> Plan {
     }
 }
 
-impl Plan {
+impl SitePlan {
     /// Adds the phones that lose extensions with a new site. If an earlier version returns, they
     /// keep them.
     fn name_phones(&mut self, context: &NodeContext, new: &Site) {
         let state = context.state.read();
         let phones = state.phones.values().map(|row| &row.spec);
-        self.difference.lines.extend(diff::phones(phones, new));
+        self.difference
+            .lines
+            .extend(diff::phone_changes(phones, new));
     }
 
     fn warn_of_voicemail(&mut self, context: &NodeContext, new: &Site) {
         let state = context.state.read();
         let count = state
-            .orphaned_messages(new)
+            .orphaned_voicemails(new)
             .filter(|row| row.is_message())
             .count();
         let fate = if state.has_level(2) {
@@ -345,11 +363,16 @@ impl Plan {
     }
 
     /// Adds the trunks and extensions that get another password with a new site.
-    fn name_passwords(&mut self, context: &NodeContext, new: &SiteRead, secrets: &[Secret]) {
+    fn name_passwords(
+        &mut self,
+        context: &NodeContext,
+        new: &ParsedSite,
+        secrets: &[SealedSecret],
+    ) {
         let changed: BTreeSet<&Extension> = secrets.iter().map(|(name, _)| name).collect();
         let state = context.state.read();
         if let Some(row) = state.sites.get(&new.site.tenant) {
-            let lines = diff::passwords(&row.site, new, |name| changed.contains(name));
+            let lines = diff::password_changes(&row.site, new, |name| changed.contains(name));
             self.difference.lines.extend(lines);
         }
     }
@@ -373,20 +396,24 @@ impl Plan {
 }
 
 /// A sealed password, and the name under which it is kept.
-pub(crate) type Secret = (Extension, Vec<u8>);
+pub(crate) type SealedSecret = (Extension, Vec<u8>);
 
-pub(crate) type Sealed = (Vec<Secret>, Vec<api::GeneratedSecret>);
+pub(crate) type SealedSecrets = (Vec<SealedSecret>, Vec<api::GeneratedSecret>);
 
 /// Seals new and changed passwords, those of accounts at carriers and of look-ups as well, and generates
 /// missing ones.
-pub(crate) fn sealed(context: &NodeContext, read: &SiteRead) -> Sealed {
+pub(crate) fn seal_secrets(context: &NodeContext, read: &ParsedSite) -> SealedSecrets {
     let rows = context.cluster.rows();
     let (tenant, realm) = (&read.site.tenant, read.site.realm());
     let known = |extension: &Extension| context.vault.credentials(&*rows, tenant, extension);
     let mut secrets = Vec::new();
     for (extension, word) in &read.passwords {
-        if known(extension).as_deref() != Some(&Credentials::of(extension.as_str(), realm, word)) {
-            let sealed = context.vault.seal(tenant, extension, realm, word);
+        if known(extension).as_deref()
+            != Some(&Credentials::from_password(extension.as_str(), realm, word))
+        {
+            let sealed = context
+                .vault
+                .seal_credentials(tenant, extension, realm, word);
             secrets.push((extension.clone(), sealed));
         }
     }
@@ -405,11 +432,11 @@ pub(crate) fn sealed(context: &NodeContext, read: &SiteRead) -> Sealed {
         let Some(host) = read.site.host_of(look_up) else {
             continue;
         };
-        let (name, place) = (look_up_secret(look_up), (look_up, &host));
+        let (name, place) = (lookup_secret(look_up), (look_up, &host));
         let kept = rows.get(Table::Secret, &secret_key(tenant, &name));
-        let kept = kept.and_then(|kept| context.vault.open_look_up(tenant, place, &kept));
+        let kept = kept.and_then(|kept| context.vault.open_lookup(tenant, place, &kept));
         if kept.as_ref() != Some(word) {
-            let sealed = context.vault.seal_look_up(tenant, place, word);
+            let sealed = context.vault.seal_lookup(tenant, place, word);
             secrets.push((name, sealed));
         }
     }
@@ -429,10 +456,12 @@ pub(crate) fn sealed(context: &NodeContext, read: &SiteRead) -> Sealed {
         .filter(|one| known(one).is_none_or(|credentials| credentials.realm != realm));
     let mut generated = Vec::new();
     for extension in lacking {
-        let word = password();
+        let word = generate_password();
         secrets.push((
             extension.clone(),
-            context.vault.seal(tenant, extension, realm, &word),
+            context
+                .vault
+                .seal_credentials(tenant, extension, realm, &word),
         ));
         let extension = extension.to_string();
         generated.push(api::GeneratedSecret {
@@ -445,25 +474,25 @@ pub(crate) fn sealed(context: &NodeContext, read: &SiteRead) -> Sealed {
 
 pub(crate) async fn apply(
     context: &NodeContext,
-    plan: Plan,
+    plan: SitePlan,
     site: Site,
     text: String,
-    mut secrets: Vec<Secret>,
+    mut secrets: Vec<SealedSecret>,
     generated: Vec<api::GeneratedSecret>,
-) -> One<api::SiteChange> {
-    let replaced = secret_history::replaced(context, &site, &secrets, plan.base);
+) -> JsonResult<api::SiteChange> {
+    let replaced = secret_history::secrets_to_archive(context, &site, &secrets, plan.base);
     secrets.extend(replaced);
     let blobs: BTreeSet<_> = site.blobs.keys().copied().collect();
-    if !context.blobs.spread(&context.cluster, &blobs).await {
+    if !context.blobs.replicate(&context.cluster, &blobs).await {
         let what = "cannot replicate the site's audio files to a quorum of nodes";
-        return Err(Refused(Fault::new(
+        return Err(ApiError(OperatorError::new(
             code::BLOB_MAJORITY,
             what,
             "start the nodes that are down",
         )));
     }
     let site = SiteApply {
-        times: strowger_dialplan::business_hours::times(&site, context.now()),
+        times: strowger_dialplan::business_hours::open_times(&site, context.now()),
         site: Arc::new(site),
         text,
         base: plan.base,
@@ -471,7 +500,7 @@ pub(crate) async fn apply(
     };
     let has_level_2 = context.has_level(2);
     if let Some(key) = site.site.level_2_key().filter(|_| !has_level_2) {
-        return Err(Refused(inactive_level(key, 2)));
+        return Err(ApiError(inactive_level(key, 2)));
     }
     let command = match plan.rollback {
         Some(version) if has_level_2 => Command::SiteRollback { site, version },
@@ -483,23 +512,25 @@ pub(crate) async fn apply(
             await_version(context, version).await;
             Ok(Json(plan.change(version, false, generated)))
         }
-        other => Err(Refused(defect(&format!("unexpected reply {other:?}")))),
+        other => Err(ApiError(internal_error(&format!(
+            "unexpected reply {other:?}"
+        )))),
     }
 }
 
 pub async fn current(
     Unscoped(context): Unscoped,
     Query(part): Query<SiteQuery>,
-) -> One<api::SiteVersion> {
+) -> JsonResult<api::SiteVersion> {
     let row = context.site_row()?;
     let mut shown = version(&row, row.version, part.file.is_none());
     if let Some(path) = part.file {
-        shown.content = Some(files::content(&context, &row.site, &path).await?);
+        shown.content = Some(files::read_base64(&context, &row.site, &path).await?);
     }
     Ok(Json(shown))
 }
 
-pub async fn history(Bypass(context): Bypass) -> One<Vec<api::SiteVersion>> {
+pub async fn history(Bypass(context): Bypass) -> JsonResult<Vec<api::SiteVersion>> {
     let current = context.state.read().sites.values().next().cloned();
     let Some(current) = current else {
         return Ok(Json(Vec::new()));
@@ -514,7 +545,7 @@ pub async fn history(Bypass(context): Bypass) -> One<Vec<api::SiteVersion>> {
             .map(|row| version(&row, current.version, false))
             .collect()
     });
-    Ok(Json(list.await.map_err(|error| defect(&error))?))
+    Ok(Json(list.await.map_err(|error| internal_error(&error))?))
 }
 
 fn version(row: &SiteRow, current: u64, with_text: bool) -> api::SiteVersion {
@@ -532,23 +563,26 @@ fn version(row: &SiteRow, current: u64, with_text: bool) -> api::SiteVersion {
     }
 }
 
-pub async fn rollback(Bypass(context): Bypass, Body(wish): Body<Rollback>) -> One<api::SiteChange> {
+pub async fn rollback(
+    Bypass(context): Bypass,
+    Body(wish): Body<Rollback>,
+) -> JsonResult<api::SiteChange> {
     await_version(&context, wish.base.unwrap_or(0)).await;
     let active = context.site_row()?;
     let (tenant, base) = (active.site.tenant.clone(), active.version);
     check_base(wish.base, base)?;
-    let imported = site::import::imported(&active.site, &active.text);
+    let imported = site::import::imported_extensions(&active.site, &active.text);
     let version = wish.version.unwrap_or(base.saturating_sub(1));
     let row = context
         .cluster
         .rows()
         .get(Table::Site, &site_key(&tenant, version));
     let row = row.and_then(|value| decode_row::<SiteRow>(&value));
-    let row = row.ok_or_else(|| Refused::not_found(format!("site version {version}")))?;
+    let row = row.ok_or_else(|| ApiError::not_found(format!("site version {version}")))?;
     let mut site = Site::clone(&row.site);
     site::import::carry_over(&mut site, &imported)?;
     keep_realm(&context, &mut site);
-    let returning = secret_history::returning(&context, &site, version);
+    let returning = secret_history::secrets_to_restore(&context, &site, version);
     edits::permit_rollback(
         &context,
         &active,
@@ -556,14 +590,14 @@ pub async fn rollback(Bypass(context): Bypass, Body(wish): Body<Rollback>) -> On
         !returning.lines.is_empty(),
     )
     .await?;
-    addresses_fit(&context, &site, None).await?;
+    check_service_addresses(&context, &site, None).await?;
     let phones = site.extensions.iter();
     let phones = phones.filter(|(_, spec)| spec.contact.is_none());
     let mut lacking: BTreeSet<Extension> = phones.map(|(one, _)| one.clone()).collect();
     for (extension, _) in &returning.secrets {
         lacking.remove(extension);
     }
-    let read = SiteRead {
+    let read = ParsedSite {
         ineffective: Vec::new(),
         newest_key: None,
         generated: lacking,
@@ -583,7 +617,7 @@ pub async fn rollback(Bypass(context): Bypass, Body(wish): Body<Rollback>) -> On
     plan.warnings
         .extend(super::handovers::check(&context, &read.site, base, Some(version)).await?);
     plan.difference.lines.extend(returning.lines);
-    let (mut secrets, generated) = sealed(&context, &read);
+    let (mut secrets, generated) = seal_secrets(&context, &read);
     secrets.extend(returning.secrets);
     let Json(change) = apply(&context, plan, read.site, read.text, secrets, generated).await?;
     edits::redact(change, &active.site)

@@ -7,12 +7,12 @@ pub mod statements;
 
 routes! {
     queue_log => queue_log::export_queue_log,
-    statistics_live => reports::figures,
+    statistics_live => reports::live_stats,
     statistics_intervals => reports::intervals,
-    statistics_export => reports::file,
+    statistics_export => reports::download,
     report_list => reports::list,
-    report_html => report_page::file,
+    report_html => report_page::download_report,
     report_page => report_page::page,
     statement_show => statements::show,
-    statement_export => statements::file,
+    statement_export => statements::download,
 }

@@ -3,24 +3,24 @@
 use axum::extract::Query;
 use strowger_api::ops::LogPeriod;
 use strowger_core::time::TimeMs;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
-use strowger_statistics::relative_moment;
+use strowger_statistics::parse_relative_time;
 
 pub async fn export_queue_log(
     reader: Reader,
     Query(period): Query<LogPeriod>,
-) -> Result<String, Refused> {
+) -> Result<String, ApiError> {
     let (now, zone) = (reader.now(), reader.zone());
-    let parse = |text: &str| -> Result<TimeMs, Refused> {
+    let parse = |text: &str| -> Result<TimeMs, ApiError> {
         let next = "use a date such as 2026-03-01, an RFC 3339 time, \"today\" or \"yesterday\"";
-        relative_moment(text, now, &zone)
-            .ok_or_else(|| Refused::bad_request(format!("invalid time {text:?}"), next))
+        parse_relative_time(text, now, &zone)
+            .ok_or_else(|| ApiError::bad_request(format!("invalid time {text:?}"), next))
     };
     let from = parse(period.from.as_deref().unwrap_or("today"))?;
     let to = period.to.as_deref().map_or(Ok(now.plus(1)), parse)?;
     if to <= from {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "the period is empty",
             "set `from` to a time before `to`",
         ));

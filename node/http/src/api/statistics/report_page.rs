@@ -12,11 +12,11 @@ use strowger_core::time::TimeMs;
 use strowger_document::{Cell, Document, Field, Form};
 use strowger_reporting::format::{translator, url};
 use strowger_reporting::overview::{self, Request};
-use strowger_reporting::statements::language_of;
-use strowger_service::commit::defect;
-use strowger_service::error::Refused;
+use strowger_reporting::statements::site_language;
+use strowger_service::commit::internal_error;
+use strowger_service::error::ApiError;
 use strowger_service::reader::{Bypass, Reader};
-use strowger_statistics::{By, Of, period, written};
+use strowger_statistics::{StatsGrouping, StatsInterval, format_time, period};
 
 use super::statements::sees_costs;
 
@@ -55,11 +55,11 @@ fn given(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.is_empty())
 }
 
-pub async fn file(
+pub async fn download_report(
     reader: Reader,
     Query(selection): Query<ReportQuery>,
     headers: HeaderMap,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     let language = language(&reader, &selection.language, &headers)?;
     let origin = reader
         .site()
@@ -79,7 +79,7 @@ pub async fn page(
     reader: Reader,
     Query(selection): Query<ReportQuery>,
     headers: HeaderMap,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     let language = language(&reader, &selection.language, &headers)?;
     let t = translator(language);
     let (mut document, error) =
@@ -115,28 +115,28 @@ async fn build(
     selection: &ReportQuery,
     language: Language,
     origin: Option<String>,
-) -> Result<Document, Refused> {
+) -> Result<Document, ApiError> {
     let text = selected_period(selection);
     let period = period::parse(&text, reader.now(), &reader.zone()).ok_or_else(|| {
-        Refused::bad_request(
+        ApiError::bad_request(
             format!("invalid period \"{text}\""),
             &format!("use {}", period::FORMS),
         )
     })?;
     let by = match selection.by.as_str() {
         "" => None,
-        "quarter" => Some(By::Quarter),
-        "hour" => Some(By::Hour),
-        "day" => Some(By::Day),
+        "quarter" => Some(StatsInterval::Quarter),
+        "hour" => Some(StatsInterval::Hour),
+        "day" => Some(StatsInterval::Day),
         other => {
             let what = format!("invalid interval \"{other}\"");
-            return Err(Refused::bad_request(what, "use quarter, hour or day"));
+            return Err(ApiError::bad_request(what, "use quarter, hour or day"));
         }
     };
-    let resolve = |of: Of, word: &str| -> Result<Option<String>, Refused> {
+    let resolve = |of: StatsGrouping, word: &str| -> Result<Option<String>, ApiError> {
         let known = reader.subjects(of);
-        match reader.named(of, given(word))? {
-            Some(name) if !known.contains(&name) => Err(Refused::unknown(
+        match reader.resolve_filter(of, given(word))? {
+            Some(name) if !known.contains(&name) => Err(ApiError::unknown_name(
                 of.as_str(),
                 &name,
                 known.iter().map(String::as_str),
@@ -147,8 +147,8 @@ async fn build(
     let request = Request {
         period,
         by,
-        queue: resolve(Of::Queue, &selection.queue)?,
-        client: resolve(Of::Client, &selection.client)?,
+        queue: resolve(StatsGrouping::Queue, &selection.queue)?,
+        client: resolve(StatsGrouping::Client, &selection.client)?,
         scope: reader.scope.clone(),
         sees_costs: sees_costs(),
         sees_segments: reader.sees_names(),
@@ -156,9 +156,9 @@ async fn build(
         origin,
     };
     let next = "choose a shorter period, a longer interval or one queue";
-    overview::build(&Bypass::of(reader), request)
+    overview::build(&Bypass::from_reader(reader), request)
         .await
-        .map_err(|what| Refused::bad_request(what, next))
+        .map_err(|what| ApiError::bad_request(what, next))
 }
 
 fn form(reader: &Reader, selection: &ReportQuery, language: Language) -> Form {
@@ -194,7 +194,7 @@ fn form(reader: &Reader, selection: &ReportQuery, language: Language) -> Form {
         t("Download this report", "下载本报表"),
         Some(download),
     ));
-    let day = |at: TimeMs| written(at, &zone, "%Y-%m-%d");
+    let day = |at: TimeMs| format_time(at, &zone, "%Y-%m-%d");
     let (first, last) = match period::parse(&period, reader.now(), &zone) {
         Some((from, to)) => (day(from), day(to.before(1))),
         None => (selection.first.clone(), selection.last.clone()),
@@ -217,8 +217,12 @@ fn form(reader: &Reader, selection: &ReportQuery, language: Language) -> Form {
         },
     ];
     for (of, label, value) in [
-        (Of::Queue, t("Queue", "技能组"), &selection.queue),
-        (Of::Client, t("Client", "委托方"), &selection.client),
+        (StatsGrouping::Queue, t("Queue", "技能组"), &selection.queue),
+        (
+            StatsGrouping::Client,
+            t("Client", "委托方"),
+            &selection.client,
+        ),
     ] {
         let mut options = vec![(String::new(), t("All", "全部").to_owned())];
         options.extend(
@@ -246,14 +250,16 @@ pub(crate) fn language(
     reader: &Reader,
     word: &str,
     headers: &HeaderMap,
-) -> Result<Language, Refused> {
+) -> Result<Language, ApiError> {
     if word.is_empty() {
         let accepted = headers.get(header::ACCEPT_LANGUAGE);
         let preferred = accepted.and_then(|value| Language::parse(value.to_str().ok()?.get(..2)?));
-        return Ok(preferred.unwrap_or_else(|| language_of(&Bypass::of(reader).state.read())));
+        return Ok(
+            preferred.unwrap_or_else(|| site_language(&Bypass::from_reader(reader).state.read()))
+        );
     }
     Language::parse(word).ok_or_else(|| {
-        Refused::bad_request(format!("unsupported language \"{word}\""), "use en or zh")
+        ApiError::bad_request(format!("unsupported language \"{word}\""), "use en or zh")
     })
 }
 
@@ -282,20 +288,20 @@ pub(crate) fn navigation(language: Language, translated: impl Fn(Language) -> St
 /// Renders a page. An error appears on it and sets the status, so that the reader can correct the form.
 pub(crate) async fn respond(
     mut document: Document,
-    error: Option<Refused>,
-) -> Result<Response, Refused> {
+    error: Option<ApiError>,
+) -> Result<Response, ApiError> {
     document.warnings.extend(
         error
             .iter()
-            .map(|Refused(fault)| format!("{}; {}", fault.what, fault.next)),
+            .map(|ApiError(fault)| format!("{}; {}", fault.what, fault.next)),
     );
     let status = error
         .map(|error| error.into_response().status())
         .unwrap_or_default();
     let html = tokio::task::spawn_blocking(move || document.html()).await;
     let html = html
-        .map_err(|error| defect(&error))?
-        .map_err(|error| defect(&error))?;
+        .map_err(|error| internal_error(&error))?
+        .map_err(|error| internal_error(&error))?;
     let headers = [
         (header::CONTENT_TYPE, strowger_document::MEDIA_TYPE),
         (header::CONTENT_SECURITY_POLICY, strowger_document::POLICY),

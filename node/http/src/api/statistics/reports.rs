@@ -9,40 +9,43 @@ use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_api::ops::{ExportQuery, IntervalQuery, StatisticsQuery};
 use strowger_core::ids::{NodeId, ReportName};
-use strowger_core::operations::progress::{Duty, ProgressRow};
+use strowger_core::operations::progress::{ClusterJob, JobCursor};
 use strowger_core::site::{ReportBy, ReportFormat, ReportOf, ReportSpec};
 use strowger_core::time::TimeMs;
-use strowger_delivery::report_files::Made;
-use strowger_platform::fault::{Fault, code};
+use strowger_delivery::report_files::TempReport;
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::masking::Mask;
-use strowger_reporting::reports::{self, Contents, Table};
-use strowger_service::error::Refused;
+use strowger_reporting::reports::{self, ExportContents, ExportTable};
+use strowger_service::error::ApiError;
 use strowger_service::reader::{Bypass, Reader, Unscoped};
-use strowger_statistics::Wanted;
+use strowger_statistics::IntervalSelection;
 
-type List = Result<Json<Vec<api::Figures>>, Refused>;
+type List = Result<Json<Vec<api::CallStats>>, ApiError>;
 
-pub async fn figures(reader: Reader, Query(live): Query<StatisticsQuery>) -> List {
+pub async fn live_stats(reader: Reader, Query(live): Query<StatisticsQuery>) -> List {
     reader.live_statistics(&live)
 }
 
 /// The intervals that a request means, and the time zone of the tenant.
-fn wanted(reader: &Reader, asked: IntervalQuery) -> Result<(Wanted, TimeZone), Refused> {
-    let name = reader.named(asked.of, asked.name.as_deref())?;
+fn wanted(
+    reader: &Reader,
+    asked: IntervalQuery,
+) -> Result<(IntervalSelection, TimeZone), ApiError> {
+    let name = reader.resolve_filter(asked.of, asked.name.as_deref())?;
     let now = reader.now();
     let zone = reader.zone();
     let moment = |text: Option<&String>, default: TimeMs| match text.map(String::as_str) {
         None => Ok(default),
-        Some(text) => strowger_statistics::relative_moment(text, now, &zone).ok_or_else(|| {
+        Some(text) => strowger_statistics::parse_relative_time(text, now, &zone).ok_or_else(|| {
             let next = "use a time such as today, yesterday, 2026-11-22 or 2026-11-22T09:00:00Z";
-            Refused::bad_request(format!("invalid time \"{text}\""), next)
+            ApiError::bad_request(format!("invalid time \"{text}\""), next)
         }),
     };
     let to = moment(asked.to.as_ref(), now.plus(1))?;
     let back = strowger_statistics::default_span(asked.by).as_millis();
     let back = u64::try_from(back).unwrap_or(0);
     let from = moment(asked.from.as_ref(), TimeMs(to.0.saturating_sub(back)))?;
-    let wanted = Wanted {
+    let wanted = IntervalSelection {
         of: asked.of,
         name,
         by: asked.by,
@@ -56,11 +59,11 @@ pub async fn intervals(reader: Reader, Query(asked): Query<IntervalQuery>) -> Li
     reader.intervals(wanted(&reader, asked)?.0).await
 }
 
-pub async fn file(
+pub async fn download(
     reader: Reader,
     Query(asked): Query<IntervalQuery>,
     Query(form): Query<ExportQuery>,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     let word = form
         .format
         .as_deref()
@@ -69,28 +72,28 @@ pub async fn file(
     let format = formats.find(|one| one.as_str() == word);
     let format = format.ok_or_else(|| {
         let what = format!("invalid file format \"{word}\"");
-        Refused::bad_request(what, "use xlsx or csv")
+        ApiError::bad_request(what, "use xlsx or csv")
     })?;
     let (wanted, zone) = wanted(&reader, asked)?;
-    let table = Table {
-        contents: Contents::Figures(wanted),
+    let table = ExportTable {
+        contents: ExportContents::Figures(wanted),
         scope: reader.scope.clone(),
         mask: Mask::default(),
         format,
         zone,
     };
-    let made = reports::make(Bypass::of(&reader), table).await;
-    sent(made, reports::kind(format)).await
+    let made = reports::export_table(Bypass::from_reader(&reader), table).await;
+    file_response(made, reports::content_type(format)).await
 }
 
 /// The answer with a file, or the reason why there is none.
-pub(crate) async fn sent(
-    made: Result<Made, String>,
+pub(crate) async fn file_response(
+    made: Result<TempReport, String>,
     kind: &'static str,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     let missing = |why: String| {
         let next = "narrow the range, or check this node's log";
-        Refused(Fault::new(code::REPORT_UNWRITTEN, why, next))
+        ApiError(OperatorError::new(code::REPORT_UNWRITTEN, why, next))
     };
     let made = made.map_err(missing)?;
     let bytes = tokio::fs::read(made.path()).await;
@@ -103,13 +106,19 @@ pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Report>> {
     let sites = state.sites.iter();
     let all = sites.flat_map(|(tenant, row)| {
         let own = row.site.reports.iter();
-        own.map(move |(name, spec)| ((tenant.clone(), Duty::Report(name.clone())), name, spec))
+        own.map(move |(name, spec)| {
+            (
+                (tenant.clone(), ClusterJob::Report(name.clone())),
+                name,
+                spec,
+            )
+        })
     });
     let all = all.map(|(key, name, spec)| shown(name, spec, state.progress.get(&key)));
     Json(all.collect())
 }
 
-fn shown(name: &ReportName, spec: &ReportSpec, progress: Option<&ProgressRow>) -> api::Report {
+fn shown(name: &ReportName, spec: &ReportSpec, progress: Option<&JobCursor>) -> api::Report {
     // Before the first one there is only the time from which on it counts.
     let last = progress.filter(|row| row.node != NodeId::default());
     api::Report {

@@ -8,11 +8,11 @@ use strowger_core::limits::DAY_MS;
 use strowger_core::state::command::Command;
 use strowger_core::targets::canary::CanaryRow;
 use strowger_core::targets::{TargetChange, TargetRow, TargetSpec};
-use strowger_service::call::cdr_search::Filter;
+use strowger_service::call::cdr_search::CdrSearchFilter;
 use strowger_service::call::cdr_search::misses::Misses;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
-use strowger_service::security::principal::about;
+use strowger_service::security::principal::set_audit_target;
 use strowger_statistics::period;
 
 routes! {
@@ -28,16 +28,16 @@ routes! {
 /// The longest history of one request.
 const DAYS_MAX: u64 = 366;
 
-pub async fn list(reader: Reader) -> Result<Json<Vec<api::KpiTarget>>, Refused> {
+pub async fn list(reader: Reader) -> Result<Json<Vec<api::KpiTarget>>, ApiError> {
     reader.blocking(|reader| Json(reader.targets(None))).await
 }
 
 pub async fn show(
     reader: Reader,
     Path(name): Path<String>,
-) -> Result<Json<api::KpiTarget>, Refused> {
+) -> Result<Json<api::KpiTarget>, ApiError> {
     find_target(&reader, &name)?;
-    let missing = Refused::not_found(format!("target {name}"));
+    let missing = ApiError::not_found(format!("target {name}"));
     let found = reader.blocking(move |reader| reader.targets(Some(&name)).pop());
     found.await?.map(Json).ok_or(missing)
 }
@@ -46,13 +46,13 @@ pub async fn days(
     reader: Reader,
     Path(name): Path<String>,
     Query(asked): Query<TargetHistoryQuery>,
-) -> Result<Json<Vec<api::TargetDay>>, Refused> {
+) -> Result<Json<Vec<api::TargetDay>>, ApiError> {
     let (spec, now) = (find_target(&reader, &name)?, reader.now());
     let text = asked.period.as_deref().unwrap_or("14d");
     let span = period::parse(text, now, &reader.zone())
         .filter(|(from, to)| to.since(*from) / DAY_MS <= DAYS_MAX);
     let span = span.ok_or_else(|| {
-        Refused::bad_request(
+        ApiError::bad_request(
             format!("invalid period \"{text}\""),
             &format!("use up to {DAYS_MAX} days: {}", period::FORMS),
         )
@@ -70,14 +70,14 @@ pub async fn canaries(reader: Reader) -> Json<Vec<api::Canary>> {
 pub async fn canary(
     reader: Reader,
     Path(name): Path<String>,
-) -> Result<Json<api::Canary>, Refused> {
+) -> Result<Json<api::Canary>, ApiError> {
     Ok(Json(find_canary(&reader, &name)?.1))
 }
 
 pub async fn roll_back(
     reader: Reader,
     Path(name): Path<String>,
-) -> Result<Json<api::Canary>, Refused> {
+) -> Result<Json<api::Canary>, ApiError> {
     change(&reader, &name, TargetChange::RollBack, |_, new| {
         new.rollback.is_some()
     })
@@ -87,7 +87,7 @@ pub async fn roll_back(
 pub async fn restart(
     reader: Reader,
     Path(name): Path<String>,
-) -> Result<Json<api::Canary>, Refused> {
+) -> Result<Json<api::Canary>, ApiError> {
     change(&reader, &name, TargetChange::Restart, |old, new| {
         old.run != new.run
     })
@@ -95,12 +95,12 @@ pub async fn restart(
 }
 
 /// Applies the `target` and `canary` parameters of a CDR search.
-pub(super) async fn narrow(
+pub(super) async fn narrow_filter(
     reader: &Reader,
-    mut filter: Filter,
+    mut filter: CdrSearchFilter,
     target: Option<&str>,
     canary: Option<&str>,
-) -> Result<Filter, Refused> {
+) -> Result<CdrSearchFilter, ApiError> {
     let found = target.map(|name| find_target(reader, name)).transpose()?;
     if let Some(name) = canary {
         let (row, _) = find_canary(reader, name)?;
@@ -115,7 +115,7 @@ pub(super) async fn narrow(
         let row = reader.get::<TargetRow>(&(reader.tenant(), name.to_owned()));
         (filter.from, filter.to) = row.map(|row| (row.check.from, row.check.to)).unzip();
     }
-    reader.misses(filter, spec.goal).await
+    reader.filter_misses(filter, spec.goal).await
 }
 
 async fn change(
@@ -123,19 +123,19 @@ async fn change(
     name: &str,
     change: TargetChange,
     is_done: fn(&CanaryRow, &CanaryRow) -> bool,
-) -> Result<Json<api::Canary>, Refused> {
+) -> Result<Json<api::Canary>, ApiError> {
     let (old, _) = find_canary(reader, name)?;
-    about(name);
+    set_audit_target(name);
     let key = (old.tenant.clone(), old.name.clone());
     let command = Command::Target(key.0.clone(), key.1.clone(), Box::new(change));
     reader.commit(&command).await?;
     reader
-        .applied(&key, |new| new.is_none_or(|new| is_done(&old, new)))
+        .wait_applied(&key, |new| new.is_none_or(|new| is_done(&old, new)))
         .await;
     Ok(Json(find_canary(reader, name)?.1))
 }
 
-fn find_target(reader: &Reader, name: &str) -> Result<TargetSpec, Refused> {
+fn find_target(reader: &Reader, name: &str) -> Result<TargetSpec, ApiError> {
     let site = reader.site().unwrap_or_default();
     let visible = site
         .targets
@@ -145,16 +145,17 @@ fn find_target(reader: &Reader, name: &str) -> Result<TargetSpec, Refused> {
         .clone()
         .find(|(own, _)| *own == name)
         .map(|(_, spec)| spec.clone());
-    found.ok_or_else(|| Refused::unknown("target", name, visible.map(|(own, _)| own.as_str())))
+    found
+        .ok_or_else(|| ApiError::unknown_name("target", name, visible.map(|(own, _)| own.as_str())))
 }
 
-fn find_canary(reader: &Reader, name: &str) -> Result<(CanaryRow, api::Canary), Refused> {
+fn find_canary(reader: &Reader, name: &str) -> Result<(CanaryRow, api::Canary), ApiError> {
     let rows = reader.list::<CanaryRow>().into_iter();
     let all: Vec<_> = rows
         .filter_map(|row| Some((row.clone(), reader.canary(&row)?)))
         .collect();
     let found = all.iter().find(|(row, _)| row.name == name).cloned();
     found.ok_or_else(|| {
-        Refused::unknown("canary", name, all.iter().map(|(row, _)| row.name.as_str()))
+        ApiError::unknown_name("canary", name, all.iter().map(|(row, _)| row.name.as_str()))
     })
 }

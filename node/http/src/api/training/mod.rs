@@ -10,14 +10,14 @@ use strowger_core::state::command::{Command, Reply};
 use strowger_core::time::TimeMs;
 use strowger_core::training::TrainingRow;
 use strowger_reporting::training;
-use strowger_service::commit::unexpected;
-use strowger_service::error::{Body, Refused};
+use strowger_service::commit::unexpected_reply;
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
-use strowger_service::security::access_scope::Thing;
-use strowger_service::security::principal::about;
-use strowger_statistics::Of;
+use strowger_service::security::access_scope::ScopedResource;
+use strowger_service::security::principal::set_audit_target;
+use strowger_statistics::StatsGrouping;
 
-use super::call::cdrs::moment;
+use super::call::cdrs::parse_time;
 
 routes! {
     training_call => start,
@@ -30,39 +30,39 @@ const DEFAULT_PERIOD_MS: u64 = 30 * DAY_MS;
 pub async fn start(
     reader: Reader,
     Body(new): Body<api::NewTrainingCall>,
-) -> Result<Json<serde_json::Value>, Refused> {
-    let agent = reader.named(Of::Agent, Some(new.agent.as_str()))?;
-    let agent = agent.filter(|agent| reader.sees(Thing::Agent(agent)));
+) -> Result<Json<serde_json::Value>, ApiError> {
+    let agent = reader.resolve_filter(StatsGrouping::Agent, Some(new.agent.as_str()))?;
+    let agent = agent.filter(|agent| reader.sees(ScopedResource::Agent(agent)));
     let (agent, site) = agent
         .zip(reader.site().ok())
-        .ok_or_else(|| Refused::not_found(format!("agent {}", new.agent)))?;
+        .ok_or_else(|| ApiError::not_found(format!("agent {}", new.agent)))?;
     if !site.training.contains_key(&new.scenario) {
         let known: Vec<&str> = site.training.keys().map(String::as_str).collect();
         let next = match known.is_empty() {
             true => "add a [[training]] section to the site file".to_owned(),
             false => format!("use one of: {}", known.join(", ")),
         };
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             format!("unknown training scenario \"{:.64}\"", new.scenario),
             next.as_str(),
         ));
     }
-    about(&format!("{agent} {}", new.scenario));
+    set_audit_target(&format!("{agent} {}", new.scenario));
     let command = Command::TrainingCall(site.tenant.clone(), AgentId::from(agent), new.scenario);
     match reader.commit(&command).await? {
         Reply::Call { call, .. } => Ok(Json(serde_json::json!({ "call": call.to_string() }))),
-        other => Err(unexpected(&other)),
+        other => Err(unexpected_reply(&other)),
     }
 }
 
 pub async fn list(
     reader: Reader,
     Query(query): Query<TrainingQuery>,
-) -> Result<Json<Vec<api::TrainingCall>>, Refused> {
-    let agent = reader.named(Of::Agent, query.agent.as_deref())?;
+) -> Result<Json<Vec<api::TrainingCall>>, ApiError> {
+    let agent = reader.resolve_filter(StatsGrouping::Agent, query.agent.as_deref())?;
     let zone = reader.zone();
-    let to = moment(query.to.as_deref(), &zone)?;
-    let from = moment(query.from.as_deref(), &zone)?
+    let to = parse_time(query.to.as_deref(), &zone)?;
+    let from = parse_time(query.from.as_deref(), &zone)?
         .unwrap_or(to.unwrap_or(reader.now()).before(DEFAULT_PERIOD_MS));
     let period = from..to.unwrap_or(TimeMs(u64::MAX));
     reader
@@ -83,7 +83,7 @@ pub async fn list(
 pub async fn report(
     reader: Reader,
     query: Query<TrainingQuery>,
-) -> Result<Json<Vec<api::TrainingTotals>>, Refused> {
+) -> Result<Json<Vec<api::TrainingTotals>>, ApiError> {
     let Json(calls) = list(reader, query).await?;
     Ok(Json(training::totals(&calls)))
 }

@@ -9,15 +9,15 @@ use strowger_api::ops::TranscriptQuery;
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
-use strowger_core::transcript::text::{Phrase, Words};
+use strowger_core::transcript::text::{Phrase, TranscriptTokens};
 use strowger_core::transcript::{Speaker, TranscriptChange, TranscriptRow, Utterance};
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
-use strowger_service::recording::links::word;
-use strowger_statistics::Of;
+use strowger_service::recording::links::author_key;
+use strowger_statistics::StatsGrouping;
 use tokio::sync::Semaphore;
 
-use super::call::cdrs::{cursor, moment};
+use super::call::cdrs::{parse_page_cursor, parse_time};
 use crate::limits;
 
 routes! {
@@ -35,7 +35,7 @@ static SCANNING: Semaphore = Semaphore::const_new(1);
 pub async fn show(
     reader: Reader,
     Path(id): Path<String>,
-) -> Result<Json<api::Transcript>, Refused> {
+) -> Result<Json<api::Transcript>, ApiError> {
     let transcript = view(&reader, &reader.find_recording(&id)?)?;
     if !transcript.segments.is_empty() {
         audit(&reader, &transcript.recording).await?;
@@ -46,14 +46,14 @@ pub async fn show(
 pub async fn request(
     reader: Reader,
     Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let id = reader.find_recording(&id)?.id;
     if reader
         .site()
         .ok()
         .is_none_or(|site| site.transcription.is_empty())
     {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "transcription is off",
             "add a [[transcription]] section to the site file",
         ));
@@ -67,9 +67,11 @@ pub async fn request(
 pub async fn search(
     reader: Reader,
     Query(query): Query<TranscriptQuery>,
-) -> Result<Json<api::TranscriptPage>, Refused> {
+) -> Result<Json<api::TranscriptPage>, ApiError> {
     let end = reader.next_id();
-    let before = cursor(query.before.as_deref())?.unwrap_or(end).min(end);
+    let before = parse_page_cursor(query.before.as_deref())?
+        .unwrap_or(end)
+        .min(end);
     let search = Search::new(&reader, query)?;
     if !search.terms.is_empty() {
         audit(&reader, "search").await?;
@@ -83,7 +85,7 @@ pub async fn search(
 }
 
 /// A recording's transcript as the bearer may see it.
-fn view(reader: &Reader, recording: &RecordingRow) -> Result<api::Transcript, Refused> {
+fn view(reader: &Reader, recording: &RecordingRow) -> Result<api::Transcript, ApiError> {
     let mut row: TranscriptRow = reader.find(&recording.id.to_string())?;
     if let Some(name) = &row.pending_at
         && reader
@@ -99,8 +101,8 @@ fn view(reader: &Reader, recording: &RecordingRow) -> Result<api::Transcript, Re
 }
 
 /// Writes an audit entry, once an hour for each token and subject.
-async fn audit(reader: &Reader, subject: &str) -> Result<(), Refused> {
-    let key = format!("{} transcript {subject}", word(reader.author));
+async fn audit(reader: &Reader, subject: &str) -> Result<(), ApiError> {
+    let key = format!("{} transcript {subject}", author_key(reader.author));
     reader.audit_once(key).await
 }
 
@@ -138,13 +140,13 @@ struct Search {
 }
 
 impl Search {
-    fn new(reader: &Reader, mut query: TranscriptQuery) -> Result<Self, Refused> {
-        query.queue = reader.named(Of::Queue, query.queue.as_deref())?;
-        query.agent = reader.named(Of::Agent, query.agent.as_deref())?;
+    fn new(reader: &Reader, mut query: TranscriptQuery) -> Result<Self, ApiError> {
+        query.queue = reader.resolve_filter(StatsGrouping::Queue, query.queue.as_deref())?;
+        query.agent = reader.resolve_filter(StatsGrouping::Agent, query.agent.as_deref())?;
         let text = query.q.as_deref().unwrap_or_default();
         let terms = Phrase::terms(text);
         if text.len() > QUERY_BYTES || terms.is_empty() && !text.is_empty() {
-            return Err(Refused::bad_request(
+            return Err(ApiError::bad_request(
                 format!("the search text has no word, or exceeds {QUERY_BYTES} bytes"),
                 "search for a few words",
             ));
@@ -152,7 +154,7 @@ impl Search {
         let speaker = query.speaker.as_deref().map(|name| {
             let known = Speaker::ALL.into_iter().find(|one| one.as_str() == name);
             known.ok_or_else(|| {
-                Refused::bad_request(format!("invalid speaker {name:?}"), "use customer or agent")
+                ApiError::bad_request(format!("invalid speaker {name:?}"), "use customer or agent")
             })
         });
         if let Some(state) = query
@@ -160,7 +162,7 @@ impl Search {
             .as_deref()
             .filter(|state| !["pending", "done", "failed"].contains(state))
         {
-            return Err(Refused::bad_request(
+            return Err(ApiError::bad_request(
                 format!("invalid state {state:?}"),
                 "use pending, done or failed",
             ));
@@ -169,8 +171,8 @@ impl Search {
         Ok(Self {
             terms,
             speaker: speaker.transpose()?,
-            from: moment(query.from.as_deref(), &zone)?,
-            to: moment(query.to.as_deref(), &zone)?,
+            from: parse_time(query.from.as_deref(), &zone)?,
+            to: parse_time(query.to.as_deref(), &zone)?,
             query,
         })
     }
@@ -220,7 +222,7 @@ impl Search {
                     .as_ref()
                     .is_none_or(|rule| row.keywords.contains(rule))
             })?;
-        let words = Words::spoken(&row.utterances, self.speaker);
+        let words = TranscriptTokens::from_utterances(&row.utterances, self.speaker);
         let mut matches = self
             .terms
             .iter()

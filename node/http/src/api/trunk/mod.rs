@@ -3,7 +3,7 @@
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_service::named::{One, one};
+use strowger_service::named::{JsonResult, find_by_name};
 use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, view};
 
@@ -30,13 +30,16 @@ fn all_trunks(context: &NodeContext) -> Vec<api::Trunk> {
         for to in &mut trunk.destinations {
             to.addresses = context
                 .gauges
-                .addresses_of(proxy.as_ref().unwrap_or(&to.uri));
+                .resolved_addresses(proxy.as_ref().unwrap_or(&to.uri));
         }
     }
     list
 }
 
-pub async fn trunk(Unscoped(context): Unscoped, Path(name): Path<String>) -> One<api::Trunk> {
+pub async fn trunk(
+    Unscoped(context): Unscoped,
+    Path(name): Path<String>,
+) -> JsonResult<api::Trunk> {
     let list = all_trunks(&context);
-    one(list, "trunk", &name, |trunk| &trunk.name)
+    find_by_name(list, "trunk", &name, |trunk| &trunk.name)
 }

@@ -5,20 +5,20 @@ use axum::extract::Path;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use strowger_api as api;
-use strowger_api::ops::PlayAt;
+use strowger_api::ops::PlaybackTarget;
 use strowger_core::ids::MailboxName;
-use strowger_core::state::command::{Command, MessageChange};
-use strowger_core::voicemail::mailbox::MessageRow;
-use strowger_service::error::{Body, Refused};
+use strowger_core::state::command::{Command, VoicemailChange};
+use strowger_core::voicemail::mailbox::VoicemailRow;
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
-use strowger_service::security::access_scope::{AccessScope, Thing};
+use strowger_service::security::access_scope::{AccessScope, ScopedResource};
 
 use super::recording;
 
 routes! {
     mailbox_list => list,
     mailbox_show => show,
-    mailbox_export => sound,
+    mailbox_export => download_audio,
     mailbox_play => play,
     mailbox_forward => forward,
     mailbox_delete => remove,
@@ -31,15 +31,15 @@ pub async fn list(reader: Reader) -> Json<Vec<api::Mailbox>> {
 pub async fn show(
     reader: Reader,
     Path(name): Path<String>,
-) -> Result<Json<Vec<api::Message>>, Refused> {
+) -> Result<Json<Vec<api::VoicemailMessage>>, ApiError> {
     reader.mailbox(name)
 }
 
 async fn change(
     reader: &Reader,
-    row: MessageRow,
-    change: MessageChange,
-) -> Result<Json<serde_json::Value>, Refused> {
+    row: VoicemailRow,
+    change: VoicemailChange,
+) -> Result<Json<serde_json::Value>, ApiError> {
     let command = Command::Message {
         tenant: row.tenant,
         message: row.id,
@@ -49,15 +49,15 @@ async fn change(
     Ok(Json(serde_json::json!({ "id": row.id.to_string() })))
 }
 
-pub async fn sound(
+pub async fn download_audio(
     reader: Reader,
     Path(id): Path<String>,
     headers: HeaderMap,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     let row = reader.find_voicemail(&id)?;
-    let sound = recording::hear_message(&reader, row.id, &headers).await?;
+    let sound = recording::serve_voicemail(&reader, row.id, &headers).await?;
     if row.is_message() && row.heard_at.is_none() {
-        let _row = change(&reader, row, MessageChange::Heard).await?;
+        let _row = change(&reader, row, VoicemailChange::Heard).await?;
     }
     Ok(sound)
 }
@@ -65,33 +65,33 @@ pub async fn sound(
 pub async fn play(
     reader: Reader,
     Path(id): Path<String>,
-    Body(wish): Body<PlayAt>,
-) -> Result<Json<serde_json::Value>, Refused> {
+    Body(wish): Body<PlaybackTarget>,
+) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_voicemail(&id)?;
     // Agents ring their own phones only.
     let is_agent = matches!(reader.scope, AccessScope::Agent(..));
-    let at = Thing::Extension(&wish.at);
+    let at = ScopedResource::Extension(&wish.at);
     if is_agent && !reader.sees(at) {
-        return Err(Refused::not_found(format!("extension {}", wish.at)));
+        return Err(ApiError::not_found(format!("extension {}", wish.at)));
     }
-    recording::play_at(&reader, row.tenant, row.id, wish.at).await
+    recording::play_on_phone(&reader, row.tenant, row.id, wish.at).await
 }
 
 pub async fn forward(
     reader: Reader,
     Path(id): Path<String>,
-    Body(wish): Body<api::ForwardMessage>,
-) -> Result<Json<serde_json::Value>, Refused> {
+    Body(wish): Body<api::ForwardVoicemail>,
+) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_voicemail(&id)?;
     let to = MailboxName::from(wish.to);
     reader.permit_mailbox(&to)?;
-    change(&reader, row, MessageChange::PassOn(to)).await
+    change(&reader, row, VoicemailChange::PassOn(to)).await
 }
 
 pub async fn remove(
     reader: Reader,
     Path(id): Path<String>,
-) -> Result<Json<serde_json::Value>, Refused> {
+) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_voicemail(&id)?;
-    change(&reader, row, MessageChange::Remove).await
+    change(&reader, row, VoicemailChange::Remove).await
 }

@@ -11,7 +11,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use is::stun::{StunMessage, TransId};
 use sha1::Sha1;
 use sha2::{Digest, Sha256};
-use strowger_media::{BrowserMedia, Codec, Engine, LegKey, LegMedia};
+use strowger_media::{Codec, Engine, LegKey, LegMedia, WebRtcParams};
 
 use crate::common::{PATIENCE, Phone, engine, local};
 
@@ -142,14 +142,14 @@ impl Browser {
     /// Opens a leg for this browser, and checks the way to it. Returns its address.
     fn join(&self, engine: &Engine, leg: LegKey) -> SocketAddr {
         let open = engine.open(leg, local(1)).expect("opens");
-        let agreed = BrowserMedia {
+        let agreed = WebRtcParams {
             name: "here".to_owned(),
             password: PASSWORD.to_owned(),
             their_name: "there".to_owned(),
             fingerprint: Sha256::digest(&self.certificate.certificate).into(),
             keys: None,
         };
-        engine.connect_browser(leg, agreed).expect("open");
+        engine.connect_webrtc(leg, agreed).expect("open");
         let media = LegMedia {
             remote: None,
             ..LegMedia::new(SocketAddr::new(local(1), 9), Codec::Pcmu)

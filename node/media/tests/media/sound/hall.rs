@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_media::{
-    Codec, Engine, EngineConfig, LegKey, LegMedia, Passage, RecordingKey, Simulated,
+    Codec, Engine, EngineConfig, LegKey, LegMedia, RecordingChunk, RecordingKey, SimulatedEngine,
 };
 
 use super::measure::{Ear, Piece, SpeechMeter, ToneMeter};
@@ -29,7 +29,7 @@ pub enum End {
 
 /// An engine with its phones.
 pub struct Hall {
-    exchange: Simulated,
+    exchange: SimulatedEngine,
     start: Instant,
     /// All phones have the same one. The port from which a packet comes says for which phone it is.
     socket: UdpSocket,
@@ -59,7 +59,7 @@ impl Hall {
     /// With speech, only phones to whom an ear listens say something. Without, each sends its tone.
     pub fn new(speech: Option<Arc<[i16]>>) -> Self {
         let start = Instant::now();
-        let exchange = Simulated::new(EngineConfig::default(), start);
+        let exchange = SimulatedEngine::new(EngineConfig::default(), start);
         let socket = UdpSocket::bind((PHONES, 0)).expect("binds");
         socket.set_read_timeout(Some(PATIENCE)).expect("sets");
         Self {
@@ -185,7 +185,9 @@ impl Hall {
             for frame in passage.sound.chunks(2 * PACKET as usize) {
                 for channel in [0, 1] {
                     let bytes = frame.iter().skip(channel).step_by(2);
-                    let sound: Vec<i16> = bytes.map(|byte| Passage::sample(*byte)).collect();
+                    let sound: Vec<i16> = bytes
+                        .map(|byte| RecordingChunk::decode_sample(*byte))
+                        .collect();
                     let piece = Piece {
                         sound: &sound,
                         at_ns: end * SAMPLE_NS,

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use strowger_api as api;
 use strowger_core::acd::agent::{AgentRow, AgentState};
 use strowger_core::acd::shift::ShiftEntry;
-use strowger_core::statistics::rules::count::uncounted;
-use strowger_core::statistics::tally::{QUARTER_MS, Subject, Tally, permille};
+use strowger_core::statistics::rules::count::uncounted_time;
+use strowger_core::statistics::tally::{QUARTER_MS, StatsCounters, Subject, permille};
 use strowger_core::time::TimeMs;
 
 use super::schedule::{activity, work_by_interval};
 use super::{Period, Planner};
-use crate::error::Refused;
+use crate::error::ApiError;
 use crate::view::acd::agent_name;
 
 impl Planner<'_> {
@@ -19,7 +19,7 @@ impl Planner<'_> {
     ///
     /// # Errors
     /// The period is too long.
-    pub fn adherence(&self, period: Period) -> Result<Vec<api::Adherence>, Refused> {
+    pub fn adherence(&self, period: Period) -> Result<Vec<api::Adherence>, ApiError> {
         let (schedule, current) = (
             self.schedule(period),
             self.schedule((self.now, self.now.plus(1))),
@@ -40,14 +40,14 @@ impl Planner<'_> {
                 continue;
             }
             let mut worked = BTreeMap::<TimeMs, u64>::new();
-            let mut add = |at: TimeMs, tally: Tally| {
+            let mut add = |at: TimeMs, tally: StatsCounters| {
                 if (elapsed.0..elapsed.1).contains(&at) {
                     *worked.entry(at).or_default() +=
                         tally.staffed_ms.saturating_sub(tally.paused_ms);
                 }
             };
             self.quarters(&Subject::Agent(id.clone()), elapsed, &mut add)?;
-            for (at, tally) in uncounted(&row, self.now) {
+            for (at, tally) in uncounted_time(&row, self.now) {
                 add(at, tally);
             }
             let scheduled =

@@ -9,10 +9,10 @@ use strowger_core::ids::QueueName;
 use strowger_planning::erlang::{after_shrinkage, before_shrinkage};
 use strowger_planning::rounded;
 
-use super::demand::{Demand, INTERVAL_MS, starts};
+use super::demand::{Demand, INTERVAL_MS, interval_starts};
 use super::schedule::work_by_interval;
 use super::{Period, Planner};
-use crate::error::Refused;
+use crate::error::ApiError;
 
 impl Planner<'_> {
     /// The coverage of each pool, or of the one that contains `queue`.
@@ -24,7 +24,7 @@ impl Planner<'_> {
         queue: Option<&str>,
         period: Period,
         shrinkage: f64,
-    ) -> Result<api::Coverage, Refused> {
+    ) -> Result<api::Coverage, ApiError> {
         let queue = queue.map(|name| self.queue(name)).transpose()?;
         let (schedule, mut coverage) = (self.schedule(period), api::Coverage::default());
         for pool in self
@@ -35,7 +35,7 @@ impl Planner<'_> {
             let queues: Vec<String> = pool.iter().map(ToString::to_string).collect();
             let demand = self.demand(pool, period);
             let note = demand.as_ref().map_or_else(
-                |Refused(fault)| format!("{}; {}", fault.what, fault.next),
+                |ApiError(fault)| format!("{}; {}", fault.what, fault.next),
                 parameters,
             );
             coverage
@@ -46,14 +46,14 @@ impl Planner<'_> {
                 .filter_map(|agent| schedule.get(agent))
                 .flatten();
             let work = work_by_interval(entries, period, INTERVAL_MS);
-            for start in starts(period) {
+            for start in interval_starts(period) {
                 let scheduled = work.get(&start).copied().unwrap_or(0) as f64 / INTERVAL_MS as f64;
                 let forecast = demand
                     .as_ref()
                     .ok()
                     .and_then(|demand| Some((demand, *demand.calls.get(&start)?)));
                 let needed = forecast
-                    .and_then(|(demand, calls)| demand.needed(calls))
+                    .and_then(|(demand, calls)| demand.required_agents(calls))
                     .map(|agents| before_shrinkage(agents, shrinkage));
                 let load = forecast.and_then(|(demand, calls)| demand.load_of(calls));
                 let service = load.map(|load| load.service(after_shrinkage(scheduled, shrinkage)));

@@ -7,7 +7,7 @@ use strowger_api as api;
 use strowger_core::ids::QueueName;
 use strowger_core::limits::SL_PERCENT;
 use strowger_core::site::{NumberSpec, Script, Target};
-use strowger_core::statistics::tally::{QUARTER_MS, Subject, Tally};
+use strowger_core::statistics::tally::{QUARTER_MS, StatsCounters, Subject};
 use strowger_core::time::TimeMs;
 use strowger_dialplan::business_hours::spans_of;
 use strowger_planning::erlang::Load;
@@ -18,7 +18,7 @@ use strowger_platform::fault::code;
 use strowger_table::Error;
 
 use super::{Period, Planner, refusal};
-use crate::error::Refused;
+use crate::error::ApiError;
 
 /// The staffing interval. The Erlang models assume a steady state, which shorter ones do not reach.
 const INTERVAL_MIN: u16 = 30;
@@ -49,9 +49,10 @@ impl Demand {
         })
     }
 
-    pub fn needed(&self, calls: f64) -> Option<u32> {
-        self.load_of(calls)
-            .map_or(Some(0), |load| Some(load.needed(self.goal)?.agents))
+    pub fn required_agents(&self, calls: f64) -> Option<u32> {
+        self.load_of(calls).map_or(Some(0), |load| {
+            Some(load.required_service(self.goal)?.agents)
+        })
     }
 }
 
@@ -65,7 +66,7 @@ impl Planner<'_> {
         interval_min: u16,
         mut extra: Holidays,
         request: Request,
-    ) -> Result<api::Forecast, Refused> {
+    ) -> Result<api::Forecast, ApiError> {
         let from = request.from.unwrap_or(self.local(self.now).date());
         let (series, _) = self.history(&self.queues, interval_min, from)?;
         extra.extend(self.holidays(&self.queues));
@@ -82,7 +83,7 @@ impl Planner<'_> {
         &self,
         pool: &BTreeSet<QueueName>,
         period: Period,
-    ) -> Result<Demand, Refused> {
+    ) -> Result<Demand, ApiError> {
         let from = self.local(period.0).date();
         let (series, recent) = self.history(pool, INTERVAL_MIN, from)?;
         let model = Model::fit(&series, &self.holidays(pool), from)
@@ -97,7 +98,7 @@ impl Planner<'_> {
             ));
         }
         let mut days = BTreeMap::new();
-        let calls = starts(period).map(|start| {
+        let calls = interval_starts(period).map(|start| {
             let local = self.local(start);
             let day = days
                 .entry(local.date())
@@ -139,11 +140,11 @@ impl Planner<'_> {
         queues: &BTreeSet<QueueName>,
         interval_min: u16,
         before: Date,
-    ) -> Result<(Series, Tally), Refused> {
+    ) -> Result<(Series, StatsCounters), ApiError> {
         let before = before.min(self.local(self.now).date());
         let [from, recent_from, to] =
             [HISTORY_DAYS, RECENT_DAYS, 0].map(|days| self.instant(add_days(before, -days).into()));
-        let (mut offered, mut recent) = (BTreeMap::<TimeMs, u64>::new(), Tally::default());
+        let (mut offered, mut recent) = (BTreeMap::<TimeMs, u64>::new(), StatsCounters::default());
         for queue in queues {
             self.quarters(&Subject::Queue(queue.clone()), (from, to), |at, tally| {
                 *offered.entry(at).or_default() += tally.entered;
@@ -156,7 +157,7 @@ impl Planner<'_> {
         let first = offered
             .keys()
             .next()
-            .map_or(to, |at| strowger_statistics::day_of(*at, &self.zone));
+            .map_or(to, |at| strowger_statistics::day_start(*at, &self.zone));
         let quarters = (first.0..to.0).step_by(QUARTER_MS as usize).map(TimeMs);
         let quarters: BTreeMap<DateTime, u64> = quarters
             .map(|at| (self.local(at), offered.get(&at).copied().unwrap_or(0)))
@@ -242,6 +243,6 @@ impl Planner<'_> {
 }
 
 /// The starts of a period's staffing intervals.
-pub(super) fn starts((from, to): Period) -> impl Iterator<Item = TimeMs> {
+pub(super) fn interval_starts((from, to): Period) -> impl Iterator<Item = TimeMs> {
     (from.0..to.0).step_by(INTERVAL_MS as usize).map(TimeMs)
 }

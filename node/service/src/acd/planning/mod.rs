@@ -16,16 +16,16 @@ use strowger_core::ids::{AgentId, QueueName};
 use strowger_core::limits::DAY_MS;
 use strowger_core::ports::Table;
 use strowger_core::site::Site;
-use strowger_core::statistics::tally::{Subject, Tally};
+use strowger_core::statistics::tally::{StatsCounters, Subject};
 use strowger_core::time::TimeMs;
 use strowger_planning::local_time;
-use strowger_platform::fault::Fault;
+use strowger_platform::fault::OperatorError;
 use strowger_statistics::period;
 use strowger_statistics::visibility::Visibility;
 
 use crate::NodeContext;
-use crate::error::Refused;
-use crate::security::access_scope::{AccessScope, Thing};
+use crate::error::ApiError;
+use crate::security::access_scope::{AccessScope, ScopedResource};
 
 pub use self::next_hour::NextHour;
 
@@ -48,22 +48,22 @@ impl<'c> Planner<'c> {
     ///
     /// # Errors
     /// There is no site.
-    pub fn new(context: &'c NodeContext, scope: &AccessScope) -> Result<Self, Refused> {
+    pub fn new(context: &'c NodeContext, scope: &AccessScope) -> Result<Self, ApiError> {
         let (now, site) = (context.now(), context.site()?);
         let state = context.state.read();
         let queues = site
             .queues
             .keys()
-            .filter(|name| scope.sees(&state, Thing::Queue(name.as_str())))
+            .filter(|name| scope.sees(&state, ScopedResource::Queue(name.as_str())))
             .cloned()
             .collect();
         let agents = site
             .agents
             .keys()
-            .filter(|id| scope.sees(&state, Thing::Agent(id.as_str())))
+            .filter(|id| scope.sees(&state, ScopedResource::Agent(id.as_str())))
             .cloned()
             .collect();
-        let zone = strowger_statistics::zone_of(&state, &site.tenant);
+        let zone = strowger_statistics::tenant_zone(&state, &site.tenant);
         Ok(Self {
             context,
             scope: scope.clone(),
@@ -79,10 +79,10 @@ impl<'c> Planner<'c> {
     ///
     /// # Errors
     /// One is unknown or out of scope.
-    pub fn select(&mut self, queue: Option<&str>, agent: Option<&str>) -> Result<(), Refused> {
+    pub fn select(&mut self, queue: Option<&str>, agent: Option<&str>) -> Result<(), ApiError> {
         if let Some(agent) = agent {
             if !self.agents.contains(&AgentId::from(agent)) {
-                return Err(Refused::unknown(
+                return Err(ApiError::unknown_name(
                     "agent",
                     agent,
                     self.agents.iter().map(AgentId::as_str),
@@ -101,17 +101,17 @@ impl<'c> Planner<'c> {
     ///
     /// # Errors
     /// It is invalid or too long.
-    pub fn period(&self, text: Option<&str>, days_max: u64) -> Result<Period, Refused> {
+    pub fn period(&self, text: Option<&str>, days_max: u64) -> Result<Period, ApiError> {
         let text = text.unwrap_or("today");
         let Some((from, to)) = period::parse(text, self.now, &self.zone) else {
             let what = format!("invalid period \"{}\"", strowger_table::cell::excerpt(text));
-            return Err(Refused::bad_request(
+            return Err(ApiError::bad_request(
                 what,
                 &format!("use tomorrow, next-week, next-month, {}", period::FORMS),
             ));
         };
         if to.since(from) > days_max * DAY_MS + DAY_MS / 2 {
-            return Err(Refused::bad_request(
+            return Err(ApiError::bad_request(
                 format!("the period is longer than {days_max} days"),
                 "choose a shorter one",
             ));
@@ -139,10 +139,10 @@ impl<'c> Planner<'c> {
         self.local(at).strftime(local_time::FORMAT).to_string()
     }
 
-    fn queue(&self, name: &str) -> Result<QueueName, Refused> {
+    fn queue(&self, name: &str) -> Result<QueueName, ApiError> {
         let found = self.queues.get(&QueueName::from(name)).cloned();
         found.ok_or_else(|| {
-            Refused::unknown("queue", name, self.queues.iter().map(QueueName::as_str))
+            ApiError::unknown_name("queue", name, self.queues.iter().map(QueueName::as_str))
         })
     }
 
@@ -160,8 +160,8 @@ impl<'c> Planner<'c> {
         &self,
         subject: &Subject,
         period: Period,
-        mut visit: impl FnMut(TimeMs, Tally),
-    ) -> Result<(), Refused> {
+        mut visit: impl FnMut(TimeMs, StatsCounters),
+    ) -> Result<(), ApiError> {
         let hidden = self.scope.hidden_statistics(subject).unwrap_or_default();
         let (rows, mut budget) = (
             self.context.cluster.rows(),
@@ -178,12 +178,12 @@ impl<'c> Planner<'c> {
                 }
             },
         )
-        .map_err(|why| Refused::bad_request(why.to_string(), "choose a shorter period"))
+        .map_err(|why| ApiError::bad_request(why.to_string(), "choose a shorter period"))
     }
 }
 
-fn refusal(code: &'static str, error: strowger_table::Error) -> Refused {
-    let mut fault = Fault::new(code, error.what, error.next);
+fn refusal(code: &'static str, error: strowger_table::Error) -> ApiError {
+    let mut fault = OperatorError::new(code, error.what, error.next);
     fault.place = error.line.map(|line| format!("line {line}"));
-    Refused(fault)
+    ApiError(fault)
 }

@@ -66,7 +66,7 @@ impl NextHour {
 impl Planner<'_> {
     fn needs(&self) -> Needs {
         let period = (
-            strowger_statistics::day_of(self.now, &self.zone),
+            strowger_statistics::day_start(self.now, &self.zone),
             self.now.plus(DAY_MS),
         );
         let needs = self.queues.iter().filter_map(|queue| {
@@ -74,7 +74,7 @@ impl Planner<'_> {
             let agents = demand
                 .calls
                 .iter()
-                .filter_map(|(start, calls)| Some((*start, demand.needed(*calls)?)));
+                .filter_map(|(start, calls)| Some((*start, demand.required_agents(*calls)?)));
             Some((queue.to_string(), agents.collect()))
         });
         needs.collect()

@@ -18,7 +18,7 @@ use strowger_table::Error;
 use strowger_table::cell::excerpt;
 
 use super::{Period, Planner, refusal};
-use crate::error::Refused;
+use crate::error::ApiError;
 use crate::view::acd::agent_name;
 
 /// How far ahead shifts may lie; a later date is a typo.
@@ -87,7 +87,7 @@ impl Planner<'_> {
     pub fn prepare_import(
         &self,
         import: &api::ShiftImport,
-    ) -> Result<(Vec<ShiftRow>, api::ShiftsImported), Refused> {
+    ) -> Result<(Vec<ShiftRow>, api::ShiftsImported), ApiError> {
         let rows = self
             .resolve(&import.shifts)
             .and_then(shifts::arrange)

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::crm::case::cases_of_call;
-use strowger_core::crm::merge::present_id;
+use strowger_core::crm::merge::canonical_id;
 use strowger_core::crm::record::read_record;
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{Customer, lead};
@@ -16,7 +16,7 @@ use strowger_core::site::Site;
 use strowger_core::statistics::tally::Fact;
 use strowger_platform::masking::Mask;
 
-use super::Number;
+use super::NumberFilter;
 use crate::security::access_scope::AccessScope;
 use crate::view::acd::agent_name;
 
@@ -43,7 +43,7 @@ pub struct Facets {
 #[derive(Debug)]
 pub struct Term {
     text: String,
-    number: Option<Number>,
+    number: Option<NumberFilter>,
 }
 
 /// Turns words into search terms. A phone number that was typed in groups is one term.
@@ -55,7 +55,7 @@ pub fn terms(words: &[&str], site: &Arc<Site>, mask: &Mask) -> Vec<Term> {
     let groups = words.chunk_by(|one, next| is_number(one) && is_number(next));
     let term = |group: &[&str]| {
         let text = group.concat().to_lowercase();
-        let number = || Number::new(Some(Arc::clone(site)), &text).seen_through(mask.clone());
+        let number = || NumberFilter::new(Some(Arc::clone(site)), &text).with_mask(mask.clone());
         let number = is_number(&text).then(number);
         Term { text, number }
     };
@@ -63,7 +63,12 @@ pub fn terms(words: &[&str], site: &Arc<Site>, mask: &Mask) -> Vec<Term> {
 }
 
 impl Facets {
-    pub(super) fn fits(&self, rows: &dyn RowsRead, scope: &AccessScope, row: &CdrRow) -> bool {
+    pub(super) fn matches_facets(
+        &self,
+        rows: &dyn RowsRead,
+        scope: &AccessScope,
+        row: &CdrRow,
+    ) -> bool {
         let campaign = row.attribution().campaign.map(|campaign| campaign.as_str());
         (self.campaign.is_none() || self.campaign.as_deref() == campaign)
             && (self.ivr.is_none() || self.ivr == ivr_entry(row))
@@ -101,9 +106,9 @@ impl Facets {
                 .strip_prefix('0')
                 .filter(|_| is_national)
                 .unwrap_or(&number.text);
-            let is_in = |own: &str| number.mask.text(own).contains(digits) || number.is(own);
-            return scope.withheld_in_record(row).is_empty()
-                && (is_in(&row.from) || is_in(&row.to));
+            let is_in =
+                |own: &str| number.mask.redact_text(own).contains(digits) || number.matches(own);
+            return scope.withheld_in_cdr(row).is_empty() && (is_in(&row.from) || is_in(&row.to));
         }
         let mut agents = row
             .attribution()
@@ -111,13 +116,13 @@ impl Facets {
             .filter_map(|agent| agent_name(&self.site, agent));
         row.disposition.as_str().starts_with(&term.text)
             || row.call.to_string().eq_ignore_ascii_case(&term.text)
-            || !scope.is_clients() && agents.any(|name| has(&name))
+            || !scope.is_client_scope() && agents.any(|name| has(&name))
             || self.sees_names && customer(rows, row).is_some_and(|one| has(&one.profile.name))
     }
 }
 
 fn customer(rows: &dyn RowsRead, row: &CdrRow) -> Option<Customer> {
-    let id = present_id(rows, &row.tenant, row.customer.clone()?);
+    let id = canonical_id(rows, &row.tenant, row.customer.clone()?);
     read_customer(rows, &row.tenant, &id)
 }
 
@@ -145,7 +150,12 @@ pub fn products(rows: &dyn RowsRead, site: &Site, row: &CdrRow) -> BTreeSet<Stri
     let of_cases = cases
         .iter()
         .filter_map(|case| case.product(site.case_kind(&case.content.kind)?));
-    let lead = read_record(rows, &row.tenant, &lead::kind(), &lead::id_of(row.call));
+    let lead = read_record(
+        rows,
+        &row.tenant,
+        &lead::kind(),
+        &lead::id_for_call(row.call),
+    );
     let of_lead = lead.and_then(|mut lead| lead.content.fields.remove("product"));
     of_cases
         .map(str::to_owned)

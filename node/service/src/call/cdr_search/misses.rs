@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-use strowger_core::call::cdr::{CdrRow, record_of};
+use strowger_core::call::cdr::{CdrRow, read_cdr};
 use strowger_core::ids::CallId;
 use strowger_core::ports::RowsRead;
 use strowger_core::quality::Contact;
@@ -15,7 +15,7 @@ use strowger_core::targets::Goal;
 use strowger_core::targets::metric::Metric;
 use strowger_core::time::TimeMs;
 
-use super::Filter;
+use super::CdrSearchFilter;
 use crate::limits;
 
 /// Selects calls that counted against a target.
@@ -49,10 +49,10 @@ impl Misses {
     }
 }
 
-impl Filter {
+impl CdrSearchFilter {
     /// Narrows the filter to a goal's misses. Its times then refer to when a call was counted or scored.
     #[must_use]
-    pub fn missing(
+    pub fn with_goal_misses(
         mut self,
         rows: &dyn RowsRead,
         site: Arc<Site>,
@@ -73,7 +73,7 @@ impl Filter {
         let (mut calls, mut first) = (BTreeSet::new(), to);
         for review in low.filter_map(|score| read_review(rows, score.review)) {
             if let Contact::Call(call) = review.work.contact
-                && let Some(cdr) = record_of(rows, call)
+                && let Some(cdr) = read_cdr(rows, call)
             {
                 calls.insert(call);
                 first = first.min(cdr.started_at);

@@ -16,24 +16,24 @@ use strowger_core::call::{LegRole, LegRow};
 use strowger_core::cluster::meta::{META_KEY, MetaRow};
 use strowger_core::ids::{AgentId, CallId, ClientName, CustomerId, Extension, QueueName};
 use strowger_core::number::E164;
-use strowger_core::pbx::dial_plan::beyond;
+use strowger_core::pbx::dial_plan::outbound_route;
 use strowger_core::ports::{Row, RowsRead, Table};
 use strowger_core::site::Site;
 use strowger_core::state::decode_row;
-use strowger_core::statistics::counted::Countable;
-use strowger_core::statistics::statement::Terms;
+use strowger_core::statistics::counted::DrillDownStat;
+use strowger_core::statistics::statement::BillingTerms;
 use strowger_core::time::TimeMs;
-use strowger_dialplan::directory::complete;
+use strowger_dialplan::directory::to_e164;
 use strowger_dialplan::numbering;
 use strowger_platform::masking::Mask;
 
-use crate::clients::billing::Excerpt;
+use crate::clients::billing::StatementCalls;
 use crate::limits;
 use crate::security::access_scope::AccessScope;
 
 /// The conditions that a record must meet.
 #[derive(Debug, Default)]
-pub struct Filter {
+pub struct CdrSearchFilter {
     /// The things that the reader's token sees.
     pub scope: AccessScope,
     /// The call began then or later, or `counted` was counted then or later.
@@ -41,7 +41,7 @@ pub struct Filter {
     /// The call began before this, or `counted` was counted before this.
     pub to: Option<TimeMs>,
     /// The call was from, to or over a phone at this number.
-    pub number: Option<Number>,
+    pub number: Option<NumberFilter>,
     /// The call was in this queue.
     pub queue: Option<String>,
     /// This agent answered the call or was offered it.
@@ -57,11 +57,11 @@ pub struct Filter {
     /// The call was answered for this client company.
     pub client: Option<String>,
     /// This figure counts the call. Queue, agents and times are then those of the figure.
-    pub counted: Option<Countable>,
+    pub counted: Option<DrillDownStat>,
     /// This outcome holds, or one below it. In a statement it is this one alone.
     pub outcome: Option<String>,
     /// It is among these calls of the statement of a client company.
-    pub statement: Option<Arc<Excerpt>>,
+    pub statement: Option<Arc<StatementCalls>>,
     /// Conditions that need further rows, and are therefore checked last.
     pub facets: Option<facets::Facets>,
     /// Only calls behind a target or canary.
@@ -70,7 +70,7 @@ pub struct Filter {
 
 /// A telephone number to find, by the rules of the tenant's country.
 #[derive(Debug)]
-pub struct Number {
+pub struct NumberFilter {
     site: Option<Arc<Site>>,
     text: String,
     complete: Option<E164>,
@@ -78,12 +78,12 @@ pub struct Number {
     mask: Mask,
 }
 
-impl Number {
+impl NumberFilter {
     /// The number that `text` means in the country of `site`.
     pub fn new(site: Option<Arc<Site>>, text: &str) -> Self {
-        let text = numbering::plain(text).unwrap_or_else(|| text.to_owned());
+        let text = numbering::strip_separators(text).unwrap_or_else(|| text.to_owned());
         Self {
-            complete: site.as_ref().and_then(|site| complete(site, &text)),
+            complete: site.as_ref().and_then(|site| to_e164(site, &text)),
             site,
             text,
             mask: Mask::default(),
@@ -92,13 +92,13 @@ impl Number {
 
     /// The same for a reader with this mask, who finds hidden numbers only by what is shown of them. Else the hidden
     /// digits would come out with enough searches.
-    pub fn seen_through(self, mask: Mask) -> Self {
+    pub fn with_mask(self, mask: Mask) -> Self {
         Self { mask, ..self }
     }
 
     /// True if `own` is the same number, however both are written, or was dialled with the prefix of
     /// a route that takes it off. A call that was refused has no leg with the number alone.
-    pub fn is(&self, own: &str) -> bool {
+    pub fn matches(&self, own: &str) -> bool {
         self.is_same(own)
             || self
                 .without_prefix(own)
@@ -106,23 +106,23 @@ impl Number {
     }
 
     fn is_same(&self, own: &str) -> bool {
-        let shown = self.mask.text(own);
+        let shown = self.mask.redact_text(own);
         if shown != own {
-            return shown == self.mask.text(&self.text);
+            return shown == self.mask.redact_text(&self.text);
         }
-        let own_complete = || complete(self.site.as_deref()?, own);
+        let own_complete = || to_e164(self.site.as_deref()?, own);
         own == self.text || (self.complete.is_some() && own_complete() == self.complete)
     }
 
     fn without_prefix(&self, own: &str) -> Option<String> {
         let site = self.site.as_deref()?;
         let is_extension = site.extensions.contains_key(&Extension::from(own));
-        let (route, number) = beyond(site, own).filter(|_| !is_extension)?;
+        let (route, number) = outbound_route(site, own).filter(|_| !is_extension)?;
         (route.strip > 0).then_some(number)
     }
 }
 
-impl Filter {
+impl CdrSearchFilter {
     fn fits(&self, row: &CdrRow) -> bool {
         let is =
             |wanted: &Option<String>, one: &dyn Fn(&str) -> bool| wanted.as_deref().is_none_or(one);
@@ -152,8 +152,8 @@ impl Filter {
     }
 
     /// True if the figure counts the call for the queue and the agents, at the time that is asked for.
-    fn is_counted(&self, row: &CdrRow, figure: Countable) -> bool {
-        if figure == Countable::Outcomes {
+    fn is_counted(&self, row: &CdrRow, figure: DrillDownStat) -> bool {
+        if figure == DrillDownStat::Outcomes {
             return row.counted_outcomes().iter().any(|one| {
                 (self.client.is_none() || one.queue.is_some() || one.client.is_some())
                     && self.matches_outcome(&one.name)
@@ -164,7 +164,7 @@ impl Filter {
         let campaign_queue = row
             .attribution()
             .campaign_queue
-            .filter(|_| figure == Countable::Outbound);
+            .filter(|_| figure == DrillDownStat::Outbound);
         facts.any(|one| {
             self.fits_figure(
                 one.at,
@@ -191,7 +191,7 @@ impl Filter {
         let terms = self
             .statement
             .as_ref()
-            .and_then(|excerpt| Terms::at(&excerpt.terms, row.ended_at));
+            .and_then(|excerpt| BillingTerms::effective_at(&excerpt.terms, row.ended_at));
         self.outcome.is_none()
             || terms
                 .map_or_else(|| row.final_outcomes(), |terms| terms.outcomes(row))
@@ -213,18 +213,18 @@ impl Filter {
     fn fits_otherwise(&self, row: &CdrRow) -> bool {
         let client = row.client.as_ref().map(ClientName::as_str);
         let mut legs = row.legs.iter();
-        self.scope.sees_record(row)
+        self.scope.sees_cdr(row)
             && self.fits_outcome(row)
             && self.misses.as_ref().is_none_or(|misses| misses.include(row))
-            && self.statement.as_ref().is_none_or(|one| one.has(row))
+            && self.statement.as_ref().is_none_or(|one| one.contains(row))
             && (self.client.is_none() || self.client.as_deref() == client)
             && (self.customer.is_none() || self.customer == row.customer)
-            && (!self.gave_up || row.has_given_up())
+            && (!self.gave_up || row.is_abandoned())
             && self.trunk.as_ref().is_none_or(|name| row.uses_trunk(name))
 // A search would reveal a withheld number.
-&& (self.number.is_none() || self.scope.withheld_in_record(row).is_empty())
+&& (self.number.is_none() || self.scope.withheld_in_cdr(row).is_empty())
             && self.number.as_ref().is_none_or(|number| {
-                number.is(&row.from) || number.is(&row.to) || legs.any(|leg| number.is(party(leg)))
+                number.matches(&row.from) || number.matches(&row.to) || legs.any(|leg| number.matches(party(leg)))
             })
     }
 }
@@ -252,8 +252,8 @@ pub enum Order {
 
 /// A search under way.
 #[derive(Debug)]
-pub struct Search {
-    filter: Filter,
+pub struct CdrScan {
+    filter: CdrSearchFilter,
     newest_first: bool,
     /// Keys still to be read.
     left: Range<u64>,
@@ -270,9 +270,9 @@ struct Page {
     left: Range<u64>,
 }
 
-impl Search {
+impl CdrScan {
     /// Finds where to begin and to end.
-    pub fn begin(filter: Filter, order: Order, rows: &dyn RowsRead) -> Self {
+    pub fn begin(filter: CdrSearchFilter, order: Order, rows: &dyn RowsRead) -> Self {
         let (newest_first, mut left) = match order {
             Order::OldestFirst(after) => {
                 let start = after.map_or(0, |key| key.saturating_add(1));
@@ -301,7 +301,7 @@ impl Search {
     }
 
     /// Reads on until `limit` records are found, a portion has been read or no record is left.
-    pub fn portion(&mut self, rows: &dyn RowsRead, limit: usize) -> Vec<(Vec<u8>, CdrRow)> {
+    pub fn next_batch(&mut self, rows: &dyn RowsRead, limit: usize) -> Vec<(Vec<u8>, CdrRow)> {
         let mut found = Vec::new();
         let mut read = 0;
         while found.len() < limit && read < limits::RECORDS_PER_PORTION && !self.left.is_empty() {
@@ -311,7 +311,8 @@ impl Search {
                 read += 1;
                 let row = decode_row::<CdrRow>(&value).filter(|row| self.filter.fits(row));
                 let (facets, scope) = (self.filter.facets.as_ref(), &self.filter.scope);
-                let row = row.filter(|row| facets.is_none_or(|all| all.fits(rows, scope, row)));
+                let row =
+                    row.filter(|row| facets.is_none_or(|all| all.matches_facets(rows, scope, row)));
                 let Some(row) = row else { continue };
                 let at = number_of(&key);
                 found.push((key, row));
@@ -333,7 +334,7 @@ impl Search {
     }
 
     /// The record to give as the beginning of a search that goes on here; `None` at the end.
-    pub fn next(&self) -> Option<u64> {
+    pub fn next_cursor(&self) -> Option<u64> {
         if self.left.is_empty() {
             None
         } else if self.newest_first {
@@ -392,7 +393,7 @@ impl Search {
 }
 
 /// The record of a call that is over, with its key.
-pub fn of_call(rows: &dyn RowsRead, call: CallId) -> Option<(Vec<u8>, CdrRow)> {
+pub fn find_by_call(rows: &dyn RowsRead, call: CallId) -> Option<(Vec<u8>, CdrRow)> {
     let key = rows.get(Table::CdrByCall, &call.0.to_be_bytes())?;
     let row = decode_row(&rows.get(Table::Cdr, &key)?)?;
     Some((key, row))

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use strowger_core::call::cdr::Course;
+use strowger_core::call::cdr::CdrDirection;
 use strowger_core::state::engine::store::encode_row;
 
 use super::*;
@@ -65,15 +65,20 @@ fn calls(count: u64) -> Kept {
 
 /// Everything a search finds in pages of `limit`, as the numbers of the calls, with the number of
 /// pages.
-fn all(kept: &Kept, filter: impl Fn() -> Filter, order: Order, limit: usize) -> (Vec<u64>, usize) {
+fn all(
+    kept: &Kept,
+    filter: impl Fn() -> CdrSearchFilter,
+    order: Order,
+    limit: usize,
+) -> (Vec<u64>, usize) {
     let (mut found, mut pages, mut order) = (Vec::new(), 0, order);
     loop {
-        let mut search = Search::begin(filter(), order, kept);
-        let page = search.portion(kept, limit);
+        let mut search = CdrScan::begin(filter(), order, kept);
+        let page = search.next_batch(kept, limit);
         assert!(page.len() <= limit);
         found.extend(page.iter().map(|(_, row)| row.id.0 / 7));
         pages += 1;
-        order = match (order, search.next()) {
+        order = match (order, search.next_cursor()) {
             (_, None) => return (found, pages),
             (Order::OldestFirst(_), Some(next)) => Order::OldestFirst(Some(next)),
             (Order::NewestFirst(_), Some(next)) => Order::NewestFirst(next),
@@ -94,7 +99,7 @@ fn records_come_newest_first_wherever_they_lie() {
         ..Kept::default()
     };
     let order = Order::NewestFirst(u64::MAX);
-    let mut search = Search::begin(Filter::default(), order, &kept);
+    let mut search = CdrScan::begin(CdrSearchFilter::default(), order, &kept);
     let mut found = Vec::new();
     while !search.left.is_empty() {
         let page = search.page(&kept);
@@ -112,29 +117,42 @@ fn pages_follow_each_other_without_gap_or_repetition() {
     let forward: Vec<u64> = (1..=3_000).collect();
     let back: Vec<u64> = forward.iter().rev().copied().collect();
     for limit in [1_000, 999, 700] {
-        let (found, pages) = all(&kept, Filter::default, Order::OldestFirst(None), limit);
+        let (found, pages) = all(
+            &kept,
+            CdrSearchFilter::default,
+            Order::OldestFirst(None),
+            limit,
+        );
         assert!(found == forward, "{limit}: {}", found.len());
         assert_eq!(
             pages,
             3_000_usize.div_ceil(limit),
             "no empty page at the end"
         );
-        let (found, pages) = all(&kept, Filter::default, Order::NewestFirst(u64::MAX), limit);
+        let (found, pages) = all(
+            &kept,
+            CdrSearchFilter::default,
+            Order::NewestFirst(u64::MAX),
+            limit,
+        );
         assert!(found == back, "{limit}: {}", found.len());
         assert_eq!(pages, 3_000_usize.div_ceil(limit));
     }
     let nothing = Kept::default();
     let order = Order::OldestFirst(Some(u64::MAX));
-    assert_eq!(all(&nothing, Filter::default, order, 5), (Vec::new(), 1));
+    assert_eq!(
+        all(&nothing, CdrSearchFilter::default, order, 5),
+        (Vec::new(), 1)
+    );
 }
 
 #[test]
 fn a_time_is_found_without_reading_what_lies_before() {
     let kept = calls(60_000);
-    let filter = || Filter {
+    let filter = || CdrSearchFilter {
         from: Some(TimeMs(30_000 * MINUTE)),
         to: Some(TimeMs(30_010 * MINUTE)),
-        ..Filter::default()
+        ..CdrSearchFilter::default()
     };
     let wanted: Vec<u64> = (30_000..30_010).collect();
     let order = Order::OldestFirst(None);
@@ -150,17 +168,17 @@ fn a_time_is_found_without_reading_what_lies_before() {
 fn a_rare_record_is_found_in_bounded_portions() {
     let most = u64::try_from(limits::RECORDS_PER_PORTION).expect("small");
     let kept = calls(3 * most);
-    let filter = || Filter {
-        number: Some(Number::new(None, "caller5")),
-        ..Filter::default()
+    let filter = || CdrSearchFilter {
+        number: Some(NumberFilter::new(None, "caller5")),
+        ..CdrSearchFilter::default()
     };
     // The exchange knows the last key that the log can have made.
     let order = Order::NewestFirst(3 * most * 7 + 1);
-    let mut search = Search::begin(filter(), order, &kept);
-    assert!(search.portion(&kept, 10).is_empty());
+    let mut search = CdrScan::begin(filter(), order, &kept);
+    assert!(search.next_batch(&kept, 10).is_empty());
     let bound = 2 * limits::RECORDS_PER_PORTION;
     assert!(kept.read.get() <= bound, "{} rows read", kept.read.get());
-    assert!(search.next().is_some(), "there is more to read");
+    assert!(search.next_cursor().is_some(), "there is more to read");
     let (found, pages) = all(&kept, filter, order, 10);
     assert_eq!(found, [5]);
     assert!((3..=4).contains(&pages), "{pages} pages");
@@ -182,9 +200,9 @@ fn over_trunk(n: u64, more: &serde_json::Value) -> (Vec<u8>, Vec<u8>) {
 
 #[test]
 fn callers_who_gave_up_can_be_listed() {
-    let filter = || Filter {
+    let filter = || CdrSearchFilter {
         gave_up: true,
-        ..Filter::default()
+        ..CdrSearchFilter::default()
     };
     let (found, _) = all(&calls(45), filter, Order::OldestFirst(None), 100);
     assert_eq!(found, [10, 20, 30, 40]);
@@ -202,9 +220,9 @@ fn calls_over_a_trunk_are_found_in_both_directions() {
         rows: rows.into(),
         ..Kept::default()
     };
-    let filter = || Filter {
+    let filter = || CdrSearchFilter {
         trunk: Some("telco".to_owned()),
-        ..Filter::default()
+        ..CdrSearchFilter::default()
     };
     let (found, _) = all(&kept, filter, Order::OldestFirst(None), 100);
     assert_eq!(found, [1, 2]);
@@ -220,13 +238,13 @@ fn call_goes_outside_only_if_the_house_does_not_answer() {
         let more = json!({ "disposition": disposition, "legs": mobile });
         let (_, row) = over_trunk(1, &more);
         let row: CdrRow = decode_row(&row).expect("a record");
-        let trunk = row.way_out().or(row.trunk.as_ref());
-        (row.course(), trunk.map(ToString::to_string))
+        let trunk = row.outbound_trunk().or(row.trunk.as_ref());
+        (row.direction(), trunk.map(ToString::to_string))
     };
     let told = |course, trunk: &str| (course, Some(trunk.to_owned()));
     // A mobile phone rings beside those on the desks.
-    assert_eq!(course("Answered", None), told(Course::In, "telco"));
-    let through = told(Course::Through, "mobile");
+    assert_eq!(course("Answered", None), told(CdrDirection::In, "telco"));
+    let through = told(CdrDirection::Through, "mobile");
     assert_eq!(course("Answered", Some(1)), through);
     assert_eq!(course("Abandoned", None), through);
 }
@@ -275,14 +293,14 @@ trunk = "carrier"
         ("90305550199", "+49305550199", true),
         ("90305550199", "0305550198", false),
     ] {
-        let number = Number::new(Some(Arc::clone(&site)), wanted);
-        assert_eq!(number.is(own), same, "{own} {wanted}");
+        let number = NumberFilter::new(Some(Arc::clone(&site)), wanted);
+        assert_eq!(number.matches(own), same, "{own} {wanted}");
     }
 }
 
 #[test]
 fn hidden_numbers_are_found_only_by_what_is_shown() {
-    let mask = Mask::new(strowger_core::site::Shows::LastFour, None);
+    let mask = Mask::new(strowger_core::site::PrivacyLevel::LastFour, None);
     for (own, wanted, is_found) in [
         ("+4930123459106", "****9106", true),
         ("+4930123459106", "+4930123459106", true),
@@ -292,8 +310,8 @@ fn hidden_numbers_are_found_only_by_what_is_shown() {
         ("1001", "1001", true),
         ("1001", "1002", false),
     ] {
-        let number = Number::new(None, wanted).seen_through(mask.clone());
-        assert_eq!(number.is(own), is_found, "{own} {wanted}");
+        let number = NumberFilter::new(None, wanted).with_mask(mask.clone());
+        assert_eq!(number.matches(own), is_found, "{own} {wanted}");
     }
 }
 
@@ -328,11 +346,11 @@ fn a_figure_leads_to_its_calls() {
         ..Kept::default()
     };
     let found = |figure: &str, queue: Option<&str>, from: u64| {
-        let filter = || Filter {
-            counted: Countable::named(figure),
+        let filter = || CdrSearchFilter {
+            counted: DrillDownStat::from_name(figure),
             queue: queue.map(str::to_owned),
             from: Some(TimeMs(from * MINUTE)),
-            ..Filter::default()
+            ..CdrSearchFilter::default()
         };
         all(&kept, filter, Order::OldestFirst(None), 10).0
     };
@@ -369,12 +387,12 @@ fn an_outcome_leads_to_the_calls_that_figures_count() {
         .into(),
         ..Kept::default()
     };
-    let found = |outcome: &str, own: fn(&mut Filter)| {
+    let found = |outcome: &str, own: fn(&mut CdrSearchFilter)| {
         let filter = || {
-            let mut filter = Filter {
-                counted: Some(Countable::Outcomes),
+            let mut filter = CdrSearchFilter {
+                counted: Some(DrillDownStat::Outcomes),
                 outcome: Some(outcome.to_owned()),
-                ..Filter::default()
+                ..CdrSearchFilter::default()
             };
             own(&mut filter);
             filter
@@ -383,7 +401,8 @@ fn an_outcome_leads_to_the_calls_that_figures_count() {
     };
     assert_eq!(found("complaint", |_| {}), [1, 2]);
     assert_eq!(found("complaint/late", |_| {}), [1]);
-    let of_team = |filter: &mut Filter| filter.team = Some(["a2", "a3"].map(AgentId::from).into());
+    let of_team =
+        |filter: &mut CdrSearchFilter| filter.team = Some(["a2", "a3"].map(AgentId::from).into());
     assert_eq!(found("complaint", of_team), [2]);
     assert_eq!(
         found("order", |filter| filter.queue = Some("main".into())),

@@ -7,13 +7,13 @@ use strowger_core::call::cdr::CdrRow;
 use strowger_core::ids::{ClientName, TenantId};
 use strowger_core::ports::RowsRead;
 use strowger_core::state::State;
-use strowger_core::statistics::statement::{Entry, StatementFigure, Terms};
+use strowger_core::statistics::statement::{BillingTerms, StatementEntry, StatementFigure};
 use strowger_core::time::TimeMs;
-use strowger_statistics::By;
+use strowger_statistics::StatsInterval;
 
 /// A month of a client company.
 #[derive(Clone, Debug)]
-pub struct Month {
+pub struct BillingMonth {
     /// The tenant.
     pub tenant: TenantId,
     /// The client.
@@ -28,12 +28,12 @@ pub struct Month {
     pub to: TimeMs,
 }
 
-impl Month {
+impl BillingMonth {
     /// The month in which a time lies, by the clock of the tenant; `None` without a site.
-    pub fn at(state: &State, client: &ClientName, at: TimeMs) -> Option<Self> {
+    pub fn containing(state: &State, client: &ClientName, at: TimeMs) -> Option<Self> {
         let (tenant, site) = state.sites.iter().next()?;
-        let zone = strowger_statistics::zone_of(state, tenant);
-        let (from, to) = strowger_statistics::period_of(at, By::Month, &zone);
+        let zone = strowger_statistics::tenant_zone(state, tenant);
+        let (from, to) = strowger_statistics::period_bounds(at, StatsInterval::Month, &zone);
         Some(Self {
             tenant: tenant.clone(),
             client: client.clone(),
@@ -45,28 +45,28 @@ impl Month {
     }
 
     /// The month that a text such as `2026-11` means, or `now`.
-    pub fn named(state: &State, client: &ClientName, text: &str, now: TimeMs) -> Option<Self> {
+    pub fn parse(state: &State, client: &ClientName, text: &str, now: TimeMs) -> Option<Self> {
         if text == "now" {
-            return Self::at(state, client, now);
+            return Self::containing(state, client, now);
         }
         let (year, month) = text.split_once('-')?;
         let is_number = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
         let is_month = year.len() == 4 && month.len() == 2 && is_number(year) && is_number(month);
         let tenant = state.sites.keys().next().filter(|_| is_month)?;
-        let first = strowger_statistics::moment(
+        let first = strowger_statistics::parse_time(
             &format!("{text}-01"),
-            &strowger_statistics::zone_of(state, tenant),
+            &strowger_statistics::tenant_zone(state, tenant),
         )?;
-        Self::at(state, client, first)
+        Self::containing(state, client, first)
     }
 
     /// Its name, such as `2026-11`.
     pub fn name(&self) -> String {
-        strowger_statistics::written(self.from, &self.zone, "%Y-%m")
+        strowger_statistics::format_time(self.from, &self.zone, "%Y-%m")
     }
 
     /// The client company as people read it.
-    pub fn title(&self, state: &State) -> String {
+    pub fn client_title(&self, state: &State) -> String {
         let site = state.site(&self.tenant);
         let spec = site.and_then(|site| site.clients.get(&self.client));
         spec.map_or_else(|| self.client.to_string(), |spec| spec.title.clone())
@@ -75,7 +75,7 @@ impl Month {
 
 /// The calls of a statement, or those that one of its figures counts.
 #[derive(Clone, Debug)]
-pub struct Excerpt {
+pub struct StatementCalls {
     /// The tenant.
     pub tenant: TenantId,
     /// The client.
@@ -85,14 +85,18 @@ pub struct Excerpt {
     /// They ended before this.
     pub to: TimeMs,
     /// The prices and targets that were in force.
-    pub terms: Vec<Terms>,
+    pub terms: Vec<BillingTerms>,
     figure: Option<StatementFigure>,
 }
 
-impl Excerpt {
+impl StatementCalls {
     /// The calls of a month that `figure` counts, or all of them. Reads the versions of the site that were in
     /// force in that month.
-    pub fn read(rows: &dyn RowsRead, month: &Month, figure: Option<StatementFigure>) -> Self {
+    pub fn read(
+        rows: &dyn RowsRead,
+        month: &BillingMonth,
+        figure: Option<StatementFigure>,
+    ) -> Self {
         Self {
             tenant: month.tenant.clone(),
             client: month.client.clone(),
@@ -104,13 +108,13 @@ impl Excerpt {
     }
 
     /// True if a record is among them.
-    pub fn has(&self, row: &CdrRow) -> bool {
+    pub fn contains(&self, row: &CdrRow) -> bool {
         let is_meant = row.client.as_ref() == Some(&self.client)
             && (self.from..self.to).contains(&row.ended_at);
-        let terms = Terms::at(&self.terms, row.ended_at).filter(|_| is_meant);
+        let terms = BillingTerms::effective_at(&self.terms, row.ended_at).filter(|_| is_meant);
         terms.is_some_and(|terms| match self.figure {
             None => true,
-            Some(figure) => Entry::of(row, terms).is_in(figure),
+            Some(figure) => StatementEntry::from_cdr(row, terms).counts_toward(figure),
         })
     }
 }

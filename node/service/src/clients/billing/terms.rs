@@ -8,10 +8,10 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{ClientSpec, Numbering, Tariff};
 use strowger_core::state::decode_row;
 use strowger_core::state::engine::store::site_key;
-use strowger_core::statistics::statement::Terms;
+use strowger_core::statistics::statement::BillingTerms;
 use strowger_core::time::TimeMs;
 
-use super::Month;
+use super::BillingMonth;
 
 /// A stored version of a site, as far as statements need it. The rest is passed over, which takes a small part
 /// of the time.
@@ -32,7 +32,7 @@ struct Part {
 
 /// The terms of a client company in a month, oldest first: those that were in force when it began, and those
 /// that came. None if the site did not have the client company.
-pub fn read(rows: &dyn RowsRead, month: &Month) -> Vec<Terms> {
+pub fn read(rows: &dyn RowsRead, month: &BillingMonth) -> Vec<BillingTerms> {
     history(
         rows,
         (&month.tenant, month.version),
@@ -46,7 +46,7 @@ pub fn tariffs(
     rows: &dyn RowsRead,
     site: (&TenantId, u64),
     period: (TimeMs, TimeMs),
-) -> Vec<Terms> {
+) -> Vec<BillingTerms> {
     history(rows, site, period, |_| Some(ClientSpec::default()))
 }
 
@@ -55,7 +55,7 @@ fn history(
     (tenant, latest): (&TenantId, u64),
     (from, to): (TimeMs, TimeMs),
     client_of: impl Fn(&mut BTreeMap<ClientName, ClientSpec>) -> Option<ClientSpec>,
-) -> Vec<Terms> {
+) -> Vec<BillingTerms> {
     let version = |number: u64| -> Option<Version> {
         decode_row(&rows.get(Table::Site, &site_key(tenant, number))?)
     };
@@ -70,7 +70,7 @@ fn history(
             (first, middle)
         };
     }
-    let mut all: Vec<Terms> = Vec::new();
+    let mut all: Vec<BillingTerms> = Vec::new();
     for one in (first..=latest).filter_map(version) {
         if one.applied_at >= to {
             break;
@@ -83,10 +83,10 @@ fn history(
         let Some(client) = client_of(&mut clients) else {
             continue;
         };
-        let mut terms = Terms::new(one.applied_at, client, (numbering, tariff))
+        let mut terms = BillingTerms::new(one.applied_at, client, (numbering, tariff))
             .excluding(clients.into_values());
         terms.version = one.version;
-        if all.last().is_none_or(|last| !last.is_like(&terms)) {
+        if all.last().is_none_or(|last| !last.is_equivalent(&terms)) {
             all.push(terms);
         }
     }

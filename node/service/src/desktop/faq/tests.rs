@@ -31,7 +31,7 @@ fn best_answer_comes_first_in_every_writing() {
         ),
         entry("Is 5G there?", "Yes, with the router R2-D2.", &[]),
     ];
-    let index = Index::new(entries.to_vec());
+    let index = FaqIndex::new(entries.to_vec());
     let first = |question: &str| {
         let found = index.find(question, 3);
         found
@@ -69,7 +69,7 @@ fn long_question_costs_no_more_than_a_short_one() {
     let words: String = (0..1_000).map(|n| format!("word{n} ")).collect();
     assert_eq!(parts(&words).len(), PARTS_MAX);
     let endless = "a".repeat(100_000);
-    let index = Index::new(vec![entry(&endless, &endless, &[])]);
+    let index = FaqIndex::new(vec![entry(&endless, &endless, &[])]);
     assert_eq!(index.ends.len(), LETTERS_MAX);
     assert_eq!(index.find(&endless, 1).len(), 1);
 }
@@ -85,7 +85,7 @@ fn ten_thousand_answers_are_searched() {
         entry(&question, &answer, &[word(216), "保修期有多长"])
     });
     let began = Instant::now();
-    let index = Index::new(entries.collect());
+    let index = FaqIndex::new(entries.collect());
     println!("sorted in {:?}", began.elapsed());
     for (question, expected) in [("the noise of the dryer 77", 10), ("保修期", 10), ("ee", 0)] {
         let began = Instant::now();

@@ -12,5 +12,5 @@
 mod response;
 mod serve;
 
-pub use self::response::PhoneFiles;
+pub use self::response::ProvisioningServer;
 pub use self::serve::serve;

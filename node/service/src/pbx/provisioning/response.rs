@@ -16,11 +16,13 @@ use parking_lot::Mutex;
 use strowger_core::ids::Mac;
 use strowger_core::pbx::provisioning::PhoneSpec;
 use strowger_core::site::Site;
-use strowger_core::state::command::{Command, Refusal, Reply};
+use strowger_core::state::command::{Command, Rejection, Reply};
 use strowger_platform::fault::code;
 use strowger_platform::rate_limit::{Buckets, source_of};
-use strowger_platform::secrets::password;
-use strowger_site::phones::models::{Asked, Form, Known, Maker, known};
+use strowger_platform::secrets::generate_password;
+use strowger_site::phones::models::{
+    PhoneVendor, RequestedFile, ResolvedModel, TemplateEscaping, find_model,
+};
 use strowger_site::phones::template::render;
 use strowger_site::phones::{AUTHORITY, Ports, Settings};
 
@@ -74,7 +76,7 @@ impl Often {
     /// True if a source may do it again.
     fn has_room(&self, source: IpAddr) -> bool {
         let sources = self.sources.lock();
-        sources.has_room(&source_of(source), self.most, Instant::now())
+        sources.has_capacity(&source_of(source), self.most, Instant::now())
     }
 
     /// A source does it.
@@ -82,7 +84,7 @@ impl Often {
         let (source, now) = (source_of(source), Instant::now());
         let mut sources = self.sources.lock();
         if !sources.add(source, self.most, now) {
-            sources.forget_all();
+            sources.clear();
             sources.add(source, self.most, now);
         }
     }
@@ -90,7 +92,7 @@ impl Often {
 
 /// Phones' files at this node.
 #[derive(Debug)]
-pub struct PhoneFiles {
+pub struct ProvisioningServer {
     ports: OnceLock<Ports>,
     authority: OnceLock<String>,
     answered: [AtomicU64; Outcome::ALL.len()],
@@ -101,7 +103,7 @@ pub struct PhoneFiles {
     noted: Mutex<Option<Instant>>,
 }
 
-impl Default for PhoneFiles {
+impl Default for ProvisioningServer {
     fn default() -> Self {
         Self {
             ports: OnceLock::new(),
@@ -114,7 +116,7 @@ impl Default for PhoneFiles {
     }
 }
 
-impl PhoneFiles {
+impl ProvisioningServer {
     /// The ports of this node.
     pub fn ports(&self) -> Ports {
         self.ports.get().copied().unwrap_or_default()
@@ -126,7 +128,7 @@ impl PhoneFiles {
     }
 
     /// Sets the certificate of the cluster's authority, in PEM, once.
-    pub fn set_authority(&self, certificate: &str) {
+    pub fn set_ca_certificate(&self, certificate: &str) {
         // Some lines before it are for people, and not every phone passes over them.
         let begins = certificate.find("-----BEGIN").unwrap_or_default();
         let text = certificate.get(begins..).unwrap_or_default();
@@ -134,7 +136,7 @@ impl PhoneFiles {
     }
 
     /// Requests answered since the node started, by outcome.
-    pub fn answered(&self) -> Vec<(&'static str, u64)> {
+    pub fn request_counts(&self) -> Vec<(&'static str, u64)> {
         let counts = self.answered.iter().zip(Outcome::ALL);
         counts
             .map(|(count, (_, word))| (word, count.load(Ordering::Relaxed)))
@@ -207,7 +209,7 @@ const BROKEN: Denied = denied(
 /// A file for a phone.
 struct File {
     text: String,
-    form: Form,
+    form: TemplateEscaping,
     outcome: Outcome,
 }
 
@@ -215,8 +217,8 @@ struct File {
 struct Caller {
     spec: PhoneSpec,
     site: Arc<Site>,
-    model: Known,
-    password: Wanted,
+    model: ResolvedModel,
+    password: PasswordAction,
 }
 
 impl Caller {
@@ -228,9 +230,9 @@ impl Caller {
         password: Option<String>,
     ) -> Result<String, Denied> {
         let (spec, model) = (&self.spec, self.model.model);
-        let settings = Settings::of(&self.site, spec, model, ports, password);
+        let settings = Settings::for_phone(&self.site, spec, model, ports, password);
         let settings = settings.ok_or(NO_FILE)?;
-        render(template, model.maker.form(), &settings).map_err(|(line, why)| {
+        render(template, model.maker.escaping(), &settings).map_err(|(line, why)| {
             let (code, model) = (code::PHONE_TEMPLATE, &spec.model);
             tracing::error!(code, model, line, why, "provisioning template failed");
             BROKEN
@@ -240,7 +242,7 @@ impl Caller {
 
 /// The password that a phone is to get with its settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Wanted {
+enum PasswordAction {
     /// None: it has one.
     None,
     /// A new one.
@@ -250,7 +252,7 @@ enum Wanted {
 }
 
 /// True if phones at this address may have files.
-pub(super) fn is_inside(context: &NodeContext, source: IpAddr) -> bool {
+pub(super) fn is_allowed_source(context: &NodeContext, source: IpAddr) -> bool {
     let state = context.state.read();
     let sites = state.sites.values();
     let mut networks = sites.flat_map(|row| &row.site.provisioning.networks);
@@ -258,7 +260,7 @@ pub(super) fn is_inside(context: &NodeContext, source: IpAddr) -> bool {
 }
 
 /// Answers a request.
-pub(super) async fn answer(
+pub(super) async fn handle_request(
     context: &NodeContext,
     method: &Method,
     path: &str,
@@ -269,8 +271,8 @@ pub(super) async fn answer(
     let (outcome, status, text, kind) = match found {
         Ok(file) => {
             let kind = match file.form {
-                Form::Lines => "text/plain; charset=utf-8",
-                Form::Xml => "text/xml; charset=utf-8",
+                TemplateEscaping::Lines => "text/plain; charset=utf-8",
+                TemplateEscaping::Xml => "text/xml; charset=utf-8",
             };
             (file.outcome, StatusCode::OK, file.text, kind)
         }
@@ -304,7 +306,7 @@ async fn file(
     path: &str,
     source: IpAddr,
 ) -> Result<File, Denied> {
-    if !is_inside(context, source) {
+    if !is_allowed_source(context, source) {
         return Err(OUTSIDE);
     }
     if method != Method::GET && method != Method::HEAD {
@@ -318,28 +320,28 @@ async fn file(
     if path.rsplit('/').next() == Some(AUTHORITY) {
         return Ok(File {
             text: files.authority.get().cloned().ok_or(NO_FILE)?,
-            form: Form::Lines,
+            form: TemplateEscaping::Lines,
             outcome: Outcome::Settings,
         });
     }
-    let asked = Asked::of(path).ok_or(NO_FILE)?;
+    let asked = RequestedFile::from_path(path).ok_or(NO_FILE)?;
     if asked.is_shared() {
         return Ok(File {
             text: SHARED.to_owned(),
-            form: Form::Lines,
+            form: TemplateEscaping::Lines,
             outcome: Outcome::Settings,
         });
     }
     let caller = caller(context, &asked, source)?;
     let maker = caller.model.model.maker;
     // Poly phones reset what a file omits, so one without the password would log them out.
-    if maker == Maker::Poly && matches!(caller.password, Wanted::None) {
+    if maker == PhoneVendor::Poly && matches!(caller.password, PasswordAction::None) {
         return Err(NO_FILE);
     }
     if let Some(text) = asked.master_file(maker) {
         return Ok(File {
             text,
-            form: Form::Xml,
+            form: TemplateEscaping::Xml,
             outcome: Outcome::Settings,
         });
     }
@@ -348,21 +350,21 @@ async fn file(
     // Before a password is given out, it is certain that there is a file to give it out with.
     let mut file = File {
         text: caller.settings(&template, ports, None)?,
-        form: caller.model.model.maker.form(),
+        form: caller.model.model.maker.escaping(),
         outcome: Outcome::Settings,
     };
     // A HEAD request only looks whether there is a file, and uses up no password.
     let password = match caller.password {
-        Wanted::New if method == Method::GET => {
+        PasswordAction::New if method == Method::GET => {
             give_password(context, &caller.spec, source).await?
         }
-        Wanted::Again => {
+        PasswordAction::Again => {
             let (rows, phone) = (context.cluster.rows(), &caller.spec);
             context
                 .vault
                 .phone_password(&*rows, &phone.tenant, phone.mac)
         }
-        Wanted::New | Wanted::None => None,
+        PasswordAction::New | PasswordAction::None => None,
     };
     if password.is_some() {
         file.text = caller.settings(&template, ports, password)?;
@@ -372,7 +374,7 @@ async fn file(
 }
 
 /// The phone that asks, if the file is its own.
-fn caller(context: &NodeContext, asked: &Asked, source: IpAddr) -> Result<Caller, Denied> {
+fn caller(context: &NodeContext, asked: &RequestedFile, source: IpAddr) -> Result<Caller, Denied> {
     let state = context.state.read();
     let Some(row) = state.phones.get(&asked.mac) else {
         drop(state);
@@ -384,22 +386,22 @@ fn caller(context: &NodeContext, asked: &Asked, source: IpAddr) -> Result<Caller
     if !networks.iter().any(|network| network.contains(&source)) {
         return Err(OUTSIDE);
     }
-    let Some(model) = known(site, &row.spec.model) else {
+    let Some(model) = find_model(site, &row.spec.model) else {
         let (phone, model) = (asked.mac, &row.spec.model);
         tracing::warn!(%phone, model, "phone model is no longer in the site configuration");
         return Err(BROKEN);
     };
-    if !asked.is_own_of(model.model.maker) {
+    if !asked.is_device_config(model.model.maker) {
         return Err(NO_FILE);
     }
     Ok(Caller {
         spec: row.spec.clone(),
         site: Arc::clone(site),
         model,
-        password: match row.gives_password(source, state.meta.now) {
-            _ if row.is_due => Wanted::New,
-            true => Wanted::Again,
-            false => Wanted::None,
+        password: match row.can_fetch_password(source, state.meta.now) {
+            _ if row.is_due => PasswordAction::New,
+            true => PasswordAction::Again,
+            false => PasswordAction::None,
         },
     })
 }
@@ -427,7 +429,7 @@ async fn give_password(
     let command = Command::PhoneFetch {
         phone: mac,
         from: source,
-        secret: context.vault.seal_phone(tenant, mac, &password()),
+        secret: context.vault.seal_phone(tenant, mac, &generate_password()),
     };
     match context
         .commands
@@ -442,7 +444,7 @@ async fn give_password(
             tell_given(mac, source);
             password.map(Some).ok_or(LATER)
         }
-        Ok(Reply::Refused(Refusal::NotFound(_))) => Err(NO_FILE),
+        Ok(Reply::Refused(Rejection::NotFound(_))) => Err(NO_FILE),
         Ok(other) => {
             tracing::warn!(phone = %mac, reply = ?other, "phone password not issued");
             Err(LATER)

@@ -24,13 +24,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, sleep_until, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::response::{answer, is_inside};
+use super::response::{handle_request, is_allowed_source};
 use crate::{NodeContext, limits};
 
 /// Serves the files of phones until the node ends. `own` is the address of this node.
 pub async fn serve(context: Arc<NodeContext>, own: IpAddr) {
     let port = context.phone_files.ports().files;
-    let places = Arc::new(Places::new(descriptors::shares().phone_files));
+    let places = Arc::new(Places::new(descriptors::fd_budget().phone_files));
     let mut open: BTreeMap<IpAddr, AbortOnDropHandle<()>> = BTreeMap::new();
     let mut trouble: BTreeMap<IpAddr, String> = BTreeMap::new();
     while !context.stop.is_cancelled() {
@@ -64,7 +64,7 @@ pub async fn serve(context: Arc<NodeContext>, own: IpAddr) {
                 context.until_configured(|site| !site.provisioning.networks.is_empty());
             context.stop.run_until_cancelled(configured).await;
         }
-        let next = beat::within(limits::PHONE_FILES_LOOK);
+        let next = beat::aligned_deadline(limits::PHONE_FILES_LOOK);
         context.stop.run_until_cancelled(sleep_until(next)).await;
     }
 }
@@ -96,7 +96,10 @@ async fn accept(listener: TcpListener, context: Arc<NodeContext>, places: Arc<Pl
             }
         };
         let source = peer.ip().to_canonical();
-        if let Some(place) = places.take(source, is_inside(&context, source)).await {
+        if let Some(place) = places
+            .take(source, is_allowed_source(&context, source))
+            .await
+        {
             let context = Arc::clone(&context);
             tokio::spawn(async move {
                 let attending = attend(&context, stream, source);
@@ -111,7 +114,7 @@ async fn accept(listener: TcpListener, context: Arc<NodeContext>, places: Arc<Pl
 async fn attend(context: &NodeContext, stream: TcpStream, source: IpAddr) {
     let service = service_fn(|request: Request<Incoming>| async move {
         let (head, _) = request.into_parts();
-        Ok::<_, Infallible>(answer(context, &head.method, head.uri.path(), source).await)
+        Ok::<_, Infallible>(handle_request(context, &head.method, head.uri.path(), source).await)
     });
     let mut http = http1::Builder::new();
     http.keep_alive(false)

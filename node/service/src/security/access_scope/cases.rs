@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::acd::agent::{Activity, AgentRow};
+use strowger_core::acd::agent::{AgentActivity, AgentRow};
 use strowger_core::crm::case::{CaseList, CaseOwner};
 use strowger_core::crm::{Case, CaseContent};
 use strowger_core::ids::{AgentId, ClientName, CustomerId, QueueName};
@@ -11,18 +11,18 @@ use strowger_core::number::E164;
 use strowger_core::security::tenure::NameKind;
 use strowger_core::state::State;
 
-use super::{AccessScope, ClientPart, customers_in_inbox, task_call};
+use super::{AccessScope, ClientScope, customers_in_inbox, task_call};
 use crate::view::desktop::unknown_caller;
 
 /// The cases that are seen. It needs no state any more, so that rows can be read with it.
 #[derive(Clone, Debug, Default)]
-pub struct CaseSight {
+pub struct CaseScope {
     /// Decides about the earlier holders of owners and queues.
     scope: AccessScope,
     /// All of them.
     is_all: bool,
     /// Those for this client company.
-    client: Option<ClientPart>,
+    client: Option<ClientScope>,
     /// Those of these owners.
     owners: BTreeSet<CaseOwner>,
     /// Those whose first call came through these queues.
@@ -36,17 +36,17 @@ pub struct CaseSight {
 }
 
 /// The customer with whom an agent talks, or has talked just now, and the client company that was called.
-pub fn customer_at_hand(
+pub fn current_customer(
     state: &State,
     agent: &AgentId,
 ) -> Option<(CustomerId, Option<ClientName>)> {
     let mut agents = state.agents.values().filter(|row| row.id == *agent);
     agents.find_map(|row: &AgentRow| match &row.activity {
-        Activity::Talking(call) => {
+        AgentActivity::Talking(call) => {
             let call = state.calls.get(call)?;
             Some((call.customer.clone()?, call.client.clone()))
         }
-        Activity::WrapUp(_) => {
+        AgentActivity::WrapUp(_) => {
             let last = row.workplace.last.as_ref()?;
             let site = state.site(&row.tenant)?;
             let campaign = last.task.as_ref();
@@ -56,11 +56,11 @@ pub fn customer_at_hand(
             let client = client.or_else(|| site.client_of_campaign(campaign?));
             Some((last.customer.clone()?, client.cloned()))
         }
-        Activity::Idle => {
+        AgentActivity::Idle => {
             let call = task_call(state, row)?;
             Some((call.customer.clone()?, call.client.clone()))
         }
-        Activity::Offered(_) => None,
+        AgentActivity::Offered(_) => None,
     })
 }
 
@@ -69,12 +69,12 @@ pub fn customer_at_hand(
 fn number_at_hand(state: &State, agent: &AgentId) -> Option<(E164, Option<ClientName>)> {
     let mut agents = state.agents.values().filter(|row| row.id == *agent);
     agents.find_map(|row: &AgentRow| match &row.activity {
-        Activity::Talking(call) => {
+        AgentActivity::Talking(call) => {
             let call = state.calls.get(call)?;
             let number = unknown_caller(state.site(&row.tenant)?, call)?;
             Some((number, call.client.clone()))
         }
-        Activity::WrapUp(_) => {
+        AgentActivity::WrapUp(_) => {
             let last = row.workplace.last.as_ref();
             let last = last.filter(|last| last.customer.is_none() && last.is_proven)?;
             let site = state.site(&row.tenant)?;
@@ -82,17 +82,17 @@ fn number_at_hand(state: &State, agent: &AgentId) -> Option<(E164, Option<Client
             let client = client.and_then(|queue| site.client_of_queue(queue));
             Some((last.number.parse().ok()?, client.cloned()))
         }
-        Activity::Idle | Activity::Offered(_) => None,
+        AgentActivity::Idle | AgentActivity::Offered(_) => None,
     })
 }
 
 impl AccessScope {
     /// The cases that are seen.
-    pub fn of_cases(&self, state: &State) -> CaseSight {
+    pub fn case_scope(&self, state: &State) -> CaseScope {
         let site = state.sites.values().next().map(|row| &row.site);
-        let mut seen = CaseSight {
+        let mut seen = CaseScope {
             scope: self.clone(),
-            ..CaseSight::default()
+            ..CaseScope::default()
         };
         match self {
             Self::Everything => seen.is_all = true,
@@ -100,7 +100,7 @@ impl AccessScope {
             Self::Agent(own, _) => {
                 let owners = site.map(|site| site.owners_of(own)).unwrap_or_default();
                 seen.owners.extend(owners);
-                seen.customer = customer_at_hand(state, own);
+                seen.customer = current_customer(state, own);
                 seen.inbox = customers_in_inbox(state, own);
                 seen.number = number_at_hand(state, own);
             }
@@ -117,7 +117,7 @@ impl AccessScope {
     }
 }
 
-impl CaseSight {
+impl CaseScope {
     /// The lists that have every case which is seen. They may have others too.
     pub fn lists(&self) -> Vec<CaseList> {
         let all = self.is_all.then_some(CaseList::All);
@@ -139,7 +139,7 @@ impl CaseSight {
         let parts = (content.client.as_ref(), case.queue.as_ref());
         let id = case.id.0;
         let is_sponsors = |sponsor: &AccessScope| match sponsor {
-            AccessScope::Client(part) => part.had(id, parts.0, parts.1.into_iter()),
+            AccessScope::Client(part) => part.owned_row(id, parts.0, parts.1.into_iter()),
             _ => parts.1.is_some_and(|queue| sponsor.had_queue(queue, id)),
         };
         // A case may be older than its owner, so its last change counts.
@@ -178,16 +178,16 @@ impl CaseSight {
     ) -> bool {
         let part = self.client.as_ref();
         self.is_all
-            || part.is_some_and(|part| part.had(id, client, queue.into_iter()))
+            || part.is_some_and(|part| part.owned_row(id, client, queue.into_iter()))
             || owner
-                .is_some_and(|owner| self.owners.contains(owner) && self.scope.may_work_for(client))
+                .is_some_and(|owner| self.owners.contains(owner) && self.scope.can_work_for(client))
             || queue
                 .is_some_and(|queue| self.queues.contains(queue) && self.scope.had_queue(queue, id))
     }
 
     /// True if an event about a case is not hidden, by the texts in it.
     pub(super) fn sees_event<'t>(&self, id: u64, text: impl Fn(&str) -> Option<&'t str>) -> bool {
-        let owner = text("owner").and_then(CaseOwner::read).filter(|owner| {
+        let owner = text("owner").and_then(CaseOwner::parse).filter(|owner| {
             let (kind, name) = name_of(owner);
             self.scope.sees_name_at(kind, name, id)
         });
@@ -240,9 +240,9 @@ mod tests {
             (None, Some("zeta"), true),
         ] {
             let called = called.map(ClientName::from);
-            let scope = CaseSight {
+            let scope = CaseScope {
                 customer: Some(("lee".into(), called)),
-                ..CaseSight::default()
+                ..CaseScope::default()
             };
             let case = case(Some("lee"), client);
             assert_eq!(scope.is_at_hand(&case), is_seen, "{client:?}");
@@ -251,9 +251,9 @@ mod tests {
 
     #[test]
     fn number_of_an_unknown_caller_shows_no_case_of_a_customer() {
-        let scope = |number: &str| CaseSight {
+        let scope = |number: &str| CaseScope {
             number: Some((number.parse().expect("a number"), Some("acme".into()))),
-            ..CaseSight::default()
+            ..CaseScope::default()
         };
         for (number, case, is_seen) in [
             (NUMBER, case(None, None), true),

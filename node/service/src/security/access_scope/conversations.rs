@@ -1,6 +1,6 @@
 //! Which conversations a token sees.
 
-use strowger_core::conversation::{ConversationRow, Phase};
+use strowger_core::conversation::{ConversationPhase, ConversationRow};
 use strowger_core::ids::{AgentId, ClientName, CustomerId, InteractionId, QueueName};
 use strowger_core::security::tenure::NameKind;
 use strowger_core::state::State;
@@ -13,12 +13,12 @@ impl AccessScope {
         // An open conversation may be older than the queue or agent that has it now.
         let is_current = match self {
             Self::Agent(own, _) => {
-                row.holder() == Some(own)
-                    && (self.may_work_for(row.client.as_ref())
+                row.assignee() == Some(own)
+                    && (self.can_work_for(row.client.as_ref())
                         || self.sees_name_at(NameKind::Agent, own.as_str(), row.id.0))
             }
             Self::Queues(queues, _) => {
-                !matches!(row.phase, Phase::Closed(..)) && queues.contains(&row.queue)
+                !matches!(row.phase, ConversationPhase::Closed(..)) && queues.contains(&row.queue)
             }
             Self::Everything | Self::Client(_) => false,
         };

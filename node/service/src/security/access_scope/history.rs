@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strowger_core::acd::agent::{Activity, AgentRow};
-use strowger_core::cluster::clock::Reversal;
+use strowger_core::acd::agent::{AgentActivity, AgentRow};
+use strowger_core::cluster::clock::ClockReversal;
 use strowger_core::crm::lead::leads_due;
 use strowger_core::crm::record::Record;
 use strowger_core::ids::{AgentId, ClientName, Extension, QueueName, mint};
@@ -21,9 +21,9 @@ use strowger_core::statistics::tally::Subject;
 use strowger_core::time::TimeMs;
 use strowger_statistics::shares::ClientShare;
 use strowger_statistics::visibility::{HiddenStatistics, Visibility};
-use strowger_statistics::{Of, channels};
+use strowger_statistics::{StatsGrouping, channels};
 
-use super::{AccessScope, ClientPart};
+use super::{AccessScope, ClientScope};
 use crate::limits;
 
 /// Leads read for an agent whose list may start with a predecessor's.
@@ -33,7 +33,7 @@ const LEADS_READ_MAX: usize = 1_000;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct HistoryAccess {
     tenures: Arc<Tenures>,
-    reversals: Vec<Reversal>,
+    reversals: Vec<ClockReversal>,
     /// The id of the token, or of a session's user.
     pub(super) issued: u64,
     /// The client that controls an agent's login.
@@ -79,9 +79,9 @@ pub fn event_id(key: &[u8]) -> u64 {
     event_position(key).map_or(0, |(index, _)| mint(index, 0).saturating_sub(1))
 }
 
-impl ClientPart {
+impl ClientScope {
     /// True if the row with this id is the client's, and so were its queues at that time.
-    pub(super) fn had<'q>(
+    pub(super) fn owned_row<'q>(
         &self,
         id: u64,
         client: Option<&ClientName>,
@@ -129,7 +129,7 @@ impl AccessScope {
         });
         let client = employer
             .as_ref()
-            .map(|name| (issued, Self::of_client(state, name)));
+            .map(|name| (issued, Self::for_client(state, name)));
         let history = HistoryAccess {
             issued,
             employer,
@@ -144,7 +144,7 @@ impl AccessScope {
             Self::Everything => None,
             Self::Queues(_, history)
             | Self::Agent(_, history)
-            | Self::Client(ClientPart { history, .. }) => Some(history),
+            | Self::Client(ClientScope { history, .. }) => Some(history),
         }
     }
 
@@ -204,14 +204,14 @@ impl AccessScope {
     }
 
     /// True if a subject's interval statistics are in scope. A client keeps its share of its former queues.
-    pub fn sees_intervals(&self, state: &State, of: Of, name: &str) -> bool {
+    pub fn sees_intervals(&self, state: &State, of: StatsGrouping, name: &str) -> bool {
         let had = |queue: &str| {
             self.client_share(&Subject::Queue(queue.into()))
                 .is_some_and(|share| share.has_history())
         };
-        self.sees_figures(state, of, name)
-            || of == Of::Queue && had(name)
-            || of == Of::Channel && had(channels::owner(name))
+        self.sees_stats(state, of, name)
+            || of == StatsGrouping::Queue && had(name)
+            || of == StatsGrouping::Channel && had(channels::owner(name))
     }
 
     /// True if a queue is in scope for the row with this id.
@@ -246,14 +246,14 @@ impl AccessScope {
             return false;
         };
         self.sees_name_at(NameKind::Agent, own.as_str(), id)
-            && self.may_work_for(client)
+            && self.can_work_for(client)
             && self.sponsors_see(id, is_in_scope)
     }
 
     /// False if an agent's previous call is hidden from the agent's login. One in wrap-up is still current work.
     pub fn sees_last_call(&self, state: &State, agent: &AgentRow) -> bool {
         let is_past =
-            matches!(self, Self::Agent(..)) && !matches!(agent.activity, Activity::WrapUp(_));
+            matches!(self, Self::Agent(..)) && !matches!(agent.activity, AgentActivity::WrapUp(_));
         agent
             .workplace
             .last
@@ -291,7 +291,7 @@ impl AccessScope {
     }
 
     /// False if the scope is an agent login of another client.
-    pub(super) fn may_work_for(&self, client: Option<&ClientName>) -> bool {
+    pub(super) fn can_work_for(&self, client: Option<&ClientName>) -> bool {
         let employer = self.history().and_then(|history| history.employer.as_ref());
         employer
             .zip(client)
@@ -312,13 +312,13 @@ impl Visibility for AccessScope {
         let Self::Client(part) = self else {
             return None;
         };
-        ClientShare::of(&part.history.tenures, &part.name, subject)
+        ClientShare::for_subject(&part.history.tenures, &part.name, subject)
     }
 
     fn hidden_statistics(&self, subject: &Subject) -> Option<HiddenStatistics> {
         let (history, kind, name) = (
             self.history()?,
-            NameKind::of_subject(subject)?,
+            NameKind::for_subject(subject)?,
             subject.name(),
         );
         let terms = self.terms(kind, name);

@@ -14,8 +14,8 @@ mod withheld;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strowger_core::acd::abandoned::UnreachedRow;
-use strowger_core::acd::agent::{Activity, AgentRow};
+use strowger_core::acd::abandoned::AbandonedCallerRow;
+use strowger_core::acd::agent::{AgentActivity, AgentRow};
 use strowger_core::acd::outage::OutageRow;
 use strowger_core::attribution::Attribution;
 use strowger_core::call::cdr::CdrRow;
@@ -26,19 +26,19 @@ use strowger_core::outbound::task::Task;
 use strowger_core::recording::RecordingRow;
 use strowger_core::security::access::{Author, TokenRow};
 use strowger_core::security::tenure::NameKind;
-use strowger_core::site::{AgentSpec, Listening, Site};
+use strowger_core::site::{AgentSpec, MonitoringVisibility, Site};
 use strowger_core::state::{SiteRow, State};
 use strowger_core::statistics::tally::Subject;
 use strowger_platform::fault::code;
-use strowger_statistics::Of;
+use strowger_statistics::StatsGrouping;
 
 use crate::limits;
 use crate::view::operations::alarms::{Finding, strip_help_text};
 
-pub use self::cases::{CaseSight, customer_at_hand};
+pub use self::cases::{CaseScope, current_customer};
 pub use self::conversations::customers_in_inbox;
 pub use self::history::{HistoryAccess, event_id};
-pub use self::withheld::{ANONYMOUS, Withheld};
+pub use self::withheld::{ANONYMOUS, WithheldNumbers};
 
 /// The things that a token sees.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -50,14 +50,14 @@ pub enum AccessScope {
     Queues(BTreeSet<QueueName>, Arc<HistoryAccess>),
     /// This client company: its queues, calls, records, recordings and figures. Whatever belongs to
     /// another one in part is hidden: a call that was passed on there, and agents who serve both.
-    Client(ClientPart),
+    Client(ClientScope),
     /// This agent: state, calls and records, and the customer of the present talk.
     Agent(AgentId, Arc<HistoryAccess>),
 }
 
 /// The part of an exchange that belongs to a client company.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClientPart {
+pub struct ClientScope {
     /// Its name.
     pub name: ClientName,
     /// Its queues.
@@ -68,7 +68,7 @@ pub struct ClientPart {
     pub history: Arc<HistoryAccess>,
 }
 
-impl ClientPart {
+impl ClientScope {
     /// True if a call of this client company was in no queue of another one.
     fn has<'q>(
         &self,
@@ -81,7 +81,7 @@ impl ClientPart {
 
 /// A thing that may be seen or not, by its id or name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Thing<'a> {
+pub enum ScopedResource<'a> {
     /// An agent.
     Agent(&'a str),
     /// A queue.
@@ -96,10 +96,10 @@ pub enum Thing<'a> {
     Extension(&'a str),
 }
 
-impl<'a> Thing<'a> {
+impl<'a> ScopedResource<'a> {
     /// The thing that a field of a command, or a list of the interface, is about; `None` for
     /// fields that say something else.
-    pub fn named(field: &str, name: &'a str) -> Option<Self> {
+    pub fn from_field(field: &str, name: &'a str) -> Option<Self> {
         match field {
             "agent" | "agents" => Some(Self::Agent(name)),
             "queue" | "queues" => Some(Self::Queue(name)),
@@ -114,7 +114,7 @@ impl<'a> Thing<'a> {
 
 impl AccessScope {
     /// The things that a token sees.
-    pub fn of(state: &State, token: &TokenRow) -> Self {
+    pub fn for_token(state: &State, token: &TokenRow) -> Self {
         let spec = &token.spec;
         match (&spec.agent, &spec.client) {
             (Some(agent), _) => Self::agent_scope(state, agent, token),
@@ -137,14 +137,14 @@ impl AccessScope {
     }
 
     /// The things of a client company, as the site says now; nothing if there is none of this name.
-    pub fn of_client(state: &State, name: &ClientName) -> Self {
+    pub fn for_client(state: &State, name: &ClientName) -> Self {
         Self::client_scope(state, name, false)
     }
 
     fn client_scope(state: &State, name: &ClientName, is_admin: bool) -> Self {
         let mut sites = state.sites.values();
         let spec = sites.find_map(|row| row.site.clients.get(name));
-        Self::Client(ClientPart {
+        Self::Client(ClientScope {
             name: name.clone(),
             queues: spec.map(|spec| spec.queues.clone()).unwrap_or_default(),
             is_admin,
@@ -153,7 +153,7 @@ impl AccessScope {
     }
 
     /// True if only one client company is seen.
-    pub fn is_clients(&self) -> bool {
+    pub fn is_client_scope(&self) -> bool {
         matches!(self, Self::Client(_))
     }
 
@@ -171,18 +171,18 @@ impl AccessScope {
     }
 
     /// True if nothing is hidden.
-    pub fn is_everything(&self) -> bool {
+    pub fn is_unrestricted(&self) -> bool {
         *self == Self::Everything
     }
 
     /// True unless the thing is hidden. A live call or callback that does not exist is not hidden:
     /// the answer is then that there is none.
-    pub fn sees(&self, state: &State, thing: Thing<'_>) -> bool {
-        if self.is_everything() {
+    pub fn sees(&self, state: &State, thing: ScopedResource<'_>) -> bool {
+        if self.is_unrestricted() {
             return true;
         }
         match thing {
-            Thing::Agent(name) => match self {
+            ScopedResource::Agent(name) => match self {
                 Self::Agent(own, _) => own.as_str() == name,
                 Self::Everything | Self::Queues(..) | Self::Client(_) => {
                     let is_staff = spec_of(state, name).is_some_and(|spec| self.has_staff(spec));
@@ -191,25 +191,25 @@ impl AccessScope {
                         .keys()
                         .filter_map(|tenant| state.agents.get(&(tenant.clone(), name.into())));
                     let mut loans = rows.flat_map(|row| row.loans.keys());
-                    if self.is_clients() {
+                    if self.is_client_scope() {
                         is_staff && loans.all(|queue| self.has_queue(queue))
                     } else {
                         is_staff || loans.any(|queue| self.has_queue(queue))
                     }
                 }
             },
-            Thing::Queue(name) => self.has_queue(&QueueName::from(name)),
-            Thing::Call(id) => {
+            ScopedResource::Queue(name) => self.has_queue(&QueueName::from(name)),
+            ScopedResource::Call(id) => {
                 let call = id.parse().ok().and_then(|id: CallId| state.calls.get(&id));
                 call.is_none_or(|call| self.has_call(state, call))
             }
-            Thing::Callback(id) => {
+            ScopedResource::Callback(id) => {
                 let id = id.parse().ok();
                 let row = id.and_then(|id: CallId| state.callbacks.get(&id));
                 row.is_none_or(|row| self.had_queue(&row.queue, row.id.0))
             }
-            Thing::Customer(id) => self.has_customer(state, id),
-            Thing::Extension(number) => self.has_extension(state, number),
+            ScopedResource::Customer(id) => self.has_customer(state, id),
+            ScopedResource::Extension(number) => self.has_extension(state, number),
         }
     }
 
@@ -233,22 +233,26 @@ impl AccessScope {
     }
 
     /// True if figures of this kind and name are not hidden.
-    pub fn sees_figures(&self, state: &State, of: Of, name: &str) -> bool {
+    pub fn sees_stats(&self, state: &State, of: StatsGrouping, name: &str) -> bool {
         match of {
-            Of::Queue => self.sees(state, Thing::Queue(name)),
-            Of::Agent => self.sees(state, Thing::Agent(name)),
-            Of::Channel => self.sees(
+            StatsGrouping::Queue => self.sees(state, ScopedResource::Queue(name)),
+            StatsGrouping::Agent => self.sees(state, ScopedResource::Agent(name)),
+            StatsGrouping::Channel => self.sees(
                 state,
-                Thing::Queue(strowger_statistics::channels::owner(name)),
+                ScopedResource::Queue(strowger_statistics::channels::owner(name)),
             ),
-            Of::AgentChannel => self.sees(
+            StatsGrouping::AgentChannel => self.sees(
                 state,
-                Thing::Agent(strowger_statistics::channels::owner(name)),
+                ScopedResource::Agent(strowger_statistics::channels::owner(name)),
             ),
-            Of::Client if self.is_clients() => {
+            StatsGrouping::Client if self.is_client_scope() => {
                 matches!(self, Self::Client(part) if part.name.as_str() == name)
             }
-            Of::Client | Of::Team | Of::Tier | Of::Ivr | Of::Tenant => self.is_everything(),
+            StatsGrouping::Client
+            | StatsGrouping::Team
+            | StatsGrouping::Tier
+            | StatsGrouping::Ivr
+            | StatsGrouping::Tenant => self.is_unrestricted(),
         }
     }
 
@@ -256,13 +260,13 @@ impl AccessScope {
     pub fn sees_subject(&self, state: &State, subject: &Subject) -> bool {
         match subject {
             Subject::Queue(queue) | Subject::ChannelQueue(_, queue) => {
-                self.sees(state, Thing::Queue(queue.as_str()))
+                self.sees(state, ScopedResource::Queue(queue.as_str()))
             }
             Subject::Agent(agent) | Subject::ChannelAgent(_, agent) => {
-                self.sees(state, Thing::Agent(agent.as_str()))
+                self.sees(state, ScopedResource::Agent(agent.as_str()))
             }
             Subject::Tier(_) | Subject::Ivr(_) | Subject::QueueShare(_) | Subject::Client(_) => {
-                self.is_everything()
+                self.is_unrestricted()
             }
         }
     }
@@ -271,10 +275,10 @@ impl AccessScope {
     pub fn sees_finding(&self, state: &State, finding: &Finding) -> bool {
         let about = finding.about.as_str();
         match finding.code.as_str() {
-            _ if self.is_everything() => true,
-            code::QUEUE_STARVED => self.sees(state, Thing::Queue(about)),
+            _ if self.is_unrestricted() => true,
+            code::QUEUE_STARVED => self.sees(state, ScopedResource::Queue(about)),
             code::STORAGE_QUOTA | code::CHANNEL_QUOTA => {
-                self.sees_figures(state, Of::Client, about)
+                self.sees_stats(state, StatsGrouping::Client, about)
             }
             code::MESSAGE_PROBLEMS => {
                 let mut accounts = state.sites.values().flat_map(|row| &row.site.accounts);
@@ -284,7 +288,7 @@ impl AccessScope {
                 .targets
                 .values()
                 .any(|row| row.name == about && self.sees_target_check(state, row)),
-            code::VIP_WAITS => self.sees(state, Thing::Call(about)),
+            code::VIP_WAITS => self.sees(state, ScopedResource::Call(about)),
             code::OUTAGE_MODE => state
                 .outages
                 .get(about)
@@ -293,7 +297,7 @@ impl AccessScope {
             | code::PAUSE_OVERDUE
             | code::HOLD_LONG
             | code::AGENT_HELP
-            | code::OUTCOME_MISSING => self.sees(state, Thing::Agent(about)),
+            | code::OUTCOME_MISSING => self.sees(state, ScopedResource::Agent(about)),
             code::CAMPAIGN_IDLE => {
                 let name = CampaignName::from(about);
                 let mut sites = state.sites.values();
@@ -305,7 +309,7 @@ impl AccessScope {
 
     /// True if an outage affects only queues of this scope, which may then end it.
     pub fn owns_outage(&self, row: &OutageRow) -> bool {
-        self.is_everything()
+        self.is_unrestricted()
             || !row.queues.is_empty() && row.queues.iter().all(|queue| self.has_queue(queue))
     }
 
@@ -316,7 +320,7 @@ impl AccessScope {
     }
 
     /// True if the record of a call is not hidden.
-    pub fn sees_record(&self, row: &CdrRow) -> bool {
+    pub fn sees_cdr(&self, row: &CdrRow) -> bool {
         self.sees_attributed(row.call.0, row.attribution())
     }
 
@@ -324,7 +328,9 @@ impl AccessScope {
         match self {
             Self::Everything => true,
             Self::Queues(..) => attribution.queues().any(|queue| self.had_queue(queue, id)),
-            Self::Client(part) => part.had(id, attribution.client, attribution.routed_queues()),
+            Self::Client(part) => {
+                part.owned_row(id, attribution.client, attribution.routed_queues())
+            }
             Self::Agent(own, _) => {
                 attribution.has_agent(own.as_str())
                     && self.sees_own_row(id, attribution.client, |scope| {
@@ -351,7 +357,7 @@ impl AccessScope {
                         .all(|queue| self.had_queue(queue, row.call.0))
             }
             Self::Client(part) => {
-                part.had(row.call.0, attribution.client, attribution.inbound_queues())
+                part.owned_row(row.call.0, attribution.client, attribution.inbound_queues())
             }
             Self::Agent(own, _) => {
                 attribution.has_agent(own.as_str())
@@ -385,7 +391,7 @@ impl AccessScope {
     /// True if a campaign is not hidden: its figures, its tasks and their calls.
     pub fn sees_campaign(&self, site: &Site, name: &CampaignName) -> bool {
         let Some(spec) = site.campaign(name) else {
-            return self.is_everything();
+            return self.is_unrestricted();
         };
         match self {
             Self::Everything => true,
@@ -396,7 +402,7 @@ impl AccessScope {
             Self::Client(part) => site.client_of_campaign(spec) == Some(&part.name),
             Self::Agent(own, _) => {
                 let agent = site.agents.get(own);
-                agent.is_some_and(|agent| spec.invites(own, agent))
+                agent.is_some_and(|agent| spec.admits_agent(own, agent))
             }
         }
     }
@@ -408,7 +414,7 @@ impl AccessScope {
     }
 
     /// True if a caller who gave up is not hidden.
-    pub fn sees_unreached(&self, row: &UnreachedRow) -> bool {
+    pub fn sees_abandoned(&self, row: &AbandonedCallerRow) -> bool {
         match self {
             Self::Client(part) => part.has(row.client.as_ref(), std::iter::once(&row.queue)),
             _ => self.had_queue(&row.queue, row.id.0),
@@ -474,14 +480,14 @@ impl AccessScope {
 
     /// True unless somebody else asks a third party in this call: an agent decides only about callers
     /// whom the agent has put on hold.
-    pub fn asks_in(&self, state: &State, call: &CallRow) -> bool {
-        let asks = call.asking().and_then(|leg| call.leg(leg));
+    pub fn controls_consult(&self, state: &State, call: &CallRow) -> bool {
+        let asks = call.consulting_leg().and_then(|leg| call.leg(leg));
         let (Self::Agent(own, _), Some(asks)) = (self, asks) else {
             return true;
         };
         let mut agents = state.agents.values().filter(|row| row.id == *own);
         let station = agents.next().and_then(|row| row.extension.clone());
-        let is_there = station.is_some() && station == state.party(call, asks).extension;
+        let is_there = station.is_some() && station == state.party_at(call, asks).extension;
         is_there || asks.role == LegRole::Agent(own.clone())
     }
 
@@ -504,9 +510,9 @@ impl AccessScope {
             Self::Agent(own, _) => {
                 let mut agents = state.agents.values().filter(|row| row.id == *own);
                 agents.any(|row| match &row.activity {
-                    Activity::Talking(call) => state.calls.get(call).is_some_and(is_with),
-                    Activity::Idle => task_call(state, row).is_some_and(is_with),
-                    Activity::Offered(_) | Activity::WrapUp(_) => false,
+                    AgentActivity::Talking(call) => state.calls.get(call).is_some_and(is_with),
+                    AgentActivity::Idle => task_call(state, row).is_some_and(is_with),
+                    AgentActivity::Offered(_) | AgentActivity::WrapUp(_) => false,
                 })
             }
         }
@@ -515,7 +521,7 @@ impl AccessScope {
 
 /// The call that an agent makes for a campaign or a case. The agent serves no queue meanwhile.
 fn task_call<'s>(state: &'s State, agent: &AgentRow) -> Option<&'s CallRow> {
-    let call = state.call_at(agent)?;
+    let call = state.current_call_of(agent)?;
     let task = call.task.as_ref();
     let is_for_case = call.case.is_some() && call.from.extension == agent.extension;
     let is_own = task.is_some_and(|task| task.agent == agent.id) || is_for_case;
@@ -546,7 +552,7 @@ const LAST_EVENTS: [&str; 4] = [
 
 /// The events of one stream that its reader sees.
 #[derive(Debug)]
-pub struct Watch {
+pub struct EventScopeFilter {
     scope: AccessScope,
     /// The name of the reader's token: the outcomes of its own commands are seen.
     author: String,
@@ -558,7 +564,7 @@ pub struct Watch {
     calls: BTreeSet<String>,
 }
 
-impl Watch {
+impl EventScopeFilter {
     /// The events that a token with this sight and name sees.
     pub fn new(scope: AccessScope, author: String, no_customers: bool) -> Self {
         Self {
@@ -580,8 +586,8 @@ impl Watch {
     }
 
     /// True if nothing is hidden, so that the state need not be asked.
-    pub fn is_everything(&self) -> bool {
-        self.scope.is_everything() && !self.no_customers
+    pub fn is_unrestricted(&self) -> bool {
+        self.scope.is_unrestricted() && !self.no_customers
     }
 
     /// Removes an author who belongs to another client. Any command can trigger due work, such as an offer, for
@@ -603,20 +609,20 @@ impl Watch {
     }
 
     /// From now on the reader sees these things: another site may have come in force.
-    pub fn renew(&mut self, scope: AccessScope) {
+    pub fn set_scope(&mut self, scope: AccessScope) {
         self.scope = scope;
     }
 
-    /// The call of an event for which [`Watch::sees_by`] has to be asked if the call is over: its record
+    /// The call of an event for which [`EventScopeFilter::sees_with_cdr`] has to be asked if the call is over: its record
     /// knows all clients to whom it belonged.
-    pub fn call_of(&self, event: &EventRow) -> Option<CallId> {
-        let is_asked = self.scope.is_clients() && event.kind.starts_with("call.");
+    pub fn call_needing_cdr(&self, event: &EventRow) -> Option<CallId> {
+        let is_asked = self.scope.is_client_scope() && event.kind.starts_with("call.");
         is_asked.then(|| event.entity.parse().ok()).flatten()
     }
 
     /// True if an event of the call with this record is not hidden.
-    pub fn sees_by(&self, record: &CdrRow, event: &EventRow) -> bool {
-        !self.is_of_customers(event) && self.scope.sees_record(record)
+    pub fn sees_with_cdr(&self, record: &CdrRow, event: &EventRow) -> bool {
+        !self.is_of_customers(event) && self.scope.sees_cdr(record)
     }
 
     /// The scope of the stream's reader.
@@ -625,7 +631,7 @@ impl Watch {
     }
 
     /// An event as its reader is told it: messages between agents and supervisors may name customers.
-    pub fn told(&self, mut event: EventRow) -> EventRow {
+    pub fn redact(&self, mut event: EventRow) -> EventRow {
         let is_hidden = self.no_customers && !matches!(self.scope, AccessScope::Agent(..));
         if is_hidden && event.kind.starts_with("agent.") {
             event.fields.retain(|(name, _)| name != "text");
@@ -645,7 +651,7 @@ impl Watch {
         let is_theirs = match family {
             "customer" | "record" | "task" | "optout" => true,
             // A client company knows for whom it works.
-            "case" => !self.scope.is_clients(),
+            "case" => !self.scope.is_client_scope(),
             _ => event.kind == "call.customer",
         };
         self.no_customers && is_theirs
@@ -679,13 +685,13 @@ impl Watch {
         if self.is_of_customers(event) {
             return false;
         }
-        if self.scope.is_everything() {
+        if self.scope.is_unrestricted() {
             return true;
         }
         if !self.is_in_tenure(id, event) {
             return false;
         }
-        let is_hidden = |row: &Arc<SiteRow>| row.site.listening == Listening::Hidden;
+        let is_hidden = |row: &Arc<SiteRow>| row.site.listening == MonitoringVisibility::Hidden;
         if event.kind.starts_with("call.listen")
             && matches!(self.scope, AccessScope::Agent(..))
             && state.sites.values().any(is_hidden)
@@ -695,17 +701,18 @@ impl Watch {
         let field = |name: &str| text_field(event, name);
         match family {
             "agent"
-                if self.scope.is_clients()
-                    && field("queue")
-                        .is_some_and(|queue| !self.scope.sees(state, Thing::Queue(queue))) =>
+                if self.scope.is_client_scope()
+                    && field("queue").is_some_and(|queue| {
+                        !self.scope.sees(state, ScopedResource::Queue(queue))
+                    }) =>
             {
                 false
             }
-            "agent" => self.scope.sees(state, Thing::Agent(&event.entity)),
+            "agent" => self.scope.sees(state, ScopedResource::Agent(&event.entity)),
             "training" => {
-                !self.scope.is_clients()
+                !self.scope.is_client_scope()
                     && field("agent")
-                        .is_some_and(|agent| self.scope.sees(state, Thing::Agent(agent)))
+                        .is_some_and(|agent| self.scope.sees(state, ScopedResource::Agent(agent)))
             }
             "optout" => self
                 .scope
@@ -714,19 +721,19 @@ impl Watch {
             "command" => field("author") == Some(self.author.as_str()),
             "task" | "campaign" => match &self.scope {
                 AccessScope::Agent(..) => {
-                    let agent = field("agent").map(Thing::Agent);
+                    let agent = field("agent").map(ScopedResource::Agent);
                     agent.is_some_and(|agent| self.scope.sees(state, agent))
                 }
                 AccessScope::Client(part) => field("client") == Some(part.name.as_str()),
                 AccessScope::Everything | AccessScope::Queues(..) => {
-                    let queue = field("queue").map(Thing::Queue);
+                    let queue = field("queue").map(ScopedResource::Queue);
                     queue.is_some_and(|queue| self.scope.sees(state, queue))
                 }
             },
             "call" | "callback" => {
                 let named = match self.scope {
-                    AccessScope::Agent(..) => field("agent").map(Thing::Agent),
-                    _ => field("queue").map(Thing::Queue),
+                    AccessScope::Agent(..) => field("agent").map(ScopedResource::Agent),
+                    _ => field("queue").map(ScopedResource::Queue),
                 };
                 let named = named.map(|thing| self.scope.sees(state, thing));
                 self.sees_call(state, event, named)
@@ -735,7 +742,7 @@ impl Watch {
                 .scope
                 .sees_conversation_event(state, &event.entity, field),
             "review" => self.scope.sees_review_event(field),
-            "case" => self.scope.of_cases(state).sees_event(id, field),
+            "case" => self.scope.case_scope(state).sees_event(id, field),
             _ => false,
         }
     }
@@ -751,7 +758,7 @@ impl Watch {
         let family = event.kind.split('.').next().unwrap_or_default();
         let key = format!("{family} {}", event.entity);
         // A call that was passed on to another client company is not seen any more.
-        let is_gone = self.scope.is_clients() && call.is_some() && !is_live;
+        let is_gone = self.scope.is_client_scope() && call.is_some() && !is_live;
         let is_seen = !is_gone && named.unwrap_or(is_live || self.calls.contains(&key));
         let is_over = match event.kind.as_str() {
             "call.missed" => named == Some(true),
@@ -819,7 +826,7 @@ mod tests {
 
     #[test]
     fn a_call_of_two_clients_is_seen_by_neither() {
-        let part = ClientPart {
+        let part = ClientScope {
             is_admin: false,
             history: Arc::default(),
             name: ClientName::from("acme"),
@@ -840,8 +847,8 @@ mod tests {
     #[test]
     fn readers_are_not_told_the_text_of_messages() {
         for (no_customers, fields) in [(true, 1), (false, 2)] {
-            let watch = Watch::new(AccessScope::Everything, String::new(), no_customers);
-            let told = watch.told(EventRow {
+            let watch = EventScopeFilter::new(AccessScope::Everything, String::new(), no_customers);
+            let told = watch.redact(EventRow {
                 at: TimeMs(0),
                 kind: "agent.message".to_owned(),
                 entity: "a1".to_owned(),
@@ -855,13 +862,13 @@ mod tests {
 
     #[test]
     fn events_of_a_call_that_is_over_are_seen_by_its_record() {
-        let part = ClientPart {
+        let part = ClientScope {
             is_admin: false,
             history: Arc::default(),
             name: ClientName::from("acme"),
             queues: queues(&["main"]),
         };
-        let watch = Watch::new(AccessScope::Client(part), String::new(), true);
+        let watch = EventScopeFilter::new(AccessScope::Client(part), String::new(), true);
         let event = |kind: &str| EventRow {
             at: TimeMs(0),
             kind: kind.to_owned(),
@@ -881,13 +888,13 @@ mod tests {
                 "exits": [], "transfers": [], "legs": [], "client": client,
             });
             let row = encoding::decode::<CdrRow>(&encoding::encode(&row)).expect("a record");
-            assert_eq!(watch.call_of(&event(kind)), Some(CallId(1)));
+            assert_eq!(watch.call_needing_cdr(&event(kind)), Some(CallId(1)));
             assert_eq!(
-                watch.sees_by(&row, &event(kind)),
+                watch.sees_with_cdr(&row, &event(kind)),
                 is_seen,
                 "{client} {kind}"
             );
         }
-        assert_eq!(watch.call_of(&event("agent.state")), None);
+        assert_eq!(watch.call_needing_cdr(&event("agent.state")), None);
     }
 }

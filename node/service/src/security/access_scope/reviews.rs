@@ -2,16 +2,16 @@
 
 use strowger_core::ids::{ClientName, QueueName};
 use strowger_core::ports::RowsRead;
-use strowger_core::quality::review::Work;
+use strowger_core::quality::review::ReviewedWork;
 use strowger_core::quality::score::ScoreRow;
 use strowger_core::quality::{ReviewRow, ReviewState};
 use strowger_core::security::access::Role;
 use strowger_statistics::visibility::scored_contact;
 
 use super::AccessScope;
-use crate::security::principal::Bearer;
+use crate::security::principal::Principal;
 
-impl Bearer {
+impl Principal {
     /// True if the role may score and comment.
     pub fn is_reviewer(&self) -> bool {
         matches!(self.role, Role::Admin | Role::Supervisor)
@@ -25,7 +25,7 @@ impl Bearer {
 
 impl AccessScope {
     /// True if an agent's part of a contact is in scope.
-    pub fn sees_work(&self, work: &Work) -> bool {
+    pub fn sees_work(&self, work: &ReviewedWork) -> bool {
         let (id, client) = (work.contact.number(), work.client.as_ref());
         match self {
             Self::Everything => true,
@@ -34,7 +34,7 @@ impl AccessScope {
                 .iter()
                 .chain(&work.trainee_queues)
                 .any(|queue| self.had_queue(queue, id)),
-            Self::Client(part) => !work.is_shared && part.had(id, client, std::iter::empty()),
+            Self::Client(part) => !work.is_shared && part.owned_row(id, client, std::iter::empty()),
             Self::Agent(own, _) => {
                 work.agent == *own && self.sees_own_row(id, client, |scope| scope.sees_work(work))
             }
@@ -58,7 +58,7 @@ impl AccessScope {
         match self {
             Self::Everything => true,
             Self::Queues(..) => score.queue.iter().any(|queue| self.had_queue(queue, id)),
-            Self::Client(part) => part.had(id, client, std::iter::empty()),
+            Self::Client(part) => part.owned_row(id, client, std::iter::empty()),
             Self::Agent(own, _) => {
                 score.agent == *own
                     && self.sees_own_row(id, client, |scope| scope.sees_score_at(id, score))
@@ -75,9 +75,9 @@ impl AccessScope {
             Self::Client(part) => field("client") == Some(part.name.as_str()),
             Self::Agent(own, _) => {
                 field("agent") == Some(own.as_str())
-                    && self.may_work_for(field("client").map(ClientName::from).as_ref())
+                    && self.can_work_for(field("client").map(ClientName::from).as_ref())
                     && field("state")
-                        .and_then(ReviewState::named)
+                        .and_then(ReviewState::from_name)
                         .is_some_and(ReviewState::is_published)
             }
         }

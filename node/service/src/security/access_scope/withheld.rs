@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use strowger_core::call::cdr::{CdrRow, record_of};
+use strowger_core::call::cdr::{CdrRow, read_cdr};
 use strowger_core::call::{CallRow, LegRole, LegRow};
 use strowger_core::ids::CallId;
 use strowger_core::ports::RowsRead;
@@ -16,7 +16,7 @@ pub const ANONYMOUS: &str = "anonymous";
 
 /// The numbers in one call that a token may not see.
 #[derive(Debug, Default)]
-pub struct Withheld(Vec<String>);
+pub struct WithheldNumbers(Vec<String>);
 
 impl AccessScope {
     /// True if withheld caller IDs are hidden.
@@ -25,30 +25,35 @@ impl AccessScope {
     }
 
     /// The hidden numbers of a live call.
-    pub fn withheld_in_call(&self, call: &CallRow) -> Withheld {
+    pub fn withheld_in_call(&self, call: &CallRow) -> WithheldNumbers {
         self.withheld(call.from.hidden.then_some(&call.from.number), &call.legs)
     }
 
     /// The hidden numbers of a finished call.
-    pub fn withheld_in_record(&self, cdr: &CdrRow) -> Withheld {
+    pub fn withheld_in_cdr(&self, cdr: &CdrRow) -> WithheldNumbers {
         self.withheld(cdr.is_withheld.then_some(&cdr.from), &cdr.legs)
     }
 
     /// The hidden numbers of a call that may be live or finished.
-    pub fn withheld_in(&self, state: &SharedState, rows: &dyn RowsRead, call: CallId) -> Withheld {
+    pub fn withheld_in(
+        &self,
+        state: &SharedState,
+        rows: &dyn RowsRead,
+        call: CallId,
+    ) -> WithheldNumbers {
         if !self.hides_withheld() {
-            return Withheld::default();
+            return WithheldNumbers::default();
         }
         let live = state
             .read()
             .calls
             .get(&call)
             .map(|row| self.withheld_in_call(row));
-        let finished = || record_of(rows, call).map(|cdr| self.withheld_in_record(&cdr));
+        let finished = || read_cdr(rows, call).map(|cdr| self.withheld_in_cdr(&cdr));
         live.or_else(finished).unwrap_or_default()
     }
 
-    fn withheld(&self, caller: Option<&str>, legs: &[LegRow]) -> Withheld {
+    fn withheld(&self, caller: Option<&str>, legs: &[LegRow]) -> WithheldNumbers {
         // A caller who joined from another call is a hidden leg.
         let joined = legs
             .iter()
@@ -62,11 +67,11 @@ impl AccessScope {
             .into_iter()
             .chain(joined)
             .filter(|number| self.hides_withheld() && !number.is_empty());
-        Withheld(all.map(str::to_owned).collect())
+        WithheldNumbers(all.map(str::to_owned).collect())
     }
 }
 
-impl Withheld {
+impl WithheldNumbers {
     /// True if nothing is hidden.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()

@@ -10,12 +10,12 @@ use qrcodegen::{QrCode, QrCodeEcc};
 use strowger_api as api;
 use strowger_core::security::user::{Credential, PinHash};
 use strowger_core::time::TimeMs;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use totp_rs::{Builder, Secret};
 use unicode_normalization::UnicodeNormalization;
 
-use crate::commit::defect;
-use crate::error::Refused;
+use crate::commit::internal_error;
+use crate::error::ApiError;
 
 const PASSWORD_CHARS: RangeInclusive<usize> = 12..=256;
 /// Distinct characters that a password needs besides the user name.
@@ -36,7 +36,7 @@ fn nfkc(text: &str) -> String {
     text.nfkc().collect()
 }
 
-pub(super) fn check_password(password: &str, name: &str) -> Result<(), Fault> {
+pub(super) fn check_password(password: &str, name: &str) -> Result<(), OperatorError> {
     let password = nfkc(password).to_lowercase();
     let rest = password.replace("password", "").replace(name, "");
     let what = if !PASSWORD_CHARS.contains(&password.chars().count()) {
@@ -48,7 +48,7 @@ pub(super) fn check_password(password: &str, name: &str) -> Result<(), Fault> {
     } else {
         return Ok(());
     };
-    Err(Fault::new(
+    Err(OperatorError::new(
         code::WEAK_PASSWORD,
         what,
         "use several unrelated words",
@@ -56,9 +56,9 @@ pub(super) fn check_password(password: &str, name: &str) -> Result<(), Fault> {
 }
 
 /// Hashes with OWASP's parameters, which are the library's defaults.
-pub(super) fn hash_password(password: &str) -> Result<String, Refused> {
+pub(super) fn hash_password(password: &str) -> Result<String, ApiError> {
     let hash = Argon2::default().hash_password(nfkc(password).as_bytes());
-    Ok(hash.map_err(|error| defect(&error))?.to_string())
+    Ok(hash.map_err(|error| internal_error(&error))?.to_string())
 }
 
 /// Takes the time of one hash even if there is no stored password.
@@ -75,15 +75,16 @@ pub(super) fn verify_password(password: &str, stored: Option<&Credential>) -> bo
 }
 
 /// Generates a TOTP key for an authenticator app.
-pub fn new_totp_key(name: &str) -> Result<api::TotpKey, Refused> {
+pub fn new_totp_key(name: &str) -> Result<api::TotpKey, ApiError> {
     let builder = Builder::new().with_secret(rand::random::<[u8; TOTP_KEY_BYTES]>());
     let totp = builder
         .with_issuer(Some("Strowger"))
         .with_account_name(name)
         .build()
-        .map_err(|error| defect(&error))?;
-    let uri = totp.to_url().map_err(|error| defect(&error))?;
-    let qr = QrCode::encode_text(&uri, QrCodeEcc::Medium).map_err(|error| defect(&error))?;
+        .map_err(|error| internal_error(&error))?;
+    let uri = totp.to_url().map_err(|error| internal_error(&error))?;
+    let qr =
+        QrCode::encode_text(&uri, QrCodeEcc::Medium).map_err(|error| internal_error(&error))?;
     let row = |y| {
         (0..qr.size())
             .map(|x| if qr.get_module(x, y) { '1' } else { '0' })
@@ -101,17 +102,17 @@ pub fn confirm_totp_key(
     secret: &str,
     entered: &str,
     now: TimeMs,
-) -> Result<(Vec<u8>, u64), Refused> {
+) -> Result<(Vec<u8>, u64), ApiError> {
     let key = Secret::try_from_base32(secret)
         .ok()
         .map(|key| key.as_bytes().to_vec());
     let key = key.filter(|key| key.len() == TOTP_KEY_BYTES);
     let key = key.ok_or_else(|| {
-        Refused::bad_request("invalid TOTP key", "use one from POST /v1/session/totp")
+        ApiError::bad_request("invalid TOTP key", "use one from POST /v1/session/totp")
     })?;
     let step = check_totp(key.clone(), entered, now);
     let step = step.ok_or_else(|| {
-        Fault::new(
+        OperatorError::new(
             code::TOTP_REQUIRED,
             "incorrect TOTP code",
             "check the device's clock, and enter the current code",
@@ -130,10 +131,10 @@ pub(super) fn check_totp(key: Vec<u8>, entered: &str, now: TimeMs) -> Option<u64
 }
 
 /// Validates and hashes a PIN, or generates one of six digits.
-pub fn new_pin(chosen: Option<String>) -> Result<(String, PinHash), Refused> {
+pub fn new_pin(chosen: Option<String>) -> Result<(String, PinHash), ApiError> {
     let pin = chosen.unwrap_or_else(|| format!("{:06}", rand::random_range(0..1_000_000_u32)));
     if !PIN_DIGITS.contains(&pin.len()) || !pin.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(Refused::bad_request("invalid PIN", "use 4 to 12 digits"));
+        return Err(ApiError::bad_request("invalid PIN", "use 4 to 12 digits"));
     }
     let hash = PinHash::new(&pin, rand::random());
     Ok((pin, hash))

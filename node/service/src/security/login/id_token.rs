@@ -10,7 +10,7 @@ const LEEWAY_S: f64 = 60.0;
 const SUBJECT_BYTES_MAX: usize = 255;
 
 /// The claims that a token must have.
-pub(super) struct Expected<'a> {
+pub(super) struct ExpectedClaims<'a> {
     pub issuer: &'a str,
     pub client_id: &'a str,
     pub nonce: &'a str,
@@ -21,7 +21,7 @@ pub(super) struct Expected<'a> {
 pub(super) fn subject(
     token: &str,
     jwks: &Value,
-    expected: &Expected<'_>,
+    expected: &ExpectedClaims<'_>,
 ) -> Result<String, &'static str> {
     let claims = verified_claims(token, jwks).ok_or("signature (RS256, PS256 or ES256)")?;
     let (client, now) = (expected.client_id, expected.now_s as f64);
@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn the_signature_and_every_claim_are_checked() {
-        let expected = Expected {
+        let expected = ExpectedClaims {
             issuer: "idp",
             client_id: "pbx",
             nonce: "n",

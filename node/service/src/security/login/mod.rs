@@ -15,14 +15,14 @@ use strowger_api as api;
 use strowger_core::security::access::Author;
 use strowger_core::security::user::{Credential, UserChange, UserRow};
 use strowger_core::state::command::{Command, Reply};
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::secrets::{secret_hash, token_secret};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::secrets::{generate_token_secret, secret_hash};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use self::throttle::{Attempt, Throttle};
-use super::principal::Bearer;
-use crate::commit::{applied, commit, defect, unexpected};
-use crate::error::Refused;
+use super::principal::Principal;
+use crate::commit::{commit, internal_error, unexpected_reply, wait_applied};
+use crate::error::ApiError;
 use crate::{NodeContext, limits};
 
 /// Concurrent password hashes. Each takes 19 MiB and a core, which calls need too.
@@ -53,7 +53,7 @@ pub async fn with_password(
     context: &Arc<NodeContext>,
     request: api::LoginRequest,
     source: IpAddr,
-) -> Result<String, Refused> {
+) -> Result<String, ApiError> {
     let name = credentials::normalise_name(&request.user);
     let api::LoginRequest { password, code, .. } = request;
     let second_factor =
@@ -64,12 +64,16 @@ pub async fn with_password(
 
 /// Verifies the token of a CTI connection under the rate limits. Failures count per address and token id, so that one
 /// misconfigured application does not lock out the others.
-pub fn with_token(context: &NodeContext, token: &str, source: IpAddr) -> Result<Bearer, Refused> {
+pub fn with_token(
+    context: &NodeContext,
+    token: &str,
+    source: IpAddr,
+) -> Result<Principal, ApiError> {
     let id = token.split_once('.').map_or("", |(id, _)| id);
     let attempt = Attempt::new(&format!("{source} {id}"), 0, source);
     let throttle = &context.logins.throttle;
     throttle.lock().check(attempt, Instant::now())?;
-    context.bearer(token).ok_or_else(|| {
+    context.authenticate(token).ok_or_else(|| {
         throttle.lock().count_failure(attempt, Instant::now());
         tracing::warn!(code = code::UNAUTHORIZED, %source, "CTI login failed");
         super::principal::unauthorized("invalid, expired or revoked token")
@@ -81,7 +85,7 @@ pub async fn reauthenticate(
     context: &Arc<NodeContext>,
     password: String,
     source: IpAddr,
-) -> Result<UserRow, Refused> {
+) -> Result<UserRow, ApiError> {
     let name = current_user(context)?.access.name;
     let (user, _) = authenticate(context, (name, password), source, |_, _| Ok(None)).await?;
     Ok(user)
@@ -92,8 +96,8 @@ async fn authenticate(
     context: &Arc<NodeContext>,
     (name, password): (String, String),
     source: IpAddr,
-    second_factor: impl FnOnce(&NodeContext, &UserRow) -> Result<Option<u64>, Refused> + Send + 'static,
-) -> Result<(UserRow, Option<u64>), Refused> {
+    second_factor: impl FnOnce(&NodeContext, &UserRow) -> Result<Option<u64>, ApiError> + Send + 'static,
+) -> Result<(UserRow, Option<u64>), ApiError> {
     let user = context.state.read().users.get(&name).cloned();
     let attempt = Attempt::new(&name, user.as_ref().map_or(0, |user| user.revision), source);
     context
@@ -139,12 +143,12 @@ fn totp_step(
     context: &NodeContext,
     user: &UserRow,
     entered: Option<&str>,
-) -> Result<Option<u64>, Refused> {
+) -> Result<Option<u64>, ApiError> {
     let Some(last) = user.totp_step else {
         return Ok(None);
     };
     let entered = entered.ok_or_else(|| {
-        Fault::new(
+        OperatorError::new(
             code::TOTP_REQUIRED,
             "a TOTP code is required",
             "enter the code from your authenticator app",
@@ -157,8 +161,8 @@ fn totp_step(
         .ok_or_else(|| invalid_credentials("incorrect or already used TOTP code"))
 }
 
-fn invalid_credentials(what: &str) -> Refused {
-    Refused(Fault::new(
+fn invalid_credentials(what: &str) -> ApiError {
+    ApiError(OperatorError::new(
         code::LOGIN_FAILED,
         what,
         "try again, or ask for a reset (`strowger user reset`)",
@@ -166,7 +170,7 @@ fn invalid_credentials(what: &str) -> Refused {
 }
 
 /// The user with this open invitation.
-pub fn invited_user(context: &NodeContext, secret: &str) -> Result<UserRow, Refused> {
+pub fn invited_user(context: &NodeContext, secret: &str) -> Result<UserRow, ApiError> {
     let (hash, now) = (secret_hash(secret), context.now());
     let state = context.state.read();
     let user = state.users.values().find(|user| {
@@ -174,7 +178,7 @@ pub fn invited_user(context: &NodeContext, secret: &str) -> Result<UserRow, Refu
             .is_some_and(|(own, expiry)| own == hash && now < expiry)
     });
     user.cloned().ok_or_else(|| {
-        Refused(Fault::new(
+        ApiError(OperatorError::new(
             code::INVITATION_INVALID,
             "the invitation is invalid, expired or already used",
             "ask for a new link (`strowger user reset`)",
@@ -187,7 +191,7 @@ pub async fn hash_new_password(
     context: &NodeContext,
     user: &UserRow,
     password: String,
-) -> Result<String, Refused> {
+) -> Result<String, ApiError> {
     credentials::check_password(&password, user.name())?;
     let permit = turn(&context.logins.hashing).await?;
     blocking(permit, move || credentials::hash_password(&password)).await
@@ -200,17 +204,17 @@ pub async fn start_session(
     source: IpAddr,
     totp_step: Option<u64>,
     enrol: Option<Credential>,
-) -> Result<String, Refused> {
+) -> Result<String, ApiError> {
     if user.is_disabled {
         let what = format!("user {} is disabled", user.name());
-        return Err(Fault::new(
+        return Err(OperatorError::new(
             code::USER_DISABLED,
             what,
             "ask a supervisor or administrator (`strowger user enable`)",
         )
         .into());
     }
-    let secret = token_secret();
+    let secret = generate_token_secret();
     let login = UserChange::Login {
         hash: secret_hash(&secret),
         source: source.to_string(),
@@ -219,10 +223,10 @@ pub async fn start_session(
     };
     match change(context, user, login).await? {
         Reply::Token { token, .. } => {
-            applied(context, |state| state.tokens.contains_key(&token)).await;
+            wait_applied(context, |state| state.tokens.contains_key(&token)).await;
             Ok(format!("{token}.{secret}"))
         }
-        other => Err(unexpected(&other)),
+        other => Err(unexpected_reply(&other)),
     }
 }
 
@@ -231,7 +235,7 @@ pub async fn change(
     context: &NodeContext,
     user: &UserRow,
     change: UserChange,
-) -> Result<Reply, Refused> {
+) -> Result<Reply, ApiError> {
     let changes_row = !matches!(change, UserChange::LoginFailed(_) | UserChange::Logout);
     let command = Command::UserChange {
         name: user.name().to_owned(),
@@ -239,7 +243,7 @@ pub async fn change(
         change,
     };
     let reply = commit(context, &command, limits::COMMIT_DEADLINE).await?;
-    applied(context, |state| {
+    wait_applied(context, |state| {
         !changes_row || state.users.get(user.name()) != Some(user)
     })
     .await;
@@ -247,21 +251,21 @@ pub async fn change(
 }
 
 /// The user whose session made the current request.
-pub fn current_user(context: &NodeContext) -> Result<UserRow, Refused> {
+pub fn current_user(context: &NodeContext) -> Result<UserRow, ApiError> {
     let state = context.state.read();
-    let session = match Bearer::present()?.author {
+    let session = match Principal::current()?.author {
         Author::Token(id) => state.tokens.get(&id).filter(|row| row.is_session),
         Author::Admin { .. } => None,
     };
     let user = session.and_then(|row| state.users.get(&row.spec.name));
     user.cloned()
-        .ok_or_else(|| Refused::bad_request("an access token has no account", "log in as a user"))
+        .ok_or_else(|| ApiError::bad_request("an access token has no account", "log in as a user"))
 }
 
-async fn turn(slots: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Refused> {
+async fn turn(slots: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, ApiError> {
     match tokio::time::timeout(QUEUE_TIMEOUT, Arc::clone(slots).acquire_owned()).await {
         Ok(Ok(permit)) => Ok(permit),
-        _ => Err(Refused(Fault::new(
+        _ => Err(ApiError(OperatorError::new(
             code::BUSY,
             "too many concurrent logins",
             "try again",
@@ -272,11 +276,11 @@ async fn turn(slots: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Refused> {
 /// Runs blocking work, which holds the permit even if the request is cancelled.
 async fn blocking<T: Send + 'static>(
     permit: OwnedSemaphorePermit,
-    work: impl FnOnce() -> Result<T, Refused> + Send + 'static,
-) -> Result<T, Refused> {
+    work: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
+) -> Result<T, ApiError> {
     let task = tokio::task::spawn_blocking(move || {
         let _permit = permit;
         work()
     });
-    task.await.map_err(|error| defect(&error))?
+    task.await.map_err(|error| internal_error(&error))?
 }

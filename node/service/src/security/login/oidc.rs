@@ -17,16 +17,16 @@ use serde_json::Value;
 use strowger_core::security::user::Credential;
 use strowger_core::time::TimeMs;
 use strowger_platform::config::oidc::Oidc;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::http_client;
-use strowger_platform::secrets::token_secret;
+use strowger_platform::secrets::generate_token_secret;
 use tokio::sync::Semaphore;
 
-use super::id_token::{self, Expected};
+use super::id_token::{self, ExpectedClaims};
 use super::{blocking, invited_user, start_session, turn};
 use crate::NodeContext;
-use crate::commit::defect;
-use crate::error::Refused;
+use crate::commit::internal_error;
+use crate::error::ApiError;
 
 /// The time a user has to authenticate at the provider.
 pub const PENDING_MS: u64 = 600_000;
@@ -39,7 +39,7 @@ const METADATA_TTL: Duration = Duration::from_secs(300);
 
 /// A login that awaits the provider's redirect.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Pending {
+pub struct PendingSsoLogin {
     /// The origin under which the browser reaches the cluster.
     pub origin: String,
     /// The path to open afterwards.
@@ -52,7 +52,7 @@ pub struct Pending {
     expires_at: TimeMs,
 }
 
-impl Pending {
+impl PendingSsoLogin {
     /// Opens the cookie of a login that this browser began with this `state`.
     pub fn open(context: &NodeContext, cookie: &str, state: &str) -> Option<Self> {
         let plain = context
@@ -73,20 +73,20 @@ pub async fn begin(
     origin: String,
     next: String,
     invitation: Option<String>,
-) -> Result<(String, String), Refused> {
+) -> Result<(String, String), ApiError> {
     if let Some(invitation) = &invitation {
         invited_user(context, invitation)?;
     }
-    let pending = Pending {
+    let pending = PendingSsoLogin {
         origin,
         next,
         invitation,
-        state: token_secret(),
-        nonce: token_secret(),
-        verifier: token_secret(),
+        state: generate_token_secret(),
+        nonce: generate_token_secret(),
+        verifier: generate_token_secret(),
         expires_at: context.now().plus(PENDING_MS),
     };
-    let plain = serde_json::to_vec(&pending).map_err(|error| defect(&error))?;
+    let plain = serde_json::to_vec(&pending).map_err(|error| internal_error(&error))?;
     let url = with_provider(context, move |provider| {
         provider.authorisation_url(&pending)
     })
@@ -100,10 +100,10 @@ pub async fn begin(
 /// Redeems an authorisation code, and returns the session token.
 pub async fn finish(
     context: &NodeContext,
-    pending: &Pending,
+    pending: &PendingSsoLogin,
     grant: String,
     source: IpAddr,
-) -> Result<String, Refused> {
+) -> Result<String, ApiError> {
     let (login, now) = (pending.clone(), context.now());
     let identity = Some(
         with_provider(context, move |provider| {
@@ -123,7 +123,7 @@ pub async fn finish(
         .find(|user| user.credential == identity)
         .cloned();
     let user = user.ok_or_else(|| {
-        Fault::new(
+        OperatorError::new(
             code::SSO_UNLINKED,
             "no user has this single sign-on identity",
             "open your invitation link first",
@@ -135,10 +135,10 @@ pub async fn finish(
 async fn with_provider<T: Send + 'static>(
     context: &NodeContext,
     work: impl FnOnce(&Provider) -> Result<T, String> + Send + 'static,
-) -> Result<T, Refused> {
+) -> Result<T, ApiError> {
     let provider = context.logins.provider.get().cloned();
     let provider = provider.ok_or_else(|| {
-        Refused::bad_request(
+        ApiError::bad_request(
             "single sign-on is not configured",
             "set [oidc] in every node file",
         )
@@ -148,9 +148,9 @@ async fn with_provider<T: Send + 'static>(
 }
 
 /// Logs why single sign-on failed, and returns an error without the details.
-pub fn failure(why: &str) -> Refused {
+pub fn failure(why: &str) -> ApiError {
     tracing::warn!(code = code::SSO_FAILED, why, "single sign-on failed");
-    Refused(Fault::new(
+    ApiError(OperatorError::new(
         code::SSO_FAILED,
         "single sign-on failed",
         "try again; the node's log has the cause",
@@ -184,7 +184,7 @@ impl Provider {
         })
     }
 
-    fn authorisation_url(&self, pending: &Pending) -> Result<String, String> {
+    fn authorisation_url(&self, pending: &PendingSsoLogin) -> Result<String, String> {
         let endpoint = self.discover()?.authorization_endpoint;
         let challenge = URL_SAFE_NO_PAD.encode(digest(&SHA256, pending.verifier.as_bytes()));
         let query = form_urlencoded::Serializer::new(String::new())
@@ -203,7 +203,12 @@ impl Provider {
         Ok(format!("{endpoint}{separator}{query}"))
     }
 
-    fn redeem(&self, pending: &Pending, grant: &str, now: TimeMs) -> Result<Credential, String> {
+    fn redeem(
+        &self,
+        pending: &PendingSsoLogin,
+        grant: &str,
+        now: TimeMs,
+    ) -> Result<Credential, String> {
         let (metadata, redirect_uri) = (self.discover()?, pending.redirect_uri());
         let client_id = self.config.client_id.as_str();
         let mut form = vec![
@@ -235,7 +240,7 @@ impl Provider {
             .as_str()
             .ok_or("the token response has no ID token")?;
         let jwks: Value = self.fetch(&metadata.jwks_uri)?;
-        let expected = Expected {
+        let expected = ExpectedClaims {
             issuer: &metadata.issuer,
             client_id,
             nonce: &pending.nonce,
@@ -292,7 +297,7 @@ fn parse<T: DeserializeOwned>(
     url: &str,
     response: Result<ureq::http::Response<ureq::Body>, ureq::Error>,
 ) -> Result<T, String> {
-    let failed = |error: ureq::Error| format!("{url}: {}", http_client::words(&error));
+    let failed = |error: ureq::Error| format!("{url}: {}", http_client::describe_error(&error));
     let mut response = response.map_err(failed)?;
     let body = response
         .body_mut()

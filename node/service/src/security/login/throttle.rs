@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::rate_limit::{Buckets, source_of};
 use strowger_platform::secrets::secret_hash;
 
@@ -50,14 +50,14 @@ impl Default for Throttle {
 }
 
 impl Throttle {
-    pub(super) fn check(&self, attempt: Attempt, now: Instant) -> Result<(), Fault> {
-        if self.pairs.has_room(&attempt, PAIR.0, now)
-            && self.accounts.has_room(&attempt.account, ACCOUNT.0, now)
-            && self.sources.has_room(&attempt.source, SOURCE.0, now)
+    pub(super) fn check(&self, attempt: Attempt, now: Instant) -> Result<(), OperatorError> {
+        if self.pairs.has_capacity(&attempt, PAIR.0, now)
+            && self.accounts.has_capacity(&attempt.account, ACCOUNT.0, now)
+            && self.sources.has_capacity(&attempt.source, SOURCE.0, now)
         {
             return Ok(());
         }
-        Err(Fault::new(
+        Err(OperatorError::new(
             code::LOGIN_THROTTLED,
             "too many failed logins",
             "try again in two minutes",

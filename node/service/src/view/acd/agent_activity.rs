@@ -2,35 +2,35 @@
 //! in vain. Names of customers are not in the state; the interface adds them.
 
 use strowger_api as api;
-use strowger_core::acd::agent::{Activity, AgentRow, AgentState};
-use strowger_core::call::rules::ends::CallEnd;
+use strowger_core::acd::agent::{AgentActivity, AgentRow, AgentState};
+use strowger_core::call::rules::ends::CallEndpoint;
 use strowger_core::call::{CallRow, Cause, LegRole, LegRow};
 use strowger_core::ids::Extension;
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
 
 use crate::limits;
-use crate::view::desktop::is_out;
+use crate::view::desktop::is_outbound;
 
 /// The state of an agent to show. While a phone rings for a call that came from no queue, its agent counts as busy in the
 /// figures, but does not talk yet.
-pub fn shown(state: &State, agent: &AgentRow) -> AgentState {
+pub fn display_state(state: &State, agent: &AgentRow) -> AgentState {
     let shown = state.agent_state(agent);
-    let is_own = shown == AgentState::Talking && agent.activity == Activity::Idle;
-    let call = state.call_at(agent).filter(|_| is_own);
-    let own = call.and_then(|call| state.own_leg(call, agent));
+    let is_own = shown == AgentState::Talking && agent.activity == AgentActivity::Idle;
+    let call = state.current_call_of(agent).filter(|_| is_own);
+    let own = call.and_then(|call| state.live_agent_leg(call, agent));
     let rings = own.is_some_and(|own| own.answered_at.is_none() && own.target.is_some());
     if rings { AgentState::Offered } else { shown }
 }
 
 /// True for an agent who talks with a caller of a queue. That caller counts as answered, and the length of the talk is
 /// counted when it is over.
-pub fn talks(state: &State, agent: &AgentRow) -> bool {
-    let Activity::Talking(call) = &agent.activity else {
+pub fn is_on_queue_call(state: &State, agent: &AgentRow) -> bool {
+    let AgentActivity::Talking(call) = &agent.activity else {
         return false;
     };
     let call = state.calls.get(call);
-    call.is_some_and(|call| call.answered_at.is_some() && !call.has_place())
+    call.is_some_and(|call| call.answered_at.is_some() && !call.has_queue_position())
 }
 
 /// The name that the site gives to an extension, in the tenant of a call.
@@ -48,29 +48,29 @@ pub fn caller_name(state: &State, call: &CallRow) -> Option<String> {
 }
 
 /// True for a live call in which a phone of the house calls somebody outside.
-pub fn calls_outside(call: &CallRow) -> bool {
+pub fn is_outbound_call(call: &CallRow) -> bool {
     let mut roles = call.legs.iter().map(|leg| &leg.role);
-    let is_dialled = call.is_prompting() || roles.any(|role| matches!(role, LegRole::Trunk(..)));
+    let is_dialled = call.is_originating() || roles.any(|role| matches!(role, LegRole::Trunk(..)));
     call.from.extension.is_some() && call.callback.is_none() && is_dialled
 }
 
 /// The leg at the other end of `own` if somebody was passed on: then the caller or the dialled party may have left.
 pub fn peer_after_transfer<'c>(call: &'c CallRow, own: &LegRow) -> Option<&'c LegRow> {
-    call.last_passing()?;
+    call.last_effective_transfer()?;
     let first = call.caller().filter(|first| first.id != own.id);
     call.peers(own.id).next().or(first)
 }
 
 /// The party at the other end of an agent's call.
 pub fn party_of(state: &State, call: &CallRow, agent: &AgentRow) -> Option<api::AgentParty> {
-    let own = state.own_leg(call, agent)?;
+    let own = state.live_agent_leg(call, agent)?;
     if let Some(other) = peer_after_transfer(call, own) {
         return Some(api::AgentParty {
             talks: own.answered_at.is_some(),
-            ..party_at(call, state.end_at(call, other))
+            ..party_at(call, state.endpoint_at(call, other))
         });
     }
-    let has_dialled = is_out(call, own) && call.callback.is_none();
+    let has_dialled = is_outbound(call, own) && call.callback.is_none();
     let (number, name) = if has_dialled {
         (&call.to, extension_name(state, call, &call.to))
     } else {
@@ -86,7 +86,7 @@ pub fn party_of(state: &State, call: &CallRow, agent: &AgentRow) -> Option<api::
 }
 
 /// The party at one end of a call.
-pub fn party_at(call: &CallRow, end: CallEnd) -> api::AgentParty {
+pub fn party_at(call: &CallRow, end: CallEndpoint) -> api::AgentParty {
     let customer = call.customer.as_ref().filter(|_| end.is_customer);
     api::AgentParty {
         number: end.number,
@@ -124,7 +124,7 @@ fn reason(cause: Cause) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::desktop::session::Unanswered;
+    use strowger_core::desktop::session::UnansweredCall;
     use strowger_core::ids::{AgentId, CallId, TenantId};
 
     use super::*;
@@ -144,7 +144,7 @@ mod tests {
             (Cause::CONGESTION, "failed"),
         ] {
             let (call, at) = (CallId(1), TimeMs(1_000));
-            agent.workplace.unanswered = Some(Unanswered { call, cause, at });
+            agent.workplace.unanswered = Some(UnansweredCall { call, cause, at });
             let told = |now: u64| unanswered(&agent, TimeMs(now)).map(|one| one.why);
             assert_eq!(told(2_000).as_deref(), Some(why), "{cause:?}");
             assert_eq!(told(20_000), None);

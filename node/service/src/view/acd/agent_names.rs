@@ -9,13 +9,13 @@ use strowger_core::state::State;
 use super::agent_name;
 
 /// Names agents.
-pub struct Called<'s> {
+pub struct AgentLabels<'s> {
     state: &'s State,
     /// How many agents have each name. They are counted when the first one is named: most of the time nobody is.
     counts: OnceCell<BTreeMap<String, u32>>,
 }
 
-impl<'s> Called<'s> {
+impl<'s> AgentLabels<'s> {
     /// Nobody is named yet.
     pub fn new(state: &'s State) -> Self {
         Self {

@@ -8,9 +8,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 
 use strowger_api as api;
-use strowger_core::acd::abandoned::UnreachedRow;
-use strowger_core::acd::agent::{Activity, AgentRow, AgentState};
-use strowger_core::acd::rules::queue_order::Delay;
+use strowger_core::acd::abandoned::AbandonedCallerRow;
+use strowger_core::acd::agent::{AgentActivity, AgentRow, AgentState};
+use strowger_core::acd::rules::queue_order::LiveWaitReason;
 use strowger_core::call::quality::LiveQuality;
 use strowger_core::call::{CallRow, LegRow};
 use strowger_core::ids::{CustomerId, LegId};
@@ -20,19 +20,19 @@ use strowger_core::statistics::tally::{Formula, Subject};
 use strowger_core::time::TimeMs;
 use strowger_dialplan::party::party;
 use strowger_planning::erlang::Load;
-use strowger_statistics::rolling::{self, Queue, Rolling, Span, Talks};
+use strowger_statistics::rolling::{self, ActiveTalkStarts, RollingStats, Span, TenantQueue};
 
 use super::{agent_activity, agent_name};
 use crate::limits;
-use crate::security::access_scope::{AccessScope, Thing};
+use crate::security::access_scope::{AccessScope, ScopedResource};
 use crate::view::count;
 
 /// The reader of a board, and what the state does not know.
-pub struct Watching<'a> {
+pub struct BoardViewer<'a> {
     /// The things that the reader sees.
     pub scope: &'a AccessScope,
     /// The counts of the past.
-    pub recent: &'a Rolling,
+    pub recent: &'a RollingStats,
     /// How the legs of live calls sound.
     pub sounds: &'a HashMap<LegId, LiveQuality>,
     /// Time of the response.
@@ -54,18 +54,18 @@ struct Agents {
     seen: BTreeMap<String, u64>,
     /// Those who serve the reader's queues. A client company does not see the ones who serve others too.
     serving: BTreeMap<String, u64>,
-    staff: BTreeMap<Queue, Staff>,
+    staff: BTreeMap<TenantQueue, Staff>,
     /// The talks with callers of queues that go on.
-    talks: Talks,
+    talks: ActiveTalkStarts,
     /// Those who need a look, each with its rank: the lowest comes first.
     notices: Vec<(u8, api::BoardAgent)>,
 }
 
 /// The board without the callers of a queue, which [`show_queue`] adds.
-pub fn board(state: &State, by: &Watching<'_>, alarms: Vec<api::Alarm>) -> api::Board {
+pub fn board(state: &State, by: &BoardViewer<'_>, alarms: Vec<api::Alarm>) -> api::Board {
     let seen = rolling::queues(state);
-    let seen = seen.filter(|(_, name)| by.scope.sees(state, Thing::Queue(name.as_str())));
-    let seen: Vec<Queue> = seen.collect();
+    let seen = seen.filter(|(_, name)| by.scope.sees(state, ScopedResource::Queue(name.as_str())));
+    let seen: Vec<TenantQueue> = seen.collect();
     let mut agents = agents(state, by);
     let queues = seen.iter().map(|key| {
         let queue = queue(state, by, key, &agents);
@@ -108,14 +108,19 @@ pub fn board(state: &State, by: &Watching<'_>, alarms: Vec<api::Alarm>) -> api::
 }
 
 /// Shows the callers of the queue `wanted` on a board, or else of the one in most danger.
-pub fn show_queue(state: &State, by: &Watching<'_>, board: &mut api::Board, wanted: Option<&str>) {
+pub fn show_queue(
+    state: &State,
+    by: &BoardViewer<'_>,
+    board: &mut api::Board,
+    wanted: Option<&str>,
+) {
     let names = || board.queues.iter().map(|one| one.name.as_str());
     let shown = wanted.filter(|wanted| names().any(|name| name == *wanted));
     let shown = shown.or_else(|| names().next()).map(str::to_owned);
     let key = rolling::queues(state).find(|(_, name)| Some(name.as_str()) == shown.as_deref());
     let next = key
         .as_ref()
-        .map_or_else(Vec::new, |key| state.next_served(key));
+        .map_or_else(Vec::new, |key| state.callers_in_order(key));
     let callers = next.into_iter().take(limits::BOARD_ROWS);
     board.callers = callers.filter_map(|call| caller(state, by, call)).collect();
     board.trend = key
@@ -129,11 +134,11 @@ pub fn show_queue(state: &State, by: &Watching<'_>, board: &mut api::Board, want
 fn calls<'s>(state: &'s State, scope: &'s AccessScope) -> impl Iterator<Item = &'s CallRow> {
     let calls = state.calls.values().filter(|call| !call.is_training());
     calls.filter(move |call| {
-        scope.is_everything() || scope.sees(state, Thing::Call(&call.id.to_string()))
+        scope.is_unrestricted() || scope.sees(state, ScopedResource::Call(&call.id.to_string()))
     })
 }
 
-fn agents(state: &State, by: &Watching<'_>) -> Agents {
+fn agents(state: &State, by: &BoardViewer<'_>) -> Agents {
     let states = AgentState::ALL.iter();
     let none: BTreeMap<String, u64> = states.map(|one| (one.as_str().to_owned(), 0)).collect();
     let mut found = Agents {
@@ -145,15 +150,17 @@ fn agents(state: &State, by: &Watching<'_>) -> Agents {
         let site = state.site(&agent.tenant);
         let spec = site.and_then(|site| site.agents.get(&agent.id));
         let mut queues = agent.queues(spec);
-        let serves = by.scope.is_everything()
-            || queues.any(|queue| by.scope.sees(state, Thing::Queue(queue.as_str())));
+        let serves = by.scope.is_unrestricted()
+            || queues.any(|queue| by.scope.sees(state, ScopedResource::Queue(queue.as_str())));
         if !serves {
             continue;
         }
-        let shown = agent_activity::shown(state, agent);
+        let shown = agent_activity::display_state(state, agent);
         let word = shown.as_str();
         *found.serving.entry(word.to_owned()).or_default() += 1;
-        let is_seen = by.scope.sees(state, Thing::Agent(agent.id.as_str()));
+        let is_seen = by
+            .scope
+            .sees(state, ScopedResource::Agent(agent.id.as_str()));
         if is_seen {
             *found.seen.entry(word.to_owned()).or_default() += 1;
         }
@@ -183,12 +190,12 @@ fn agents(state: &State, by: &Watching<'_>) -> Agents {
 }
 
 /// The queue with whose caller an agent talks, and since when.
-fn talk(state: &State, agent: &AgentRow) -> Option<(Queue, TimeMs)> {
-    let Activity::Talking(call) = &agent.activity else {
+fn talk(state: &State, agent: &AgentRow) -> Option<(TenantQueue, TimeMs)> {
+    let AgentActivity::Talking(call) = &agent.activity else {
         return None;
     };
     let call = state.calls.get(call);
-    let call = call.filter(|_| agent_activity::talks(state, agent))?;
+    let call = call.filter(|_| agent_activity::is_on_queue_call(state, agent))?;
     let queue = call.visit.as_ref()?.queue.clone();
     Some(((call.tenant.clone(), queue), call.answered_at?))
 }
@@ -202,10 +209,10 @@ fn notice(
 ) -> Option<(u8, api::BoardAgent)> {
     let site = state.site(&agent.tenant);
     let call = match &agent.activity {
-        Activity::Offered(call) | Activity::Talking(call) => state.calls.get(call),
-        Activity::Idle | Activity::WrapUp(_) => None,
+        AgentActivity::Offered(call) | AgentActivity::Talking(call) => state.calls.get(call),
+        AgentActivity::Idle | AgentActivity::WrapUp(_) => None,
     };
-    let held_since = call.and_then(|call| state.held_too_long(call, now));
+    let held_since = call.and_then(|call| state.overdue_hold(call, now));
     let held_since = held_since.filter(|(holder, _)| **holder == agent.id);
     let usual_ms = usual_talk_ms(state, agent);
     let talks_ms = now.since(agent.since);
@@ -261,7 +268,12 @@ fn usual_talk_ms(state: &State, agent: &AgentRow) -> Option<u64> {
     row.tally.mean_handling_ms()
 }
 
-fn queue(state: &State, by: &Watching<'_>, key: &Queue, agents: &Agents) -> api::BoardQueue {
+fn queue(
+    state: &State,
+    by: &BoardViewer<'_>,
+    key: &TenantQueue,
+    agents: &Agents,
+) -> api::BoardQueue {
     let own = std::slice::from_ref(key);
     let service = |span| {
         by.recent
@@ -292,18 +304,18 @@ fn queue(state: &State, by: &Watching<'_>, key: &Queue, agents: &Agents) -> api:
 }
 
 /// Callers of a queue who have an agent already: the phone rings, or the agent still hears who calls.
-fn ringing(state: &State, key: &Queue) -> u64 {
+fn ringing(state: &State, key: &TenantQueue) -> u64 {
     let has_nobody = |call: &&CallRow| {
         let visit = call.visit.as_ref();
         visit.is_none_or(|visit| visit.offers.is_empty())
     };
-    let left = count(state.waiting(key).filter(has_nobody).count());
+    let left = count(state.waiting_calls(key).filter(has_nobody).count());
     state.waiting_count(key).saturating_sub(left)
 }
 
 /// When the caller came who waits longest in a queue.
-fn oldest(state: &State, key: &Queue) -> Option<TimeMs> {
-    let entered = state.waiting(key);
+fn oldest(state: &State, key: &TenantQueue) -> Option<TimeMs> {
+    let entered = state.waiting_calls(key);
     let entered = entered.filter_map(|call| Some(call.visit.as_ref()?.entered_at));
     entered.min()
 }
@@ -351,7 +363,7 @@ fn missing_agents(queue: &api::BoardQueue) -> Option<u64> {
         target_s: real(queue.sl_target_ms?) / 1_000.0,
         patience_s: None,
     };
-    let needed = load.needed(real(queue.sl_goal_permille?) / 1_000.0)?;
+    let needed = load.required_service(real(queue.sl_goal_permille?) / 1_000.0)?;
     let missing = u64::from(needed.agents).saturating_sub(queue.free + queue.busy);
     (missing > 0).then_some(missing)
 }
@@ -359,8 +371,8 @@ fn missing_agents(queue: &api::BoardQueue) -> Option<u64> {
 /// All queues together. Targets and goals are given where all agree.
 fn total(
     state: &State,
-    by: &Watching<'_>,
-    seen: &[Queue],
+    by: &BoardViewer<'_>,
+    seen: &[TenantQueue],
     queues: &[api::BoardQueue],
     agents: &Agents,
 ) -> api::BoardQueue {
@@ -423,23 +435,25 @@ fn told(call: &CallRow) -> Option<String> {
     Some(call.from.display.clone()).filter(|name| !name.is_empty())
 }
 
-fn caller(state: &State, by: &Watching<'_>, call: &CallRow) -> Option<api::BoardCaller> {
+fn caller(state: &State, by: &BoardViewer<'_>, call: &CallRow) -> Option<api::BoardCaller> {
     let visit = call.visit.as_ref()?;
-    let delay = state.delay_of(call)?;
+    let delay = state.live_wait_reason(call)?;
     let (agent, agent_state) = match delay {
-        Delay::Rings(agent) => (Some(agent), None),
-        Delay::Kept(agent, known) if by.scope.sees(state, Thing::Agent(agent.as_str())) => {
+        LiveWaitReason::Rings(agent) => (Some(agent), None),
+        LiveWaitReason::Kept(agent, known)
+            if by.scope.sees(state, ScopedResource::Agent(agent.as_str())) =>
+        {
             (Some(agent), Some(known.as_str().to_owned()))
         }
-        Delay::Kept(..)
-        | Delay::NobodyAtWork
-        | Delay::NobodyFree
-        | Delay::Skills
-        | Delay::Missed
-        | Delay::Turn
-        | Delay::Unheard => (None, None),
+        LiveWaitReason::Kept(..)
+        | LiveWaitReason::NobodyAtWork
+        | LiveWaitReason::NobodyFree
+        | LiveWaitReason::Skills
+        | LiveWaitReason::Missed
+        | LiveWaitReason::Turn
+        | LiveWaitReason::Unheard => (None, None),
     };
-    let is_same = |row: &&UnreachedRow| {
+    let is_same = |row: &&AbandonedCallerRow| {
         let is_customer = call.customer.is_some() && row.customer == call.customer;
         row.tenant == call.tenant
             && row.client == call.client
@@ -462,7 +476,7 @@ fn caller(state: &State, by: &Watching<'_>, call: &CallRow) -> Option<api::Board
 }
 
 /// Why a call looks stuck, if it does.
-fn stuck(state: &State, by: &Watching<'_>, call: &CallRow) -> Option<api::BoardCall> {
+fn stuck(state: &State, by: &BoardViewer<'_>, call: &CallRow) -> Option<api::BoardCall> {
     let name = |leg: &LegRow| party(&call.from.number, &leg.role);
     let mut live = call.legs.iter().filter(|leg| leg.is_live());
     let silent = live.find_map(|leg| {
@@ -482,7 +496,7 @@ fn stuck(state: &State, by: &Watching<'_>, call: &CallRow) -> Option<api::BoardC
     });
     let held = held.map(|since| ("hold", None, Some(since)));
     let (why, party, since) = silent.or(held)?;
-    let (from, name, customer) = match state.changed_ends(call).from {
+    let (from, name, customer) = match state.changed_endpoints(call).from {
         Some(end) => {
             let now = super::agent_activity::party_at(call, end);
             (now.number, now.name, now.customer)
@@ -504,14 +518,14 @@ fn stuck(state: &State, by: &Watching<'_>, call: &CallRow) -> Option<api::BoardC
     })
 }
 
-fn is_seen(by: &Watching<'_>, row: &UnreachedRow) -> bool {
+fn is_seen(by: &BoardViewer<'_>, row: &AbandonedCallerRow) -> bool {
     let is_young = by.now.since(row.last_at) <= core_limits::UNREACHED_KEPT_MS;
-    is_young && by.scope.sees_unreached(row)
+    is_young && by.scope.sees_abandoned(row)
 }
 
 /// Callers who gave up and were not reached since, the last one first. Somebody who is being talked with now
 /// is left out.
-pub fn unreached(state: &State, by: &Watching<'_>) -> Vec<api::Unreached> {
+pub fn abandoned_callers(state: &State, by: &BoardViewer<'_>) -> Vec<api::AbandonedCaller> {
     let mut numbers: HashMap<&str, &CallRow> = HashMap::new();
     let mut customers: HashMap<&CustomerId, &CallRow> = HashMap::new();
     for call in state.calls.values().filter(|call| call.ending.is_none()) {
@@ -524,22 +538,25 @@ pub fn unreached(state: &State, by: &Watching<'_>) -> Vec<api::Unreached> {
     let rows = state.unreached.values();
     let rows = rows.filter(|row| is_seen(by, row));
     let listed = rows.filter_map(|row| {
-        let dial = state.way_to_unreached(row);
+        let dial = state.abandoned_dial_string(row);
         let own = row.customer.as_ref().and_then(|own| customers.get(own));
         let own = own.or_else(|| numbers.get(row.from.number.as_str()));
         let own = own.or_else(|| numbers.get(dial.as_deref()?));
         let own = own.filter(|call| {
             let queue = call.visit.as_ref().map(|visit| &visit.queue);
-            row.is_reached_for(call.client.as_ref(), queue)
+            row.is_resolved_by(call.client.as_ref(), queue)
         });
         if own.is_some_and(|call| call.answered_at.is_some()) {
             return None;
         }
-        let is_hidden = |call: &CallRow| !by.scope.sees(state, Thing::Call(&call.id.to_string()));
+        let is_hidden = |call: &CallRow| {
+            !by.scope
+                .sees(state, ScopedResource::Call(&call.id.to_string()))
+        };
         let own = own.filter(|call| !is_hidden(call));
         let live = own.map(|call| if call.is_waiting() { "waits" } else { "called" });
-        let callback = state.callback_of_unreached(row);
-        let shown = api::Unreached {
+        let callback = state.callback_of_abandoned(row);
+        let shown = api::AbandonedCaller {
             id: row.id.to_string(),
             queue: row.queue.to_string(),
             from: row.from.number.clone(),
@@ -551,13 +568,13 @@ pub fn unreached(state: &State, by: &Watching<'_>) -> Vec<api::Unreached> {
             last_at: row.last_at.rfc3339(),
             dial,
             callback: callback.map(|id| id.to_string()),
-            no_callback: state.no_callback_for(row).map(str::to_owned),
+            no_callback: state.callback_blocker(row).map(str::to_owned),
             call: own.map(|call| call.id.to_string()),
             live: live.map(str::to_owned),
         };
         Some((row.last_at, shown))
     });
-    let mut listed: Vec<(TimeMs, api::Unreached)> = listed.collect();
+    let mut listed: Vec<(TimeMs, api::AbandonedCaller)> = listed.collect();
     listed.sort_by_key(|(last_at, _)| Reverse(*last_at));
     listed.into_iter().map(|(_, row)| row).collect()
 }
@@ -594,8 +611,12 @@ mod tests {
 
     #[test]
     fn agents_free_for_other_queues_do_not_count_while_callers_wait() {
-        let (scope, recent, sounds) = (AccessScope::default(), Rolling::default(), HashMap::new());
-        let by = Watching {
+        let (scope, recent, sounds) = (
+            AccessScope::default(),
+            RollingStats::default(),
+            HashMap::new(),
+        );
+        let by = BoardViewer {
             scope: &scope,
             recent: &recent,
             sounds: &sounds,

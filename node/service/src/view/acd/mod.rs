@@ -5,25 +5,25 @@ pub(crate) mod agent_names;
 pub mod board;
 pub mod outages;
 
-pub use self::agent_activity::calls_outside;
+pub use self::agent_activity::is_outbound_call;
 
 use std::collections::BTreeMap;
 
 use strowger_api as api;
 use strowger_core::acd::agent::{AgentRow, AgentState};
 use strowger_core::acd::callback::CallbackState;
-use strowger_core::acd::explanation::Explanation;
+use strowger_core::acd::explanation::RoutingExplanation;
 use strowger_core::call::CallRow;
 use strowger_core::ids::{AgentId, SkillName};
 use strowger_core::operations::restore_hold::HeldWork;
 use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
-use strowger_statistics::Of;
+use strowger_statistics::StatsGrouping;
 
 use super::count;
 use super::pbx::registrations_count;
-use crate::security::access_scope::{AccessScope, Thing};
+use crate::security::access_scope::{AccessScope, ScopedResource};
 
 /// The overview of what a token sees. `alarms` are worked out elsewhere.
 pub fn overview(
@@ -33,26 +33,31 @@ pub fn overview(
     scope: &AccessScope,
 ) -> api::Overview {
     let mut queues = queues(state, now);
-    queues.retain(|queue| scope.sees(state, Thing::Queue(&queue.name)));
-    let mut figures = strowger_statistics::live_for(state, Of::Queue, now, scope);
-    figures.retain(|one| scope.sees_figures(state, Of::Queue, &one.name));
+    queues.retain(|queue| scope.sees(state, ScopedResource::Queue(&queue.name)));
+    let mut figures = strowger_statistics::live_for(state, StatsGrouping::Queue, now, scope);
+    figures.retain(|one| scope.sees_stats(state, StatsGrouping::Queue, &one.name));
     let calls = state.calls.keys();
-    let calls =
-        calls.filter(|id| scope.is_everything() || scope.sees(state, Thing::Call(&id.to_string())));
+    let calls = calls.filter(|id| {
+        scope.is_unrestricted() || scope.sees(state, ScopedResource::Call(&id.to_string()))
+    });
     let mut agents: BTreeMap<String, u64> = AgentState::ALL
         .iter()
         .map(|state| (state.as_str().to_owned(), 0))
         .collect();
     let seen = state.agents.values();
-    for agent in seen.filter(|row| scope.sees(state, Thing::Agent(row.id.as_str()))) {
+    for agent in seen.filter(|row| scope.sees(state, ScopedResource::Agent(row.id.as_str()))) {
         *agents
-            .entry(agent_activity::shown(state, agent).as_str().to_owned())
+            .entry(
+                agent_activity::display_state(state, agent)
+                    .as_str()
+                    .to_owned(),
+            )
             .or_default() += 1;
     }
     api::Overview {
         at: now.rfc3339(),
         calls: count(calls.count()),
-        registrations: if scope.is_everything() {
+        registrations: if scope.is_unrestricted() {
             registrations_count(state)
         } else {
             0
@@ -75,7 +80,7 @@ pub fn overview(
 
 /// All pause reasons, each once. They are not told to a client company.
 fn pause_reasons(state: &State, scope: &AccessScope) -> Vec<String> {
-    let sites = state.sites.values().filter(|_| !scope.is_clients());
+    let sites = state.sites.values().filter(|_| !scope.is_client_scope());
     let pauses = sites.flat_map(|row| &row.site.pauses);
     let mut reasons: Vec<String> = Vec::new();
     for pause in pauses {
@@ -116,11 +121,11 @@ pub fn agents(state: &State) -> Vec<api::Agent> {
         .agents
         .values()
         .map(|row| {
-            let shown = agent_activity::shown(state, row);
+            let shown = agent_activity::display_state(state, row);
             let spec = state
                 .site(&row.tenant)
                 .and_then(|site| site.agents.get(&row.id));
-            let call = state.call_at(row);
+            let call = state.current_call_of(row);
             let reason = match shown {
                 AgentState::Paused => state.not_ready_reason(row),
                 AgentState::NoPhone => Some(strowger_api::reword(&state.no_phone_reason(row))),
@@ -140,7 +145,7 @@ pub fn agents(state: &State) -> Vec<api::Agent> {
                 calls: row.calls,
                 talk_ms: row.talk_ms,
                 times: times(row, now),
-                at_work_ms: row.at_work_at(now),
+                at_work_ms: row.work_ms_at(now),
                 team: spec.and_then(|spec| Some(spec.team.as_ref()?.to_string())),
                 skills: spec.map(|spec| levels(&spec.skills)).unwrap_or_default(),
                 call: call.map(|call| call.id.to_string()),
@@ -177,7 +182,7 @@ pub fn queues(state: &State, now: TimeMs) -> Vec<api::Queue> {
         .map(|(tenant, row, (name, spec))| {
             let key = (tenant.clone(), name.clone());
             let entered = |call: &CallRow| call.visit.as_ref().map(|visit| visit.entered_at);
-            let oldest = state.waiting(&key).filter_map(entered).min();
+            let oldest = state.waiting_calls(&key).filter_map(entered).min();
             let serving = || {
                 state.agents.values().filter(|agent| {
                     agent.tenant == *tenant
@@ -189,7 +194,7 @@ pub fn queues(state: &State, now: TimeMs) -> Vec<api::Queue> {
             api::Queue {
                 name: name.to_string(),
                 strategy: spec.strategy.as_str().to_owned(),
-                waiting: count(state.waiting(&key).count()),
+                waiting: count(state.waiting_calls(&key).count()),
                 longest_wait_ms: oldest.map_or(0, |entered| now.since(entered)),
                 agents_ready: count(state.free_agents(&key)),
                 agents_signed_in: count(serving().filter(|agent| agent.signed_in).count()),
@@ -199,7 +204,7 @@ pub fn queues(state: &State, now: TimeMs) -> Vec<api::Queue> {
 }
 
 /// Why a call was offered to which agent, one entry for each assignment.
-pub fn explanation(row: &Explanation) -> api::Explanation {
+pub fn explanation(row: &RoutingExplanation) -> api::Explanation {
     let names = |agents: &[AgentId]| agents.iter().map(ToString::to_string).collect();
     api::Explanation {
         missed: Vec::new(),
@@ -219,7 +224,7 @@ pub fn explanation(row: &Explanation) -> api::Explanation {
         candidates: row
             .candidates
             .iter()
-            .map(|one| api::Considered {
+            .map(|one| api::EligibleAgent {
                 agent: one.agent.to_string(),
                 idle_ms: one.idle_ms,
                 calls: one.calls,
@@ -230,7 +235,7 @@ pub fn explanation(row: &Explanation) -> api::Explanation {
         excluded: row
             .excluded
             .iter()
-            .map(|(agent, why)| api::Excluded {
+            .map(|(agent, why)| api::ExcludedAgent {
                 agent: agent.to_string(),
                 reason: why.as_str().to_owned(),
             })
@@ -247,7 +252,7 @@ pub fn callbacks(state: &State) -> Vec<api::Callback> {
     let rows = state.callbacks.values();
     rows.map(|row| {
         let queue = (row.tenant.clone(), row.queue.clone());
-        let closed = row.state == CallbackState::Waiting && !state.calls_back_now(&queue);
+        let closed = row.state == CallbackState::Waiting && !state.is_callback_window_open(&queue);
         let is_held = state
             .meta
             .restore_hold
@@ -255,7 +260,7 @@ pub fn callbacks(state: &State) -> Vec<api::Callback> {
         let next_at = match &row.state {
             _ if is_held => None,
             CallbackState::Resting { until } => Some(*until),
-            _ if closed => state.calls_back_at(&queue),
+            _ if closed => state.callbacks_resume_at(&queue),
             _ => None,
         };
         api::Callback {

@@ -45,10 +45,10 @@ fn extent(state: &State, row: &OutageRow) -> String {
     } else {
         filters.join(" and ")
     };
-    let zone = strowger_statistics::zone_of(state, &row.tenant);
+    let zone = strowger_statistics::tenant_zone(state, &row.tenant);
     format!(
         "outage mode is on for {calls} until {}",
-        strowger_statistics::written(row.until, &zone, "%a %H:%M")
+        strowger_statistics::format_time(row.until, &zone, "%a %H:%M")
     )
 }
 
@@ -74,7 +74,11 @@ pub(crate) fn treatment(
 ) -> Option<String> {
     if let Some((row, queue)) = state.outage_at_number(site, call, destination, at) {
         let offer = match queue {
-            Some(queue) if state.outage_offer(row, call.0, &queue).is_some() => {
+            Some(queue)
+                if state
+                    .outage_callback_language(row, call.0, &queue)
+                    .is_some() =>
+            {
                 format!("and can press {CALLBACK_DIGIT} for a callback")
             }
             None if row.callback => "and is offered a callback on reaching a queue".to_owned(),

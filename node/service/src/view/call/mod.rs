@@ -5,7 +5,7 @@ pub(crate) mod quality;
 pub(crate) mod segments;
 pub mod summary;
 
-pub use self::quality::{live_sound, recorded_sound};
+pub use self::quality::{cdr_quality, live_quality};
 pub use self::segments::hide_listeners;
 
 use std::collections::{BTreeMap, HashMap};
@@ -13,12 +13,14 @@ use std::collections::{BTreeMap, HashMap};
 use strowger_api as api;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::quality::LiveQuality;
-use strowger_core::call::{CallRow, Desired, Exit, LegRole, LegRow, Observed, Visit};
+use strowger_core::call::{
+    CallRow, DesiredLegState, LegRole, LegRow, ObservedLegState, QueueEntry, QueueExit,
+};
 use strowger_core::ids::LegId;
 use strowger_core::pbx::transfer::Transfer;
 use strowger_core::srtp::MediaKind;
 use strowger_core::state::State;
-use strowger_core::statistics::counted::{Countable, Counted};
+use strowger_core::statistics::counted::{CountedFact, DrillDownStat};
 use strowger_core::statistics::tally::Fact;
 use strowger_core::time::TimeMs;
 use strowger_dialplan::party::party;
@@ -62,7 +64,10 @@ fn uses_encryption(state: &State, row: &CallRow) -> bool {
 
 /// Whether the sound of all parties of a call is encrypted; `None` while no leg is up.
 pub(super) fn is_encrypted(row: &CallRow) -> Option<bool> {
-    let up = row.legs.iter().filter(|leg| leg.seen == Observed::Answered);
+    let up = row
+        .legs
+        .iter()
+        .filter(|leg| leg.seen == ObservedLegState::Answered);
     let each = up.map(|leg| leg.media == MediaKind::Srtp);
     each.reduce(|all, one| all && one)
 }
@@ -84,17 +89,17 @@ fn plain_call(
     let left = row
         .answered_at
         .or_else(|| row.ending.is_some().then_some(now));
-    let (from, to) = row.ends();
+    let (from, to) = row.calling_and_called();
     let is_called_back = row.callback.is_some();
     let caller_name = agent_activity::caller_name(state, row);
     let to_name = match is_called_back {
         true => caller_name.clone(),
         false => agent_activity::extension_name(state, row, &row.to),
     };
-    let changed = state.changed_ends(row);
+    let changed = state.changed_endpoints(row);
     api::Call {
         id: row.id.to_string(),
-        state: row.state().word().to_owned(),
+        state: row.state().as_str().to_owned(),
         from: from.to_owned(),
         call_data: data::call_data(&row.data.variables, &row.menus, &row.segments),
         from_name: caller_name.filter(|_| !is_called_back),
@@ -102,7 +107,7 @@ fn plain_call(
         to_name,
         now_from: changed.from.map(|end| agent_activity::party_at(row, end)),
         now_to: changed.to.map(|end| agent_activity::party_at(row, end)),
-        calls_out: is_called_back || agent_activity::calls_outside(row),
+        calls_out: is_called_back || agent_activity::is_outbound_call(row),
         started_at: row.started_at.rfc3339(),
         queue: row.current_queue().map(ToString::to_string),
         agent: row
@@ -113,21 +118,21 @@ fn plain_call(
             .map(ToString::to_string),
         customer: row.customer.as_ref().map(ToString::to_string),
         tier: None,
-        position: state.position(row),
-        priority: visit.map(Visit::own_priority),
+        position: state.queue_position(row),
+        priority: visit.map(QueueEntry::own_priority),
         relax_step: visit.map(|visit| count(visit.step)),
         wait_ms: visit.map(|visit| left.unwrap_or(now).since(visit.entered_at)),
         node: Some(row.owner.to_string()),
         address: row.address.to_string(),
         epoch: row.epoch,
-        parked_at: row.parked_at().map(str::to_owned),
-        menu: row.guided().map(|guided| guided.run.script.to_string()),
+        parked_at: row.parked_slot().map(str::to_owned),
+        menu: row.ivr().map(|guided| guided.run.script.to_string()),
         parties: segments::parties(row),
         listeners: segments::listeners(row),
         recording: row.recording.state().map(str::to_owned),
         encrypted: None,
         client: row.client.as_ref().map(ToString::to_string),
-        sound: live_sound(row, sounds),
+        sound: live_quality(row, sounds),
         legs: row
             .legs
             .iter()
@@ -158,15 +163,17 @@ fn leg(caller: &str, row: &LegRow) -> api::Leg {
 
 fn leg_state(row: &LegRow) -> &'static str {
     match (row.seen, row.want) {
-        (Observed::Ended, _) => "ended",
-        (Observed::Answered, _) if row.held => "held",
-        (Observed::Answered, _) => "answered",
-        (Observed::Fresh, Desired::Alert) if row.role != LegRole::Caller => "ringing",
-        (Observed::Fresh, _) => "proceeding",
+        (ObservedLegState::Ended, _) => "ended",
+        (ObservedLegState::Answered, _) if row.held => "held",
+        (ObservedLegState::Answered, _) => "answered",
+        (ObservedLegState::Fresh, DesiredLegState::Alert) if row.role != LegRole::Caller => {
+            "ringing"
+        }
+        (ObservedLegState::Fresh, _) => "proceeding",
     }
 }
 
-fn exit(exit: &Exit) -> api::Exit {
+fn exit(exit: &QueueExit) -> api::Exit {
     api::Exit {
         queue: exit.queue.to_string(),
         cause: exit.cause.as_str().to_owned(),
@@ -191,14 +198,14 @@ fn transfer(transfer: &Transfer) -> api::Transfer {
 
 /// The record stored under `key`.
 pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
-    let (from, to) = row.ends();
+    let (from, to) = row.calling_and_called();
     api::Cdr {
         id: row.id.to_string(),
         cursor: hex::encode(key),
         call: row.call.to_string(),
         from: from.to_owned(),
         to: to.to_owned(),
-        direction: row.course().as_str().to_owned(),
+        direction: row.direction().as_str().to_owned(),
         answered_by: row.answered_by().map(|by| by.as_str().to_owned()),
         started_at: row.started_at.rfc3339(),
         queued_at: row.first_wait().map(|wait| wait.since.rfc3339()),
@@ -211,7 +218,7 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
         queue: row.attribution().queue().map(ToString::to_string),
         agent: row.agent.as_ref().map(ToString::to_string),
         trunk: row
-            .way_out()
+            .outbound_trunk()
             .or(row.trunk.as_ref())
             .map(ToString::to_string),
         customer: row.customer.as_ref().map(ToString::to_string),
@@ -220,7 +227,7 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
         node: Some(row.node.to_string()),
         disposition: row.disposition.as_str().to_owned(),
         sip_status: Some(row.cause.status),
-        trunk_failure: failure::of(row),
+        trunk_failure: failure::describe(row),
         q850: Some(row.cause.q850),
         exits: row.exits.iter().map(exit).collect(),
         transfers: row.transfers.iter().map(transfer).collect(),
@@ -241,12 +248,12 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
             let facts = row.counted.iter().filter_map(counted);
             facts.chain(counted_outcomes(row)).collect()
         },
-        sound: recorded_sound(row),
+        sound: cdr_quality(row),
         legs: row.legs.iter().map(|one| leg(&row.from, one)).collect(),
     }
 }
 
-fn wrapped_ms(one: &Counted) -> u64 {
+fn wrapped_ms(one: &CountedFact) -> u64 {
     match one.fact {
         Fact::Wrapped(ms) | Fact::OutboundWrapped(ms) => ms,
         _ => 0,
@@ -254,11 +261,11 @@ fn wrapped_ms(one: &Counted) -> u64 {
 }
 
 /// A fact of a call, unless no figure of calls has it, such as the length of a talk.
-fn counted(one: &Counted) -> Option<api::Counted> {
-    let figures = Countable::ALL.into_iter();
+fn counted(one: &CountedFact) -> Option<api::CountedEvent> {
+    let figures = DrillDownStat::ALL.into_iter();
     let figures = figures.filter(|figure| figure.counts(one.fact));
     let figures: Vec<String> = figures.map(|figure| figure.as_str().to_owned()).collect();
-    (!figures.is_empty()).then(|| api::Counted {
+    (!figures.is_empty()).then(|| api::CountedEvent {
         at: one.at.rfc3339(),
         figures,
         queue: one.queue.as_ref().map(ToString::to_string),
@@ -267,12 +274,12 @@ fn counted(one: &Counted) -> Option<api::Counted> {
 }
 
 /// The outcomes of a call, as figures count them.
-fn counted_outcomes(row: &CdrRow) -> impl Iterator<Item = api::Counted> {
+fn counted_outcomes(row: &CdrRow) -> impl Iterator<Item = api::CountedEvent> {
     row.counted_outcomes()
         .into_iter()
-        .map(|outcome| api::Counted {
+        .map(|outcome| api::CountedEvent {
             at: row.ended_at.rfc3339(),
-            figures: vec![Countable::Outcomes.as_str().to_owned()],
+            figures: vec![DrillDownStat::Outcomes.as_str().to_owned()],
             queue: outcome.queue.map(|queue| queue.to_string()),
             agent: Some(outcome.agent.to_string()),
         })

@@ -4,13 +4,13 @@ use std::collections::HashMap;
 
 use strowger_api as api;
 use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::quality::{LegQuality, LiveQuality, Spread, StreamQuality};
+use strowger_core::call::quality::{LegQuality, LiveQuality, MeanAndWorst, StreamQuality};
 use strowger_core::call::{CallRow, LegRow};
 use strowger_core::ids::LegId;
 use strowger_dialplan::party::party;
 
 /// How a live call sounds.
-pub fn live_sound(row: &CallRow, known: &HashMap<LegId, LiveQuality>) -> api::CallSound {
+pub fn live_quality(row: &CallRow, known: &HashMap<LegId, LiveQuality>) -> api::CallAudioQuality {
     let caller = row.from.number.as_str();
     let live = row.legs.iter().filter(|leg| leg.is_live());
     let known: Vec<(&LegRow, &LiveQuality)> = live
@@ -22,7 +22,7 @@ pub fn live_sound(row: &CallRow, known: &HashMap<LegId, LiveQuality>) -> api::Ca
     };
     let scores = known.iter().map(|(_, one)| one.mos);
     let quality = known.iter();
-    api::CallSound {
+    api::CallAudioQuality {
         mos: lowest(scores),
         no_sound_from: those(|one| one.is_silent),
         no_sound_to: those(|one| one.hears_nothing),
@@ -33,7 +33,7 @@ pub fn live_sound(row: &CallRow, known: &HashMap<LegId, LiveQuality>) -> api::Ca
 }
 
 /// How a call sounded that has ended.
-pub fn recorded_sound(row: &CdrRow) -> api::CallSound {
+pub fn cdr_quality(row: &CdrRow) -> api::CallAudioQuality {
     let known = row.legs.iter();
     let known: Vec<(&LegRow, LegQuality)> =
         known.filter_map(|leg| Some((leg, leg.quality?))).collect();
@@ -45,7 +45,7 @@ pub fn recorded_sound(row: &CdrRow) -> api::CallSound {
         .iter()
         .flat_map(|(_, one)| [one.from.mos.0, one.to.mos.0]);
     let quality = known.iter();
-    api::CallSound {
+    api::CallAudioQuality {
         mos: lowest(scores),
         no_sound_from: those(|one| one.no_sound),
         no_sound_to: those(|one| one.to.loss.0 >= 1_000),
@@ -83,10 +83,10 @@ fn lines(caller: &str, leg: &LegRow, quality: &LegQuality) -> Vec<api::Quality> 
         .collect()
 }
 
-fn figures(stream: StreamQuality, round_trip_ms: Spread) -> api::Quality {
+fn figures(stream: StreamQuality, round_trip_ms: MeanAndWorst) -> api::Quality {
     let is_known = stream.is_known();
     let figure = |value: u16| is_known.then(|| u64::from(value));
-    let trip = |value: u16| figure(value).filter(|_| round_trip_ms != Spread::default());
+    let trip = |value: u16| figure(value).filter(|_| round_trip_ms != MeanAndWorst::default());
     api::Quality {
         mos: mos(stream.mos.0),
         mos_worst: mos(stream.mos.1),
@@ -108,14 +108,14 @@ mod tests {
     fn only_what_was_measured_is_shown() {
         assert_eq!(lowest([0, 0].into_iter()), None);
         assert_eq!(lowest([440, 0, 321].into_iter()), Some(3.21));
-        let none = figures(StreamQuality::default(), Spread(3, 4));
+        let none = figures(StreamQuality::default(), MeanAndWorst(3, 4));
         assert_eq!(none, api::Quality::default());
         let some = StreamQuality {
-            mos: Spread(439, 300),
-            loss: Spread(1, 120),
-            jitter_ms: Spread(0, 9),
+            mos: MeanAndWorst(439, 300),
+            loss: MeanAndWorst(1, 120),
+            jitter_ms: MeanAndWorst(0, 9),
         };
-        let shown = figures(some, Spread::default());
+        let shown = figures(some, MeanAndWorst::default());
         assert_eq!((shown.mos, shown.mos_worst), (Some(4.39), Some(3.0)));
         assert_eq!((shown.jitter_ms, shown.round_trip_ms), (Some(0), None));
     }

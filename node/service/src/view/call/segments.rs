@@ -1,11 +1,11 @@
 //! The parties of a live call, and the parts of one that has ended.
 
 use strowger_api as api;
-use strowger_core::acd::monitoring::Listener;
+use strowger_core::acd::monitoring::CallMonitor;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::call::segment::Segment;
-use strowger_core::call::{CallRow, Forwarded, LegRole, LegRow};
+use strowger_core::call::{CallRow, ForwardInfo, LegRole, LegRow};
 use strowger_core::ids::LegId;
 use strowger_core::ivr::flow::MenuVisit;
 use strowger_core::time::TimeMs;
@@ -14,7 +14,7 @@ use strowger_core::time::TimeMs;
 pub fn parties(row: &CallRow) -> Vec<api::Party> {
     let live = row.legs.iter().filter(|leg| leg.is_live());
     let party = |leg: &LegRow| {
-        let audio = row.hears(leg);
+        let audio = row.steady_audio(leg);
         api::Party {
             leg: leg.id.to_string(),
             role: role(row, leg).to_owned(),
@@ -31,7 +31,7 @@ fn is_transcoded(row: &CallRow, leg: &LegRow, audio: &Audio) -> bool {
     let differs = |other: &LegId| {
         let other = row.leg(*other).and_then(|other| other.codec);
         let both = other.zip(leg.codec);
-        both.is_some_and(|(other, own)| !other.suits(own))
+        both.is_some_and(|(other, own)| !other.is_relay_compatible(own))
     };
     match audio {
         Audio::Bridge(other) => differs(other),
@@ -59,7 +59,7 @@ fn is_transcoded(row: &CallRow, leg: &LegRow, audio: &Audio) -> bool {
 
 /// Supervisors who listen to a call.
 pub fn listeners(row: &CallRow) -> Vec<api::Listener> {
-    let listener = |one: &Listener| api::Listener {
+    let listener = |one: &CallMonitor| api::Listener {
         extension: one.at.to_string(),
         mode: one.mode.as_str().to_owned(),
     };
@@ -69,8 +69,8 @@ pub fn listeners(row: &CallRow) -> Vec<api::Listener> {
 /// Leaves out supervisors of whom agents are not told. Those who have joined the talk are heard anyway.
 pub fn hide_listeners(call: &mut api::Call, row: &CallRow) {
     let is_hidden = |leg: &&LegRow| {
-        let listener = row.listener_at(leg);
-        leg.is_supervisors() && !listener.is_some_and(|one| one.is_shown)
+        let listener = row.monitor_at(leg);
+        leg.is_monitor() && !listener.is_some_and(|one| one.is_shown)
     };
     let hidden = row.legs.iter().filter(is_hidden);
     let hidden: Vec<String> = hidden.map(|leg| leg.id.to_string()).collect();
@@ -125,8 +125,8 @@ fn hears(audio: Audio) -> Vec<String> {
 }
 
 /// The forwards that a call could not follow.
-pub fn not_forwarded(row: &CdrRow) -> Vec<api::NotForwarded> {
-    let shown = |one: &Forwarded| api::NotForwarded {
+pub fn not_forwarded(row: &CdrRow) -> Vec<api::FailedForward> {
+    let shown = |one: &ForwardInfo| api::FailedForward {
         by: one.by.to_string(),
         to: one.to.clone(),
         why: one.why.as_str().to_owned(),

@@ -1,18 +1,19 @@
 //! One sentence that says what became of a call and why: what a supervisor wants to know before all
 //! details.
 //!
-//! Names come from [`Names`], because those of customers are in rows that the state does not hold.
+//! Names come from [`CallSummariser`], because those of customers are in rows that the state does not hold.
 
 use strowger_api as api;
-use strowger_core::acd::outage::OutageHeard;
-use strowger_core::acd::wait_reason::Hindrance;
+use strowger_core::acd::outage::OutageEncounter;
+use strowger_core::acd::wait_reason::WaitReason;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{
-    CallRow, Cause, Desired, Disposition, ExitCause, Forwarded, LegRole, LegRow, Why,
+    CallRow, Cause, DesiredLegState, Disposition, ExitCause, ForwardInfo, ForwardReason, LegRole,
+    LegRow,
 };
 use strowger_core::ids::{AgentId, SkillName};
 use strowger_core::ivr::flow::MenuVisit;
-use strowger_core::statistics::counted::Counted;
+use strowger_core::statistics::counted::CountedFact;
 use strowger_core::statistics::tally::Fact;
 use strowger_core::time::TimeMs;
 
@@ -20,7 +21,7 @@ use strowger_core::time::TimeMs;
 const AT_ONCE_MS: u64 = 3_000;
 
 /// How people are called.
-pub struct Names<'a> {
+pub struct CallSummariser<'a> {
     /// The caller: the customer's name, or the number.
     pub caller: String,
     /// The customer outside whom a phone of the house has called, in the same way; `None` for any other call.
@@ -30,7 +31,7 @@ pub struct Names<'a> {
 }
 
 /// A time as a clock shows it, such as `1:44`.
-pub fn clock(ms: u64) -> String {
+pub fn format_duration(ms: u64) -> String {
     let seconds = ms / 1_000;
     let (hours, minutes, seconds) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
     match hours {
@@ -74,8 +75,8 @@ impl Miss {
         let began = starts.filter(|began| *began < at).max().unwrap_or(at);
         let own = own.filter(|leg| leg.started_at == began);
         let causes = own.filter_map(|leg| match leg.want {
-            Desired::End(cause) => Some(cause),
-            Desired::Alert | Desired::Answer => leg.cause,
+            DesiredLegState::End(cause) => Some(cause),
+            DesiredLegState::Alert | DesiredLegState::Answer => leg.cause,
         });
         let mut given = causes.filter_map(|cause| match cause.status {
             _ if cause == Cause::CLEAR_REFUSED => Some(Self::Strict),
@@ -98,7 +99,11 @@ impl Miss {
 }
 
 /// Notes on the offers of a call, oldest first, which agents did not take them and why.
-pub fn note_misses(offers: &mut [api::Explanation], counted: &[Counted], legs: &[LegRow]) {
+pub fn annotate_missed_offers(
+    offers: &mut [api::Explanation],
+    counted: &[CountedFact],
+    legs: &[LegRow],
+) {
     let misses = counted.iter().filter(|one| one.fact == Fact::Missed);
     for (agent, at) in misses.filter_map(|one| Some((one.agent.as_ref()?, one.at))) {
         let (name, time) = (agent.to_string(), at.rfc3339());
@@ -119,29 +124,29 @@ fn bot_notes(menus: &[MenuVisit]) -> String {
     notes.concat()
 }
 
-fn outage_note(heard: Option<&OutageHeard>) -> String {
+fn outage_note(heard: Option<&OutageEncounter>) -> String {
     heard.map_or_else(String::new, |heard| {
         format!(" An outage notice was played ({}).", heard.id)
     })
 }
 
 /// Forwards that led nowhere, each with the number, so that a typing error is found.
-fn not_forwarded(forwards: &[Forwarded]) -> String {
+fn not_forwarded(forwards: &[ForwardInfo]) -> String {
     // Numbers of people who were erased are empty.
     let forwards = forwards.iter().filter(|one| !one.to.is_empty());
-    let told = forwards.map(|Forwarded { by, to, why, .. }| {
+    let told = forwards.map(|ForwardInfo { by, to, why, .. }| {
         let sender = match why {
-            Why::Phone => format!("phone {by}"),
-            Why::Set(_) | Why::Transfer => by.to_string(),
+            ForwardReason::Phone => format!("phone {by}"),
+            ForwardReason::Set(_) | ForwardReason::Transfer => by.to_string(),
         };
         format!("call forwarding from {sender} to {to} failed; ")
     });
     told.collect()
 }
 
-impl Names<'_> {
+impl CallSummariser<'_> {
     /// Agents to whom the caller was offered in vain, and why; empty if there are none.
-    fn missed(&self, counted: &[Counted], legs: &[LegRow]) -> String {
+    fn missed(&self, counted: &[CountedFact], legs: &[LegRow]) -> String {
         let mut missed: Vec<(&AgentId, Vec<Miss>)> = Vec::new();
         let misses = counted.iter().filter(|one| one.fact == Fact::Missed);
         for (agent, at) in misses.filter_map(|one| Some((one.agent.as_ref()?, one.at))) {
@@ -172,18 +177,18 @@ impl Names<'_> {
     /// Why the caller waited, with `because`; empty if that is not known.
     fn because(
         &self,
-        hindrance: Option<&Hindrance>,
-        counted: &[Counted],
+        hindrance: Option<&WaitReason>,
+        counted: &[CountedFact],
         legs: &[LegRow],
     ) -> String {
         let reason = match hindrance {
-            Some(Hindrance::NobodyAtWork) => "the queue was unstaffed".to_owned(),
-            Some(Hindrance::AllBusy) => "all agents were busy".to_owned(),
-            Some(Hindrance::Skills(skills)) => {
+            Some(WaitReason::NobodyAtWork) => "the queue was unstaffed".to_owned(),
+            Some(WaitReason::AllBusy) => "all agents were busy".to_owned(),
+            Some(WaitReason::Skills(skills)) => {
                 let skills: Vec<String> = skills.iter().map(SkillName::to_string).collect();
                 format!("no available agent was skilled in {}", listed(&skills))
             }
-            Some(Hindrance::Kept(agent)) => {
+            Some(WaitReason::Kept(agent)) => {
                 format!("the call was reserved for {}", (self.agent)(agent))
             }
             None => String::new(),
@@ -216,10 +221,10 @@ impl Names<'_> {
         }
         let end = match (row.disposition, &row.queue) {
             (Disposition::Answered, _) => {
-                format!("they talked for {}", clock(row.talk_ms))
+                format!("they talked for {}", format_duration(row.talk_ms))
             }
             (Disposition::Abandoned, Some(queue)) => {
-                let waited = clock(row.wait_ms().unwrap_or(0));
+                let waited = format_duration(row.wait_ms().unwrap_or(0));
                 format!("{customer} abandoned after {waited} in queue {queue}")
             }
             (Disposition::NoAnswer | Disposition::Abandoned, _) => "there was no answer".to_owned(),
@@ -238,7 +243,7 @@ impl Names<'_> {
     }
 
     /// The sentence about a call that is over.
-    pub fn of_record(&self, row: &CdrRow) -> String {
+    pub fn summarise_cdr(&self, row: &CdrRow) -> String {
         let limited = if row.cause == Cause::MAX_DURATION {
             " The PBX ended the call at the maximum call duration."
         } else if row.is_synthetic() {
@@ -264,7 +269,7 @@ impl Names<'_> {
         let (Some(queue), Some(waited)) = (&row.queue, row.wait_ms()) else {
             return self.outside_queues(row);
         };
-        let wait = clock(waited);
+        let wait = format_duration(waited);
         let agent = row.agent.as_ref().map(|agent| (self.agent)(agent));
         let told = match (row.disposition, agent) {
             (Disposition::Answered, Some(agent)) if waited < AT_ONCE_MS => {
@@ -300,7 +305,7 @@ impl Names<'_> {
                 let agent = first
                     .agent
                     .map_or_else(|| "an agent".to_owned(), |agent| (self.agent)(agent));
-                let (wait, from) = (clock(first.ms), first.queue);
+                let (wait, from) = (format_duration(first.ms), first.queue);
                 format!(
                     "{caller} waited {wait} in queue {from}; {agent} answered. After a transfer to queue {queue}: {told}"
                 )
@@ -315,9 +320,9 @@ impl Names<'_> {
 
     /// A call that ended in no queue.
     fn outside_queues(&self, row: &CdrRow) -> String {
-        let dialled = row.ends().1;
+        let dialled = row.calling_and_called().1;
         let (caller, to) = (&self.caller, self.called.as_deref().unwrap_or(dialled));
-        if row.was_untaken() {
+        if row.is_unanswered_originate() {
             // A text or recording may have been meant for the phone itself.
             let meant = Some(to).filter(|to| !to.is_empty());
             let end = meant.map_or_else(String::new, |to| format!(", so {to} was not called"));
@@ -328,13 +333,16 @@ impl Names<'_> {
                 ExitCause::Key => "by pressing the exit key",
                 _ => "on overflow",
             };
-            let wait = clock(exit.waited_ms);
+            let wait = format_duration(exit.waited_ms);
             format!("{caller} left queue {} after {wait} {why}; ", exit.queue)
         });
         let begins = left.unwrap_or_else(|| format!("{caller} called {to}; "));
         let end = match row.disposition {
             Disposition::Answered if row.talk_ms > 0 => {
-                format!("the call was answered, talk time {}", clock(row.talk_ms))
+                format!(
+                    "the call was answered, talk time {}",
+                    format_duration(row.talk_ms)
+                )
             }
             Disposition::Rejected if row.cause == Cause::CLIENT_QUOTA => {
                 "the call exceeded the client's inbound channel quota".to_owned()
@@ -367,7 +375,7 @@ impl Names<'_> {
     }
 
     /// The sentence about a call that goes on.
-    pub fn of_live(&self, row: &CallRow, now: TimeMs) -> String {
+    pub fn summarise_live(&self, row: &CallRow, now: TimeMs) -> String {
         self.course_so_far(row, now)
             + &outage_note(row.outage.as_ref())
             + &bot_notes(&row.menus)
@@ -385,7 +393,7 @@ impl Names<'_> {
             return format!("{caller} called {to}; the call is in progress.");
         };
         let waited = row.answered_at.unwrap_or(now).since(visit.entered_at);
-        let wait = clock(waited);
+        let wait = format_duration(waited);
         let agent = row.agent.as_ref().filter(|_| row.answered_at.is_some());
         match agent.map(|agent| (self.agent)(agent)) {
             Some(agent) if waited < AT_ONCE_MS => format!("{agent} answered {caller} immediately."),
@@ -431,18 +439,18 @@ mod tests {
     #[test]
     fn caller_whom_the_exchange_refused_did_not_give_up() {
         let row = record("Abandoned", json!({"cause": {"status": 503, "q850": 41}}));
-        let names = Names {
+        let names = CallSummariser {
             caller: "Ann".to_owned(),
             called: None,
             agent: &AgentId::to_string,
         };
         let words = "The PBX could not connect Ann to queue main (503).";
-        assert_eq!(names.of_record(&row), words);
+        assert_eq!(names.summarise_cdr(&row), words);
     }
 
     #[test]
     fn agents_who_declined_are_told_from_silent_ones() {
-        let names = Names {
+        let names = CallSummariser {
             caller: "5550001".to_owned(),
             called: None,
             agent: &|agent| agent.to_string(),
@@ -459,7 +467,7 @@ mod tests {
         ];
         let row = record("Abandoned", json!({ "counted": missed, "legs": legs }));
         assert_eq!(
-            names.of_record(&row),
+            names.summarise_cdr(&row),
             "5550001 abandoned after 1:44 in queue main because a1 did not answer, a2 and a4 declined \
              and the line was busy for a3."
         );
@@ -467,7 +475,7 @@ mod tests {
 
     #[test]
     fn offers_in_vain_are_told_behind_the_first_hindrance() {
-        let names = Names {
+        let names = CallSummariser {
             caller: "5550001".to_owned(),
             called: None,
             agent: &|_| "Kim".to_owned(),
@@ -478,7 +486,7 @@ mod tests {
         (legs[0]["started_at"], legs[1]["started_at"]) = (json!(10_000), json!(12_000));
         let more = json!({ "hindrance": "AllBusy", "counted": missed, "legs": legs });
         assert_eq!(
-            names.of_record(&record("Abandoned", more)),
+            names.summarise_cdr(&record("Abandoned", more)),
             "5550001 abandoned after 1:44 in queue main because at first all agents were busy, and later Kim \
              declined, then Kim did not answer."
         );
@@ -486,7 +494,7 @@ mod tests {
 
     #[test]
     fn number_of_a_failed_forward_is_named() {
-        let names = Names {
+        let names = CallSummariser {
             caller: "1013".to_owned(),
             called: None,
             agent: &|agent| agent.to_string(),
@@ -496,13 +504,13 @@ mod tests {
         let more = json!({ "queue": null, "queued_at": null, "to": "1012",
             "not_forwarded": [by_phone, set], "cause": { "status": 480, "q850": 1 } });
         assert_eq!(
-            names.of_record(&record("Failed", more)),
+            names.summarise_cdr(&record("Failed", more)),
             "1013 called 1012; call forwarding from phone 1012 to 9999 failed; \
              call forwarding from 1012 to 1019 failed; the call failed (480)."
         );
         let more = json!({ "not_forwarded": [{ "by": "1012", "to": "9999" }] });
         assert_eq!(
-            names.of_record(&record("Abandoned", more)),
+            names.summarise_cdr(&record("Abandoned", more)),
             "1013 abandoned after 1:44 in queue main. Also, call forwarding from phone 1012 to 9999 failed."
         );
     }
@@ -513,7 +521,7 @@ mod tests {
             "a1" => "Lisa Berg".to_owned(),
             other => other.to_owned(),
         };
-        let names = Names {
+        let names = CallSummariser {
             caller: "王伟".to_owned(),
             called: None,
             agent: &agent,
@@ -566,14 +574,14 @@ mod tests {
                 "王伟 called 4008; the call failed (487).",
             ),
         ] {
-            assert_eq!(names.of_record(&row), sentence);
+            assert_eq!(names.summarise_cdr(&row), sentence);
         }
         let back = |disposition, more: Value| {
             let mut all = json!({ "callback": 9, "queue": null, "queued_at": null });
             if let (Value::Object(all), Value::Object(more)) = (&mut all, more) {
                 all.extend(more);
             }
-            names.of_record(&record(disposition, all))
+            names.summarise_cdr(&record(disposition, all))
         };
         let rung = json!({ "legs": [{ "id": 1, "role": { "Agent": "a1" }, "target": null,
             "want": "Answer", "seen": "Ended", "sip_call_id": "", "remote": null, "codec": null,
@@ -587,13 +595,13 @@ mod tests {
         assert_eq!(back("Answered", talked), sentence);
         let sentence = "The PBX called 王伟 back; the line was busy.";
         assert_eq!(back("Busy", json!({})), sentence);
-        let names = Names {
+        let names = CallSummariser {
             caller: "Lisa Berg".to_owned(),
             called: Some("王伟".to_owned()),
             agent: &agent,
         };
         let row = record("NoAnswer", json!({ "queue": null, "queued_at": null }));
         let sentence = "Lisa Berg called 王伟; there was no answer.";
-        assert_eq!(names.of_record(&row), sentence);
+        assert_eq!(names.summarise_cdr(&row), sentence);
     }
 }

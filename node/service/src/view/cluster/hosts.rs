@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use strowger_core::cluster::address::AddressRow;
-use strowger_core::cluster::host::{Bar, Disk};
+use strowger_core::cluster::host::{AddressBarReason, DiskStatus};
 use strowger_core::ids::NodeId;
 use strowger_core::state::State;
 use strowger_platform::fault::code;
@@ -27,9 +27,9 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
         for (node, why) in &row.barred {
             let up = state.nodes.get(node).is_some_and(|node| node.up);
             // Where addresses do not move, other nodes are not expected to have them.
-            if up && *why != Bar::NotHere {
+            if up && *why != AddressBarReason::NotHere {
                 let entry = barred.entry((*node, strowger_api::reword(&why.to_string())));
-                let (addresses, _) = entry.or_insert((Vec::new(), why.next()));
+                let (addresses, _) = entry.or_insert((Vec::new(), why.remedy()));
                 addresses.push(row.address);
             }
         }
@@ -53,7 +53,7 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
             finding.warning()
         }
     }));
-    if !state.has_room() {
+    if !state.has_disk_quorum() {
         let what =
             "most nodes' disks are nearly full: new calls and changes are rejected".to_owned();
         let next = "free disk space; service resumes automatically";
@@ -84,7 +84,7 @@ fn unserved(row: &AddressRow) -> Option<Finding> {
             code::ADDRESS_UNHELD,
             address,
             what,
-            why.next(),
+            why.remedy(),
         ));
     }
     if row.holder.is_some() {
@@ -105,19 +105,19 @@ fn unserved(row: &AddressRow) -> Option<Finding> {
     let next = row
         .barred
         .values()
-        .find(|why| **why != Bar::NotHere)
+        .find(|why| **why != AddressBarReason::NotHere)
         .map_or(
             "start the nodes that are down, or correct service_addresses in the site file",
-            Bar::next,
+            AddressBarReason::remedy,
         );
     Some(Finding::new(code::ADDRESS_UNHELD, address, what, next))
 }
 
 /// Why a node serves nothing although it is up, as texts; empty if it serves.
-pub fn unable(state: &State, node: NodeId) -> Vec<String> {
+pub fn not_serving_reasons(state: &State, node: NodeId) -> Vec<String> {
     let mut why = Vec::new();
     let own = state.nodes.get(&node);
-    if own.is_some_and(|own| own.host.disk == Disk::Full) {
+    if own.is_some_and(|own| own.host.disk == DiskStatus::Full) {
         why.push("the disk is nearly full: new calls are rejected".to_owned());
     }
     let rows = || state.addresses.values();
@@ -130,7 +130,7 @@ pub fn unable(state: &State, node: NodeId) -> Vec<String> {
                     "{}: {}; {}",
                     row.address,
                     strowger_api::reword(&trouble.to_string()),
-                    trouble.next()
+                    trouble.remedy()
                 ))
             }),
     );
@@ -143,7 +143,7 @@ pub fn unable(state: &State, node: NodeId) -> Vec<String> {
             "cannot hold {}: {}; {}",
             row.address,
             strowger_api::reword(&bar.to_string()),
-            bar.next()
+            bar.remedy()
         ))
     });
     why.extend(barred);

@@ -4,4 +4,4 @@ pub mod clock;
 pub mod hosts;
 pub(crate) mod nodes;
 
-pub use self::nodes::{Reach, cluster, nodes, nodes_by_state};
+pub use self::nodes::{NodeReachability, cluster, nodes, nodes_by_state};

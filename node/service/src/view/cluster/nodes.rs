@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_api as api;
-use strowger_cluster::{ClusterFigures, Liveness, Member, Role};
+use strowger_cluster::{ClusterStats, Liveness, Member, Role};
 use strowger_core::cluster::address::AddressRow;
 use strowger_core::ids::NodeId;
 use strowger_core::ports::NodeNumber;
@@ -20,7 +20,7 @@ use crate::view::operations::backups;
 
 /// The nodes as seen from one of them.
 #[derive(Clone, Copy, Debug)]
-pub struct Reach<'a> {
+pub struct NodeReachability<'a> {
     /// The node that answers.
     pub own: NodeId,
     /// The incarnation it runs as.
@@ -31,7 +31,7 @@ pub struct Reach<'a> {
     pub cut_off: bool,
 }
 
-impl Reach<'_> {
+impl NodeReachability<'_> {
     /// The state of a node in a word. `fenced_off` is what the node says itself, if it was asked
     /// and answered.
     pub(crate) fn state(
@@ -58,7 +58,7 @@ impl Reach<'_> {
     }
 
     /// The number of nodes that are up.
-    pub(crate) fn up(&self, state: &State) -> usize {
+    pub(crate) fn up_count(&self, state: &State) -> usize {
         let nodes = state.nodes.values();
         if self.cut_off {
             nodes.filter(|row| self.answers(row.id)).count()
@@ -68,13 +68,13 @@ impl Reach<'_> {
     }
 
     /// The nodes that do not answer this one.
-    pub fn silent(&self) -> Vec<NodeId> {
+    pub fn unreachable_nodes(&self) -> Vec<NodeId> {
         let members = self.members.iter().map(|member| NodeId(member.node));
         members.filter(|id| !self.answers(*id)).collect()
     }
 
     /// Why the holder of a service address does not serve it, as far as only this node knows.
-    pub(crate) fn unserved(&self, state: &State, row: &AddressRow) -> Option<&'static str> {
+    pub(crate) fn unserved_reason(&self, state: &State, row: &AddressRow) -> Option<&'static str> {
         let holder = row.holder.filter(|_| self.cut_off)?;
         let is_this_start = || {
             let row = state.nodes.get(&self.own);
@@ -104,7 +104,7 @@ impl Reach<'_> {
 /// knows.
 pub fn nodes(
     state: &State,
-    reach: &Reach<'_>,
+    reach: &NodeReachability<'_>,
     answers: &BTreeMap<NodeNumber, PeerStatus>,
     last_log: u64,
 ) -> Vec<api::Node> {
@@ -165,7 +165,9 @@ pub fn nodes(
                 service_addresses: state
                     .addresses
                     .values()
-                    .filter(|row| row.holder == Some(id) && reach.unserved(state, row).is_none())
+                    .filter(|row| {
+                        row.holder == Some(id) && reach.unserved_reason(state, row).is_none()
+                    })
                     .map(|row| row.address.to_string())
                     .collect(),
             }
@@ -184,7 +186,7 @@ fn host(address: &str) -> String {
 /// fenced off.
 pub fn nodes_by_state(
     state: &State,
-    reach: &Reach<'_>,
+    reach: &NodeReachability<'_>,
     fenced_off: bool,
 ) -> BTreeMap<&'static str, u64> {
     let mut counts = BTreeMap::from(["up", "suspect", "down", "draining"].map(|word| (word, 0)));
@@ -202,8 +204,8 @@ pub fn cluster(
     state: &State,
     name: &str,
     id: &str,
-    figures: &ClusterFigures,
-    reach: &Reach<'_>,
+    figures: &ClusterStats,
+    reach: &NodeReachability<'_>,
 ) -> api::Cluster {
     let leader = figures.leader.filter(|_| !reach.cut_off);
     let zone = state.sites.values().next().map(|row| &row.site.timezone);
@@ -214,7 +216,7 @@ pub fn cluster(
         term: figures.term,
         applied: figures.applied,
         nodes: count(state.nodes.len()),
-        nodes_up: count(reach.up(state)),
+        nodes_up: count(reach.up_count(state)),
         feature_level: state.meta.feature_level,
         country: state
             .sites
@@ -234,7 +236,7 @@ pub fn cluster(
 }
 
 /// Service addresses in the order of the site.
-fn service_addresses(state: &State, reach: &Reach<'_>) -> Vec<api::ServiceAddress> {
+fn service_addresses(state: &State, reach: &NodeReachability<'_>) -> Vec<api::ServiceAddress> {
     let mut rows: Vec<_> = state.addresses.values().collect();
     rows.sort_by_key(|row| (row.place, row.address));
     let rows = rows.into_iter().map(|row| {
@@ -245,7 +247,7 @@ fn service_addresses(state: &State, reach: &Reach<'_>) -> Vec<api::ServiceAddres
             .map(|(node, why)| format!("{node}: {}", strowger_api::reword(&why.to_string())))
             .collect();
         let mut holder = row.holder.map(|node| node.to_string());
-        if let Some(why) = reach.unserved(state, row) {
+        if let Some(why) = reach.unserved_reason(state, row) {
             refused_by.extend(holder.take().map(|node| format!("{node}: {why}")));
         }
         api::ServiceAddress {
@@ -263,7 +265,7 @@ fn service_addresses(state: &State, reach: &Reach<'_>) -> Vec<api::ServiceAddres
 mod tests {
     use std::time::Instant;
 
-    use strowger_core::cluster::host::Host;
+    use strowger_core::cluster::host::HostReport;
 
     use super::*;
 
@@ -283,7 +285,7 @@ mod tests {
                 diverged: None,
                 witness: false,
                 conditions: Vec::new(),
-                host: Host::default(),
+                host: HostReport::default(),
             };
             state.nodes.insert(row);
         }
@@ -305,7 +307,7 @@ mod tests {
 
     #[test]
     fn others_are_said_to_have_all_addresses_only_if_they_do() {
-        use strowger_core::cluster::host::Bar;
+        use strowger_core::cluster::host::AddressBarReason;
 
         let mut state = state();
         let says_so = |state: &State| {
@@ -319,7 +321,9 @@ mod tests {
         // No node can have it, so it has not gone down with this one.
         let mut row = state.addresses[&std::net::IpAddr::from([192, 0, 2, 9])].clone();
         row.holder = None;
-        row.barred = [1, 2, 3].map(|node| (NodeId(node), Bar::NotHere)).into();
+        row.barred = [1, 2, 3]
+            .map(|node| (NodeId(node), AddressBarReason::NotHere))
+            .into();
         state.addresses.insert(row);
         assert!(!says_so(&state));
     }
@@ -340,8 +344,8 @@ mod tests {
         [(1, alive), (2, alive), (3, silent)].map(member).to_vec()
     }
 
-    fn reach(members: &[Member], incarnation: u64, cut_off: bool) -> Reach<'_> {
-        Reach {
+    fn reach(members: &[Member], incarnation: u64, cut_off: bool) -> NodeReachability<'_> {
+        NodeReachability {
             own: NodeId(1),
             incarnation,
             members,
@@ -353,11 +357,11 @@ mod tests {
     fn without_a_majority_nodes_are_up_that_answer() {
         let (state, members) = (state(), members());
         let agreed = reach(&members, 1, false);
-        assert_eq!(agreed.up(&state), 3);
+        assert_eq!(agreed.up_count(&state), 3);
         assert_eq!(nodes_by_state(&state, &agreed, false)["suspect"], 1);
         let cut_off = reach(&members, 1, true);
-        assert_eq!(cut_off.up(&state), 2);
-        assert_eq!(cut_off.silent(), [NodeId(3)]);
+        assert_eq!(cut_off.up_count(&state), 2);
+        assert_eq!(cut_off.unreachable_nodes(), [NodeId(3)]);
         assert_eq!(nodes_by_state(&state, &cut_off, false)["down"], 1);
         let shown = nodes(&state, &cut_off, &BTreeMap::new(), 0);
         assert!(shown.iter().all(|node| node.role != "leader"));
@@ -366,7 +370,7 @@ mod tests {
     #[test]
     fn without_a_majority_only_addresses_that_are_served_are_held() {
         let (state, members) = (state(), members());
-        let held = |reach: Reach<'_>| {
+        let held = |reach: NodeReachability<'_>| {
             let addresses = service_addresses(&state, &reach).into_iter();
             addresses.map(|one| one.node.is_some()).collect::<Vec<_>>()
         };

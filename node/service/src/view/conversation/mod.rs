@@ -1,7 +1,9 @@
 //! Conversations in the API, in `why` and in the alarms.
 
 use strowger_api as api;
-use strowger_core::conversation::{Attachment, ConversationRow, Medium, Message, Phase};
+use strowger_core::conversation::{
+    Attachment, ConversationPhase, ConversationRow, Medium, Message,
+};
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
 use strowger_platform::fault::code;
@@ -14,8 +16,8 @@ fn text(value: Option<impl ToString>) -> Option<String> {
 
 /// One conversation, unmasked.
 pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::Conversation {
-    let (visit, closed) = (row.visit(), row.closed());
-    let active_ms = if let Phase::Active(since) = row.phase {
+    let (visit, closed) = (row.queue_entry(), row.closed());
+    let active_ms = if let ConversationPhase::Active(since) = row.phase {
         now.since(since)
     } else {
         0
@@ -32,8 +34,8 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         subject: row.subject.clone(),
         queue: row.queue.to_string(),
         position: state.conversation_position(row),
-        waits_for: text(state.conversation_delay(row)),
-        agent: text(row.holder().or(closed.and(row.agent.as_ref()))),
+        waits_for: text(state.conversation_wait_reason(row)),
+        agent: text(row.assignee().or(closed.and(row.agent.as_ref()))),
         offer_ends_at: visit
             .and_then(|visit| visit.offers.first())
             .map(|offer| offer.until.rfc3339()),
@@ -45,7 +47,7 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         customer_left: row.customer_left,
         started_at: row.started_at.rfc3339(),
         updated_at: row.updated_at.rfc3339(),
-        unanswered_at: row.awaits_reply().map(TimeMs::rfc3339),
+        unanswered_at: row.awaiting_reply_since().map(TimeMs::rfc3339),
         closed_at: closed.map(|(at, _)| at.rfc3339()),
         close_reason: closed.map(|(_, reason)| reason.as_str().to_owned()),
         wait_ms: row.wait_ms + visit.map_or(0, |visit| now.since(visit.entered_at)),
@@ -87,7 +89,7 @@ pub fn attachment(file: &Attachment) -> api::MessageAttachment {
 }
 
 /// The routing state of a conversation, in a sentence.
-pub fn sentence(one: &api::Conversation) -> String {
+pub fn routing_summary(one: &api::Conversation) -> String {
     let (queue, wait_s, agent) = (
         &one.queue,
         one.wait_ms / 1_000,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use strowger_api as api;
 use strowger_core::crm::Case;
-use strowger_core::crm::case::{CaseCount, CaseList, CaseSpec, CountBy, Search, find_cases};
+use strowger_core::crm::case::{CaseCount, CaseList, CaseSearch, CaseSpec, CountBy, find_cases};
 use strowger_core::crm::case_sum::CaseSumRow;
 use strowger_core::crm::record::read_record;
 use strowger_core::crm::rules::customers::read_customer;
@@ -18,7 +18,7 @@ use strowger_platform::fault::code;
 use strowger_site::record_kind::kind;
 
 use crate::limits;
-use crate::security::access_scope::CaseSight;
+use crate::security::access_scope::CaseScope;
 use crate::view::operations::alarms::Finding;
 
 /// Kind of the products that cases name.
@@ -73,18 +73,18 @@ pub fn listed_case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
         closed_at: row.closed_at.map(TimeMs::rfc3339),
         reopened: row.reopened.into(),
         version: row.version,
-        by: row.written_by.words(),
+        by: row.written_by.label(),
     }
 }
 
 /// When the call that was promised for a case can be made first, if its campaign calls nobody at the promised time.
-pub fn call_possible(state: &State, site: &Site, row: &Case) -> Option<TimeMs> {
+pub fn earliest_call_time(state: &State, site: &Site, row: &Case) -> Option<TimeMs> {
     let promised = row.content.call_back.filter(|_| row.is_open())?;
     let campaign = site.case_kind(&row.content.kind)?.campaign.as_ref()?;
     let hours = site.campaign(campaign)?.hours.clone();
     let hours = state.hours.get(&(site.tenant.clone(), hours))?;
     let at = promised.max(state.meta.now);
-    hours.open_from(at).filter(|opens| *opens > at)
+    hours.next_open_at(at).filter(|opens| *opens > at)
 }
 
 /// Kinds of which cases should have been closed already.
@@ -95,8 +95,8 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
         let site = state.site(tenant);
         let title = site.map_or(kind.as_str(), |site| site.case_title(kind));
         let since = sum.first_due.unwrap_or_default();
-        let zone = strowger_statistics::zone_of(state, tenant);
-        let at = strowger_statistics::written(since, &zone, "%Y-%m-%d %H:%M");
+        let zone = strowger_statistics::tenant_zone(state, tenant);
+        let at = strowger_statistics::format_time(since, &zone, "%Y-%m-%d %H:%M");
         let what = match sum.overdue {
             1 => format!("{title}: 1 case overdue since {at}"),
             several => format!("{title}: {several} cases overdue, the oldest since {at}"),
@@ -194,12 +194,12 @@ pub fn open_cases(
     list: CaseList,
     client: Option<&ClientName>,
 ) -> Vec<api::Case> {
-    let search = Search {
+    let search = CaseSearch {
         lists: vec![list],
         is_over: Some(false),
         most: limits::DESK_CASES,
         look_at: limits::DESK_CASES_READ,
-        ..Search::default()
+        ..CaseSearch::default()
     };
     let is_known = |case: &Case| {
         let own = case.content.client.as_ref();
@@ -214,17 +214,17 @@ pub fn open_cases(
 pub fn cases_of_agent(
     rows: &dyn RowsRead,
     site: &Site,
-    visible: &CaseSight,
+    visible: &CaseScope,
     agent: &AgentId,
     now: TimeMs,
 ) -> Vec<api::Case> {
     let owners = site.owners_of(agent).into_iter();
-    let search = Search {
+    let search = CaseSearch {
         lists: owners.map(|owner| CaseList::Owner(Some(owner))).collect(),
         is_over: Some(false),
         most: limits::DESK_CASES,
         look_at: limits::DESK_CASES_READ,
-        ..Search::default()
+        ..CaseSearch::default()
     };
     let is_soon = |case: &Case| {
         let soon = now.plus(DAY_MS);

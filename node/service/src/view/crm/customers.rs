@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_api as api;
 use strowger_core::crm::history::former_versions;
-use strowger_core::crm::merge::former_of;
+use strowger_core::crm::merge::merged_into;
 use strowger_core::crm::{
-    Confirmation, Customer, HistoryOf, ImportRow, Interaction, Record, Version,
+    Customer, FieldConfirmation, HistorySubject, ImportRow, Interaction, Record, Version,
 };
 use strowger_core::ids::{CustomerId, TenantId};
 use strowger_core::ports::RowsRead;
@@ -32,12 +32,12 @@ pub fn customer(row: &Customer) -> api::Customer {
         last_agent: row.last_agent.as_ref().map(ToString::to_string),
         fetched_from: row.fetched.as_ref().map(|copy| copy.from.to_string()),
         fetched_at: row.fetched.as_ref().map(|copy| copy.at.rfc3339()),
-        by: row.written_by.words(),
+        by: row.written_by.label(),
         confirmed: row.confirmed.iter().map(confirmed).collect(),
     }
 }
 
-fn confirmed((field, last): (&String, &Confirmation)) -> (String, api::ConfirmedField) {
+fn confirmed((field, last): (&String, &FieldConfirmation)) -> (String, api::ConfirmedField) {
     let (at, by) = (last.at.rfc3339(), last.by.clone());
     (field.clone(), api::ConfirmedField { at, by })
 }
@@ -54,13 +54,13 @@ pub fn record(row: &Record) -> api::Record {
         version: row.version,
         created_at: row.created_at.rfc3339(),
         updated_at: row.updated_at.rfc3339(),
-        by: row.written_by.words(),
+        by: row.written_by.label(),
     }
 }
 
 /// The versions of a customer or record, newest first, each with its differences from the one before.
 pub fn history(versions: &[Version]) -> Vec<api::PastVersion> {
-    let texts = versions.iter().map(|version| version.content.texts());
+    let texts = versions.iter().map(|version| version.content.field_texts());
     let texts: Vec<BTreeMap<String, String>> = texts.collect();
     let all = versions.iter().enumerate().map(|(place, version)| {
         let (own, before) = (&texts[place], texts.get(place + 1));
@@ -68,7 +68,7 @@ pub fn history(versions: &[Version]) -> Vec<api::PastVersion> {
             version: version.number,
             from_at: version.from.rfc3339(),
             until_at: version.until.map(TimeMs::rfc3339),
-            by: version.by.words(),
+            by: version.by.label(),
             texts: own.clone(),
             changes: before.map_or_else(Vec::new, |before| changes(before, own)),
             merged: Vec::new(),
@@ -84,9 +84,9 @@ pub fn merged_history(
     tenant: &TenantId,
     customer: &CustomerId,
 ) -> Vec<api::PastVersion> {
-    let merged = former_of(rows, tenant, customer).into_iter();
+    let merged = merged_into(rows, tenant, customer).into_iter();
     let versions = merged.flat_map(|one| {
-        let of = HistoryOf::Customer(one.from.clone());
+        let of = HistorySubject::Customer(one.from.clone());
         let former = history(&former_versions(rows, tenant, &of)).into_iter();
         former.map(move |version| api::PastVersion {
             of: Some(one.from.to_string()),

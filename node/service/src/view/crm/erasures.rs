@@ -1,9 +1,9 @@
 //! People who are being erased: how far that has come, and the backups in which they still are.
 
 use strowger_api as api;
-use strowger_core::cluster::host::KeptBackup;
+use strowger_core::cluster::host::RetainedBackup;
 use strowger_core::crm::ErasureRow;
-use strowger_core::crm::erasure::{ManualAction, Receipt};
+use strowger_core::crm::erasure::{ErasureTableCounts, ManualAction};
 use strowger_core::ids::NodeId;
 use strowger_core::limits::DAY_MS;
 use strowger_core::state::State;
@@ -24,7 +24,7 @@ pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
     let word = match (row.confirmed_at, row.gone_at) {
         (Some(_), _) => "confirmed",
         (None, Some(_)) => "gone",
-        (None, None) if state.is_busy_with(row) => "waits",
+        (None, None) if state.is_erasure_blocked(row) => "waits",
         (None, None) => "goes_on",
     };
     let backups = backups(state, row).into_iter();
@@ -80,7 +80,7 @@ fn manual_action(action: ManualAction) -> &'static str {
 }
 
 /// The counts of a receipt or a preview.
-pub fn erased_tables(receipt: &Receipt) -> Vec<api::ErasedTable> {
+pub fn erased_tables(receipt: &ErasureTableCounts) -> Vec<api::ErasedTable> {
     let tables = receipt.iter().map(|(table, counts)| api::ErasedTable {
         table: table.clone(),
         deleted: counts.deleted,
@@ -90,19 +90,19 @@ pub fn erased_tables(receipt: &Receipt) -> Vec<api::ErasedTable> {
 }
 
 /// The backups that were taken before the person was gone, oldest first.
-fn backups<'s>(state: &'s State, row: &ErasureRow) -> Vec<(NodeId, &'s KeptBackup)> {
+fn backups<'s>(state: &'s State, row: &ErasureRow) -> Vec<(NodeId, &'s RetainedBackup)> {
     let all = state.nodes.values().flat_map(|node| {
         let kept = node.host.backups.kept.iter();
         kept.map(move |backup| (node.id, backup))
     });
-    let is_older = |backup: &KeptBackup| row.gone_at.is_none_or(|gone| backup.at <= gone);
+    let is_older = |backup: &RetainedBackup| row.gone_at.is_none_or(|gone| backup.at <= gone);
     let mut old: Vec<_> = all.filter(|(_, backup)| is_older(backup)).collect();
     old.sort_by_key(|(_, backup)| backup.at);
     old
 }
 
 /// When newer backups will have taken the place of this one: one is taken each night.
-fn gone_at(backup: &KeptBackup) -> Option<TimeMs> {
+fn gone_at(backup: &RetainedBackup) -> Option<TimeMs> {
     let days = Some(u64::from(backup.keep)).filter(|days| *days > 0);
     days.map(|days| backup.at.plus(days * DAY_MS))
 }
@@ -136,7 +136,7 @@ pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
 #[cfg(test)]
 mod tests {
     use strowger_core::cluster::address::NodeRow;
-    use strowger_core::cluster::host::{Backups, Host};
+    use strowger_core::cluster::host::{BackupStatus, HostReport};
     use strowger_core::crm::erasure::ErasedCounts;
     use strowger_core::ids::ErasureId;
 
@@ -145,7 +145,7 @@ mod tests {
     /// Somebody was erased at noon of the first day. The first node is clean; the second one is down.
     fn state() -> (State, ErasureRow) {
         let mut state = State::default();
-        let backup = |at, keep| KeptBackup {
+        let backup = |at, keep| RetainedBackup {
             at: TimeMs(at),
             place: format!("/backups/{at}"),
             keep,
@@ -164,13 +164,13 @@ mod tests {
                 diverged: None,
                 witness: false,
                 conditions: Vec::new(),
-                host: Host {
+                host: HostReport {
                     wiped,
-                    backups: Backups {
+                    backups: BackupStatus {
                         kept,
-                        ..Backups::default()
+                        ..BackupStatus::default()
                     },
-                    ..Host::default()
+                    ..HostReport::default()
                 },
             });
         }

@@ -2,10 +2,10 @@
 //! products to choose for one.
 
 use strowger_api as api;
-use strowger_core::crm::lead::{self, lead_in};
+use strowger_core::crm::lead::{self, lead_for_call};
 use strowger_core::crm::record::{read_record, records_of_kind};
 use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{FieldForm, Record};
+use strowger_core::crm::{FieldType, Record};
 use strowger_core::ids::{AgentId, CallId, ClientName, CustomerId, KindName, RecordId};
 use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
@@ -14,10 +14,10 @@ use strowger_platform::masking::HIDDEN;
 
 use crate::limits;
 use crate::security::access_scope::AccessScope;
-use crate::view::desktop::current_customer::is_known;
+use crate::view::desktop::current_customer::is_visible_to_client;
 
 /// The form that a field of leads has in the site.
-fn form<'s>(site: &'s Site, name: &str) -> Option<&'s FieldForm> {
+fn form<'s>(site: &'s Site, name: &str) -> Option<&'s FieldType> {
     let field = site.kind(&lead::kind())?.field(name)?;
     Some(&field.form)
 }
@@ -25,7 +25,7 @@ fn form<'s>(site: &'s Site, name: &str) -> Option<&'s FieldForm> {
 /// The kind of record that leads name as their product; `None` if they have a text there.
 fn product_kind(site: &Site) -> Option<&KindName> {
     match form(site, "product") {
-        Some(FieldForm::Link(kind)) => Some(kind),
+        Some(FieldType::Link(kind)) => Some(kind),
         _ => None,
     }
 }
@@ -33,13 +33,13 @@ fn product_kind(site: &Site) -> Option<&KindName> {
 /// The product with this id, as people call it.
 fn product(rows: &dyn RowsRead, site: &Site, id: String) -> api::DeskProduct {
     let name = product_kind(site)
-        .and_then(|kind| called(rows, site, kind, &RecordId::from(id.as_str())))
+        .and_then(|kind| record_title(rows, site, kind, &RecordId::from(id.as_str())))
         .unwrap_or_else(|| id.clone());
     api::DeskProduct { id, name }
 }
 
 /// Puts on a desk with a call the lead that the talk is about, and the words to choose for one. The call `began` then.
-pub(crate) fn put_on_desk(
+pub(crate) fn add_to_desk(
     rows: &dyn RowsRead,
     desk: &mut api::Desk,
     site: &Site,
@@ -55,11 +55,11 @@ pub(crate) fn put_on_desk(
         return;
     };
     let interests = match form(site, "interest") {
-        Some(FieldForm::Choice(words)) => words.clone(),
+        Some(FieldType::Choice(words)) => words.clone(),
         _ => Vec::new(),
     };
     let talk = (id, customer, client.as_ref());
-    let known = lead_in(rows, site, talk, (began, now));
+    let known = lead_for_call(rows, site, talk, (began, now));
     let mut texts = known.map(|lead| lead.content.fields).unwrap_or_default();
     call.lead = Some(api::DeskLead {
         interests,
@@ -73,7 +73,7 @@ pub(crate) fn put_on_desk(
 }
 
 /// Puts the leads on a desk with which the agent is to go on now.
-pub(crate) fn put_due(
+pub(crate) fn add_due_leads(
     rows: &dyn RowsRead,
     desk: &mut api::Desk,
     site: &Site,
@@ -112,7 +112,7 @@ pub(crate) fn put_due(
 }
 
 /// Takes away what people have written about leads, for somebody who is not to see names.
-pub(crate) fn hide(desk: &mut api::Desk) {
+pub(crate) fn redact(desk: &mut api::Desk) {
     let own = desk.call.iter_mut().filter_map(|call| call.lead.as_mut());
     let own = own.filter_map(|lead| lead.note.as_mut());
     let due = desk.leads.iter_mut();
@@ -123,7 +123,7 @@ pub(crate) fn hide(desk: &mut api::Desk) {
 }
 
 /// The name by which people know a record: the first of its fields that is filled in.
-pub(crate) fn called(
+pub(crate) fn record_title(
     rows: &dyn RowsRead,
     site: &Site,
     kind: &KindName,
@@ -155,7 +155,8 @@ pub fn products(
         let texts = content.fields.values().map(String::as_str);
         let texts: Vec<&str> = texts.chain([content.id.as_str()]).collect();
         let text = texts.join("\n").to_lowercase();
-        is_known(content.client.as_ref(), client) && words.iter().all(|word| text.contains(word))
+        is_visible_to_client(content.client.as_ref(), client)
+            && words.iter().all(|word| text.contains(word))
     };
     let Some(kind) = product_kind(site) else {
         return Vec::new();

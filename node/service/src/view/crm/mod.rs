@@ -6,8 +6,10 @@ pub(crate) mod erasures;
 pub(crate) mod leads;
 pub(crate) mod segmentation;
 
-pub use self::cases::{call_possible, case, case_counts, case_kinds, listed_case, product_title};
+pub use self::cases::{
+    case, case_counts, case_kinds, earliest_call_time, listed_case, product_title,
+};
 pub use self::customers::{customer, history, import, interaction, merged_history, record};
 pub use self::erasures::{erased_tables, erasure};
 pub use self::leads::products;
-pub use self::segmentation::{customer_segments, customer_steps, standing};
+pub use self::segmentation::{customer_funnel, customer_profile, customer_segments};

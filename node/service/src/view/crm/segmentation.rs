@@ -4,31 +4,31 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use strowger_api as api;
-use strowger_core::crm::segmentation::{SortingRow, StandingCounts, Thresholds};
-use strowger_core::crm::{Customer, FieldForm, FieldSpec};
+use strowger_core::crm::segmentation::{ProfileCounts, SegmentationRow, Thresholds};
+use strowger_core::crm::{Customer, FieldSpec, FieldType};
 use strowger_core::ids::ClientName;
 use strowger_core::site::{SegmentSpec, Site};
 use strowger_core::time::TimeMs;
 
 /// The standing of a customer. Segments and values that have left the site are not shown.
-pub fn standing(site: &Site, row: &Customer) -> api::CustomerStanding {
+pub fn customer_profile(site: &Site, row: &Customer) -> api::ComputedProfile {
     let standing = &row.standing;
     let missing = standing.missing.iter().map(|name| key_field(site, name));
     let unconfirmed = standing.unconfirmed.iter().map(|name| api::MissingField {
-        value: Some(row.profile.text_of(name)),
+        value: Some(row.profile.field_text(name)),
         ..key_field(site, name)
     });
     let segments = site.standing.segments.iter();
     let segments = segments.filter(|one| standing.segments.contains(&one.name));
-    let values = site.values().into_iter().filter_map(|spec| {
-        Some(api::GivenValue {
+    let values = site.computed_values().into_iter().filter_map(|spec| {
+        Some(api::ComputedValue {
             name: spec.name.clone(),
             title: spec.title.clone(),
-            value: standing.values.get(&spec.name)?.shown(),
+            value: standing.values.get(&spec.name)?.display(),
         })
     });
-    api::CustomerStanding {
-        effective: standing.is_effective(),
+    api::ComputedProfile {
+        effective: standing.is_complete(),
         missing: missing.collect(),
         unconfirmed: unconfirmed.collect(),
         segments: segments
@@ -68,8 +68,8 @@ fn key_field(site: &Site, name: &str) -> api::MissingField {
             .map(|field| field.ask.clone())
             .unwrap_or_default(),
         choices: match field(site, name).map(|field| &field.form) {
-            Some(FieldForm::Choice(words)) => words.clone(),
-            Some(FieldForm::Yes) => ["yes", "no"].map(str::to_owned).to_vec(),
+            Some(FieldType::Choice(words)) => words.clone(),
+            Some(FieldType::Yes) => ["yes", "no"].map(str::to_owned).to_vec(),
             _ => Vec::new(),
         },
         value: None,
@@ -77,7 +77,7 @@ fn key_field(site: &Site, name: &str) -> api::MissingField {
 }
 
 /// The standing of a caller of whom only the number is known: with the name, a customer is made.
-pub(crate) fn of_unknown_caller(site: &Site) -> api::CustomerStanding {
+pub(crate) fn unknown_caller_profile(site: &Site) -> api::ComputedProfile {
     let mut name = key_field(site, "name");
     if name.ask.is_empty() {
         // As with statements, the country says in which language people read.
@@ -88,9 +88,9 @@ pub(crate) fn of_unknown_caller(site: &Site) -> api::CustomerStanding {
         };
         ask.clone_into(&mut name.ask);
     }
-    api::CustomerStanding {
+    api::ComputedProfile {
         missing: vec![name],
-        ..api::CustomerStanding::default()
+        ..api::ComputedProfile::default()
     }
 }
 
@@ -112,18 +112,21 @@ fn number(count: i64) -> u64 {
 /// The segments and values of a site, with the numbers of its customers and the last look at all of them.
 pub fn customer_segments(
     site: &Site,
-    counts: &StandingCounts,
-    sorting: Option<&SortingRow>,
+    counts: &ProfileCounts,
+    sorting: Option<&SegmentationRow>,
 ) -> api::CustomerSegments {
     let none = Thresholds::new();
     let thresholds = sorting.map_or(&none, |row| &row.thresholds);
     let segments = site.standing.segments.iter();
-    let values = site.values().into_iter().map(|spec| api::CustomerValue {
-        name: spec.name.clone(),
-        title: spec.title.clone(),
-        formula: spec.formula.text().to_owned(),
-        example: spec.example.clone(),
-    });
+    let values = site
+        .computed_values()
+        .into_iter()
+        .map(|spec| api::CustomerValue {
+            name: spec.name.clone(),
+            title: spec.title.clone(),
+            formula: spec.formula.text().to_owned(),
+            example: spec.example.clone(),
+        });
     api::CustomerSegments {
         segments: segments
             .map(|one| segment(one, counts, thresholds))
@@ -136,7 +139,7 @@ pub fn customer_segments(
 
 fn segment(
     spec: &SegmentSpec,
-    counts: &StandingCounts,
+    counts: &ProfileCounts,
     thresholds: &Thresholds,
 ) -> api::CustomerSegment {
     let SegmentSpec {
@@ -168,12 +171,12 @@ fn segment(
     }
 }
 
-fn last_sorting(row: &SortingRow) -> api::Sorting {
+fn last_sorting(row: &SegmentationRow) -> api::SegmentationRun {
     let state = match row.ended_at {
         Some(_) => "ended",
         None => "running",
     };
-    api::Sorting {
+    api::SegmentationRun {
         state: state.to_owned(),
         looked: row.looked,
         changed: row.changed,
@@ -183,11 +186,11 @@ fn last_sorting(row: &SortingRow) -> api::Sorting {
 }
 
 /// The steps from a name to a sale, of all customers or those of a client company.
-pub fn customer_steps(
+pub fn customer_funnel(
     site: &Site,
     client: Option<&ClientName>,
-    counts: &StandingCounts,
-) -> api::CustomerSteps {
+    counts: &ProfileCounts,
+) -> api::SalesFunnel {
     let by_field = |counts: &BTreeMap<String, i64>| {
         let fields = counts.iter().map(|(name, count)| api::MissingCount {
             name: name.clone(),
@@ -198,7 +201,7 @@ pub fn customer_steps(
         fields.sort_by_key(|one| Reverse(one.customers));
         fields
     };
-    api::CustomerSteps {
+    api::SalesFunnel {
         client: client.map(ToString::to_string),
         customers: number(counts.customers),
         effective: number(counts.effective),

@@ -1,14 +1,14 @@
 //! Scripts for agents, and the ways that talks took through them.
 
 use strowger_api as api;
-use strowger_core::desktop::notes::{GuideWay, Summary};
+use strowger_core::desktop::notes::{AgentScriptPath, WrapUpSummary};
 use strowger_core::ids::AgentId;
-use strowger_core::site::{GuideStep, Site};
+use strowger_core::site::{AgentScriptStep, Site};
 
 /// A script of the site.
 pub(crate) fn script(site: &Site, name: &str) -> Option<api::DeskScript> {
     let steps = site.workplace.guides.get(name)?.steps.iter();
-    let step = |step: &GuideStep| api::DeskStep {
+    let step = |step: &AgentScriptStep| api::DeskStep {
         id: step.id.clone(),
         say: step.say.clone(),
         choices: step
@@ -27,13 +27,13 @@ pub(crate) fn script(site: &Site, name: &str) -> Option<api::DeskScript> {
 }
 
 /// The ways through scripts in the talks of these agents.
-pub(crate) fn ways(
-    summary: &Summary,
+pub(crate) fn script_paths(
+    summary: &WrapUpSummary,
     is_wanted: impl Fn(Option<&AgentId>) -> bool,
-) -> Vec<api::GivenScript> {
+) -> Vec<api::CallScriptPath> {
     let ways = summary.guides.iter();
     let ways = ways.filter(|way| is_wanted(way.agent.as_ref()));
-    let way = |way: &GuideWay| api::GivenScript {
+    let way = |way: &AgentScriptPath| api::CallScriptPath {
         script: way.guide.clone(),
         answers: way.answers.clone(),
         agent: way.agent.as_ref().map(ToString::to_string),

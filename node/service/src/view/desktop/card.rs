@@ -11,7 +11,7 @@ use strowger_core::state::decode_row;
 use crate::limits;
 
 /// The customer's card; `None` if the number belongs to nobody known. `same` are the customers with this number.
-pub(crate) fn card(
+pub(crate) fn customer_card(
     rows: &dyn RowsRead,
     site: &Site,
     customer: Option<&CustomerId>,
@@ -44,7 +44,7 @@ pub(crate) fn card(
             .and_then(|one| one.profile.owner.as_ref().map(ToString::to_string)),
         standing: customer
             .as_ref()
-            .map(|one| crate::view::crm::standing(site, one))
+            .map(|one| crate::view::crm::customer_profile(site, one))
             .unwrap_or_default(),
         customer: customer.as_ref().map(crate::view::crm::customer),
         candidates,

@@ -9,8 +9,10 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_core::acd::agent::AgentRow;
-use strowger_core::crm::case::{CaseChange, CaseEdit, CaseList, NewCase, StepTo, cases_of_call};
-use strowger_core::crm::lead::says_when;
+use strowger_core::crm::case::{
+    CaseChange, CaseEdit, CaseList, CaseStepTarget, NewCase, cases_of_call,
+};
+use strowger_core::crm::lead::is_event_date;
 use strowger_core::crm::record::{read_record, records_of};
 use strowger_core::crm::{FieldSpec, KindSpec, Record};
 use strowger_core::ids::{CallId, ClientName, CustomerId};
@@ -24,12 +26,12 @@ use strowger_site::record_kind::kind;
 
 use crate::limits;
 use crate::view::crm::cases::{listed_case, open_cases};
-use crate::view::crm::leads::called as called_there;
-use crate::view::crm::segmentation::of_unknown_caller;
+use crate::view::crm::leads::record_title as called_there;
+use crate::view::crm::segmentation::unknown_caller_profile;
 
 /// Adds to a desk with a call what stored rows and the site say about the work on it. Of an unknown caller there
 /// is only the number: then the card asks for the name, and has the cases for that number.
-pub(crate) fn complete(
+pub(crate) fn complete_desk(
     rows: &dyn RowsRead,
     desk: &mut api::Desk,
     site: &Site,
@@ -41,7 +43,9 @@ pub(crate) fn complete(
     let id = call.id.parse::<CallId>().ok();
     let cases = id.map(|id| cases_of_call(rows, &site.tenant, id));
     let mut cases = cases.unwrap_or_default();
-    cases.retain(|case| case.is_open() && is_known(case.content.client.as_ref(), client));
+    cases.retain(|case| {
+        case.is_open() && is_visible_to_client(case.content.client.as_ref(), client)
+    });
     let cases = cases.iter().take(limits::DESK_CASES);
     call.cases = cases.map(|one| listed_case(rows, site, one)).collect();
     let kinds = site.case_kinds().into_iter();
@@ -49,7 +53,7 @@ pub(crate) fn complete(
     desk.case_kinds = kinds.collect();
     if let Some(number) = unknown {
         let card = desk.card.get_or_insert_default();
-        card.standing = of_unknown_caller(site);
+        card.standing = unknown_caller_profile(site);
         card.cases = open_cases(rows, site, CaseList::Number(number), client);
     }
     if let Some(card) = &mut desk.card {
@@ -76,14 +80,14 @@ fn ask_for_name(card: &mut api::DeskCard, site: &Site) {
     let is_nameless = customer.is_some_and(|one| one.name.is_empty() && one.fetched_from.is_none());
     let missing = &mut card.standing.missing;
     if is_nameless && missing.iter().all(|field| field.name != "name") {
-        for name in of_unknown_caller(site).missing {
+        for name in unknown_caller_profile(site).missing {
             missing.insert(0, name);
         }
     }
 }
 
 /// True unless a thing belongs to another client company than the one for which a call is answered.
-pub(crate) fn is_known(own: Option<&ClientName>, client: Option<&ClientName>) -> bool {
+pub(crate) fn is_visible_to_client(own: Option<&ClientName>, client: Option<&ClientName>) -> bool {
     own.is_none() || client.is_none() || own == client
 }
 
@@ -99,7 +103,7 @@ pub fn records_of_customer(
     for (name, spec) in site.kinds() {
         let most = limits::DESK_RECORDS;
         let mut found = records_of(rows, &site.tenant, customer, name, None, most);
-        found.retain(|one| is_known(one.content.client.as_ref(), client));
+        found.retain(|one| is_visible_to_client(one.content.client.as_ref(), client));
         shown.extend(found.iter().map(|one| api::DeskRecord {
             kind: name.to_string(),
             title: spec.title.clone(),
@@ -117,10 +121,10 @@ pub fn records_of_customer(
 /// The day on which a record happened: that in its first date, or else the one on which it was written down.
 fn day_of(record: &Record, spec: &KindSpec, zone: &TimeZone) -> String {
     let dates = spec.fields.iter();
-    let mut dates = dates.filter(|field| says_when(&record.content.kind, field));
+    let mut dates = dates.filter(|field| is_event_date(&record.content.kind, field));
     let written = &record.content.fields;
     let day = dates.find_map(|field| written.get(&field.name).filter(|day| !day.is_empty()));
-    let made = || strowger_statistics::written(record.created_at, zone, "%Y-%m-%d");
+    let made = || strowger_statistics::format_time(record.created_at, zone, "%Y-%m-%d");
     day.cloned().unwrap_or_else(made)
 }
 
@@ -171,7 +175,7 @@ fn warranty_end(
 }
 
 /// Takes away what people have written about a customer, for somebody who is not to see names.
-pub fn hide(records: &mut [api::DeskRecord]) {
+pub fn redact(records: &mut [api::DeskRecord]) {
     for field in records.iter_mut().flat_map(|record| &mut record.fields) {
         HIDDEN.clone_into(&mut field.value);
         field.link = None;
@@ -189,7 +193,7 @@ pub fn draft_of(agent: &AgentRow) -> Option<api::DeskDraft> {
 }
 
 /// The wish that a change of a case means.
-fn wish_of(change: &CaseChange) -> api::CaseWish {
+fn wish_of(change: &CaseChange) -> api::CaseRequest {
     let text = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
     match change {
         CaseChange::Open(new) => {
@@ -208,7 +212,7 @@ fn wish_of(change: &CaseChange) -> api::CaseWish {
                 call: _,
                 agent: _,
             } = new;
-            api::CaseWish {
+            api::CaseRequest {
                 kind: Some(kind.to_string()),
                 subject: text(subject),
                 fields: wishes_of(fields),
@@ -218,7 +222,7 @@ fn wish_of(change: &CaseChange) -> api::CaseWish {
                 due: due.map(TimeMs::rfc3339),
                 call_back: call_back.map(TimeMs::rfc3339),
                 note: text(note),
-                ..api::CaseWish::default()
+                ..api::CaseRequest::default()
             }
         }
         CaseChange::Edit(edit) => wish_of_edit(edit),
@@ -234,16 +238,16 @@ fn wishes_of(fields: &BTreeMap<String, String>) -> BTreeMap<String, Option<Strin
     wishes.collect()
 }
 
-fn wish_of_edit(edit: &CaseEdit) -> api::CaseWish {
+fn wish_of_edit(edit: &CaseEdit) -> api::CaseRequest {
     let call_back = edit.call_back.map(|at| match at {
         TimeMs(0) => String::new(),
         at => at.rfc3339(),
     });
     let step = edit.step.as_ref().map(|step| match step {
-        StepTo::Next => String::new(),
-        StepTo::Named(title) => title.clone(),
+        CaseStepTarget::Next => String::new(),
+        CaseStepTarget::Named(title) => title.clone(),
     });
-    api::CaseWish {
+    api::CaseRequest {
         case: Some(edit.case.to_string()),
         state: edit.state.map(|state| state.as_str().to_owned()),
         subject: edit.subject.clone(),
@@ -255,7 +259,7 @@ fn wish_of_edit(edit: &CaseEdit) -> api::CaseWish {
         fields: wishes_of(&edit.fields),
         call_back,
         step,
-        ..api::CaseWish::default()
+        ..api::CaseRequest::default()
     }
 }
 

@@ -8,18 +8,18 @@ pub(crate) mod current_customer;
 pub mod screen_pop;
 pub(crate) mod secure_dtmf;
 
-pub use self::current_customer::{draft_of, hide as hide_records, records_of_customer};
+pub use self::current_customer::{draft_of, records_of_customer, redact as hide_records};
 
 use std::sync::Arc;
 
 use strowger_api as api;
-use strowger_core::acd::agent::{Activity, AgentRow, AgentState};
+use strowger_core::acd::agent::{AgentActivity, AgentRow, AgentState};
 use strowger_core::call::{CallRow, LegRole, LegRow};
 use strowger_core::call_state::CallState;
 use strowger_core::conversation::Medium;
-use strowger_core::crm::rules::customers::customers_with;
-use strowger_core::desktop::notes::Summary;
-use strowger_core::desktop::rules::outcomes::record_of;
+use strowger_core::crm::rules::customers::customers_by_number;
+use strowger_core::desktop::notes::WrapUpSummary;
+use strowger_core::desktop::rules::outcomes::read_cdr;
 use strowger_core::desktop::session::LastTalk;
 use strowger_core::ids::{
     AgentId, CallId, ClientName, CrmName, CustomerId, Extension, QueueName, RecordingId, TaskId,
@@ -33,10 +33,10 @@ use strowger_core::time::TimeMs;
 use strowger_dialplan::directory;
 use strowger_platform::masking::{HIDDEN, Mask};
 use strowger_site::screen_pop_url;
-use strowger_statistics::{By, Of, Source, Wanted};
+use strowger_statistics::{IntervalSelection, StatsGrouping, StatsInterval, StatsSource};
 
-use self::agent_scripts::{script, ways};
-use self::card::card;
+use self::agent_scripts::{script, script_paths};
+use self::card::customer_card;
 use super::acd::{agent_activity, agent_name};
 use super::call::data::call_data;
 use super::call::is_encrypted;
@@ -48,15 +48,15 @@ use super::recording::reviewed;
 use crate::clients::current_client;
 use crate::desktop::cities::city_of;
 use crate::desktop::colleagues;
-use crate::security::access_scope::{AccessScope, CaseSight};
+use crate::security::access_scope::{AccessScope, CaseScope};
 
 /// Commands that call somebody from the phone of the agent.
 const CALLS_OUT: [&str; 2] = ["call_dial", "case_call"];
 
 /// The things that stored rows have to add to a desk.
-pub struct Rest {
+pub struct DeskLookups {
     scope: AccessScope,
-    cases: CaseSight,
+    cases: CaseScope,
     site: Arc<Site>,
     /// The call on the desk, if it is over: its record says more.
     ended: Option<CallId>,
@@ -75,7 +75,7 @@ pub struct Rest {
     other: String,
     /// The segment whose offer stands on the customer's card in this call.
     offer: Option<String>,
-    today: (Wanted, Source),
+    today: (IntervalSelection, StatsSource),
     /// The agent's own cases are shown.
     has_cases: bool,
     /// The task for which the agent calls.
@@ -86,7 +86,7 @@ pub struct Rest {
     talks: bool,
 }
 
-impl Rest {
+impl DeskLookups {
     /// The site whose agent it is.
     pub fn site(&self) -> Arc<Site> {
         Arc::clone(&self.site)
@@ -99,18 +99,18 @@ pub fn desk(
     scope: &AccessScope,
     now: TimeMs,
     name: &str,
-) -> Option<(api::Desk, Rest)> {
+) -> Option<(api::Desk, DeskLookups)> {
     let id = AgentId::from(name);
     let agent = state.agents.values().find(|agent| agent.id == id)?;
     let site = state.site(&agent.tenant)?;
     let mut desk = without_call(state, site, agent, now);
     let last = agent.workplace.last.as_ref();
-    let last = last.filter(|_| matches!(agent.activity, Activity::WrapUp(_)));
-    let live = state.call_at(agent);
-    let own = live.and_then(|call| Some((call, state.own_leg(call, agent)?)));
-    let mut rest = Rest {
+    let last = last.filter(|_| matches!(agent.activity, AgentActivity::WrapUp(_)));
+    let live = state.current_call_of(agent);
+    let own = live.and_then(|call| Some((call, state.live_agent_leg(call, agent)?)));
+    let mut rest = DeskLookups {
         scope: scope.clone(),
-        cases: scope.of_cases(state),
+        cases: scope.case_scope(state),
         site: Arc::clone(site),
         ended: None,
         customer: None,
@@ -125,7 +125,7 @@ pub fn desk(
         has_cases: true,
         task: None,
         reviewed: agent.workplace.reviewed.clone(),
-        talks: agent_activity::talks(state, agent),
+        talks: agent_activity::is_on_queue_call(state, agent),
     };
     hide_earlier_terms(state, agent, &mut desk, &mut rest);
     let queue = if let Some((call, leg)) = own {
@@ -174,10 +174,10 @@ pub fn desk(
     let ended = last.and_then(|last| last.task.as_ref());
     let task = own.map_or(ended, |(call, _)| state.task_handled_by(call, &id, queue));
     rest.task = task.map(|task| task.id);
-    tasks::put_on_desk(&mut desk, (state, site), &(agent.tenant.clone(), id), task);
+    tasks::add_to_desk(&mut desk, (state, site), &(agent.tenant.clone(), id), task);
     let at = own.map(|(call, leg)| (state, call, leg));
     desk.can = can(site, agent, state.agent_state(agent), at, &desk);
-    secure_dtmf::put_on_desk(&mut desk, (state, site), own);
+    secure_dtmf::add_to_desk(&mut desk, (state, site), own);
     let home = site.agents.get(&agent.id);
     let home = home.and_then(|spec| spec.extension.as_ref());
     if home != agent.extension.as_ref() {
@@ -188,7 +188,12 @@ pub fn desk(
 }
 
 /// Removes what the agent did for a previous client, or a predecessor under the same ID.
-fn hide_earlier_terms(state: &State, agent: &AgentRow, desk: &mut api::Desk, rest: &mut Rest) {
+fn hide_earlier_terms(
+    state: &State,
+    agent: &AgentRow,
+    desk: &mut api::Desk,
+    rest: &mut DeskLookups,
+) {
     let (scope, name) = (&rest.scope, agent.id.as_str());
     rest.today.1.restrict(scope);
     if !scope.sees_last_call(state, agent) {
@@ -208,12 +213,12 @@ fn hide_earlier_terms(state: &State, agent: &AgentRow, desk: &mut api::Desk, res
 
 /// The desk as it is without a call.
 fn without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> api::Desk {
-    let shown = agent_activity::shown(state, agent);
+    let shown = agent_activity::display_state(state, agent);
     api::Desk {
         at: now.rfc3339(),
         timezone: site.timezone.clone(),
         agent: agent.id.to_string(),
-        name: name_of(site, agent),
+        name: agent_display_name(site, agent),
         extension: agent.extension.as_ref().map(ToString::to_string),
         state: shown.as_str().to_owned(),
         since_at: agent.since.rfc3339(),
@@ -244,13 +249,16 @@ fn without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> ap
 }
 
 /// The name of the agent's extension in the site, or else the agent's id.
-pub(super) fn name_of(site: &Site, agent: &AgentRow) -> String {
+pub(super) fn agent_display_name(site: &Site, agent: &AgentRow) -> String {
     agent_name(site, &agent.id).unwrap_or_else(|| agent.id.to_string())
 }
 
 /// The change that follows the call or wrap-up under way.
 fn pending(agent: &AgentRow) -> Option<String> {
-    let is_busy = matches!(agent.activity, Activity::Offered(_) | Activity::Talking(_));
+    let is_busy = matches!(
+        agent.activity,
+        AgentActivity::Offered(_) | AgentActivity::Talking(_)
+    );
     if is_busy && !agent.signed_in {
         return Some("sign-out".to_owned());
     }
@@ -263,7 +271,7 @@ fn queues(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> Vec<api:
     let queue = |name: &QueueName| {
         let key = (agent.tenant.clone(), name.clone());
         let entered = |call: &CallRow| call.visit.as_ref().map(|visit| visit.entered_at);
-        let oldest = state.waiting(&key).filter_map(entered).min();
+        let oldest = state.waiting_calls(&key).filter_map(entered).min();
         api::DeskQueue {
             name: name.to_string(),
             title: name.to_string(),
@@ -279,7 +287,7 @@ fn queues(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> Vec<api:
 }
 
 fn wrap_up(agent: &AgentRow) -> Option<api::DeskWrapUp> {
-    let Activity::WrapUp(until) = agent.activity else {
+    let AgentActivity::WrapUp(until) = agent.activity else {
         return None;
     };
     let last = agent.workplace.last.as_ref();
@@ -309,7 +317,7 @@ fn new_voicemail(state: &State, site: &Site, agent: &AgentRow) -> u64 {
     home.map_or(0, |home| {
         count(
             state
-                .message_counts(&(site.tenant.clone(), home.as_str().into()))
+                .voicemail_counts(&(site.tenant.clone(), home.as_str().into()))
                 .new,
         )
     })
@@ -326,11 +334,11 @@ fn messages(agent: &AgentRow) -> Vec<api::DeskMessage> {
 }
 
 /// The part of the state from which the agent's day is summed up.
-fn today(state: &State, agent: &AgentRow, now: TimeMs) -> (Wanted, Source) {
-    let wanted = Wanted {
-        of: Of::Agent,
+fn today(state: &State, agent: &AgentRow, now: TimeMs) -> (IntervalSelection, StatsSource) {
+    let wanted = IntervalSelection {
+        of: StatsGrouping::Agent,
         name: Some(agent.id.to_string()),
-        by: By::Day,
+        by: StatsInterval::Day,
         from: now,
         to: now.plus(1),
     };
@@ -343,12 +351,12 @@ fn today(state: &State, agent: &AgentRow, now: TimeMs) -> (Wanted, Source) {
 /// The number outside with which a call connects somebody of the house.
 fn outside(site: &Site, call: &CallRow) -> Option<E164> {
     let caller = call.from.e164.filter(|_| !call.from.hidden);
-    caller.or_else(|| directory::called(site, &call.from, &call.to))
+    caller.or_else(|| directory::called_e164(site, &call.from, &call.to))
 }
 
 /// The same, if it is known whose number it is: customers are found by it.
 pub fn known_number(site: &Site, call: &CallRow) -> Option<E164> {
-    outside(site, call).filter(|_| call.from.is_proven())
+    outside(site, call).filter(|_| call.from.is_authenticated())
 }
 
 /// The same number of a live call with somebody who is no customer yet. An agent may write down who it is, unless a
@@ -361,8 +369,8 @@ pub fn unknown_caller(site: &Site, call: &CallRow) -> Option<E164> {
 /// The queue of the agent's call. A callback has no place there before the customer answers.
 fn queue_of<'r>(agent: &'r AgentRow, call: &'r CallRow) -> Option<&'r QueueName> {
     let serves = match &agent.activity {
-        Activity::Offered(own) | Activity::Talking(own) => *own == call.id,
-        Activity::Idle | Activity::WrapUp(_) => false,
+        AgentActivity::Offered(own) | AgentActivity::Talking(own) => *own == call.id,
+        AgentActivity::Idle | AgentActivity::WrapUp(_) => false,
     };
     let visit = call.visit.as_ref().map(|visit| &visit.queue);
     let receiver = call
@@ -375,16 +383,16 @@ fn queue_of<'r>(agent: &'r AgentRow, call: &'r CallRow) -> Option<&'r QueueName>
 }
 
 /// True if the agent calls, or calls back.
-pub(super) fn is_out(call: &CallRow, own: &LegRow) -> bool {
+pub(super) fn is_outbound(call: &CallRow, own: &LegRow) -> bool {
     own.role == LegRole::Caller
-        || call.is_prompting()
+        || call.is_originating()
         || call.is_connecting()
         || call.callback.is_some()
 }
 
 /// The number at the other end, with its country code if it has one; empty if it is not to be shown.
 fn other(site: &Site, call: &CallRow, own: &LegRow) -> String {
-    let dials = is_out(call, own) && call.callback.is_none();
+    let dials = is_outbound(call, own) && call.callback.is_none();
     match outside(site, call) {
         Some(number) => number.to_string(),
         None if dials => call.to.clone(),
@@ -394,7 +402,7 @@ fn other(site: &Site, call: &CallRow, own: &LegRow) -> String {
 }
 
 /// A number of the house as people read it, or else the number itself.
-pub fn party(site: &Site, number: &str) -> String {
+pub fn party_label(site: &Site, number: &str) -> String {
     let spec = site.extensions.get(&Extension::from(number));
     let name = spec.and_then(|spec| spec.name.clone());
     name.unwrap_or_else(|| number.to_owned())
@@ -429,9 +437,9 @@ fn name_parties(
 
 /// The name or else the number of the party at a leg; `None` if it hides them.
 fn name_at(state: &State, call: &CallRow, leg: &LegRow) -> Option<String> {
-    let end = state.end_at(call, leg);
+    let end = state.endpoint_at(call, leg);
     let known = [end.name, end.number].into_iter();
-    let mut shown = known.filter(|_| !state.party(call, leg).hidden);
+    let mut shown = known.filter(|_| !state.party_at(call, leg).hidden);
     shown.find(|text| !text.is_empty())
 }
 
@@ -441,11 +449,11 @@ fn live_call(
     queue: Option<&QueueName>,
     now: TimeMs,
 ) -> api::DeskCall {
-    let is_out = is_out(call, own);
+    let is_out = is_outbound(call, own);
     let visit = call.visit.as_ref();
     let talks = call.answered_at.is_some() && own.answered_at.is_some();
     let asked_at = call.transfers.last().map(|last| last.since);
-    let (state, since) = if call.asking() == Some(own.id) {
+    let (state, since) = if call.consulting_leg() == Some(own.id) {
         ("consulting", call.held_since.or(asked_at))
     } else if call.is_training() && own.answered_at.is_some() {
         (if own.held { "held" } else { "talking" }, own.answered_at)
@@ -467,9 +475,9 @@ fn live_call(
         }
     };
     let with = match (is_out, from.display.is_empty()) {
-        (true, _) if call.callback.is_none() => party(site, &call.to),
+        (true, _) if call.callback.is_none() => party_label(site, &call.to),
         (_, false) => shown(&from.display),
-        (_, true) => shown(&party(site, &from.number)),
+        (_, true) => shown(&party_label(site, &from.number)),
     };
     let waited_until = call.answered_at.unwrap_or(now);
     let number = outside(site, call);
@@ -514,25 +522,28 @@ fn name_client(desk: &mut api::Desk, site: &Site, name: Option<&ClientName>) {
 }
 
 /// Puts the agent's own note on the desk, those of others beside it, and the answer to the offer.
-fn take_notes(call: &mut api::DeskCall, summary: &Summary, own: &AgentId) {
+fn take_notes(call: &mut api::DeskCall, summary: &WrapUpSummary, own: &AgentId) {
     let answer = summary.answer.as_ref();
     call.offer = answer.map(|answer| answer.result.as_str().to_owned());
     call.note = summary.note_of(own).map(str::to_owned);
     call.notes = notes(summary, |agent| agent != Some(own));
-    call.scripts = ways(summary, |agent| agent == Some(own));
-    call.secrets = secure_dtmf::given(summary);
+    call.scripts = script_paths(summary, |agent| agent == Some(own));
+    call.secrets = secure_dtmf::capture_results(summary);
 }
 
 /// The notes about the talks of these agents, in the order in which they were begun.
-fn notes(summary: &Summary, is_wanted: impl Fn(Option<&AgentId>) -> bool) -> Vec<api::GivenNote> {
+fn notes(
+    summary: &WrapUpSummary,
+    is_wanted: impl Fn(Option<&AgentId>) -> bool,
+) -> Vec<api::CallNote> {
     let without_writer = Some(&summary.note).filter(|note| !note.is_empty());
-    let without_writer = without_writer.map(|text| api::GivenNote {
+    let without_writer = without_writer.map(|text| api::CallNote {
         text: text.clone(),
-        ..api::GivenNote::default()
+        ..api::CallNote::default()
     });
     let others = summary.notes.iter();
     let others = others.filter(|note| is_wanted(note.agent.as_ref()));
-    let others = others.map(|note| api::GivenNote {
+    let others = others.map(|note| api::CallNote {
         agent: note.agent.as_ref().map(ToString::to_string),
         by: note.by.clone(),
         at: note.at.rfc3339(),
@@ -562,7 +573,11 @@ fn ended_call(last: &LastTalk) -> api::DeskCall {
 }
 
 /// Adds to a call that is being wrapped up its dialled number, the callback that it was, and the notes.
-fn finish(desk: &mut api::Desk, (dialled, callback): (&str, Option<CallId>), summary: &Summary) {
+fn finish(
+    desk: &mut api::Desk,
+    (dialled, callback): (&str, Option<CallId>),
+    summary: &WrapUpSummary,
+) {
     let own = AgentId::from(desk.agent.as_str());
     if let Some(wrap_up) = &mut desk.wrap_up {
         wrap_up.note = summary.note_of(&own).map(str::to_owned);
@@ -579,8 +594,8 @@ fn finish(desk: &mut api::Desk, (dialled, callback): (&str, Option<CallId>), sum
 }
 
 /// Outcomes and notes of a call.
-pub(super) fn summary(row: &Summary) -> api::CallSummary {
-    let outcomes = row.outcomes.iter().map(|one| api::GivenOutcome {
+pub(super) fn summary(row: &WrapUpSummary) -> api::CallSummary {
+    let outcomes = row.outcomes.iter().map(|one| api::SelectedOutcome {
         outcome: one.name.clone(),
         agent: one.agent.as_ref().map(ToString::to_string),
         by: one.by.clone(),
@@ -597,9 +612,9 @@ pub(super) fn summary(row: &Summary) -> api::CallSummary {
         outcomes: outcomes.collect(),
         note: Some(row.joined_notes()).filter(|note| !note.is_empty()),
         notes: notes(row, |_| true),
-        script: Some(row.joined_guides()).filter(|ways| !ways.is_empty()),
-        scripts: ways(row, |_| true),
-        secrets: secure_dtmf::given(row),
+        script: Some(row.joined_script_paths()).filter(|ways| !ways.is_empty()),
+        scripts: script_paths(row, |_| true),
+        secrets: secure_dtmf::capture_results(row),
     }
 }
 
@@ -609,7 +624,7 @@ fn outcome_client(state: &State, agent: &AgentRow) -> Option<ClientName> {
         .workplace
         .last
         .as_ref()
-        .filter(|_| state.call_at(agent).is_none())
+        .filter(|_| state.current_call_of(agent).is_none())
     {
         Some(last) => state.last_client(&agent.tenant, last),
         None => current_client(state, agent),
@@ -701,23 +716,23 @@ fn in_call(state: &State, call: &CallRow, own: &LegRow) -> Vec<&'static str> {
     }
     if own.answered_at.is_none() {
         // The phone of an agent who calls may ring first, and not pick up by itself.
-        let rings = own.target.is_some() && !own.answers && !call.asks_to_answer();
+        let rings = own.target.is_some() && !own.answers && !call.requests_auto_answer();
         let answer = rings.then_some("answer").into_iter();
-        let calls = own.target.is_none() || call.is_prompting();
+        let calls = own.target.is_none() || call.is_originating();
         return answer
             .chain([if calls { "call_hangup" } else { "decline" }])
             .collect();
     }
     let mut can = vec!["call_hangup"];
-    if call.asking() == Some(own.id) {
+    if call.consulting_leg() == Some(own.id) {
         // The phone may still dial the number.
-        if !call.dials_number(own.id) {
+        if !call.is_dialling_consult(own.id) {
             can.extend(["call_complete", "call_reconnect"]);
-            can.extend(call.counterpart(own.id).map(|_| "call_join"));
+            can.extend(call.consult_peer(own.id).map(|_| "call_join"));
         }
         return can;
     }
-    if call.talking().any(|leg| leg.id == own.id) {
+    if call.connected_legs().any(|leg| leg.id == own.id) {
         can.extend(match (own.held, own.held_here) {
             (false, _) => Some("hold"),
             (true, true) => Some("resume"),
@@ -726,8 +741,12 @@ fn in_call(state: &State, call: &CallRow, own: &LegRow) -> Vec<&'static str> {
         });
         can.push("call_join");
     }
-    can.extend(state.may_record(call, own.id).then_some("call_record"));
-    if state.may_transfer(call, own.id) {
+    can.extend(
+        state
+            .can_toggle_recording(call, own.id)
+            .then_some("call_record"),
+    );
+    if state.can_transfer(call, own.id) {
         can.push("call_transfer");
         let has_places = state
             .site(&call.tenant)
@@ -738,7 +757,11 @@ fn in_call(state: &State, call: &CallRow, own: &LegRow) -> Vec<&'static str> {
 }
 
 /// Takes away from a desk the callers of queues that somebody does not see.
-pub fn narrow(desk: &mut api::Desk, rest: &mut Rest, sees: impl Fn(&str) -> bool) {
+pub fn retain_visible_queues(
+    desk: &mut api::Desk,
+    rest: &mut DeskLookups,
+    sees: impl Fn(&str) -> bool,
+) {
     desk.queues.retain(|queue| sees(&queue.name));
     // Nothing says from which queue this one came. Cases have a list of their own.
     (desk.last_caller, desk.unanswered) = (None, None);
@@ -777,12 +800,12 @@ pub fn hide_names(desk: &mut api::Desk, site: &Site, mask: &Mask) {
         last.name = last.name.take().filter(|name| own(name));
     }
     if let Some(card) = &mut desk.card {
-        card.customer = card.customer.take().map(|one| mask.customer(one));
+        card.customer = card.customer.take().map(|one| mask.redact_customer(one));
         for one in &mut card.candidates {
             HIDDEN.clone_into(&mut one.name);
         }
-        mask.standing(&mut card.standing);
-        current_customer::hide(&mut card.records);
+        mask.redact_profile(&mut card.standing);
+        current_customer::redact(&mut card.records);
         if !card.standing.unconfirmed.is_empty() {
             // Nobody can ask whether something is still right without seeing it.
             card.standing.unconfirmed.clear();
@@ -791,7 +814,7 @@ pub fn hide_names(desk: &mut api::Desk, site: &Site, mask: &Mask) {
             desk.can.retain(|word| stays(word));
         }
     }
-    leads::hide(desk);
+    leads::redact(desk);
     let task = desk.tasks.task.as_mut();
     if let Some(task) = task.filter(|task| !task.why.is_empty()) {
         HIDDEN.clone_into(&mut task.why);
@@ -799,14 +822,14 @@ pub fn hide_names(desk: &mut api::Desk, site: &Site, mask: &Mask) {
     let of_card = desk.card.iter_mut().flat_map(|card| &mut card.cases);
     let of_call = desk.call.iter_mut().flat_map(|call| &mut call.cases);
     for case in of_card.chain(of_call).chain(&mut desk.cases) {
-        *case = mask.case(std::mem::take(case));
+        *case = mask.redact_case(std::mem::take(case));
     }
 }
 
 /// Adds what stored rows say: the customer with the last contacts, the record of a call that is over, and
 /// the counts of the day.
-pub fn complete(rows: &dyn RowsRead, desk: &mut api::Desk, rest: Rest, mask: &Mask) {
-    let record = rest.ended.and_then(|call| record_of(rows, call));
+pub fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, rest: DeskLookups, mask: &Mask) {
+    let record = rest.ended.and_then(|call| read_cdr(rows, call));
     if let Some(record) = &record {
         finish(desk, (&record.to, record.callback), &record.summary);
         if let Some(shown) = &mut desk.call {
@@ -820,7 +843,7 @@ pub fn complete(rows: &dyn RowsRead, desk: &mut api::Desk, rest: Rest, mask: &Ma
     if let Some(task) = rest.task {
         tasks::complete_desk(rows, desk, &rest.site, task);
     }
-    tasks::leave_later_out(rows, desk, (&rest.site.tenant, rest.today.0.from));
+    tasks::exclude_unavailable_tasks(rows, desk, (&rest.site.tenant, rest.today.0.from));
     let customer = record.as_ref().and_then(|record| record.customer.clone());
     let customer = customer.or(rest.customer);
     let began = record
@@ -831,30 +854,30 @@ pub fn complete(rows: &dyn RowsRead, desk: &mut api::Desk, rest: Rest, mask: &Ma
         let tenant = &rest.site.tenant;
         let same = rest
             .number
-            .map(|number| customers_with(rows, tenant, number));
+            .map(|number| customers_by_number(rows, tenant, number));
         let mut same = same.unwrap_or_default();
-        same.retain(|one| one.is_known_to(rest.client.as_ref()));
-        desk.card = card(rows, &rest.site, customer.as_ref(), &same);
+        same.retain(|one| one.is_visible_to(rest.client.as_ref()));
+        desk.card = customer_card(rows, &rest.site, customer.as_ref(), &same);
         let offer = record.map_or(rest.offer, |record| record.summary.strategy);
         take_offer(desk, &rest.site, offer.as_deref());
         let client = desk.call.as_ref().and_then(|call| call.client.as_ref());
         let client = client.map(|client| ClientName::from(client.name.as_str()));
         let of = (customer.as_ref(), rest.unknown, client.as_ref());
-        current_customer::complete(rows, desk, &rest.site, of);
+        current_customer::complete_desk(rows, desk, &rest.site, of);
         if customer.is_some() || rest.may_meet && own_crm(desk, &rest.site).is_none() {
-            leads::put_on_desk(rows, desk, &rest.site, customer.as_ref(), (began, now));
+            leads::add_to_desk(rows, desk, &rest.site, customer.as_ref(), (began, now));
         }
     }
     let agent = AgentId::from(desk.agent.as_str());
     if rest.has_cases {
         desk.cases = cases_of_agent(rows, &rest.site, &rest.cases, &agent, now);
-        leads::put_due(rows, desk, &rest.site, &rest.scope, (&agent, now));
+        leads::add_due_leads(rows, desk, &rest.site, &rest.scope, (&agent, now));
     }
     desk.agent_names = colleagues::names(&rest.site, desk);
     desk.reviews = reviewed(rows, &rest.scope, &agent, &rest.reviewed, now);
     desk.unread_reviews = super::quality::unread(rows, &rest.site, &rest.scope, &agent);
     let own = customer.as_ref();
-    let own = own.and_then(|id| rest.site.id_there(own_crm(desk, &rest.site), id));
+    let own = own.and_then(|id| rest.site.external_id(own_crm(desk, &rest.site), id));
     fill_page(desk, own, &rest.other, mask);
     let (wanted, source) = rest.today;
     let day = strowger_statistics::intervals(rows, vec![source], &wanted).unwrap_or_default();
@@ -888,7 +911,7 @@ fn take_offer(desk: &mut api::Desk, site: &Site, segment: Option<&str>) {
     let own = offer
         .script
         .as_ref()
-        .filter(|name| site.may_use_script(client.as_ref(), name))
+        .filter(|name| site.can_use_script(client.as_ref(), name))
         .and_then(|name| script(site, name));
     let before = desk.script.take();
     desk.script = match &desk.tasks.task {
@@ -922,20 +945,20 @@ fn fill_page(desk: &mut api::Desk, customer: Option<&str>, other: &str, mask: &M
         "customer" => customer.map(str::to_owned),
         // Response masking cannot recognise call data inside a URL.
         _ if mask.hides_names() || mask.hides_content() => None,
-        _ => Some(mask.text(call.call_data.get(name)?).into_owned()),
+        _ => Some(mask.redact_text(call.call_data.get(name)?).into_owned()),
     };
-    desk.pop = Some(screen_pop_url::filled(address, value));
+    desk.pop = Some(screen_pop_url::expand(address, value));
 }
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::Shows;
+    use strowger_core::site::PrivacyLevel;
 
     use super::*;
 
     #[test]
     fn screen_pop_url_masks_call_data() {
-        let url = |shows: Shows, value: &str| {
+        let url = |shows: PrivacyLevel, value: &str| {
             let mut desk = api::Desk {
                 pop: Some("https://crm.example/{holder}".to_owned()),
                 call: Some(api::DeskCall {
@@ -947,11 +970,11 @@ mod tests {
             fill_page(&mut desk, None, "", &Mask::new(shows, None));
             desk.pop.expect("a URL")
         };
-        assert_eq!(url(Shows::Full, "Ann"), "https://crm.example/Ann");
-        assert_eq!(url(Shows::Nothing, "Ann"), "https://crm.example/");
+        assert_eq!(url(PrivacyLevel::Full, "Ann"), "https://crm.example/Ann");
+        assert_eq!(url(PrivacyLevel::Nothing, "Ann"), "https://crm.example/");
         assert_eq!(
-            url(Shows::LastFour, "138 0013 8000"),
-            url(Shows::Full, "****8000")
+            url(PrivacyLevel::LastFour, "138 0013 8000"),
+            url(PrivacyLevel::Full, "****8000")
         );
     }
 }

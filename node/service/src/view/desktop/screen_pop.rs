@@ -3,7 +3,7 @@
 use strowger_api as api;
 use strowger_core::conversation::ConversationRow;
 use strowger_core::crm::case::{CaseList, read_case};
-use strowger_core::crm::merge::present_id;
+use strowger_core::crm::merge::canonical_id;
 use strowger_core::ids::CustomerId;
 use strowger_core::ports::RowsRead;
 use strowger_core::site::{OutcomeRule, Site};
@@ -12,7 +12,7 @@ use strowger_platform::masking::Mask;
 use strowger_site::record_kind::kind;
 use strowger_site::screen_pop_url;
 
-use super::card::card;
+use super::card::customer_card;
 use super::records_of_customer;
 use crate::desktop::colleagues;
 use crate::view::acd::agent_name;
@@ -29,7 +29,7 @@ pub fn targets(state: &State, site: &Site, row: &ConversationRow) -> Vec<api::De
     let agents = state.agents.values().filter(|agent| {
         let spec = site.agents.get(&agent.id);
         agent.signed_in
-            && row.holder() != Some(&agent.id)
+            && row.assignee() != Some(&agent.id)
             && spec.is_some_and(|spec| spec.capacity_for(row.medium()) > 0)
             && agent.queues(spec).any(|queue| queues.contains(&queue))
     });
@@ -43,7 +43,7 @@ pub fn targets(state: &State, site: &Site, row: &ConversationRow) -> Vec<api::De
                 Some(spec) if agent.inbox.load(row.medium()) >= spec.capacity_for(row.medium()) => {
                     "full"
                 }
-                _ if state.call_at(agent).is_some() => "talking",
+                _ if state.current_call_of(agent).is_some() => "talking",
                 _ => "ready",
             }
             .to_owned(),
@@ -71,11 +71,14 @@ pub fn screen_pop(
     mask: &Mask,
 ) -> api::DeskInteraction {
     let (tenant, client) = (&site.tenant, row.client.as_ref());
-    let customer = row.customer.clone().map(|id| present_id(rows, tenant, id));
+    let customer = row
+        .customer
+        .clone()
+        .map(|id| canonical_id(rows, tenant, id));
     let case = row.case.and_then(|id| read_case(rows, tenant, id));
     // A desk without a call, so that the same masking applies.
     let mut desk = api::Desk {
-        card: card(rows, site, customer.as_ref(), &[]),
+        card: customer_card(rows, site, customer.as_ref(), &[]),
         cases: case
             .iter()
             .map(|case| listed_case(rows, site, case))
@@ -128,12 +131,12 @@ fn pop_url(
         .crm_of(Some(&row.queue), row.client.as_ref())
         .map(|(name, _)| name);
     let address = &row.party.address;
-    Some(screen_pop_url::filled(template, |name| match name {
-        "number" if address.starts_with('+') => Some(mask.text(address).into_owned()),
+    Some(screen_pop_url::expand(template, |name| match name {
+        "number" if address.starts_with('+') => Some(mask.redact_text(address).into_owned()),
         "call" => Some(row.id.to_string()),
         "queue" => Some(row.queue.to_string()),
-        "agent" => row.holder().map(ToString::to_string),
-        "customer" => site.id_there(crm, customer?).map(str::to_owned),
+        "agent" => row.assignee().map(ToString::to_string),
+        "customer" => site.external_id(crm, customer?).map(str::to_owned),
         _ => None,
     }))
 }

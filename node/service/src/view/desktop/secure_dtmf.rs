@@ -2,13 +2,13 @@
 
 use strowger_api as api;
 use strowger_core::call::{CallRow, LegRow};
-use strowger_core::desktop::notes::{GivenSecret, Summary};
+use strowger_core::desktop::notes::{SecureDtmfCapture, WrapUpSummary};
 use strowger_core::site::Site;
 use strowger_core::state::State;
 
 /// The results in a call.
-pub(crate) fn given(summary: &Summary) -> Vec<api::GivenSecret> {
-    let one = |one: &GivenSecret| api::GivenSecret {
+pub(crate) fn capture_results(summary: &WrapUpSummary) -> Vec<api::SecureCaptureResult> {
+    let one = |one: &SecureDtmfCapture| api::SecureCaptureResult {
         secret: one.secret.clone(),
         outcome: one.outcome.as_str().to_owned(),
         agent: one.agent.as_ref().map(ToString::to_string),
@@ -27,7 +27,7 @@ fn title_of(site: &Site, name: &str) -> String {
 
 /// Puts on a desk for which secret digits the agent can ask now. While the other party types, the agent can take the
 /// question back.
-pub(crate) fn put_on_desk(
+pub(crate) fn add_to_desk(
     desk: &mut api::Desk,
     (state, site): (&State, &Site),
     own: Option<(&CallRow, &LegRow)>,
@@ -35,15 +35,17 @@ pub(crate) fn put_on_desk(
     let Some((call, leg)) = own else {
         return;
     };
-    if call.awaits_secret() == Some(leg.id) {
+    if call.secure_dtmf_requester() == Some(leg.id) {
         desk.can.push("call_reconnect".to_owned());
         if let Some(shown) = &mut desk.call {
             "consulting".clone_into(&mut shown.state);
-            let typed = call.secret_typed().map(|name| api::GivenSecret {
-                secret: title_of(site, name),
-                outcome: "asked".to_owned(),
-                ..api::GivenSecret::default()
-            });
+            let typed = call
+                .secure_dtmf_name()
+                .map(|name| api::SecureCaptureResult {
+                    secret: title_of(site, name),
+                    outcome: "asked".to_owned(),
+                    ..api::SecureCaptureResult::default()
+                });
             if typed.is_some() {
                 // The record has this question already, as one without a result.
                 shown.secrets.pop();
@@ -53,10 +55,10 @@ pub(crate) fn put_on_desk(
         return;
     }
     let secrets = &site.workplace.secrets;
-    if secrets.is_empty() || !state.may_ask_for_secret(call, leg.id) {
+    if secrets.is_empty() || !state.can_request_secure_dtmf(call, leg.id) {
         return;
     }
-    let secrets = secrets.keys().map(|name| api::DeskSecret {
+    let secrets = secrets.keys().map(|name| api::DeskSecureCapture {
         name: name.clone(),
         title: title_of(site, name),
     });

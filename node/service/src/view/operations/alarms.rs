@@ -14,17 +14,17 @@ use strowger_core::cluster::address::NodeRow;
 use strowger_core::desktop::notes::NONE_GIVEN;
 use strowger_core::ids::{QueueName, TenantId, TrunkName};
 use strowger_core::limits::REGISTRATION_ALARM_MS;
-use strowger_core::operations::condition::{Condition, Severity};
+use strowger_core::operations::condition::{NodeAlarm, Severity};
 use strowger_core::site::TrunkSpec;
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
-use strowger_core::trunk::{Destination, Reach, TrunkState};
+use strowger_core::trunk::{Destination, TrunkReachability, TrunkState};
 use strowger_platform::fault::code;
 
 use super::backups;
 use crate::limits;
-use crate::view::acd::agent_names::Called;
-use crate::view::call::summary::clock;
+use crate::view::acd::agent_names::AgentLabels;
+use crate::view::call::summary::format_duration;
 use crate::view::cluster::hosts;
 use crate::view::crm::{cases, erasures};
 use crate::view::security::limits as limits_of_calls;
@@ -90,7 +90,7 @@ impl Finding {
     }
 
     /// Names no agent whom a client company may not know.
-    pub fn tell_client(&mut self) {
+    pub fn redact_for_client(&mut self) {
         if let Some(what) = self.to_clients.take() {
             self.what = what;
         }
@@ -104,7 +104,7 @@ impl Finding {
 
     /// A condition that a node has reported. Calls without sound are one alarm, so that they do not hide the
     /// others.
-    pub fn told(node: impl ToString, one: &Condition) -> Self {
+    pub fn from_node_alarm(node: impl ToString, one: &NodeAlarm) -> Self {
         let node = node.to_string();
         if one.code == code::ONE_WAY {
             let what = one.what.clone();
@@ -170,7 +170,7 @@ pub fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     found.extend(crate::view::conversation::findings(state));
     trunks(state, &mut found);
     registrations(state, now, &mut found);
-    let called = Called::new(state);
+    let called = AgentLabels::new(state);
     queues(state, now, &called, &mut found);
     preferred_callers(state, now, &mut found);
     agents(state, &called, &mut found);
@@ -192,7 +192,10 @@ fn extensions(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
             continue;
         };
         let id = &row.extension;
-        let what = format!("extension {id} {}", strowger_api::reword(unusual.words()));
+        let what = format!(
+            "extension {id} {}",
+            strowger_api::reword(unusual.description())
+        );
         let next = "check with its user; if they did not make the calls, change its password";
         let finding = Finding::new(code::UNUSUAL_USE, id, what, next);
         found.push(finding.since(row.since).warning());
@@ -228,7 +231,7 @@ fn down(state: &State, node: &NodeRow, spare: usize) -> Finding {
     let left = state.addresses.values();
     let left = left.filter(|row| row.holder.is_none() && !row.barred.contains_key(&id));
     let left: Vec<String> = left.map(|row| row.address.to_string()).collect();
-    let is_served = |address: &IpAddr| state.is_served(*address);
+    let is_served = |address: &IpAddr| state.is_address_reachable(*address);
     let mut what = format!("{id} is down");
     if spare == 0 {
         // The end of a long line is cut off on a small screen.
@@ -311,12 +314,12 @@ fn unreachable(state: &State, key: &(TenantId, TrunkName), spec: &TrunkSpec) -> 
     let own = spec.destinations.iter();
     let down: Vec<(&String, &Destination)> = own
         .filter_map(|choice| known.get_key_value(&choice.what))
-        .filter(|(_, one)| one.reach == Reach::Down)
+        .filter(|(_, one)| one.reach == TrunkReachability::Down)
         .collect();
     let since = down.iter().map(|(_, one)| one.since).min()?;
     let each = down
         .iter()
-        .map(|(uri, one)| format!("{uri} {}", strowger_api::reword(&one.why())));
+        .map(|(uri, one)| format!("{uri} {}", strowger_api::reword(&one.down_reason())));
     let each = each.collect::<Vec<_>>().join(", ");
     let (name, next) = (
         &key.1,
@@ -346,7 +349,7 @@ struct Staff {
 }
 
 /// Queues in which callers wait and no agent is free.
-fn queues(state: &State, now: TimeMs, called: &Called<'_>, found: &mut Vec<Finding>) {
+fn queues(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<Finding>) {
     let mut waiting: BTreeMap<(&TenantId, &QueueName), Staff> = BTreeMap::new();
     for (tenant, row) in &state.sites {
         for queue in row.site.queues.keys() {
@@ -373,7 +376,7 @@ fn queues(state: &State, now: TimeMs, called: &Called<'_>, found: &mut Vec<Findi
                         staff.paused += 1;
                         if staff.pauses.len() < limits::PAUSES_IN_LINE {
                             let reason = agent.paused.as_deref().unwrap_or_default();
-                            let lasts = clock(now.since(agent.since));
+                            let lasts = format_duration(now.since(agent.since));
                             let why = format!("{reason} {lasts}");
                             staff.pauses.push((called.name(agent), why));
                         }
@@ -388,7 +391,7 @@ fn queues(state: &State, now: TimeMs, called: &Called<'_>, found: &mut Vec<Findi
     for ((tenant, queue), staff) in waiting {
         let key = (tenant.clone(), queue.clone());
         let entered = state
-            .waiting(&key)
+            .waiting_calls(&key)
             .filter_map(|call| Some(call.visit.as_ref()?.entered_at));
         let longest = entered.min().map_or(0, |entered| now.since(entered));
         let target = state.site(tenant).and_then(|site| site.queues.get(queue));
@@ -405,7 +408,7 @@ fn queues(state: &State, now: TimeMs, called: &Called<'_>, found: &mut Vec<Findi
 const PAUSED: &str = "not ready";
 
 fn starved(queue: &QueueName, waiting: u64, longest: u64, staff: &Staff) -> Finding {
-    let longest = clock(longest);
+    let longest = format_duration(longest);
     let mut what =
         format!("queue {queue}: {waiting} waiting, longest {longest}, no agent available");
     for (count, words) in [
@@ -451,13 +454,16 @@ pub const VIP: &str = "VIP has waited";
 fn preferred_callers(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
     for (tenant, row) in &state.sites {
         for (queue, spec) in &row.site.queues {
-            for call in state.waiting(&(tenant.clone(), queue.clone())) {
+            for call in state.waiting_calls(&(tenant.clone(), queue.clone())) {
                 let entered = call.visit.as_ref().map(|visit| visit.entered_at);
                 let tier = row.site.tier_spec(call.tier.as_deref());
                 let goal_ms = tier.and_then(|tier| tier.goal_ms).unwrap_or(spec.sl_ms);
                 let entered = entered.filter(|at| call.priority > 0 && now.since(*at) > goal_ms);
                 let Some(entered) = entered else { continue };
-                let (waited, target) = (clock(now.since(entered)), clock(goal_ms));
+                let (waited, target) = (
+                    format_duration(now.since(entered)),
+                    format_duration(goal_ms),
+                );
                 let what = format!("{VIP} {waited} in queue {queue} (target {target})");
                 let next = "make an agent available; `+` in the console prioritises the call";
                 found.push(Finding {
@@ -478,7 +484,7 @@ fn subject(name: &str, agent: &AgentRow) -> String {
     }
 }
 
-fn agents(state: &State, called: &Called<'_>, found: &mut Vec<Finding>) {
+fn agents(state: &State, called: &AgentLabels<'_>, found: &mut Vec<Finding>) {
     for agent in state.agents.values() {
         let code = if agent.signed_in && AgentRow::paused_by_misses(agent) {
             code::AGENT_MISSED
@@ -501,9 +507,9 @@ fn agents(state: &State, called: &Called<'_>, found: &mut Vec<Finding>) {
 }
 
 /// Agents who hold a caller for longer than the queue allows.
-fn holds(state: &State, now: TimeMs, called: &Called<'_>, found: &mut Vec<Finding>) {
+fn holds(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<Finding>) {
     for call in state.calls.values() {
-        let Some((agent, since)) = state.held_too_long(call, now) else {
+        let Some((agent, since)) = state.overdue_hold(call, now) else {
             continue;
         };
         let Some(row) = state.agents.get(&(call.tenant.clone(), agent.clone())) else {
@@ -520,7 +526,7 @@ fn holds(state: &State, now: TimeMs, called: &Called<'_>, found: &mut Vec<Findin
 }
 
 /// Agents who call for a supervisor, and those who chose no outcome in time for the last talk.
-fn workplaces(state: &State, called: &Called<'_>, found: &mut Vec<Finding>) {
+fn workplaces(state: &State, called: &AgentLabels<'_>, found: &mut Vec<Finding>) {
     for agent in state.agents.values().filter(|agent| agent.signed_in) {
         let (id, name) = (&agent.id, || called.name(agent));
         if let Some(help) = &agent.workplace.help {

@@ -55,13 +55,13 @@ fn failed(node: &NodeRow) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::cluster::host::{Backups, FailedBackup, Host};
+    use strowger_core::cluster::host::{BackupStatus, FailedBackup, HostReport};
     use strowger_core::ids::NodeId;
 
     use super::*;
 
     /// Two nodes that are up since the time zero, with these backups.
-    fn found(backups: [Backups; 2], days: u64) -> Vec<String> {
+    fn found(backups: [BackupStatus; 2], days: u64) -> Vec<String> {
         let mut state = State::default();
         for (number, backups) in (1..).zip(backups) {
             state.nodes.insert(NodeRow {
@@ -76,9 +76,9 @@ mod tests {
                 diverged: None,
                 witness: false,
                 conditions: Vec::new(),
-                host: Host {
+                host: HostReport {
                     backups,
-                    ..Host::default()
+                    ..HostReport::default()
                 },
             });
         }
@@ -86,16 +86,16 @@ mod tests {
         found.into_iter().map(|one| one.what).collect()
     }
 
-    fn taken(day: u64) -> Backups {
-        Backups {
+    fn taken(day: u64) -> BackupStatus {
+        BackupStatus {
             taken_at: Some(TimeMs(day * DAY_MS)),
-            ..Backups::default()
+            ..BackupStatus::default()
         }
     }
 
     #[test]
     fn newest_backup_of_any_node_counts() {
-        let none = || Backups::default();
+        let none = || BackupStatus::default();
         assert!(found([none(), none()], 1).is_empty(), "it is new");
         let wanted = ["the cluster has no backup"];
         assert_eq!(found([none(), none()], 3), wanted);
@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn backup_that_failed_is_told_beside_a_new_one() {
-        let failed = Backups {
+        let failed = BackupStatus {
             failed: Some(FailedBackup {
                 at: TimeMs(8 * DAY_MS),
                 why: "no space is left".to_owned(),

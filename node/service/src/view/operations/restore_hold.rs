@@ -11,12 +11,12 @@ use super::alarms::Finding;
 const NAMED: usize = 5;
 
 /// One held item.
-pub fn held(state: &State, work: &HeldWork) -> api::RestoreHold {
+pub fn restore_hold(state: &State, work: &HeldWork) -> api::RestoreHold {
     let (pending, next) = match work {
         HeldWork::Campaign(tenant, name) => {
             let row = state.campaigns.get(&(tenant.clone(), name.clone()));
             (
-                row.map_or(0, |row| row.counts.left()),
+                row.map_or(0, |row| row.counts.remaining()),
                 "drop the tasks done since the backup: `task list`, `task drop`",
             )
         }

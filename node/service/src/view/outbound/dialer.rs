@@ -5,13 +5,17 @@ use strowger_core::ids::CampaignName;
 use strowger_core::limits::{COMPLIANCE_DAYS, DAY_MS};
 use strowger_core::outbound::compliance::ComplianceRow;
 use strowger_core::site::DiallingMode;
-use strowger_core::state::{Of, State};
+use strowger_core::state::{State, TenantKey};
 use strowger_core::time::TimeMs;
 
 use crate::view::count;
 
 /// The live statistics of a predictive campaign.
-pub(crate) fn live(state: &State, key: &Of<CampaignName>, today: u32) -> Option<api::Dialer> {
+pub(crate) fn live_stats(
+    state: &State,
+    key: &TenantKey<CampaignName>,
+    today: u32,
+) -> Option<api::Dialer> {
     let spec = state
         .campaign_spec(key)
         .filter(|spec| spec.pace == DiallingMode::Predictive)?;

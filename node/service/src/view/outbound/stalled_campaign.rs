@@ -7,7 +7,7 @@ use strowger_core::state::State;
 
 /// The reason why no agent can take a task now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HeldUp {
+pub enum StallReason {
     /// No agent is at work who could call.
     NobodyAtWork,
     /// Those at work are on pause.
@@ -18,7 +18,7 @@ pub enum HeldUp {
     CallersWait,
 }
 
-impl HeldUp {
+impl StallReason {
     /// Its name in the interface.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -30,7 +30,7 @@ impl HeldUp {
     }
 
     /// The same as an operator reads it.
-    pub fn words(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             Self::NobodyAtWork => "no eligible agent is signed in with a phone",
             Self::OnPause => "all eligible agents are Not ready",
@@ -41,17 +41,17 @@ impl HeldUp {
 }
 
 /// Why no agent can take a task of a campaign now; `None` if one can.
-pub fn held_up(
+pub fn stall_reason(
     state: &State,
     site: &Site,
     (name, spec): (&CampaignName, &CampaignSpec),
-) -> Option<HeldUp> {
+) -> Option<StallReason> {
     if spec.content.is_agentless() {
         return None;
     }
-    let mut why = HeldUp::NobodyAtWork;
+    let mut why = StallReason::NobodyAtWork;
     let invited = site.agents.iter();
-    let invited = invited.filter(|(id, agent)| spec.invites(id, agent));
+    let invited = invited.filter(|(id, agent)| spec.admits_agent(id, agent));
     for (id, _) in invited {
         let key = (site.tenant.clone(), id.clone());
         let Some(row) = state.agents.get(&key) else {
@@ -60,15 +60,16 @@ pub fn held_up(
         let found = match state.agent_state(row) {
             AgentState::SignedOut | AgentState::NoPhone => continue,
             AgentState::Ready
-                if state.callers_for(&key) == 0 && !state.is_blended_out(&key, name, spec) =>
+                if state.waiting_callers_for(&key) == 0
+                    && !state.is_blended_out(&key, name, spec) =>
             {
                 return None;
             }
-            AgentState::Ready => HeldUp::CallersWait,
+            AgentState::Ready => StallReason::CallersWait,
             AgentState::Offered | AgentState::Talking | AgentState::Held | AgentState::WrapUp => {
-                HeldUp::Busy
+                StallReason::Busy
             }
-            AgentState::Paused => HeldUp::OnPause,
+            AgentState::Paused => StallReason::OnPause,
         };
         // The one that passes soonest is told.
         if rank(found) > rank(why) {
@@ -78,12 +79,12 @@ pub fn held_up(
     Some(why)
 }
 
-fn rank(why: HeldUp) -> u8 {
+fn rank(why: StallReason) -> u8 {
     match why {
-        HeldUp::NobodyAtWork => 0,
-        HeldUp::OnPause => 1,
-        HeldUp::Busy => 2,
-        HeldUp::CallersWait => 3,
+        StallReason::NobodyAtWork => 0,
+        StallReason::OnPause => 1,
+        StallReason::Busy => 2,
+        StallReason::CallersWait => 3,
     }
 }
 
@@ -94,7 +95,7 @@ mod tests {
     #[test]
     fn campaign_without_agents_says_that_nobody_is_at_work() {
         let (state, site) = (State::default(), Site::default());
-        let why = held_up(&state, &site, (&"check".into(), &CampaignSpec::default()));
-        assert_eq!(why, Some(HeldUp::NobodyAtWork));
+        let why = stall_reason(&state, &site, (&"check".into(), &CampaignSpec::default()));
+        assert_eq!(why, Some(StallReason::NobodyAtWork));
     }
 }

@@ -1,21 +1,21 @@
 //! Campaigns, their tasks, and opt-outs as the interface shows them.
 
 use strowger_api as api;
-use strowger_core::crm::formula::Reason;
+use strowger_core::crm::formula::ExplanationLine;
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::ids::{AgentId, CampaignName, TaskId, TenantId};
 use strowger_core::limits::TASKS_OF_ONE;
-use strowger_core::outbound::campaign::Round;
+use strowger_core::outbound::campaign::ListScan;
 use strowger_core::outbound::recipient::is_address_key;
 use strowger_core::outbound::task::{
-    Attempt, CallTask, OptOut, Task, TaskState, keys, read_task, tasks_at,
+    Attempt, CallTask, OptOut, Task, TaskState, keys, read_task, tasks_by_index,
 };
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{CampaignSpec, OutcomeRule, Site};
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
 
-use super::stalled_campaign::held_up;
+use super::stalled_campaign::stall_reason;
 use crate::limits::TASKS_LATER;
 use crate::outbound::campaign_rule::Candidate;
 use crate::view::count;
@@ -36,7 +36,7 @@ pub fn campaign(
         Some(row) if row.responses.is_quota_met(&spec.content) => "over",
         _ if !spec.is_valid_at(state.meta.now) => "later",
         Some(row) if row.is_paused => "paused",
-        _ if state.is_calling(site, name, spec) => "calling",
+        _ if state.is_campaign_active(site, name, spec) => "calling",
         _ => "closed",
     };
     api::Campaign {
@@ -46,17 +46,17 @@ pub fn campaign(
         client: site.client_of_campaign(spec).map(ToString::to_string),
         queue: spec.queue.as_ref().map(ToString::to_string),
         pace: spec.pace.as_str().to_owned(),
-        dialer: super::dialer::live(state, &(site.tenant.clone(), name.clone()), today),
+        dialer: super::dialer::live_stats(state, &(site.tenant.clone(), name.clone()), today),
         blended: spec.dialer.blend_below_percent.is_some() && row.is_some_and(|row| row.is_blended),
         hours: spec.hours.to_string(),
         hours_change_at: hours_change(state, site, spec),
-        held_up: (word == "calling" && counts.left() > 0)
-            .then(|| held_up(state, site, (name, spec)))
+        held_up: (word == "calling" && counts.remaining() > 0)
+            .then(|| stall_reason(state, site, (name, spec)))
             .flatten()
             .map(|why| why.as_str().to_owned()),
         blocked_by: state
             .campaign_blocked_by(site, name)
-            .filter(|_| word == "calling" && counts.left() > 0)
+            .filter(|_| word == "calling" && counts.remaining() > 0)
             .map(|why| api::reword(&why)),
         lines: spec
             .content
@@ -76,10 +76,10 @@ pub fn campaign(
         later: 0,
         dialling: counts.dialling,
         again: counts.again,
-        left: counts.left(),
+        left: counts.remaining(),
         done: counts.done,
         never: counts.never,
-        all: counts.all(),
+        all: counts.total(),
         reached: counts.reached,
         calls_today: row.map_or(0, |row| row.calls_on(today)).into(),
         calls_per_day: spec.calls_per_day.map(u64::from),
@@ -88,7 +88,7 @@ pub fn campaign(
 }
 
 /// Takes the tasks whose time is still to come out of those that are due.
-pub fn take_later_out(
+pub fn exclude_future_tasks(
     rows: &dyn RowsRead,
     (tenant, now): (&TenantId, TimeMs),
     campaign: &mut api::Campaign,
@@ -97,7 +97,7 @@ pub fn take_later_out(
         return;
     }
     let (list, after) = waiting_after(tenant, &campaign.name, now);
-    let waiting = tasks_at(rows, tenant, (&list, Some(after.as_slice())), TASKS_LATER);
+    let waiting = tasks_by_index(rows, tenant, (&list, Some(after.as_slice())), TASKS_LATER);
     // One that an agent has promised is open to all an hour later.
     let is_later = |task: &&Task| task.state == TaskState::Due && task.due > now;
     // The figures may be older than the rows.
@@ -108,7 +108,7 @@ pub fn take_later_out(
 /// The list of the tasks of a campaign that wait, and the place in it behind those that anybody may take now.
 fn waiting_after(tenant: &TenantId, campaign: &str, now: TimeMs) -> (Vec<u8>, Vec<u8>) {
     let list = keys::waiting(tenant, &CampaignName::from(campaign));
-    let after = keys::at(list.clone(), now, TaskId(u64::MAX));
+    let after = keys::by_time(list.clone(), now, TaskId(u64::MAX));
     (list, after)
 }
 
@@ -119,7 +119,7 @@ fn hours_change(state: &State, site: &Site, spec: &CampaignSpec) -> Option<Strin
     change.map(TimeMs::rfc3339)
 }
 
-fn round(round: &Round) -> api::CampaignRound {
+fn round(round: &ListScan) -> api::CampaignRound {
     api::CampaignRound {
         begun_at: round.begun_at.rfc3339(),
         ended_at: round.ended_at.map(TimeMs::rfc3339),
@@ -135,7 +135,11 @@ pub fn candidate(found: &Candidate) -> api::CampaignPerson {
         customer: profile.id.to_string(),
         name: profile.name.clone(),
         number: profile.numbers.first().map(ToString::to_string),
-        why: found.reasons.iter().map(Reason::to_string).collect(),
+        why: found
+            .reasons
+            .iter()
+            .map(ExplanationLine::to_string)
+            .collect(),
         hindrance: found.hindrance.map(str::to_owned),
     }
 }
@@ -172,7 +176,7 @@ pub fn task(row: &Task) -> api::Task {
         note: strowger_api::reword(&row.note),
         consent: row.consent.clone(),
         made_at: row.made_at.rfc3339(),
-        made_by: row.made_by.words(),
+        made_by: row.made_by.label(),
         changed_at: row.changed_at.rfc3339(),
         reached: row.is_reached,
         attempts: row.attempts.iter().map(attempt).collect(),
@@ -197,7 +201,7 @@ pub fn opt_out(row: &OptOut) -> api::OptOut {
         client: row.client.as_ref().map(ToString::to_string),
         number: row.number.to_string(),
         at: row.at.rfc3339(),
-        by: row.by.words(),
+        by: row.by.label(),
         why: row.why.clone(),
         call: row.call.map(|call| call.to_string()),
     }
@@ -205,7 +209,7 @@ pub fn opt_out(row: &OptOut) -> api::OptOut {
 
 /// Puts the campaigns of an agent on the desk, with the one for which the agent calls now: its script and its rule
 /// for outcomes hold then.
-pub(crate) fn put_on_desk(
+pub(crate) fn add_to_desk(
     desk: &mut api::Desk,
     (state, site): (&State, &Site),
     key: &(TenantId, AgentId),
@@ -217,13 +221,14 @@ pub(crate) fn put_on_desk(
         api::DeskCampaign {
             name: name.to_string(),
             title: spec.title.clone(),
-            calling: state.is_calling(site, name, spec) && !state.is_blended_out(key, name, spec),
-            left: row.map_or(0, |row| row.counts.left()),
+            calling: state.is_campaign_active(site, name, spec)
+                && !state.is_blended_out(key, name, spec),
+            left: row.map_or(0, |row| row.counts.remaining()),
         }
     });
     desk.tasks.campaigns = campaigns.collect();
     if !desk.tasks.campaigns.is_empty() {
-        desk.tasks.callers_first = state.callers_for(key);
+        desk.tasks.callers_first = state.waiting_callers_for(key);
     }
     let Some(task) = task else {
         return;
@@ -265,7 +270,7 @@ pub(crate) fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, site: &Si
 
 /// Leaves those tasks out of the campaigns on a desk that the agent cannot take yet: their time is still to come, or
 /// another agent has promised the call.
-pub(crate) fn leave_later_out(
+pub(crate) fn exclude_unavailable_tasks(
     rows: &dyn RowsRead,
     desk: &mut api::Desk,
     (tenant, now): (&TenantId, TimeMs),
@@ -332,7 +337,7 @@ mod tests {
                 due: 2,
                 ..api::Campaign::default()
             };
-            take_later_out(&TwoTasks, (&tenant, TimeMs(now)), &mut campaign);
+            exclude_future_tasks(&TwoTasks, (&tenant, TimeMs(now)), &mut campaign);
             assert_eq!((campaign.due, campaign.later), (due, later), "at {now}");
         }
     }
@@ -352,7 +357,7 @@ mod tests {
                 left: 2,
                 ..api::DeskCampaign::default()
             }];
-            leave_later_out(&TwoTasks, &mut desk, (&tenant, TimeMs(now)));
+            exclude_unavailable_tasks(&TwoTasks, &mut desk, (&tenant, TimeMs(now)));
             assert_eq!(desk.tasks.campaigns[0].left, left, "{agent} at {now}");
             assert_eq!(desk.can.is_empty(), left == 0);
         }

@@ -8,7 +8,7 @@ use strowger_core::state::State;
 use strowger_site::range;
 
 /// The fate of a caller who comes there now; `None` for a place that its name explains.
-pub(crate) fn happens(state: &State, site: &Site, to: &Destination) -> Option<String> {
+pub(crate) fn describe_treatment(state: &State, site: &Site, to: &Destination) -> Option<String> {
     match to {
         Destination::Queue { queue, music, .. } => Some(waits(state, site, queue, music.is_some())),
         Destination::Group(group) => rings(state, site, group),
@@ -18,7 +18,7 @@ pub(crate) fn happens(state: &State, site: &Site, to: &Destination) -> Option<St
                 .ok()?;
             Some(format!(
                 "pages {}",
-                range::some(members.iter().map(strowger_core::ids::Extension::as_str))?
+                range::summarize(members.iter().map(strowger_core::ids::Extension::as_str))?
             ))
         }
         Destination::Closed(_) => {
@@ -40,7 +40,7 @@ fn goes_on(state: &State, site: &Site, target: &Target) -> String {
     let nobody = match target {
         Target::Extension(extension) => {
             let key = (site.tenant.clone(), extension.clone());
-            state.refuses(&key).is_some()
+            state.extension_rejection(&key).is_some()
         }
         Target::Queue(_) | Target::Group(_) | Target::Outside(_) | Target::Script(_) => false,
     };
@@ -71,7 +71,7 @@ fn waits(state: &State, site: &Site, queue: &QueueName, has_music: bool) -> Stri
         agent.tenant == site.tenant && agent.queues(spec).any(|own| own == queue)
     };
     let mut agents = state.agents.values().filter(serves);
-    let nobody = if state.staff(&key).unwrap_or(0) > 0 {
+    let nobody = if state.staffed_agents(&key).unwrap_or(0) > 0 {
         None
     } else if agents.any(|agent| agent.signed_in) {
         Some("all agents are Not ready")
@@ -124,9 +124,9 @@ fn rings(state: &State, site: &Site, group: &GroupName) -> Option<String> {
     let spec = site.ring_groups.get(group)?;
     let there = spec.members.iter().filter(|member| {
         let key = (site.tenant.clone(), (*member).clone());
-        state.is_member_there(&key, None)
+        state.is_member_available(&key, None)
     });
-    let there = range::folded(there.map(|member| member.as_str())).join(", ");
+    let there = range::collapse(there.map(|member| member.as_str())).join(", ");
     let then = spec.otherwise.as_ref();
     let then = then.map_or("the call ends".to_owned(), |to| goes_on(state, site, to));
     if there.is_empty() {

@@ -5,8 +5,8 @@ use strowger_api as api;
 use strowger_core::pbx::business_hours::HoursSpec;
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
-use strowger_dialplan::business_hours::{spans_of, times_of_day};
-use strowger_site::hours::spans_words;
+use strowger_dialplan::business_hours::{open_times_on, spans_of};
+use strowger_site::hours::format_spans;
 
 /// Opening hours of every site.
 pub fn hours(state: &State, now: TimeMs) -> Vec<api::Hours> {
@@ -22,7 +22,7 @@ pub fn hours(state: &State, now: TimeMs) -> Vec<api::Hours> {
             name: name.to_string(),
             state: word.to_owned(),
             next_change_at: row.next_change(now).map(TimeMs::rfc3339),
-            overridden_until_at: row.overridden(now).map(|one| one.until.rfc3339()),
+            overridden_until_at: row.active_override(now).map(|one| one.until.rfc3339()),
             timezone: spec.timezone.clone(),
             numbers: follows.map(|(number, _)| number.clone()).collect(),
         })
@@ -33,7 +33,7 @@ pub fn hours(state: &State, now: TimeMs) -> Vec<api::Hours> {
 /// Opening hours on a day of their zone, as the site file has them.
 pub fn hours_day(name: &str, spec: &HoursSpec, date: Date) -> api::HoursDay {
     let (spans, holiday) = spans_of(spec, date);
-    let times = times_of_day(spec, date).into_iter();
+    let times = open_times_on(spec, date).into_iter();
     let times = times.map(|(from, to)| api::HoursTime {
         from_at: from.rfc3339(),
         to_at: to.rfc3339(),
@@ -43,7 +43,7 @@ pub fn hours_day(name: &str, spec: &HoursSpec, date: Date) -> api::HoursDay {
         date: date.to_string(),
         holiday,
         timezone: spec.timezone.clone(),
-        spans: spans.iter().map(|span| spans_words(&[*span])).collect(),
+        spans: spans.iter().map(|span| format_spans(&[*span])).collect(),
         times: times.collect(),
     }
 }

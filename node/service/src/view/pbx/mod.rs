@@ -48,7 +48,7 @@ pub fn extensions(state: &State) -> Vec<api::ExtensionInfo> {
             let key = (tenant.clone(), extension.clone());
             let forwarding = state.forwarding.get(&key);
             let forwards = ForwardWhen::ALL.into_iter().filter_map(|when| {
-                let to = forwarding?.to(when)?;
+                let to = forwarding?.target_for(when)?;
                 Some((when.as_str().to_owned(), to.to_owned()))
             });
             let unanswered = forwarding.filter(|row| row.no_answer.is_some());

@@ -5,12 +5,14 @@ use strowger_core::call::{Caller, Cause};
 use strowger_core::ids::{Extension, HoursName, TrunkName};
 use strowger_core::number::DIGITS_MIN;
 use strowger_core::pbx::business_hours::OpenTimes;
-use strowger_core::pbx::dial_plan::{Destination, FeatureCode, back, beyond, may_dial_out, route};
+use strowger_core::pbx::dial_plan::{
+    Destination, FeatureCode, can_dial_out, hairpin_trunk, outbound_route, route,
+};
 use strowger_core::pbx::forwarding::ForwardWhen;
-use strowger_core::site::{Choice, NumberSpec, Site, Target, TrunkSpec};
+use strowger_core::site::{NumberSpec, Site, Target, TrunkSpec, WeightedEntry};
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
-use strowger_dialplan::business_hours::times;
+use strowger_dialplan::business_hours::open_times;
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::{self, Subscriber};
 use strowger_site::range;
@@ -32,14 +34,14 @@ impl HoursAt {
     pub fn new(site: &Site, at: TimeMs) -> Self {
         Self {
             at,
-            times: times(site, at),
+            times: open_times(site, at),
         }
     }
 
     /// True if these hours are open then, also by hand.
     pub fn is_open(&self, state: &State, site: &Site, hours: &HoursName) -> bool {
         let row = state.hours.get(&(site.tenant.clone(), hours.clone()));
-        let by_hand = row.and_then(|row| row.overridden(self.at));
+        let by_hand = row.and_then(|row| row.active_override(self.at));
         let known = self.times.iter().find(|known| known.name == *hours);
         let follows = || known.is_some_and(|known| known.is_open(self.at));
         by_hand.map_or_else(follows, |by_hand| by_hand.open)
@@ -47,7 +49,7 @@ impl HoursAt {
 }
 
 /// A call that is only thought of.
-pub struct Trial {
+pub struct RouteDryRun {
     from: Caller,
     /// Why there is no such caller, if that is so.
     nobody: Option<String>,
@@ -55,18 +57,18 @@ pub struct Trial {
     hours: HoursAt,
 }
 
-impl Trial {
+impl RouteDryRun {
     /// A call from `from` to `to` that begins at this time. Takes some time with a large site.
     pub fn new(site: &Site, from: &str, to: &str, at: TimeMs) -> Self {
         let dialled = Subscriber {
             text: to.to_owned(),
             in_context: None,
         };
-        let (caller, directory) = (caller(site, from), Directory::of(site));
-        let to = if may_dial_out(site, &caller) {
-            directory.find(site, &dialled)
+        let (caller, directory) = (caller(site, from), Directory::from_site(site));
+        let to = if can_dial_out(site, &caller) {
+            directory.resolve(site, &dialled)
         } else {
-            directory.find_here(site, &dialled)
+            directory.resolve_internal(site, &dialled)
         };
         Self {
             from: caller,
@@ -77,7 +79,7 @@ impl Trial {
     }
 
     /// The way that the call would take.
-    pub fn way(&self, state: &State, site: &Site) -> api::RouteTest {
+    pub fn evaluate(&self, state: &State, site: &Site) -> api::RouteTest {
         let (from, to) = (&self.from, &self.to);
         if let Some(why) = &self.nobody {
             return self.by_nobody(why);
@@ -91,8 +93,12 @@ impl Trial {
         let outage = outages::treatment(state, site, (from, to), &destination, self.hours.at);
         let happens = outage
             .into_iter()
-            .chain(crate::view::targets::split(state, site, &destination))
-            .chain(destination::happens(state, site, &destination));
+            .chain(crate::view::targets::describe_split(
+                state,
+                site,
+                &destination,
+            ))
+            .chain(destination::describe_treatment(state, site, &destination));
         let trunks = trunks(state, site, from, to, &destination);
         let hours = site
             .numbers
@@ -115,8 +121,9 @@ impl Trial {
                 .map(|entry| format!("blocklist {}", entry.pattern))
                 .or_else(|| rule(state, site, to, &destination)),
             hours,
-            refused: refused(state, site, (from, to), &destination, &trunks)
-                .or_else(|| limits::refuses(state, site, from, (&destination, &trunks), is_open)),
+            refused: refused(state, site, (from, to), &destination, &trunks).or_else(|| {
+                limits::rejection_reason(state, site, from, (&destination, &trunks), is_open)
+            }),
             happens: happens.reduce(|first, then| format!("{first}; then {then}")),
             trunks,
         }
@@ -146,11 +153,11 @@ fn why_nobody(site: &Site, from: &str) -> Option<String> {
     // Behind the @ of a SIP address stands a domain.
     let trunk = trunk.filter(|trunk| !trunk.contains('.') && !is_extension(site, from));
     if let Some(trunk) = trunk.filter(|trunk| !site.trunks.contains_key(&TrunkName::from(*trunk))) {
-        let there = there(range::some(site.trunks.keys().map(TrunkName::as_str)));
+        let there = there(range::summarize(site.trunks.keys().map(TrunkName::as_str)));
         return Some(format!("unknown trunk {trunk}; {there}"));
     }
     is_nobody(site, from).then(|| {
-        let there = there(range::some(site.extensions.keys().map(Extension::as_str)));
+        let there = there(range::summarize(site.extensions.keys().map(Extension::as_str)));
         format!(
             "unknown extension {from}; {there}. For an external caller, include the area code or use {from}@TRUNK"
         )
@@ -172,7 +179,7 @@ fn is_nobody(site: &Site, from: &str) -> bool {
     if site.extensions.contains_key(&Extension::from(from)) || is_named || hides {
         return false;
     }
-    let Some(digits) = numbering::plain(from) else {
+    let Some(digits) = numbering::strip_separators(from) else {
         return true;
     };
     let mut extensions = site.extensions.keys().map(Extension::as_str);
@@ -187,7 +194,7 @@ fn is_nobody(site: &Site, from: &str) -> bool {
 fn caller(site: &Site, from: &str) -> Caller {
     let extension = Extension::from(from);
     if site.extensions.contains_key(&extension) {
-        return Caller::at_extension(extension);
+        return Caller::from_extension(extension);
     }
     let (number, trunk) = from.rsplit_once('@').unwrap_or((from, ""));
     let named = site.trunks.get_key_value(&TrunkName::from(trunk));
@@ -247,7 +254,7 @@ fn rule(state: &State, site: &Site, to: &str, destination: &Destination) -> Opti
         Destination::Extension(extension) => {
             let key = (site.tenant.clone(), extension.clone());
             let row = state.forwarding.get(&key);
-            let forward = row.and_then(|row| row.to(ForwardWhen::Always));
+            let forward = row.and_then(|row| row.target_for(ForwardWhen::Always));
             let forward = forward.map(|to| format!(", which forwards all calls to {to}"));
             let forward = forward.unwrap_or_default();
             Some(format!("[[extension]] {extension}{forward}"))
@@ -276,11 +283,11 @@ fn has(site: &Site, to: &str) -> bool {
         || site.numbers.contains_key(to)
         || site.parking.contains_key(to)
         || site.room_at(to).is_some()
-        || beyond(site, to).is_some()
+        || outbound_route(site, to).is_some()
 }
 
 fn route_of(site: &Site, to: &str) -> Option<String> {
-    let (route, _) = beyond(site, to)?;
+    let (route, _) = outbound_route(site, to)?;
     Some(match route.strip {
         0 => format!("[[route]] prefix {}", route.prefix),
         strip => format!("[[route]] prefix {}, strip {strip}", route.prefix),
@@ -300,25 +307,28 @@ fn trunks(
     destination: &Destination,
 ) -> Vec<api::RouteTrunk> {
     let (to, number, back) = match destination {
-        Destination::Trunk { to: way, number } => (way.as_str(), number, back(from, dialled, way)),
+        Destination::Trunk { to: way, number } => {
+            (way.as_str(), number, hairpin_trunk(from, dialled, way))
+        }
         Destination::Emergency { number } => (dialled, number, from.trunk.as_ref()),
         _ => return Vec::new(),
     };
-    let rule = beyond(site, to).map(|(rule, _)| rule);
-    let mut all: Vec<Choice<TrunkName>> = rule.map(|rule| rule.trunks.clone()).unwrap_or_default();
+    let rule = outbound_route(site, to).map(|(rule, _)| rule);
+    let mut all: Vec<WeightedEntry<TrunkName>> =
+        rule.map(|rule| rule.trunks.clone()).unwrap_or_default();
     if matches!(destination, Destination::Emergency { .. }) {
         for name in site.trunks.keys() {
             if !all.iter().any(|choice| choice.what == *name) {
-                all.push(Choice::plain(name.clone()));
+                all.push(WeightedEntry::unweighted(name.clone()));
             }
         }
     }
     all.retain(|choice| Some(&choice.what) != back);
-    // As for a real call, see `State::shown_caller`.
+    // As for a real call, see `State::presented_caller_id`.
     let is_sent_on = matches!(destination, Destination::Trunk { to: way, .. } if way != dialled);
     let is_foreign = is_sent_on && from.e164.is_some();
     let shown = |spec: &TrunkSpec| {
-        if is_foreign && spec.caller_id.changes_numbers() {
+        if is_foreign && spec.caller_id.rewrites_numbers() {
             dialled
         } else {
             from.number.as_str()
@@ -339,13 +349,13 @@ fn trunks(
         Some(api::RouteTrunk {
             name: choice.what.to_string(),
             weight: u64::from(choice.weight),
-            number: numbering::sent_over(site, spec, number),
-            caller: numbering::shown_over(
+            number: numbering::format_for_trunk(site, spec, number),
+            caller: numbering::format_caller_id(
                 site,
                 spec,
                 &emergency_id
                     .cloned()
-                    .unwrap_or_else(|| site.shown_beyond(spec, shown(spec))),
+                    .unwrap_or_else(|| site.outbound_caller_id(spec, shown(spec))),
             ),
             state: match state.trunk_state(&key) {
                 _ if is_off => OFF.to_owned(),
@@ -377,7 +387,7 @@ fn refused(
 ) -> Option<String> {
     let own = from.extension.clone();
     let own = own.map(|extension| (site.tenant.clone(), extension));
-    let turned_away = state.turned_away(&site.tenant, from, destination);
+    let turned_away = state.unlogged_limit_rejection(&site.tenant, from, destination);
     if turned_away.is_some() {
         return Some("the extension has reached its concurrent call limit".to_owned());
     }
@@ -387,7 +397,7 @@ fn refused(
             auto_answer_refusal(state.page_members(&own?, number).err()?)
         }
         Destination::Code(FeatureCode::Intercom(to), _) => {
-            auto_answer_refusal(state.intercom_refusal(&own?, to)?)
+            auto_answer_refusal(state.intercom_rejection(&own?, to)?)
         }
         Destination::Refused(_) if !has(site, to) => {
             "unknown number: no extension, DID or outbound route matches"
@@ -396,11 +406,13 @@ fn refused(
             "unauthenticated callers can only reach public numbers"
         }
         Destination::Refused(Cause::NOT_HERE) => "the number belongs to the PBX that sent the call",
-        Destination::Refused(_) if from.extension.is_none() && beyond(site, to).is_some() => {
+        Destination::Refused(_)
+            if from.extension.is_none() && outbound_route(site, to).is_some() =>
+        {
             "calls from this trunk may not dial out (`may_dial_out`), or the only route loops back"
         }
         Destination::Refused(_) => "this caller is not allowed to reach the destination",
-        Destination::Group(group) if state.is_group_empty(&site.tenant, group) => {
+        Destination::Group(group) if state.is_group_unavailable(&site.tenant, group) => {
             let spec = site.ring_groups.get(group);
             if spec.is_some_and(|spec| spec.otherwise.is_some()) {
                 return None;
@@ -408,7 +420,7 @@ fn refused(
             "no ring group member is reachable"
         }
         Destination::Extension(extension) => {
-            match state.refuses(&(site.tenant.clone(), extension.clone())) {
+            match state.extension_rejection(&(site.tenant.clone(), extension.clone())) {
                 Some(Cause::BUSY) => "the extension is busy or on DND",
                 Some(_) => "no phone is registered at the extension",
                 None => return None,
@@ -417,7 +429,9 @@ fn refused(
         Destination::Trunk { .. } => {
             let spec = own.as_ref().and_then(|own| site.extensions.get(&own.1));
             let most = spec.and_then(|spec| spec.calls_out);
-            let has = own.as_ref().map_or(0, |own| count(state.calls_out(own)));
+            let has = own
+                .as_ref()
+                .map_or(0, |own| count(state.outbound_call_count(own)));
             if most.is_some_and(|most| has >= u64::from(most)) {
                 "the extension has reached its concurrent outbound call limit (`calls_out`)"
             } else if trunks.iter().all(|trunk| trunk.state == OFF) {
@@ -509,8 +523,8 @@ trunks = ["telco", "reserve"]
 
     fn test(from: &str, to: &str, at: &str) -> api::RouteTest {
         let site = strowger_site::read("site.toml", SITE, &BTreeMap::new()).expect("valid");
-        let at = strowger_statistics::moment(at, &jiff::tz::TimeZone::UTC).expect("a time");
-        Trial::new(&site.site, from, to, at).way(&State::default(), &site.site)
+        let at = strowger_statistics::parse_time(at, &jiff::tz::TimeZone::UTC).expect("a time");
+        RouteDryRun::new(&site.site, from, to, at).evaluate(&State::default(), &site.site)
     }
 
     const MONDAY: &str = "2026-11-23T12:00:00Z";
@@ -543,7 +557,7 @@ trunks = ["telco", "reserve"]
     #[test]
     fn trunk_out_of_use_is_left_to_emergency_calls() {
         let site = strowger_site::read("site.toml", SITE, &BTreeMap::new()).expect("valid");
-        let at = strowger_statistics::moment(MONDAY, &jiff::tz::TimeZone::UTC).expect("a time");
+        let at = strowger_statistics::parse_time(MONDAY, &jiff::tz::TimeZone::UTC).expect("a time");
         let mut state = State::default();
         for name in site.site.trunks.keys() {
             let row = TrunkRow::new(site.site.tenant.clone(), name.clone());
@@ -553,7 +567,7 @@ trunks = ["telco", "reserve"]
             });
         }
         for (to, is_off) in [("9030123450", true), ("112", false)] {
-            let way = Trial::new(&site.site, "1001", to, at).way(&state, &site.site);
+            let way = RouteDryRun::new(&site.site, "1001", to, at).evaluate(&state, &site.site);
             assert_eq!(way.refused.is_some(), is_off, "{to}");
             assert!(way.trunks.iter().all(|one| (one.state == OFF) == is_off));
         }

@@ -7,7 +7,7 @@ use strowger_core::ids::AgentId;
 use strowger_core::ports::RowsRead;
 use strowger_core::quality::review::{Evaluation, VOICE};
 use strowger_core::quality::scorecard::Scorecard;
-use strowger_core::quality::store::{Index, indexed};
+use strowger_core::quality::store::{ReviewIndex, reviews_by_index};
 use strowger_core::quality::{ReviewRow, ReviewState};
 use strowger_core::site::Site;
 use strowger_core::time::TimeMs;
@@ -155,8 +155,12 @@ pub(super) fn unread(
     agent: &AgentId,
 ) -> Option<u64> {
     (!site.quality.scorecards.is_empty()).then(|| {
-        let unread =
-            indexed(rows, Index::AgentState(agent, ReviewState::Scored), None).take(UNREAD_MAX);
+        let unread = reviews_by_index(
+            rows,
+            ReviewIndex::AgentState(agent, ReviewState::Scored),
+            None,
+        )
+        .take(UNREAD_MAX);
         unread.filter(|row| scope.sees_work(&row.work)).count() as u64
     })
 }

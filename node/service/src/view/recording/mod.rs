@@ -8,7 +8,7 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::recording::{RecordingRow, Review};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
-use strowger_core::voicemail::mailbox::MessageRow;
+use strowger_core::voicemail::mailbox::VoicemailRow;
 
 use crate::limits;
 use crate::security::access_scope::AccessScope;
@@ -72,6 +72,6 @@ pub(super) fn reviewed(
 
 /// True if no node of the exchange has the sound of a message any more: somebody has tried to hear it, or this node has
 /// found it out and named it among the `lost` ones.
-pub fn has_lost_sound(row: &MessageRow, lost: &BTreeSet<RecordingId>) -> bool {
+pub fn has_lost_audio(row: &VoicemailRow, lost: &BTreeSet<RecordingId>) -> bool {
     row.is_lost || lost.contains(&row.id)
 }

@@ -11,7 +11,7 @@ use strowger_core::site::{LimitSpec, Site};
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
 use strowger_platform::fault::code;
-use strowger_site::limit::{amount, closed_because};
+use strowger_site::limit::{barring_reason, format_amount};
 
 use crate::view::count;
 use crate::view::operations::alarms::Finding;
@@ -29,7 +29,7 @@ fn payers(site: &Site) -> impl Iterator<Item = (Payer, &LimitSpec)> {
 
 /// The limits that are wanted.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Wanted {
+enum LimitSelection {
     /// All of them.
     All,
     /// Those that are written in the site or in use.
@@ -41,26 +41,27 @@ fn of_payer(
     state: &State,
     site: &Site,
     (payer, spec): (&Payer, &LimitSpec),
-    (wanted, now): (Wanted, TimeMs),
+    (wanted, now): (LimitSelection, TimeMs),
 ) -> Vec<api::Limit> {
     let key = (site.tenant.clone(), payer.clone());
     let row = state.spending.get(&key);
     let at = site.tariff.periods(now);
-    let day = row.map_or(Spent::default(), |row| row.day.within(at.day));
-    let month = row.map_or(Spent::default(), |row| row.month.within(at.month));
+    let day = row.map_or(Spent::default(), |row| row.day.in_period(at.day));
+    let month = row.map_or(Spent::default(), |row| row.month.in_period(at.month));
     let (calls, most) = match payer {
         Payer::Extension(name) => {
             let own = site.extensions.get(name).and_then(|own| own.calls_out);
-            let calls = count(state.calls_out(&(site.tenant.clone(), name.clone())));
+            let calls = count(state.outbound_call_count(&(site.tenant.clone(), name.clone())));
             // Every extension has the usual limit. In a list it is worth a line while it is used.
-            let is_shown = |most: &u32| wanted == Wanted::All || *most != CALLS_OUT || calls > 0;
+            let is_shown =
+                |most: &u32| wanted == LimitSelection::All || *most != CALLS_OUT || calls > 0;
             (calls, own.filter(is_shown))
         }
         Payer::Client(_) | Payer::Trunk(_) => {
             (row.map_or(0, |row| u64::from(row.calls)), spec.calls)
         }
     };
-    let begun = row.map_or(0, |row| u64::from(row.begun_lately(now)));
+    let begun = row.map_or(0, |row| u64::from(row.calls_last_hour(now)));
     let reached_at = |limit: Limit| {
         let hits = row.into_iter().flat_map(|row| &row.hits);
         let mut own = hits.filter(|hit| hit.limit == limit);
@@ -79,7 +80,7 @@ fn of_payer(
         let is_money = matches!(limit, Limit::CostPerDay | Limit::CostPerMonth);
         let text = |number: u64| {
             if is_money {
-                amount(number)
+                format_amount(number)
             } else {
                 number.to_string()
             }
@@ -100,7 +101,7 @@ pub fn limits(state: &State, now: TimeMs) -> Vec<api::Limit> {
     let sites = state.sites.values().map(|row| &row.site);
     let all = sites.flat_map(|site| {
         payers(site).flat_map(move |(payer, spec)| {
-            of_payer(state, site, (&payer, spec), (Wanted::Notable, now))
+            of_payer(state, site, (&payer, spec), (LimitSelection::Notable, now))
         })
     });
     all.collect()
@@ -108,7 +109,7 @@ pub fn limits(state: &State, now: TimeMs) -> Vec<api::Limit> {
 
 /// The limits of one who pays, with the calls that they have refused or ended. `None` if the site has no such
 /// name.
-pub fn limits_of(
+pub fn limit_report(
     state: &State,
     tenant: &TenantId,
     payer: Payer,
@@ -129,7 +130,7 @@ pub fn limits_of(
     Some(api::LimitReport {
         of: key.1.to_string(),
         currency: site.tariff.currency.clone(),
-        limits: of_payer(state, site, (&key.1, spec), (Wanted::All, now)),
+        limits: of_payer(state, site, (&key.1, spec), (LimitSelection::All, now)),
         calls: hits.map(call).collect(),
     })
 }
@@ -142,12 +143,12 @@ fn name_of(payer: &Payer) -> String {
 /// Limits that have refused or ended calls lately.
 pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     let found = |row: &SpendingRow| {
-        let hits = row.alarming(now);
+        let hits = row.alarming_hits(now);
         let (first, last) = (hits.first()?, hits.last()?);
         let what = format!(
             "{} {}; calls rejected or disconnected in the last hour: {}",
             name_of(&row.payer),
-            strowger_api::reword(last.limit.words()),
+            strowger_api::reword(last.limit.description()),
             hits.len()
         );
         let next = format!(
@@ -163,7 +164,7 @@ pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
 
 /// The limit that would refuse a call outside over these trunks, in words. `is_open` tells about opening hours at
 /// the time of the call.
-pub(crate) fn refuses(
+pub(crate) fn rejection_reason(
     state: &State,
     site: &Site,
     from: &Caller,
@@ -184,17 +185,17 @@ pub(crate) fn refuses(
     let told = |payer: &Payer, limit: Limit| {
         let (name, words, key) = (
             name_of(payer),
-            strowger_api::reword(limit.words()),
+            strowger_api::reword(limit.description()),
             limit.as_str(),
         );
         if limit == Limit::Numbers {
-            let why = closed_because(site, number);
+            let why = barring_reason(site, number);
             return format!("{name} may not call this number: {why} (`{key}`)");
         }
         format!("{name} {words} (`{key}`)")
     };
     // Hours were looked at above, for the time that was asked for.
-    let reached = state.foresee_limit(&site.tenant, from, number);
+    let reached = state.predict_limit(&site.tenant, from, number);
     if let Some((payer, limit)) = reached.filter(|(_, limit)| *limit != Limit::Hours) {
         return Some(told(&payer, limit));
     }
@@ -232,7 +233,7 @@ mod tests {
     use strowger_core::state::SiteRow;
 
     use super::*;
-    use crate::view::pbx::route::Trial;
+    use crate::view::pbx::route::RouteDryRun;
 
     const SITE: &str = r#"[cluster]
 service_addresses = ["192.0.2.1"]
@@ -265,7 +266,7 @@ trunk = "telco"
     const MONDAY: &str = "2026-11-23T12:00:00Z";
 
     fn moment(text: &str) -> TimeMs {
-        strowger_statistics::moment(text, &TimeZone::UTC).expect("a time")
+        strowger_statistics::parse_time(text, &TimeZone::UTC).expect("a time")
     }
 
     fn in_force() -> (State, Arc<Site>) {
@@ -309,7 +310,7 @@ trunk = "telco"
                 Some("`hours_out`"),
             ),
         ] {
-            let way = Trial::new(&site, from, to, moment(at)).way(&state, &site);
+            let way = RouteDryRun::new(&site, from, to, moment(at)).evaluate(&state, &site);
             let refused = way.refused.unwrap_or_default();
             let is_told = words.map_or(refused.is_empty(), |words| refused.contains(words));
             assert!(is_told, "{from} {to}: {refused}");
@@ -337,7 +338,7 @@ trunk = "telco"
         ];
         assert_eq!(shown.collect::<Vec<_>>(), wanted);
         let payer = Payer::Extension("1003".into());
-        let own = limits_of(&state, &site.tenant, payer, now).expect("an extension");
+        let own = limit_report(&state, &site.tenant, payer, now).expect("an extension");
         let shown = own.limits.iter().map(|one| (&*one.limit, &*one.most));
         assert_eq!(shown.collect::<Vec<_>>(), [("calls_out", "4")], "the usual");
     }

@@ -10,7 +10,7 @@ use strowger_core::targets::metric::Measurement;
 use strowger_core::targets::{Goal, TargetRow, TargetSpec};
 use strowger_core::time::TimeMs;
 use strowger_platform::fault::code;
-use strowger_statistics::targets::Measured;
+use strowger_statistics::targets::TargetMeasurement;
 use strowger_statistics::visibility::Visibility;
 
 use super::operations::alarms::Finding;
@@ -72,11 +72,11 @@ pub fn target(name: &str, spec: &TargetSpec, row: Option<&TargetRow>) -> api::Kp
 /// One day of a target's history.
 pub fn day(
     spec: &TargetSpec,
-    Measured {
+    TargetMeasurement {
         check,
         misses,
         tally,
-    }: Measured,
+    }: TargetMeasurement,
     now: TimeMs,
 ) -> api::TargetDay {
     let drivers = spec.drivers.iter();
@@ -133,17 +133,17 @@ pub(super) fn findings(state: &State) -> impl Iterator<Item = Finding> {
     let breaches = state
         .targets
         .values()
-        .filter_map(move |row| breach(state.site(&row.tenant)?, row));
+        .filter_map(move |row| breach_finding(state.site(&row.tenant)?, row));
     breaches.chain(
         state
             .canaries
             .values()
-            .filter_map(move |row| rollback(state.site(&row.tenant)?, row)),
+            .filter_map(move |row| rollback_finding(state.site(&row.tenant)?, row)),
     )
 }
 
 /// The alarm of a breached target.
-pub fn breach(site: &Site, row: &TargetRow) -> Option<Finding> {
+pub fn breach_finding(site: &Site, row: &TargetRow) -> Option<Finding> {
     let (name, since) = (&row.name, row.breached_at?);
     let spec = site.targets.get(name)?;
     let period = match spec.goal.days {
@@ -166,7 +166,7 @@ pub fn breach(site: &Site, row: &TargetRow) -> Option<Finding> {
 }
 
 /// The alarm of a canary that rolled itself back.
-pub fn rollback(site: &Site, row: &CanaryRow) -> Option<Finding> {
+pub fn rollback_finding(site: &Site, row: &CanaryRow) -> Option<Finding> {
     let (name, rollback) = (&row.name, row.rollback.as_ref()?);
     let (spec, target) = (
         site.canaries.get(name)?,
@@ -204,7 +204,11 @@ pub(super) fn canary_note(marks: &[CanaryMark]) -> String {
 }
 
 /// What `route test` says about a running canary at the destination.
-pub(super) fn split(state: &State, site: &Site, destination: &Destination) -> Option<String> {
+pub(super) fn describe_split(
+    state: &State,
+    site: &Site,
+    destination: &Destination,
+) -> Option<String> {
     let Destination::Script(script) = destination else {
         return None;
     };

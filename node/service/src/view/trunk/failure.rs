@@ -1,16 +1,16 @@
 //! Says which trunk failed a call and why, since the caller's status alone looks like a local restriction.
 
 use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{Cause, Desired, Disposition, LegRole};
+use strowger_core::call::{Cause, DesiredLegState, Disposition, LegRole};
 use strowger_core::trunk::UNREACHABLE;
 use strowger_sip::message::reason_phrase;
 
 /// `None` unless the call's last leg failed at a trunk.
-pub(crate) fn of(row: &CdrRow) -> Option<String> {
+pub(crate) fn describe(row: &CdrRow) -> Option<String> {
     let leg = row
         .legs
         .last()
-        .filter(|leg| leg.answered_at.is_none() && leg.want == Desired::Alert)?;
+        .filter(|leg| leg.answered_at.is_none() && leg.want == DesiredLegState::Alert)?;
     let LegRole::Trunk(trunk, _) = &leg.role else {
         return None;
     };

@@ -19,7 +19,7 @@ pub fn trunks(state: &State) -> Vec<api::Trunk> {
             let row = state.trunks.get(&key);
             let total = |count: fn(&TrunkRow) -> u64| row.map_or(0, count);
             let registration = row.and_then(|row| row.registration.as_ref());
-            let address = state.carrier_address(&key);
+            let address = state.registration_address(&key);
             let address = address.filter(|_| registration.is_some_and(|known| known.is_up));
             api::Trunk {
                 name: name.to_string(),
@@ -35,7 +35,10 @@ pub fn trunks(state: &State) -> Vec<api::Trunk> {
                     .iter()
                     .map(|to| api::Destination {
                         uri: to.what.clone(),
-                        state: state.destination_reach(&key, &to.what).as_str().to_owned(),
+                        state: state
+                            .destination_reachability(&key, &to.what)
+                            .as_str()
+                            .to_owned(),
                         // Known to the node, not to the state.
                         addresses: Vec::new(),
                     })

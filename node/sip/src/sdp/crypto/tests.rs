@@ -1,6 +1,6 @@
 //! Offers as phones write them, and sessions with encrypted sound.
 
-use super::super::{Direction, Fax, accept_answer, answer, offer, parse};
+use super::super::{Direction, T38Params, accept_answer, answer, offer, parse};
 use super::*;
 use strowger_types::codec::Codec;
 
@@ -9,7 +9,7 @@ fn key(bytes: usize) -> String {
     BASE64.encode(vec![7; bytes])
 }
 
-fn local(protection: Protection) -> LocalMedia {
+fn local(protection: SrtpPolicy) -> LocalMedia {
     LocalMedia {
         ip: "127.0.0.1".parse().expect("valid"),
         port: 20_000,
@@ -25,11 +25,11 @@ fn local(protection: Protection) -> LocalMedia {
 }
 
 fn wanted() -> LocalMedia {
-    local(Protection::Wanted(OwnKeys::draw()))
+    local(SrtpPolicy::Wanted(LocalSrtpKeys::draw()))
 }
 
 fn required() -> LocalMedia {
-    local(Protection::Required(OwnKeys::draw()))
+    local(SrtpPolicy::Required(LocalSrtpKeys::draw()))
 }
 
 /// The description of a phone with these lines.
@@ -56,13 +56,19 @@ fn offers_of_phones_are_answered_as_the_line_wants() {
     let two = format!("{cm80}|2^20|1:4;inline:{short}|2^20|2:4");
     let open = format!("{cm80} UNENCRYPTED_SRTP");
     let (avp, savp) = ("m=audio 4000 RTP/AVP 8", "m=audio 4000 RTP/SAVP 8");
-    let clear = (Ok(None), Ok(None), Err(Refused::InTheClear));
+    let clear = (Ok(None), Ok(None), Err(OfferRejection::InTheClear));
     let optional = |suite| (Ok(None), Ok(Some(suite)), Ok(Some(suite)));
-    let only = |suite| (Err(Refused::Encrypted), Ok(Some(suite)), Ok(Some(suite)));
+    let only = |suite| {
+        (
+            Err(OfferRejection::Encrypted),
+            Ok(Some(suite)),
+            Ok(Some(suite)),
+        )
+    };
     let unknown = (
-        Err(Refused::Encrypted),
-        Err(Refused::NoCommonSuite),
-        Err(Refused::InTheClear),
+        Err(OfferRejection::Encrypted),
+        Err(OfferRejection::NoCommonSuite),
+        Err(OfferRejection::InTheClear),
     );
     for (phone_with, lines, expected) in [
         ("no encryption", vec![avp], clear),
@@ -102,7 +108,7 @@ fn offers_of_phones_are_answered_as_the_line_wants() {
             Err(NegotiateError::Refused(why)) => Err(why),
             Err(why) => panic!("{phone_with}: {why}"),
         };
-        let off = found(&local(Protection::Off));
+        let off = found(&local(SrtpPolicy::Off));
         let answers = (off, found(&wanted()), found(&required()));
         assert_eq!(answers, expected, "{phone_with}");
     }
@@ -156,8 +162,8 @@ fn an_answer_in_the_clear_is_taken_only_where_it_may_be() {
     let (avp, savp) = ("m=audio 4000 RTP/AVP 8", "m=audio 4000 RTP/SAVP 8");
     for (mut ours, section, expected) in [
         (wanted(), avp, Ok(None)),
-        (wanted(), savp, Err(Refused::NoCommonSuite)),
-        (required(), avp, Err(Refused::InTheClear)),
+        (wanted(), savp, Err(OfferRejection::NoCommonSuite)),
+        (required(), avp, Err(OfferRejection::InTheClear)),
     ] {
         ours.previous = Some(offer(&ours));
         let accepted = accept_answer(&phone(&[section]), &ours);
@@ -177,7 +183,7 @@ fn our_key_stays_while_theirs_changes() {
     let first = answer(&with(1, "a=sendrecv"), &ours).expect("fits");
     ours.previous = Some(first.sdp.clone());
     // Another node goes on with the leg: it has our last description, and has drawn other keys.
-    ours.protection = Protection::Required(OwnKeys::draw());
+    ours.protection = SrtpPolicy::Required(LocalSrtpKeys::draw());
     let held = answer(&with(1, "a=sendonly"), &ours).expect("fits");
     assert_eq!(held.srtp, first.srtp);
     let anew = answer(&with(2, "a=sendrecv"), &ours).expect("fits");
@@ -195,7 +201,7 @@ fn fax_takes_the_place_only_of_sound_that_may_be_clear() {
     let fax = phone(&["m=image 4100 udptl t38"]);
     for (ours, expected) in [(wanted(), true), (required(), false)] {
         let with_fax = LocalMedia {
-            fax: Some(Fax::default()),
+            fax: Some(T38Params::default()),
             previous: Some(offer(&ours)),
             ..ours
         };
@@ -228,8 +234,8 @@ fn lines_that_are_broken_are_passed_over() {
         &format!("1 AES_CM_128_HMAC_SHA1_80 inline:{key} KDR=1"),
         &format!("1 AEAD_AES_256_GCM inline:{key}"),
     ] {
-        assert_eq!(Crypto::read(line), None, "{line}");
+        assert_eq!(CryptoAttribute::parse(line), None, "{line}");
     }
     let hint = format!("1 AES_CM_128_HMAC_SHA1_80 inline:{key} WSH=64");
-    assert!(Crypto::read(&hint).is_some());
+    assert!(CryptoAttribute::parse(&hint).is_some());
 }

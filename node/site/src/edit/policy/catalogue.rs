@@ -2,7 +2,7 @@
 
 use strowger_api::{SiteKeyInfo, SiteObject, SiteObjects};
 use strowger_core::site::Target;
-use strowger_platform::fault::Fault;
+use strowger_platform::fault::OperatorError;
 
 use super::client_admin::is_owned;
 use super::scope::Scope;
@@ -24,21 +24,21 @@ impl Editor {
         version: u64,
         section: &str,
         name: Option<&str>,
-    ) -> Result<SiteObjects, Fault> {
+    ) -> Result<SiteObjects, OperatorError> {
         let section = schema::section(section)?;
-        let client = self.administered(section.name);
+        let client = self.administered_client(section.name);
         if !self.is_admin && !is_delegated(section.name) && client.is_none() {
             return Err(forbidden(&format!("read {} settings", section.name)));
         }
         let scope = Scope::new(self, draft)?;
         let wanted = name
-            .map(|name| identity::normalise(section, &self.qualified(section.name, name)))
+            .map(|name| identity::normalise(section, &self.qualified_name(section.name, name)))
             .transpose()?;
         let mut objects = Vec::new();
         for (name, mut values) in draft.objects(section)? {
             if wanted.as_ref().is_none_or(|wanted| *wanted == name)
                 && client.map_or_else(
-                    || scope.sees(section.name, &name),
+                    || scope.is_visible(section.name, &name),
                     |client| is_owned(client, section.name, &name, &values),
                 )
             {
@@ -47,7 +47,7 @@ impl Editor {
             }
         }
         if let Some(name) = wanted.filter(|_| objects.is_empty()) {
-            let is_in_scope = scope.sees(section.name, &name);
+            let is_in_scope = scope.is_visible(section.name, &name);
             return Err(if is_in_scope {
                 not_found(section.name, &name)
             } else {
@@ -55,7 +55,7 @@ impl Editor {
             });
         }
         let keys = section.keys.iter().filter(|key| {
-            self.may_set(section.name, key.name) && !section.identity().contains(&key.name)
+            self.may_set(section.name, key.name) && !section.identity_keys().contains(&key.name)
         });
         let keys = keys.map(|key| SiteKeyInfo {
             name: key.name.to_owned(),
@@ -112,7 +112,7 @@ fn choices(scope: &Scope<'_>, key: &Key) -> Vec<String> {
         _ => key.choices(),
     };
     all.into_iter()
-        .filter(|value| scope.may_refer(key.name, value))
+        .filter(|value| scope.can_refer(key.name, value))
         .take(CHOICES_MAX)
         .collect()
 }

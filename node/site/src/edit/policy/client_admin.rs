@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use strowger_api::{EditOp, SiteEdit};
 use strowger_core::ids::ClientName;
-use strowger_core::site::{Shows, Site};
-use strowger_platform::fault::Fault;
+use strowger_core::site::{PrivacyLevel, Site};
+use strowger_platform::fault::OperatorError;
 
 use super::{Editor, forbidden};
 use crate::edit::{Draft, Files, Objects, Values, schema, string};
@@ -30,7 +30,7 @@ impl Editor {
     /// Renames a client administrator's uploads into the client's directory, so that they replace no other file.
     pub fn confine_uploads(&self, edits: &mut [SiteEdit], uploads: &mut BTreeMap<String, String>) {
         for edit in edits {
-            let Some(client) = self.administered(&edit.section) else {
+            let Some(client) = self.administered_client(&edit.section) else {
                 continue;
             };
             let object = blake3::hash(edit.name.as_bytes()).to_hex();
@@ -57,15 +57,15 @@ impl Editor {
     }
 
     /// The client whose objects in this section the editor administers.
-    pub(super) fn administered(&self, section: &str) -> Option<&ClientName> {
+    pub(super) fn administered_client(&self, section: &str) -> Option<&ClientName> {
         self.client
             .as_ref()
             .filter(|_| self.is_client_admin && OWNED.iter().any(|(name, _)| *name == section))
     }
 
     /// A client administrator may omit the `CLIENT:` prefix of an outcome.
-    pub(super) fn qualified(&self, section: &str, name: &str) -> String {
-        match self.administered(section) {
+    pub(super) fn qualified_name(&self, section: &str, name: &str) -> String {
+        match self.administered_client(section) {
             Some(client) if section == "outcome" && !name.starts_with(&format!("{client}:")) => {
                 format!("{client}:{name}")
             }
@@ -80,16 +80,16 @@ impl Editor {
         draft: &mut Draft,
         edit: &SiteEdit,
         uploads: &Files,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), OperatorError> {
         let section = schema::section(&edit.section)?;
         let mut edit = SiteEdit {
-            name: self.qualified(section.name, &edit.name),
+            name: self.qualified_name(section.name, &edit.name),
             ..edit.clone()
         };
         for (path, value) in &edit.values {
             let key = section.key(path)?.0.name;
             let is_own_client = key == "client" && value.as_str() == Some(client.as_str());
-            if !is_own_client && !may_set(section.name, key) {
+            if !is_own_client && !can_set(section.name, key) {
                 return Err(forbidden(&format!("change `{key}` of a {}", section.name)));
             }
             if FILE_KEYS.contains(&key)
@@ -119,7 +119,7 @@ impl Editor {
     }
 }
 
-pub(super) fn may_set(section: &str, key: &str) -> bool {
+pub(super) fn can_set(section: &str, key: &str) -> bool {
     (section, key) == ("queue", "script")
         || OWNED
             .iter()
@@ -142,7 +142,7 @@ pub(super) fn check_section(
     client: &ClientName,
     section: &str,
     (old, new): (Option<&Objects>, Option<&Objects>),
-) -> Result<(), Fault> {
+) -> Result<(), OperatorError> {
     let ((old, old_foreign), (new, new_foreign)) = (split(client, old), split(client, new));
     if old_foreign != new_foreign {
         return Err(forbidden(&format!("change this {section}")));
@@ -152,7 +152,7 @@ pub(super) fn check_section(
             return Err(forbidden(&format!("have more than {most} {section}s")));
         }
     }
-    if section == "webhook" && site.privacy.supervisor != Shows::Full {
+    if section == "webhook" && site.privacy.supervisor != PrivacyLevel::Full {
         return Err(forbidden(
             "change webhooks while numbers are masked for supervisors",
         ));
@@ -162,7 +162,7 @@ pub(super) fn check_section(
         .chain(&new)
         .filter(|values| old.contains(values) != new.contains(values));
     let mut keys = changed.flat_map(|values| values.keys());
-    match keys.find(|key| !matches!(key.as_str(), "name" | "client") && !may_set(section, key)) {
+    match keys.find(|key| !matches!(key.as_str(), "name" | "client") && !can_set(section, key)) {
         Some(key) => Err(forbidden(&format!("change a {section} that has `{key}`"))),
         None => Ok(()),
     }

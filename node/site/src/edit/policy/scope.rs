@@ -7,8 +7,8 @@ use std::sync::Arc;
 use serde_json::Value;
 use strowger_core::ids::{AgentId, Extension, QueueName};
 use strowger_core::pbx::dial_plan::emergency_service;
-use strowger_core::site::{Onward, Script, Site, Target};
-use strowger_platform::fault::Fault;
+use strowger_core::site::{IvrTarget, Script, Site, Target};
+use strowger_platform::fault::OperatorError;
 
 use super::{Editor, Snapshot, TARGET_KEYS, snapshot};
 use crate::describe;
@@ -30,7 +30,7 @@ pub(super) struct Scope<'e> {
 }
 
 impl<'e> Scope<'e> {
-    pub(super) fn new(editor: &'e Editor, draft: &Draft) -> Result<Self, Fault> {
+    pub(super) fn new(editor: &'e Editor, draft: &Draft) -> Result<Self, OperatorError> {
         let site = Arc::clone(&draft.site);
         let mut stations: BTreeMap<String, Vec<AgentId>> = BTreeMap::new();
         for (id, agent) in &site.agents {
@@ -41,7 +41,7 @@ impl<'e> Scope<'e> {
                     .push(id.clone());
             }
         }
-        let mut routed = describe::reached(&site);
+        let mut routed = describe::reachable_targets(&site);
         let members = site.ring_groups.values().flat_map(|group| &group.members);
         routed.extend(members.map(|member| format!("extension:{member}")));
         Ok(Self {
@@ -61,7 +61,7 @@ impl<'e> Scope<'e> {
     }
 
     /// True for owned objects, and for shared or unassigned agents, whose membership may be changed.
-    pub(super) fn sees(&self, section: &str, name: &str) -> bool {
+    pub(super) fn is_visible(&self, section: &str, name: &str) -> bool {
         let agent = self.site.agents.get(&AgentId::from(name));
         let agent = agent.filter(|_| section == "agent" && self.editor.client.is_none());
         self.owns(section, name)
@@ -120,7 +120,7 @@ impl<'e> Scope<'e> {
         }
     }
 
-    pub(super) fn may_create(
+    pub(super) fn can_create(
         &self,
         section: &str,
         name: &str,
@@ -151,7 +151,7 @@ impl<'e> Scope<'e> {
         }
     }
 
-    pub(super) fn may_delete(&self, section: &str, name: &str) -> bool {
+    pub(super) fn can_delete(&self, section: &str, name: &str) -> bool {
         match section {
             "number" => false,
             "queue" => self.editor.queues.is_none(),
@@ -160,13 +160,13 @@ impl<'e> Scope<'e> {
     }
 
     /// Whether a key may refer to `value`. An object that does not exist yet is judged where it is created.
-    pub(super) fn may_refer(&self, key: &str, value: &str) -> bool {
+    pub(super) fn can_refer(&self, key: &str, value: &str) -> bool {
         let is_usable =
             |section: &str, name: &str| self.owns(section, name) || !self.exists(section, name);
         match key {
             "queues" => self.owns("queue", value),
             "script" if self.editor.client.is_some() => {
-                self.site.may_use_script(self.editor.client.as_ref(), value)
+                self.site.can_use_script(self.editor.client.as_ref(), value)
             }
             "hours" | "callback_hours" => is_usable("hours", value),
             "extension" if self.editor.is_admin => true,
@@ -193,7 +193,7 @@ impl<'e> Scope<'e> {
     }
 
     /// Why a reference to an extension in scope was refused, as a suffix of the error.
-    pub(super) fn reason_against(&self, key: &str, value: &str) -> &'static str {
+    pub(super) fn rejection_reason(&self, key: &str, value: &str) -> &'static str {
         match value.strip_prefix("extension:") {
             Some(name) if self.owns("extension", name) => ": it forwards to an external number",
             None if key == "extension" && self.owns("extension", value) => {
@@ -244,10 +244,10 @@ impl<'e> Scope<'e> {
             } else if let Target::Script(script) = target
                 && visited.insert(script.to_string())
             {
-                pending.extend(self.site.ways_from(script).into_iter().filter_map(
+                pending.extend(self.site.targets_from(script).into_iter().filter_map(
                     |way| match way {
-                        Onward::To(target) => Some(target),
-                        Onward::Repeat | Onward::Back | Onward::HangUp => None,
+                        IvrTarget::To(target) => Some(target),
+                        IvrTarget::Repeat | IvrTarget::Back | IvrTarget::HangUp => None,
                     },
                 ));
             }

@@ -5,9 +5,9 @@ use super::*;
 const SECOND: Duration = Duration::from_secs(1);
 
 /// A leg that hears another one from `now` on.
-fn talking(now: Instant) -> LegSound {
-    let mut sound = LegSound::default();
-    sound.hears(&Audio::Bridge(LegId(2)), now);
+fn talking(now: Instant) -> LegAudioMonitor {
+    let mut sound = LegAudioMonitor::default();
+    sound.set_audio(&Audio::Bridge(LegId(2)), now);
     sound
 }
 
@@ -16,18 +16,24 @@ fn a_far_end_is_missed_after_two_seconds_of_talk() {
     let began = Instant::now();
     let mut sound = talking(began);
     // Nothing comes while the other phone still rings.
-    sound.falls_silent(2 * SECOND, 0, began);
-    sound.judge(false, began + SECOND);
-    sound.judge(true, began + 2 * SECOND);
-    assert_eq!(sound.live(began + 2 * SECOND), None, "it has just begun");
+    sound.on_rtp_stopped(2 * SECOND, 0, began);
+    sound.check_no_audio(false, began + SECOND);
+    sound.check_no_audio(true, began + 2 * SECOND);
+    assert_eq!(
+        sound.live_quality(began + 2 * SECOND),
+        None,
+        "it has just begun"
+    );
     let late = began + 3 * SECOND;
-    sound.judge(true, late);
-    let live = sound.live(late).expect("it is missed");
+    sound.check_no_audio(true, late);
+    let live = sound.live_quality(late).expect("it is missed");
     assert!(live.is_silent && live.so_far.no_sound);
-    assert!(!sound.is_surely_missed(late) && sound.is_surely_missed(late + SECOND));
+    assert!(!sound.is_no_audio_confirmed(late) && sound.is_no_audio_confirmed(late + SECOND));
 
-    sound.speaks(began + 5 * SECOND);
-    let live = sound.live(began + 9 * SECOND).expect("it was missed");
+    sound.on_rtp_resumed(began + 5 * SECOND);
+    let live = sound
+        .live_quality(began + 9 * SECOND)
+        .expect("it was missed");
     assert!(!live.is_silent && !live.so_far.no_sound);
     assert_eq!(live.so_far.silent_ms, 4_000);
 }
@@ -36,16 +42,16 @@ fn a_far_end_is_missed_after_two_seconds_of_talk() {
 fn pauses_of_a_phone_that_makes_them_are_no_silence() {
     let began = Instant::now();
     let mut sound = talking(began);
-    sound.falls_silent(2 * SECOND, 90, began + 4 * SECOND);
-    sound.judge(true, began + 4 * SECOND);
-    let live = sound.live(began + 4 * SECOND);
+    sound.on_rtp_stopped(2 * SECOND, 90, began + 4 * SECOND);
+    sound.check_no_audio(true, began + 4 * SECOND);
+    let live = sound.live_quality(began + 4 * SECOND);
     assert!(live.is_some_and(|live| live.is_silent));
-    sound.speaks(began + 5 * SECOND);
-    sound.falls_silent(2 * SECOND, 99, began + 12 * SECOND);
+    sound.on_rtp_resumed(began + 5 * SECOND);
+    sound.on_rtp_stopped(2 * SECOND, 99, began + 12 * SECOND);
     for (after, is_missed) in [(12_u32, false), (39, false), (40, true)] {
         let now = began + after * SECOND;
-        sound.judge(true, now);
-        let live = sound.live(now);
+        sound.check_no_audio(true, now);
+        let live = sound.live_quality(now);
         assert_eq!(live.map(|live| live.is_silent), Some(is_missed), "{after}");
     }
 }
@@ -54,14 +60,14 @@ fn pauses_of_a_phone_that_makes_them_are_no_silence() {
 fn who_is_on_hold_is_not_missed() {
     let began = Instant::now();
     let mut sound = talking(began);
-    sound.falls_silent(2 * SECOND, 90, began + 4 * SECOND);
-    sound.judge(true, began + 4 * SECOND);
+    sound.on_rtp_stopped(2 * SECOND, 90, began + 4 * SECOND);
+    sound.check_no_audio(true, began + 4 * SECOND);
     let resumed = began + 60 * SECOND;
-    sound.hears(&Audio::Silence, began + 5 * SECOND);
-    sound.judge(false, began + 5 * SECOND);
-    sound.hears(&Audio::Bridge(LegId(2)), resumed);
-    sound.judge(true, resumed + SECOND);
-    let live = sound.live(resumed).expect("it was missed before");
+    sound.set_audio(&Audio::Silence, began + 5 * SECOND);
+    sound.check_no_audio(false, began + 5 * SECOND);
+    sound.set_audio(&Audio::Bridge(LegId(2)), resumed);
+    sound.check_no_audio(true, resumed + SECOND);
+    let live = sound.live_quality(resumed).expect("it was missed before");
     assert!(!live.is_silent);
     assert_eq!(live.so_far.silent_ms, 3_000);
 }
@@ -77,37 +83,41 @@ fn counts_become_figures_of_both_directions() {
         remote_highest: 1_000,
         ..LegStats::default()
     };
-    let bad = Stretch {
+    let bad = QualityInterval {
         packets: 250,
         lost: 10,
-        ..Stretch::default()
+        ..QualityInterval::default()
     };
     assert_eq!(sound.measure(&stats), Some(bad));
     stats.packets_received += 250;
     stats.sent_when_reported += 250;
     (stats.remote_reports, stats.remote_highest) = (2, 1_250);
     stats.remote_lost = 25;
-    let good = sound.measure(&stats).map(|one| one.score());
+    let good = sound.measure(&stats).map(|one| one.mos());
     assert_eq!(good, Some(440));
     let now = Instant::now();
     let quality = sound.quality(now).expect("measured");
-    assert_eq!(quality.from.loss, Spread(20, 40));
-    assert_eq!(quality.to.loss, Spread(100, 100));
-    assert!(sound.news(now).is_some_and(|live| !live.hears_nothing));
-    assert_eq!(sound.news(now), None, "it is told once");
+    assert_eq!(quality.from.loss, MeanAndWorst(20, 40));
+    assert_eq!(quality.to.loss, MeanAndWorst(100, 100));
+    assert!(
+        sound
+            .take_update(now)
+            .is_some_and(|live| !live.hears_nothing)
+    );
+    assert_eq!(sound.take_update(now), None, "it is told once");
 
     // The phone goes on reporting, and none of our packets has arrived.
     stats.sent_when_reported += 250;
     stats.remote_reports = 3;
     assert_eq!(sound.measure(&stats), None, "and nothing has come from it");
-    let live = sound.live(now).expect("measured");
+    let live = sound.live_quality(now).expect("measured");
     assert!(live.hears_nothing && live.mos < 120, "{live:?}");
 }
 
 #[test]
 fn poor_audio_from_phones_is_an_alarm_until_it_recovers() {
-    let (quality, conditions) = (Quality::default(), Conditions::default());
-    let stretch = |lost: u32| Stretch {
+    let (quality, conditions) = (AudioQualityTracker::default(), NodeAlarms::default());
+    let stretch = |lost: u32| QualityInterval {
         packets: 100,
         lost,
         jitter_us: 2_000,
@@ -125,9 +135,9 @@ fn poor_audio_from_phones_is_an_alarm_until_it_recovers() {
     assert_eq!(minute(1, 100), 1, "it is still bad");
     assert_eq!(minute(4, 0), 0);
     let [(kind, phones), (_, trunks)] = quality.scores();
-    assert_eq!(trunks, ScoreCounts::default());
+    assert_eq!(trunks, MosHistogram::default());
     assert_eq!((kind, phones.classes), ("extension", [6, 0, 0, 0, 0, 4]));
-    let [bad, good] = [100, 0].map(|lost| u64::from(stretch(lost).score()));
+    let [bad, good] = [100, 0].map(|lost| u64::from(stretch(lost).mos()));
     assert_eq!(phones.sum, 6 * bad + 4 * good);
     assert_eq!((phones.packets, phones.lost), (1_000, 600));
     assert_eq!(phones.jitter_us, 10 * 2_000);
@@ -135,7 +145,7 @@ fn poor_audio_from_phones_is_an_alarm_until_it_recovers() {
     assert_eq!(trips, (4, 4 * 30_000));
     minute(3, 100);
     assert_eq!(minute(0, 0), 0, "no calls, no alarm");
-    let trunk: Of<TrunkName> = ("t".into(), "telco".into());
+    let trunk: TenantKey<TrunkName> = ("t".into(), "telco".into());
     quality.count(Some(trunk.clone()), LegId(1), &stretch(100));
     assert_eq!(
         quality.judge(&conditions),
@@ -152,7 +162,7 @@ fn poor_audio_from_phones_is_an_alarm_until_it_recovers() {
 
 #[test]
 fn sound_that_begins_after_a_report_is_not_lost() {
-    let mut sound = LegSound::default();
+    let mut sound = LegAudioMonitor::default();
     let mut stats = LegStats {
         packets_sent: 250,
         sent_when_reported: 250,

@@ -4,9 +4,9 @@ use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
 
 use strowger_fax::link::{Message, T38};
-use strowger_sip::sdp::{self, ErrorCorrection, Fax, RateManagement};
+use strowger_sip::sdp::{self, ErrorCorrection, RateManagement, T38Params};
 
-use super::{Offer, Session, shared_codecs};
+use super::{MediaSession, Offer, shared_codecs};
 
 const BIT_RATE: u16 = 14_400;
 const DATAGRAM_BYTES: u16 = 400;
@@ -22,9 +22,9 @@ impl Drop for ModemLink {
 }
 
 /// Our T.38 offer, or our answer to `offered`.
-pub(crate) fn t38_parameters(offered: Option<&Fax>) -> Fax {
+pub(crate) fn t38_parameters(offered: Option<&T38Params>) -> T38Params {
     let theirs = transport(&offered.cloned().unwrap_or_default());
-    Fax {
+    T38Params {
         version: Some(0),
         bit_rate: Some(theirs.bit_rate.into()),
         // T.38 §8.2 requires it for UDP.
@@ -35,11 +35,11 @@ pub(crate) fn t38_parameters(offered: Option<&Fax>) -> Fax {
         } else {
             ErrorCorrection::Nothing
         }),
-        ..Fax::default()
+        ..T38Params::default()
     }
 }
 
-fn transport(theirs: &Fax) -> T38 {
+fn transport(theirs: &T38Params) -> T38 {
     let within = |value: Option<u32>, min: u16, max: u16| {
         let value = value.and_then(|value| u16::try_from(value).ok());
         value
@@ -55,7 +55,7 @@ fn transport(theirs: &Fax) -> T38 {
 
 impl Offer {
     /// The caller's T.38 parameters, if it offers no usable audio. Only a fax line can answer that.
-    pub(crate) fn t38_only(&self) -> Option<Fax> {
+    pub(crate) fn t38_only(&self) -> Option<T38Params> {
         let offer = sdp::parse(
             self.sdp
                 .as_deref()
@@ -69,7 +69,7 @@ impl Offer {
     }
 }
 
-impl Session {
+impl MediaSession {
     /// Prepares to answer a first INVITE that offers only T.38.
     pub(crate) fn allow_t38_only(&mut self, offer: &Offer) {
         self.local.fax = offer

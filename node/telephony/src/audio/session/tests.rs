@@ -13,15 +13,15 @@ const O: Codec = Codec::Opus;
 /// The payloads of a phone with Opus and G.711.
 const OPUS: &str = "96 0 97\r\na=rtpmap:96 opus/48000/2\r\na=rtpmap:97 telephone-event/48000";
 
-fn terms() -> Terms {
-    Terms {
+fn terms() -> MediaPolicy {
+    MediaPolicy {
         call: strowger_core::ids::CallId(1),
         address: Ipv4Addr::LOCALHOST.into(),
         seen_as: Ipv4Addr::LOCALHOST.into(),
         codecs: Vec::new(),
         usual: &Codec::ALL,
-        keys: KeysAs::Events,
-        secure: Secure::Off,
+        keys: TrunkDtmfMode::Events,
+        secure: EncryptionPolicy::Off,
     }
 }
 
@@ -34,10 +34,10 @@ fn engine(first: u16) -> Engine {
 }
 
 /// The session of a leg whose other party has these codecs.
-fn session(engine: &Engine, codecs: &[Codec]) -> Session {
+fn session(engine: &Engine, codecs: &[Codec]) -> MediaSession {
     let (terms, far) = (terms(), FarEnd::UNKNOWN);
-    let place = (&terms, Need::Ordinary);
-    Session::open(engine, LegId(1), place, far, codecs.to_vec()).expect("opens")
+    let place = (&terms, PortPriority::Ordinary);
+    MediaSession::open(engine, LegId(1), place, far, codecs.to_vec()).expect("opens")
 }
 
 /// The description of a phone that has these payload types.
@@ -61,16 +61,16 @@ fn caller_gets_fuller_sound_only_if_the_other_party_has_it() {
         (OPUS, Some(W), U),
         (OPUS, None, U),
     ] {
-        let offer = Offer::read(Some(&phone(offered))).expect("fits");
+        let offer = Offer::parse(Some(&phone(offered))).expect("fits");
         let mut session = session(&engine, &offer.codecs);
-        session.suit(other);
+        session.prefer_codec(other);
         session.answer(&engine, &phone(offered)).expect("fits");
         assert_eq!(session.codec(), wanted, "{offered} {other:?}");
-        engine.close(key_of(LegId(1))).expect("open");
+        engine.close(leg_key(LegId(1))).expect("open");
     }
     let twice = phone("96 98 0\r\na=rtpmap:96 opus/48000/2\r\na=rtpmap:98 opus/48000/2");
-    assert_eq!(Offer::read(Some(&twice)).expect("fits").codecs, [O, U]);
-    let late = Offer::read(None).expect("we make the offer");
+    assert_eq!(Offer::parse(Some(&twice)).expect("fits").codecs, [O, U]);
+    let late = Offer::parse(None).expect("we make the offer");
     assert_eq!(late.codecs, [U, A]);
 }
 
@@ -80,15 +80,15 @@ fn opus_stays_through_a_takeover() {
     let mut before = session(&engine, &[O, A]);
     let offer = before.offer();
     assert!(offer.contains("RTP/AVP 107 8 0 101 102\r\n"), "{offer}");
-    before.accept(&engine, &phone(OPUS)).expect("fits");
+    before.accept_answer(&engine, &phone(OPUS)).expect("fits");
     let (ours, theirs) = before.descriptions();
-    let heard = Heard {
+    let heard = StoredSdp {
         ours: ours.as_deref().expect("offered"),
         theirs: theirs.as_deref(),
         role: Role::Uac,
     };
     let far = FarEnd::UNKNOWN;
-    let after = Session::resume(&engine, LegId(2), &terms(), far, &heard, false);
+    let after = MediaSession::resume(&engine, LegId(2), &terms(), far, &heard, false);
     let after = after.expect("resumes");
     for session in [&before, &after] {
         assert_eq!(session.codecs(), [O, A, U]);
@@ -103,73 +103,77 @@ fn codec_stays_through_changes_and_a_takeover() {
     let engine = engine(31_900);
     let mut before = session(&engine, &[W, A]);
     assert!(before.offer().contains("RTP/AVP 9 8 0 "));
-    before.accept(&engine, &phone("9 0")).expect("fits");
+    before.accept_answer(&engine, &phone("9 0")).expect("fits");
     // The phone offers the same in another order, and we answer with the codec in force.
-    assert!(before.consider(&phone("0 9")).expect("fits"));
-    before.agree(&engine).expect("an answer");
+    assert!(before.stage_offer(&phone("0 9")).expect("fits"));
+    before.commit_offer(&engine).expect("an answer");
     assert_eq!(before.codecs(), [W, A, U]);
     let (ours, theirs) = before.descriptions();
-    let heard = Heard {
+    let heard = StoredSdp {
         ours: ours.as_deref().expect("answered"),
         theirs: theirs.as_deref(),
         role: Role::Uac,
     };
     let far = FarEnd::UNKNOWN;
-    let after = Session::resume(&engine, LegId(2), &terms(), far, &heard, false);
+    let after = MediaSession::resume(&engine, LegId(2), &terms(), far, &heard, false);
     let mut after = after.expect("resumes");
     assert_eq!(after.codec(), W);
     // The phone changes to G.711. From then on we do not offer G.722 any more, but take it.
-    assert!(!after.consider(&phone("0")).expect("fits"));
+    assert!(!after.stage_offer(&phone("0")).expect("fits"));
     assert_eq!(after.codec(), U);
-    after.agree(&engine).expect("an answer");
+    after.commit_offer(&engine).expect("an answer");
     assert_eq!(after.codecs(), [U, A]);
-    assert!(!after.consider(&phone("9")).expect("fits"));
+    assert!(!after.stage_offer(&phone("9")).expect("fits"));
     assert_eq!(after.codec(), W);
 }
 
 #[test]
 fn fax_takes_the_place_of_sound_only_when_agreed() {
     let engine = engine(31_920);
-    let fax = Fax {
+    let fax = T38Params {
         version: Some(0),
-        ..Fax::default()
+        ..T38Params::default()
     };
     let gateway = phone("8").replace("m=audio 4000 RTP/AVP 8", "m=image 4100 udptl t38");
     let mut session = session(&engine, &[A]);
     session.offer();
-    session.accept(&engine, &phone("8")).expect("fits");
-    assert!(session.consider(&gateway).is_err(), "nobody has agreed");
+    session.accept_answer(&engine, &phone("8")).expect("fits");
+    assert!(session.stage_offer(&gateway).is_err(), "nobody has agreed");
 
     assert!(session.propose_fax(fax.clone()).contains("m=image"));
-    session.withdraw();
+    session.withdraw_proposal();
     let (ours, _) = session.descriptions();
     assert!(ours.is_some_and(|ours| ours.contains("m=audio")));
     assert_eq!(session.fax(), None);
 
     session.propose_fax(fax.clone());
-    session.take_up(&engine, &gateway).expect("fits");
-    assert_eq!(session.fax(), Some(&Fax::default()));
-    assert!(session.consider(&gateway).expect("fits"), "as before");
-    session.refuse();
+    session
+        .accept_proposal_answer(&engine, &gateway)
+        .expect("fits");
+    assert_eq!(session.fax(), Some(&T38Params::default()));
+    assert!(session.stage_offer(&gateway).expect("fits"), "as before");
+    session.discard_offer();
     let again = session.offer();
     assert!(again.contains("a=T38FaxVersion:0"), "the terms stay");
     let (ours, theirs) = session.descriptions();
-    let heard = Heard {
+    let heard = StoredSdp {
         ours: ours.as_deref().expect("offered"),
         theirs: theirs.as_deref(),
         role: Role::Uac,
     };
     let far = FarEnd::UNKNOWN;
-    let after = Session::resume(&engine, LegId(2), &terms(), far, &heard, false);
+    let after = MediaSession::resume(&engine, LegId(2), &terms(), far, &heard, false);
     let mut after = after.expect("resumes");
-    assert_eq!(after.fax(), Some(&Fax::default()));
-    assert!(after.offer_moved().contains("m=image"));
+    assert_eq!(after.fax(), Some(&T38Params::default()));
+    assert!(after.offer_after_move().contains("m=image"));
 
-    assert!(after.propose_sound(vec![A]).contains("RTP/AVP 8 101"));
-    let refused = after.take_up(&engine, &gateway);
+    assert!(after.propose_audio(vec![A]).contains("RTP/AVP 8 101"));
+    let refused = after.accept_proposal_answer(&engine, &gateway);
     assert!(refused.is_err() && after.fax().is_some());
-    after.propose_sound(vec![A]);
-    after.take_up(&engine, &phone("8")).expect("fits");
+    after.propose_audio(vec![A]);
+    after
+        .accept_proposal_answer(&engine, &phone("8"))
+        .expect("fits");
     assert_eq!((after.fax(), after.codec()), (None, A));
 }
 
@@ -178,15 +182,15 @@ fn change_of_the_far_end_may_cross_a_proposal() {
     let engine = engine(31_940);
     let mut session = session(&engine, &[A]);
     session.offer();
-    session.accept(&engine, &phone("8")).expect("fits");
+    session.accept_answer(&engine, &phone("8")).expect("fits");
     let number = |sdp: &str| sdp.split(' ').nth(2)?.parse::<u64>().ok();
-    assert_eq!(number(&session.propose_sound(vec![U])), Some(2));
+    assert_eq!(number(&session.propose_audio(vec![U])), Some(2));
     let hold = phone("8") + "a=sendonly\r\n";
-    assert!(!session.consider(&hold).expect("fits"));
-    let answer = session.agree(&engine).expect("an answer");
+    assert!(!session.stage_offer(&hold).expect("fits"));
+    let answer = session.commit_offer(&engine).expect("an answer");
     assert_eq!(number(&answer), Some(3), "2 means something else");
-    session.withdraw();
-    assert_eq!(session.in_force(), Some(answer));
+    session.withdraw_proposal();
+    assert_eq!(session.current_sdp(), Some(answer));
     assert!(session.is_held());
 }
 
@@ -195,15 +199,22 @@ fn far_end_without_telephone_events_has_keys_as_tones() {
     let engine = engine(31_960);
     let events = "a=rtpmap:101 telephone-event/8000\r\n";
     for (answer, keys) in [
-        (phone("8 101") + events, KeysAs::Events),
-        (phone("8"), KeysAs::Sound),
+        (phone("8 101") + events, TrunkDtmfMode::Events),
+        (phone("8"), TrunkDtmfMode::Sound),
     ] {
         let mut session = session(&engine, &[A]);
         session.offer();
-        assert_eq!(session.keys(), KeysAs::Events, "until it answers");
-        session.accept(&engine, &answer).expect("fits");
-        assert_eq!(session.keys(), keys);
-        assert_eq!(session.lacks_events(), keys == KeysAs::Sound);
-        engine.close(key_of(LegId(1))).expect("open");
+        assert_eq!(
+            session.dtmf_mode(),
+            TrunkDtmfMode::Events,
+            "until it answers"
+        );
+        session.accept_answer(&engine, &answer).expect("fits");
+        assert_eq!(session.dtmf_mode(), keys);
+        assert_eq!(
+            session.lacks_telephone_event(),
+            keys == TrunkDtmfMode::Sound
+        );
+        engine.close(leg_key(LegId(1))).expect("open");
     }
 }

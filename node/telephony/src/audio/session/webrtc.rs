@@ -11,45 +11,49 @@
 //! hands again.
 
 use strowger_core::srtp::SrtpKeys;
-use strowger_media::{BrowserMedia, Engine, webrtc};
-use strowger_sip::sdp::{self, Answered, LocalMedia, Media, WebRtc};
+use strowger_media::{Engine, WebRtcParams, webrtc};
+use strowger_sip::sdp::{self, LocalMedia, Media, NegotiatedMedia, WebRtcAttributes};
 
-use super::Session;
-use crate::audio::playback::key_of;
+use super::MediaSession;
+use crate::audio::playback::leg_key;
 
 /// Our side of a way that no browser knows yet. `None` if this process can make no certificate.
-fn own_side() -> Option<WebRtc> {
+fn own_side() -> Option<WebRtcAttributes> {
     let name = hex::encode(rand::random::<[u8; 4]>());
     let password = hex::encode(rand::random::<[u8; 16]>());
-    Some(WebRtc::new(name, password, webrtc::fingerprint()?))
+    Some(WebRtcAttributes::new(
+        name,
+        password,
+        webrtc::fingerprint()?,
+    ))
 }
 
 /// Another way with the same certificate. That stays as long as the keys do (RFC 8842 §5.5).
-fn other_way(before: Option<WebRtc>) -> Option<WebRtc> {
+fn other_way(before: Option<WebRtcAttributes>) -> Option<WebRtcAttributes> {
     let (before, new) = before.zip(own_side())?;
-    Some(WebRtc {
+    Some(WebRtcAttributes {
         name: new.name,
         password: new.password,
         ..before
     })
 }
 
-impl Session {
+impl MediaSession {
     /// The far end is a browser, and gets an offer for one.
-    pub fn face_browser(&mut self) {
+    pub fn enable_webrtc(&mut self) {
         self.local.web = own_side();
     }
 
     /// Our side for an answer to this offer. The credentials are new for a browser that was not in this session
     /// before, and for one that seeks another way.
-    pub(super) fn facing(&self, offer: &str, ours: LocalMedia) -> LocalMedia {
-        let Some(theirs) = sdp::webrtc_of(offer) else {
+    pub(super) fn local_media_for(&self, offer: &str, ours: LocalMedia) -> LocalMedia {
+        let Some(theirs) = sdp::parse_webrtc(offer) else {
             return ours;
         };
         let agreed = self.agreed.as_ref();
         let before = agreed.and_then(|agreed| Some(&agreed.web.as_ref()?.theirs));
         let web = match before {
-            Some(before) if before.has_same_way(&theirs) => ours.web,
+            Some(before) if before.has_same_ice_credentials(&theirs) => ours.web,
             Some(before) if before.fingerprint == theirs.fingerprint => other_way(ours.web),
             Some(_) | None => own_side(),
         };
@@ -57,7 +61,7 @@ impl Session {
     }
 
     /// Tells the engine what was agreed with a browser.
-    pub(super) fn connect_browser(&mut self, engine: &Engine, answered: &Answered) {
+    pub(super) fn apply_webrtc(&mut self, engine: &Engine, answered: &NegotiatedMedia) {
         let Some(both) = &answered.web else {
             return;
         };
@@ -67,7 +71,7 @@ impl Session {
         if before.is_some_and(|before| before.theirs.fingerprint != fingerprint) {
             self.browser_keys = None;
         }
-        let media = BrowserMedia {
+        let media = WebRtcParams {
             name: both.ours.name.clone(),
             password: both.ours.password.clone(),
             their_name: both.theirs.name.clone(),
@@ -75,38 +79,38 @@ impl Session {
             keys: self.browser_keys,
         };
         // Only an engine that is stopping refuses this, and then the call is ending too.
-        let _ = engine.connect_browser(key_of(self.leg), media);
+        let _ = engine.connect_webrtc(leg_key(self.leg), media);
         let mid = both.theirs.mid.clone();
-        self.local.web = Some(WebRtc {
+        self.local.web = Some(WebRtcAttributes {
             mid: mid.or_else(|| both.ours.mid.clone()),
             ..both.ours.clone()
         });
     }
 
     /// Both sides have agreed on keys.
-    pub fn keep_keys(&mut self, keys: SrtpKeys) {
+    pub fn set_dtls_keys(&mut self, keys: SrtpKeys) {
         self.browser_keys = Some(keys);
     }
 
     /// The keys on which a browser has agreed.
-    pub fn browser_keys(&self) -> Option<SrtpKeys> {
+    pub fn dtls_keys(&self) -> Option<SrtpKeys> {
         self.browser_keys
     }
 
     /// Goes on with the keys of the node before. Without them, or at another address, the next offer names
     /// another way.
-    pub fn go_on_with(&mut self, engine: &Engine, keys: Option<SrtpKeys>) {
+    pub fn resume_webrtc(&mut self, engine: &Engine, keys: Option<SrtpKeys>) {
         let agreed = self.agreed.as_ref().filter(|agreed| agreed.web.is_some());
         let Some(agreed) = agreed.cloned() else {
             return;
         };
         if keys.is_none() {
             let mid = self.local.web.take().and_then(|web| web.mid);
-            self.local.web = own_side().map(|web| WebRtc { mid, ..web });
+            self.local.web = own_side().map(|web| WebRtcAttributes { mid, ..web });
             return;
         }
         self.browser_keys = keys;
-        self.connect_browser(engine, &agreed);
+        self.apply_webrtc(engine, &agreed);
         if self.is_moved() {
             self.local.web = other_way(self.local.web.take());
         }
@@ -118,14 +122,14 @@ impl Session {
     }
 
     /// True if the far end may have T.38, which has no encryption and is not known to browsers.
-    pub fn may_have_fax(&self) -> bool {
+    pub fn allows_t38(&self) -> bool {
         !self.local.protection.is_required() && self.local.web.is_none()
     }
 
     /// True if the far end is a browser that knows another way than ours.
-    pub(super) fn has_other_way(&self, known: &Media) -> bool {
+    pub(super) fn needs_ice_restart(&self, known: &Media) -> bool {
         let both = known.web.as_ref().zip(self.local.web.as_ref());
-        both.is_some_and(|(known, ours)| !known.has_same_way(ours))
+        both.is_some_and(|(known, ours)| !known.has_same_ice_credentials(ours))
     }
 }
 
@@ -133,14 +137,14 @@ impl Session {
 mod tests {
     use strowger_core::call::Codec;
     use strowger_core::ids::LegId;
-    use strowger_core::site::{KeysAs, Secure};
-    use strowger_media::{EngineConfig, MasterKey, Need, Suite};
+    use strowger_core::site::{EncryptionPolicy, TrunkDtmfMode};
+    use strowger_media::{EngineConfig, MasterKey, PortPriority, Suite};
     use strowger_sip::dialog::Role;
 
-    use super::super::Heard;
+    use super::super::StoredSdp;
     use super::*;
     use crate::audio::allowed_hosts::FarEnd;
-    use crate::audio::media_policy::Terms;
+    use crate::audio::media_policy::MediaPolicy;
 
     /// The description of a browser with this name in checks, and this byte in its certificate's hash.
     fn browser_with(name: &str, hash: u8) -> String {
@@ -153,15 +157,15 @@ mod tests {
         )
     }
 
-    fn terms() -> Terms {
-        Terms {
+    fn terms() -> MediaPolicy {
+        MediaPolicy {
             call: strowger_core::ids::CallId(1),
             address: [127, 0, 0, 1].into(),
             seen_as: [127, 0, 0, 1].into(),
             codecs: Vec::new(),
             usual: &Codec::ALL,
-            keys: KeysAs::Events,
-            secure: Secure::Off,
+            keys: TrunkDtmfMode::Events,
+            secure: EncryptionPolicy::Off,
         }
     }
 
@@ -183,23 +187,23 @@ mod tests {
     }
 
     /// Our side in the last description.
-    fn ours(session: &Session) -> WebRtc {
+    fn ours(session: &MediaSession) -> WebRtcAttributes {
         let (ours, _) = session.descriptions();
-        sdp::webrtc_of(&ours.expect("described")).expect("for a browser")
+        sdp::parse_webrtc(&ours.expect("described")).expect("for a browser")
     }
 
     #[test]
     fn credentials_change_only_with_those_of_the_browser() {
         let engine = engine(32_020);
         let (terms, far) = (terms(), FarEnd::UNKNOWN);
-        let place = (&terms, Need::Ordinary);
-        let session = Session::open(&engine, LegId(1), place, far, vec![Codec::Pcmu]);
+        let place = (&terms, PortPriority::Ordinary);
+        let session = MediaSession::open(&engine, LegId(1), place, far, vec![Codec::Pcmu]);
         let mut session = session.expect("opens");
         session
             .answer(&engine, &browser_with("first", 1))
             .expect("fits");
-        session.keep_keys(keys());
-        assert!(!session.may_have_fax());
+        session.set_dtls_keys(keys());
+        assert!(!session.allows_t38());
         let first = ours(&session);
         for (name, hash, has_same_way, has_keys) in [
             ("first", 1, true, true),
@@ -207,14 +211,16 @@ mod tests {
             ("third", 2, false, false),
         ] {
             let before = ours(&session);
-            let same = session.consider(&browser_with(name, hash)).expect("fits");
-            session.agree(&engine).expect("an answer");
+            let same = session
+                .stage_offer(&browser_with(name, hash))
+                .expect("fits");
+            session.commit_offer(&engine).expect("an answer");
             let now = ours(&session);
             assert_eq!(
-                (same, now.has_same_way(&before)),
+                (same, now.has_same_ice_credentials(&before)),
                 (has_same_way, has_same_way)
             );
-            assert_eq!(session.browser_keys().is_some(), has_keys, "{name}");
+            assert_eq!(session.dtls_keys().is_some(), has_keys, "{name}");
             assert_eq!(now.fingerprint, first.fingerprint, "of this process");
         }
         let offer = session.offer();
@@ -225,16 +231,16 @@ mod tests {
     fn next_node_goes_on_with_the_keys_or_seeks_another_way() {
         let (terms, far) = (terms(), FarEnd::UNKNOWN);
         let first = engine(32_000);
-        let place = (&terms, Need::Ordinary);
-        let before = Session::open(&first, LegId(1), place, far, vec![Codec::Pcmu]);
+        let place = (&terms, PortPriority::Ordinary);
+        let before = MediaSession::open(&first, LegId(1), place, far, vec![Codec::Pcmu]);
         let mut before = before.expect("opens");
-        before.face_browser();
+        before.enable_webrtc();
         assert!(before.offer().contains("UDP/TLS/RTP/SAVPF"));
         let answer = browser_with("there", 1);
-        before.accept(&first, &answer).expect("fits");
+        before.accept_answer(&first, &answer).expect("fits");
         let known = ours(&before);
         let (ours, theirs) = before.descriptions();
-        let heard = Heard {
+        let heard = StoredSdp {
             ours: ours.as_deref().expect("offered"),
             theirs: theirs.as_deref(),
             role: Role::Uac,
@@ -242,15 +248,15 @@ mod tests {
         first.stop();
         for keys in [Some(keys()), None] {
             let next = engine(32_000);
-            let after = Session::resume(&next, LegId(1), &terms, far, &heard, false);
+            let after = MediaSession::resume(&next, LegId(1), &terms, far, &heard, false);
             let mut after = after.expect("resumes");
             assert!(!after.is_moved(), "its port is free again");
             let goes_on = keys.is_some();
-            after.go_on_with(&next, keys);
+            after.resume_webrtc(&next, keys);
             assert_eq!(after.is_moved(), !goes_on, "the browser has to be told");
-            assert_eq!(after.browser_keys().is_some(), goes_on);
-            let offered = sdp::webrtc_of(&after.offer_moved()).expect("for a browser");
-            assert_eq!(offered.has_same_way(&known), goes_on);
+            assert_eq!(after.dtls_keys().is_some(), goes_on);
+            let offered = sdp::parse_webrtc(&after.offer_after_move()).expect("for a browser");
+            assert_eq!(offered.has_same_ice_credentials(&known), goes_on);
             next.stop();
         }
     }

@@ -10,14 +10,14 @@ use strowger_actors::ports::LegEvent;
 use strowger_core::call::Codec;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::LegId;
-use strowger_sip::sdp::Fax;
+use strowger_sip::sdp::T38Params;
 
-use super::{Entry, Offered, grant_on, offer, report};
+use super::{FaxOfferReason, LegEntry, grant_on, report_event, send_offer};
 use crate::Shared;
-use crate::audio::playback::key_of;
-use crate::audio::session::Session;
+use crate::audio::playback::leg_key;
+use crate::audio::session::MediaSession;
 use crate::audio::session::modem::t38_parameters;
-use crate::fax::Transfer;
+use crate::fax::FaxTransfer;
 
 /// A re-INVITE is not possible before the ACK, or during another one.
 const RETRY: Duration = Duration::from_millis(500);
@@ -27,64 +27,64 @@ const SENDER_DELAY: Duration = Duration::from_millis(1_500);
 
 /// The leg ends at the modem.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Terminal {
+pub(super) struct FaxTerminal {
     allows_t38: bool,
 }
 
-pub(super) fn of(shared: &Shared, leg: LegId) -> Option<Terminal> {
+pub(super) fn for_leg(shared: &Shared, leg: LegId) -> Option<FaxTerminal> {
     shared
         .legs
-        .with(leg, |entry| entry.common.terminal)
+        .with_entry(leg, |entry| entry.common.terminal)
         .flatten()
 }
 
 /// Runs the fax of a leg, once. Its end is reported like that of a prompt.
 pub(super) fn start(shared: &Arc<Shared>, leg: LegId) {
-    if of(shared, leg).is_some() {
+    if for_leg(shared, leg).is_some() {
         return;
     }
     let Some(transfer) = shared
         .legs
         .call_of(leg)
-        .and_then(|call| Transfer::of(shared, call))
+        .and_then(|call| FaxTransfer::for_call(shared, call))
     else {
-        return report(shared, leg, LegEvent::Played(Audio::Fax));
+        return report_event(shared, leg, LegEvent::Played(Audio::Fax));
     };
-    let terminal = Terminal {
+    let terminal = FaxTerminal {
         allows_t38: transfer.allows_t38(),
     };
     shared
         .legs
-        .with(leg, |entry| entry.common.terminal = Some(terminal));
+        .with_entry(leg, |entry| entry.common.terminal = Some(terminal));
     tokio::spawn(negotiate(
         Arc::clone(shared),
         leg,
         terminal,
-        transfer.sends(),
+        transfer.is_sending(),
     ));
     let shared = Arc::clone(shared);
     tokio::task::spawn_blocking(move || {
         transfer.run(&shared, |link| attach(&shared, leg, link));
-        report(&shared, leg, LegEvent::Played(Audio::Fax));
+        report_event(&shared, leg, LegEvent::Played(Audio::Fax));
     });
 }
 
 /// False if the leg has ended meanwhile.
 fn attach(shared: &Shared, leg: LegId, link: &Arc<UnixDatagram>) -> bool {
-    let follow = |entry: &mut Entry| {
+    let follow = |entry: &mut LegEntry| {
         entry
             .session
             .as_mut()
             .map(|session| session.attach_modem(Arc::clone(link)))
     };
-    shared.legs.with(leg, follow).flatten().is_some()
+    shared.legs.with_entry(leg, follow).flatten().is_some()
         && shared
             .engine
-            .attach_modem(key_of(leg), Arc::clone(link))
+            .attach_modem(leg_key(leg), Arc::clone(link))
             .is_ok()
 }
 
-async fn negotiate(shared: Arc<Shared>, leg: LegId, terminal: Terminal, sends: bool) {
+async fn negotiate(shared: Arc<Shared>, leg: LegId, terminal: FaxTerminal, sends: bool) {
     if sends {
         tokio::time::sleep(SENDER_DELAY).await;
     }
@@ -96,7 +96,7 @@ async fn negotiate(shared: Arc<Shared>, leg: LegId, terminal: Terminal, sends: b
         if !terminal.may_switch(&shared, leg) {
             return fall_back(&shared, leg);
         }
-        if offer(&shared, leg, Offered::Terminal, |session| {
+        if send_offer(&shared, leg, FaxOfferReason::Terminal, |session| {
             session.propose_fax(t38_parameters(None))
         }) {
             return;
@@ -104,21 +104,26 @@ async fn negotiate(shared: Arc<Shared>, leg: LegId, terminal: Terminal, sends: b
     }
 }
 
-impl Terminal {
+impl FaxTerminal {
     fn may_switch(self, shared: &Shared, leg: LegId) -> bool {
         let is_possible =
-            |entry: &mut Entry| entry.session.as_ref().is_some_and(Session::may_have_fax);
-        self.allows_t38 && shared.legs.with(leg, is_possible) == Some(true)
+            |entry: &mut LegEntry| entry.session.as_ref().is_some_and(MediaSession::allows_t38);
+        self.allows_t38 && shared.legs.with_entry(leg, is_possible) == Some(true)
     }
 
     /// Accepts the far end's T.38 offer, or returns the status that rejects it.
-    pub(super) fn accept(self, shared: &Shared, leg: LegId, offered: &Fax) -> Result<(), u16> {
+    pub(super) fn accept(
+        self,
+        shared: &Shared,
+        leg: LegId,
+        offered: &T38Params,
+    ) -> Result<(), u16> {
         if !self.may_switch(shared, leg) {
             return Err(488);
         }
         if shared
             .legs
-            .with(leg, |entry| entry.may_change(Instant::now()))
+            .with_entry(leg, |entry| entry.check_change_rate_limit(Instant::now()))
             != Some(true)
         {
             return Err(500);
@@ -131,19 +136,19 @@ impl Terminal {
 
 /// Without T.38, a transferred wideband call has to change to G.711.
 pub(super) fn fall_back(shared: &Shared, leg: LegId) {
-    let is_wide = |entry: &mut Entry| {
+    let is_wide = |entry: &mut LegEntry| {
         entry
             .session
             .as_ref()
-            .is_some_and(|session| session.fax().is_none() && session.codec().is_wide())
+            .is_some_and(|session| session.fax().is_none() && session.codec().is_wideband())
     };
-    if shared.legs.with(leg, is_wide) == Some(true) {
+    if shared.legs.with_entry(leg, is_wide) == Some(true) {
         offer_g711(shared, leg);
     }
 }
 
 pub(super) fn offer_g711(shared: &Shared, leg: LegId) {
-    offer(shared, leg, Offered::Sound, |session| {
-        session.propose_sound(session.fitting(&Codec::G711))
+    send_offer(shared, leg, FaxOfferReason::Sound, |session| {
+        session.propose_audio(session.filter_allowed_codecs(&Codec::G711))
     });
 }

@@ -14,8 +14,8 @@ use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::net::{DnsError, NetError};
 use hickory_resolver::proto::rr::RData;
 use hickory_resolver::proto::rr::rdata::SRV;
-use strowger_core::site::Choice;
-use strowger_core::trunk::in_order;
+use strowger_core::site::WeightedEntry;
+use strowger_core::trunk::weighted_order;
 use strowger_sip::transport::Protocol;
 
 use super::Host;
@@ -50,16 +50,16 @@ struct Server {
 impl Servers {
     /// All addresses, in the order in which they are tried: by priority, and servers of the same
     /// priority in an order drawn by weight. The same `draw` gives the same order on every node.
-    pub(super) fn in_turn(&self, draw: u64) -> Vec<SocketAddr> {
+    pub(super) fn ordered_addresses(&self, draw: u64) -> Vec<SocketAddr> {
         let groups = self.list.chunk_by(|a, b| a.priority == b.priority);
         let servers = groups.flat_map(|group| {
             // A server of weight 0 beside others has a very small chance to be first (RFC 2782).
-            let choices = group.iter().map(|server| Choice {
+            let choices = group.iter().map(|server| WeightedEntry {
                 what: server,
                 weight: 1 + 1_000 * u32::from(server.weight),
             });
-            let choices: Vec<Choice<&Server>> = choices.collect();
-            let drawn = in_order(&choices, draw).into_iter().copied();
+            let choices: Vec<WeightedEntry<&Server>> = choices.collect();
+            let drawn = weighted_order(&choices, draw).into_iter().copied();
             drawn.collect::<Vec<&Server>>()
         });
         let addresses = servers.flat_map(|server| &server.addresses);
@@ -68,7 +68,7 @@ impl Servers {
 }
 
 /// The answer of name servers about a host.
-pub(super) struct Found {
+pub(super) struct DnsAnswer {
     pub(super) servers: Servers,
     /// How long that holds: the shortest lifetime of the records. `None` if it has to be asked again
     /// soon, because a part of it could not be learnt.
@@ -103,11 +103,11 @@ pub(super) fn resolver(servers: &[SocketAddr]) -> Result<TokioResolver, String> 
 ///
 /// # Errors
 /// In words, why nothing can be said about the host.
-pub(super) async fn look_up(
+pub(super) async fn resolve_servers(
     resolver: &TokioResolver,
     host: &Host,
     before: Option<&Servers>,
-) -> Result<Found, String> {
+) -> Result<DnsAnswer, String> {
     // Encrypted calls are made only where the site says so.
     let usual = [Protocol::Udp, Protocol::Tcp];
     let protocols = match &host.protocol {
@@ -127,7 +127,7 @@ pub(super) async fn look_up(
             Ok((services, lasts)) => {
                 let found = servers(resolver, services, (protocol, lasts), before).await?;
                 let lasts = found.lasts.filter(|_| is_sure);
-                return Ok(Found { lasts, ..found });
+                return Ok(DnsAnswer { lasts, ..found });
             }
             Err(why) if before.is_some_and(|before| before.is_named) => return Err(words(&why)),
             // Some name servers refuse records that they do not know.
@@ -154,7 +154,7 @@ pub(super) async fn look_up(
         is_named: false,
     };
     let lasts = Some(lasts).filter(|_| is_sure);
-    Ok(Found { servers, lasts })
+    Ok(DnsAnswer { servers, lasts })
 }
 
 /// The SRV records of a host for SIP over this protocol, and how long they last.
@@ -189,7 +189,7 @@ async fn servers(
     mut services: Vec<SRV>,
     (protocol, mut lasts): (Protocol, Duration),
     before: Option<&Servers>,
-) -> Result<Found, String> {
+) -> Result<DnsAnswer, String> {
     services.retain(|one| !one.target.is_root());
     // An order of its own, so that each node and each look-up has the same list.
     let name = |one: &SRV| one.target.to_lowercase().to_string();
@@ -236,7 +236,7 @@ async fn servers(
         is_named: true,
     };
     let lasts = Some(lasts).filter(|_| trouble.is_none());
-    Ok(Found { servers, lasts })
+    Ok(DnsAnswer { servers, lasts })
 }
 
 /// The addresses of a name, and how long they last.

@@ -7,7 +7,7 @@ use strowger_tests::name_server::NameServer;
 use super::*;
 
 /// An exchange whose service addresses are IPv4 addresses.
-const V4: Families = Families {
+const V4: IpFamilies = IpFamilies {
     four: true,
     six: false,
 };
@@ -25,10 +25,10 @@ async fn look_up(
     server: &NameServer,
     text: &str,
     before: Option<&Servers>,
-) -> Result<Found, String> {
+) -> Result<DnsAnswer, String> {
     let resolver = resolver::resolver(&[server.address()]).expect("a resolver");
     let host = Host::of(&uri(text)).expect("a name");
-    resolver::look_up(&resolver, &host, before).await
+    resolver::resolve_servers(&resolver, &host, before).await
 }
 
 fn shown(protocol: Protocol, addresses: &[SocketAddr]) -> String {
@@ -80,7 +80,7 @@ async fn port_and_transport_decide_which_records_count() {
         let servers = servers.map(|found| found.servers);
         let words = servers.map_or_else(
             |why| why,
-            |servers| shown(servers.protocol, &servers.in_turn(0)),
+            |servers| shown(servers.protocol, &servers.ordered_addresses(0)),
         );
         assert_eq!(words, found, "{asked}");
     }
@@ -105,8 +105,12 @@ async fn servers_are_tried_by_priority_and_weight() {
     assert_eq!(found.lasts, Some(Duration::from_secs(30)), "the shortest");
     let mut first = BTreeMap::new();
     for draw in 0..4_000_u64 {
-        let order = found.servers.in_turn(draw << 16);
-        assert_eq!(order, found.servers.in_turn(draw << 16), "every node");
+        let order = found.servers.ordered_addresses(draw << 16);
+        assert_eq!(
+            order,
+            found.servers.ordered_addresses(draw << 16),
+            "every node"
+        );
         let last = |address: &SocketAddr| address.ip() == IpAddr::from([192, 0, 2, 5]);
         assert!(
             order.len() == 5 && order.last().is_some_and(last),
@@ -143,7 +147,7 @@ async fn what_a_name_server_cannot_say_stays_as_it_was() {
     server.host("a.test", 60, &["192.0.2.9"]);
     let found = look_up(&server, "sip:carrier.test", Some(&known)).await;
     let found = found.expect("it is there");
-    let addresses = found.servers.in_turn(0);
+    let addresses = found.servers.ordered_addresses(0);
     assert_eq!(
         shown(found.servers.protocol, &addresses),
         "UDP 192.0.2.9:5060 192.0.2.2:5060"
@@ -162,12 +166,21 @@ async fn a_host_is_called_over_the_families_that_we_have() {
     let found = found.and_then(|found| callable(found, V4));
     let servers = found.expect("it has an IPv4 address").servers;
     names.found(&Host::of(&uri(text)).expect("a name"), servers);
-    assert_eq!(names.shown(text, V4), ["192.0.2.1:5070/udp"]);
+    assert_eq!(names.display_addresses(text, V4), ["192.0.2.1:5070/udp"]);
     let both = ["192.0.2.1:5070/udp", "[2001:db8::1]:5070/udp"];
-    assert_eq!(names.shown(text, Families { six: true, ..V4 }), both);
+    assert_eq!(
+        names.display_addresses(text, IpFamilies { six: true, ..V4 }),
+        both
+    );
     let found = look_up(&server, "sip:six.test", None).await;
     let found = found.expect("it is there");
-    assert!(found.servers.in_turn(0).iter().all(SocketAddr::is_ipv6));
+    assert!(
+        found
+            .servers
+            .ordered_addresses(0)
+            .iter()
+            .all(SocketAddr::is_ipv6)
+    );
     let why = callable(found, V4).map(|_| ()).expect_err("only IPv6");
     assert!(why.starts_with("the host has only IPv6 addresses"), "{why}");
 }
@@ -183,15 +196,15 @@ async fn a_silent_address_is_used_last_for_a_while() {
     let found = found.expect("it is there");
     names.found(&Host::of(&uri(text)).expect("a name"), found.servers);
     assert_eq!(first(&names), "192.0.2.1:5070");
-    let all: BTreeSet<String> = names.shown(text, V4).into_iter().collect();
+    let all: BTreeSet<String> = names.display_addresses(text, V4).into_iter().collect();
     let written = ["192.0.2.1:5070/udp", "192.0.2.2:5070/udp"];
     assert_eq!(all, written.map(str::to_owned).into());
 
-    names.silent("192.0.2.1:5070".parse().expect("an address"));
-    names.silent("198.51.100.7:5070".parse().expect("an address"));
+    names.mark_unresponsive("192.0.2.1:5070".parse().expect("an address"));
+    names.mark_unresponsive("198.51.100.7:5070".parse().expect("an address"));
     assert_eq!(first(&names), "192.0.2.2:5070");
     assert_eq!(names.resting.lock().len(), 1, "nobody calls the other one");
-    names.answers("192.0.2.1:5070".parse().expect("an address"));
+    names.mark_responsive("192.0.2.1:5070".parse().expect("an address"));
     assert_eq!(first(&names), "192.0.2.1:5070");
 
     let ours = SocketAddr::from(([192, 0, 2, 99], 5_060));
@@ -199,7 +212,7 @@ async fn a_silent_address_is_used_last_for_a_while() {
     let registered = to("192.0.2.2:5070").remote;
     for (is_silent, expected) in [(false, "192.0.2.2:5070"), (true, "192.0.2.1:5070")] {
         if is_silent {
-            names.silent(registered);
+            names.mark_unresponsive(registered);
         }
         let mut flows = ["192.0.2.1:5070", "192.0.2.2:5070"].map(to);
         names.prefer(Some(registered), &mut flows);
@@ -210,6 +223,9 @@ async fn a_silent_address_is_used_last_for_a_while() {
     let remotes = names.remotes(&literal, V4, 0);
     let address = "192.0.2.9:5060".parse().expect("an address");
     let protocol = Protocol::Tcp;
-    assert_eq!(remotes, [Remote { protocol, address }]);
-    assert_eq!(names.shown("sip:192.0.2.9", V4), ["192.0.2.9:5060/udp"]);
+    assert_eq!(remotes, [ResolvedAddress { protocol, address }]);
+    assert_eq!(
+        names.display_addresses("sip:192.0.2.9", V4),
+        ["192.0.2.9:5060/udp"]
+    );
 }

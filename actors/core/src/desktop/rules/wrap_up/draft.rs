@@ -5,34 +5,34 @@
 //!
 //! Invariant: an agent has a draft about one talk only, and none about a talk that is over and wrapped up.
 
-use crate::acd::agent::{Activity, AgentRow};
-use crate::call::cdr::record_of;
+use crate::acd::agent::{AgentActivity, AgentRow};
+use crate::call::cdr::read_cdr;
 use crate::call::{CallRow, LegRole};
-use crate::crm::Person;
+use crate::crm::DataSubject;
 use crate::crm::case::{Case, CaseChange, CaseEdit, NewCase, cases_of_call};
-use crate::desktop::rules::wrap_up::next_call::of_talk;
-use crate::desktop::session::TalkDraft;
+use crate::desktop::rules::wrap_up::next_call::link_to_call;
+use crate::desktop::session::WrapUpDraft;
 use crate::ids::{AgentId, CallId, TenantId};
 use crate::outbound::task::NewTask;
 use crate::ports::Rows;
-use crate::state::command::{Refusal, Reply};
-use crate::state::{Of, State};
+use crate::state::command::{Rejection, Reply};
+use crate::state::{State, TenantKey};
 use crate::time::TimeMs;
 
 impl State {
     /// Keeps what an agent has begun to write about a talk. It is checked as if it were the end of the talk, so that the
     /// agent learns of a mistake while there is time. The last words may come when the talk is over already: they are
     /// written at once.
-    pub(crate) fn keep_draft(
+    pub(crate) fn save_wrap_up_draft(
         &mut self,
         rows: &mut dyn Rows,
-        key: &Of<AgentId>,
-        draft: TalkDraft,
-    ) -> Result<Reply, Refusal> {
+        key: &TenantKey<AgentId>,
+        draft: WrapUpDraft,
+    ) -> Result<Reply, Rejection> {
         let (tenant, agent) = key;
-        self.may_write(tenant, (draft.call, Some(agent)))?;
+        self.check_can_annotate(tenant, (draft.call, Some(agent)))?;
         if let Some(change) = draft.case.clone() {
-            let change = of_talk(change, &(draft.call, Some(agent.clone())));
+            let change = link_to_call(change, &(draft.call, Some(agent.clone())));
             self.plan_case(rows, tenant, change)?;
         }
         if let Some(wish) = draft.next.clone() {
@@ -56,7 +56,7 @@ impl State {
 
     /// The end of a talk says itself what becomes of the case, or of the next call: the draft of it does not count any
     /// more.
-    pub(super) fn outdate_draft(
+    pub(super) fn supersede_draft(
         &mut self,
         tenant: &TenantId,
         (call, agent): &(CallId, Option<AgentId>),
@@ -76,20 +76,20 @@ impl State {
     }
 
     /// Notes that everybody has left a call, whether or not the ends of its legs were told.
-    pub(crate) fn look_at_drafts(&mut self, call: &CallRow) {
+    pub(crate) fn mark_call_drafts_pending(&mut self, call: &CallRow) {
         for leg in &call.legs {
             let agent = match &leg.role {
                 LegRole::Agent(agent) => Some((call.tenant.clone(), agent.clone())),
                 role => Self::station_of(call, role).and_then(|station| self.agent_at(&station)),
             };
             if let Some(agent) = agent {
-                self.look_at_draft(&agent);
+                self.mark_draft_pending(&agent);
             }
         }
     }
 
     /// Writes the draft of an agent who has left the talk.
-    pub(crate) fn finish_draft(&mut self, rows: &mut dyn Rows, key: &Of<AgentId>) {
+    pub(crate) fn finish_draft(&mut self, rows: &mut dyn Rows, key: &TenantKey<AgentId>) {
         let agent = self.agents.get(key);
         let call = agent.and_then(|agent| Some(agent.workplace.draft.as_ref()?.call));
         if call.is_none_or(|call| self.works_on(key, call)) {
@@ -106,19 +106,19 @@ impl State {
     pub(crate) fn write_draft(
         &mut self,
         rows: &mut dyn Rows,
-        (tenant, agent): &Of<AgentId>,
-        draft: TalkDraft,
+        (tenant, agent): &TenantKey<AgentId>,
+        draft: WrapUpDraft,
     ) {
         // Its writer is the agent, also if time or a supervisor has ended wrap-up.
         let author = self.batch.author.replace(agent.to_string());
         let soon = self.meta.now.plus(1);
         if let Some(change) = draft.case {
-            let change = of_talk(change, &(draft.call, Some(agent.clone())));
-            let change = with_dates_from(self.known_case(rows, tenant, change), soon);
+            let change = link_to_call(change, &(draft.call, Some(agent.clone())));
+            let change = with_dates_from(self.deduplicate_case(rows, tenant, change), soon);
             let planned = self.plan_case(rows, tenant, change.clone());
             let planned = planned.or_else(|_| self.plan_case(rows, tenant, without_dates(change)));
             if let Ok(mut planned) = planned {
-                planned.join_note(self.began(rows, draft.call), Some(agent));
+                planned.merge_note(self.call_started_at(rows, draft.call), Some(agent));
                 self.write_case(rows, planned, self.written_by());
             }
         }
@@ -136,7 +136,7 @@ impl State {
 
     /// The change that a new case is if it was opened from the same call before: by the outcome, from a draft, or by a
     /// request whose answer was lost. Two cases of a kind are the same one if the subject of one begins like the other.
-    pub(super) fn known_case(
+    pub(super) fn deduplicate_case(
         &self,
         rows: &dyn Rows,
         tenant: &TenantId,
@@ -148,7 +148,7 @@ impl State {
         let Some(call) = new.call else {
             return change;
         };
-        let since = self.began(rows, call);
+        let since = self.call_started_at(rows, call);
         let is_same = |case: &Case| {
             let (old, subject) = (&case.content.subject, &new.subject);
             // An older one may be that for which the agent has called.
@@ -177,30 +177,30 @@ impl State {
     }
 
     /// When a call began: what was written since then may have been written in it.
-    pub(crate) fn began(&self, rows: &dyn Rows, id: CallId) -> TimeMs {
+    pub(crate) fn call_started_at(&self, rows: &dyn Rows, id: CallId) -> TimeMs {
         if let Some(call) = self.calls.get(&id) {
             return call.started_at;
         }
         let mut new = self.batch.cdrs.iter();
         let new = new.find(|cdr| cdr.call == id).map(|cdr| cdr.started_at);
-        let known = || record_of(rows, id).map(|cdr| cdr.started_at);
+        let known = || read_cdr(rows, id).map(|cdr| cdr.started_at);
         new.or_else(known).unwrap_or(self.meta.now)
     }
 
     /// True while an agent is in a call, or wraps it up.
-    fn works_on(&self, key: &Of<AgentId>, id: CallId) -> bool {
+    fn works_on(&self, key: &TenantKey<AgentId>, id: CallId) -> bool {
         let Some(agent) = self.agents.get(key) else {
             return false;
         };
         let last = agent.workplace.last.as_ref();
-        let wraps_up = matches!(agent.activity, Activity::WrapUp(_));
+        let wraps_up = matches!(agent.activity, AgentActivity::WrapUp(_));
         let call = self.calls.get(&id).filter(|call| !call.recorded);
         (wraps_up && last.is_some_and(|last| last.call == id))
-            || call.is_some_and(|call| self.own_leg(call, agent).is_some())
+            || call.is_some_and(|call| self.live_agent_leg(call, agent).is_some())
     }
 
     /// Forgets drafts about talks with somebody who is erased.
-    pub(crate) fn forget_drafts(&mut self, tenant: &TenantId, person: &Person) {
+    pub(crate) fn erase_drafts(&mut self, tenant: &TenantId, person: &DataSubject) {
         let is_theirs = |agent: &AgentRow| {
             let work = &agent.workplace;
             let Some(draft) = &work.draft else {
@@ -209,17 +209,17 @@ impl State {
             let last = work.last.as_ref().filter(|last| last.call == draft.call);
             let was_there = last.is_some_and(|last| {
                 self.site(tenant)
-                    .is_some_and(|site| person.had_talk(site, last))
+                    .is_some_and(|site| person.matches_last_talk(site, last))
             });
             let call = self.calls.get(&draft.call);
             was_there
                 || call.is_some_and(|call| {
-                    person.is_in(call) && person.reaches(|| call.client.clone())
+                    person.is_in_call(call) && person.covers_client(|| call.client.clone())
                 })
         };
         let agents = self.agents.iter();
         let agents = agents.filter(|(key, agent)| key.0 == *tenant && is_theirs(agent));
-        let agents: Vec<Of<AgentId>> = agents.map(|(key, _)| key.clone()).collect();
+        let agents: Vec<TenantKey<AgentId>> = agents.map(|(key, _)| key.clone()).collect();
         for key in agents {
             if let Some(agent) = self.agents.get_mut_quietly(&key) {
                 agent.workplace.draft = None;

@@ -2,14 +2,14 @@
 
 use crate::crm::case::{CaseChange, CaseEdit, NewCase};
 use crate::crm::rules::customers::read_customer;
-use crate::desktop::rules::outcomes::{check_text, record_of};
+use crate::desktop::rules::outcomes::{check_text, read_cdr};
 use crate::ids::{AgentId, CallId, TaskId, TenantId};
 use crate::limits;
 use crate::outbound::rules::call_list::PlannedTask;
 use crate::outbound::task::{CallTask, NewTask, Task, read_task};
 use crate::ports::Rows;
 use crate::state::State;
-use crate::state::command::Refusal;
+use crate::state::command::Rejection;
 use crate::time::TimeMs;
 
 /// The next call with a customer. Nothing refuses it any more.
@@ -33,7 +33,7 @@ impl State {
         rows: &dyn Rows,
         tenant: &TenantId,
         (call, wish): (CallId, NewTask),
-    ) -> Result<NextCall, Refusal> {
+    ) -> Result<NextCall, Rejection> {
         let own = self.task_in(rows, call);
         let Some(own) = own.filter(|own| own.campaign == wish.campaign) else {
             // This one may have been removed since the call.
@@ -44,7 +44,7 @@ impl State {
         };
         check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
         let at = wish.due.unwrap_or_default();
-        let task = self.plan_call_again(rows, tenant, own.id, (at, wish.agent.as_ref()))?;
+        let task = self.validate_reschedule(rows, tenant, own.id, (at, wish.agent.as_ref()))?;
         Ok(NextCall::Again {
             task: task.id,
             at,
@@ -61,7 +61,7 @@ impl State {
     ) {
         match next {
             NextCall::New(planned) => {
-                self.add_planned(rows, tenant, planned);
+                self.add_planned_task(rows, tenant, planned);
             }
             NextCall::Again {
                 task,
@@ -76,7 +76,7 @@ impl State {
                 if !why.is_empty() {
                     task.why = why;
                 }
-                self.call_again_at(rows, &task, (at, agent));
+                self.reschedule_task(rows, &task, (at, agent));
             }
         }
     }
@@ -89,12 +89,12 @@ impl State {
         let mut new = self.batch.cdrs.iter();
         match new.find(|cdr| cdr.call == id) {
             Some(cdr) => cdr.task.clone(),
-            None => record_of(rows, id)?.task,
+            None => read_cdr(rows, id)?.task,
         }
     }
 
     /// A customer has agreed on a time for the next call: in the talk that goes on, or in the last one.
-    pub(crate) fn call_again_at(
+    pub(crate) fn reschedule_task(
         &mut self,
         rows: &mut dyn Rows,
         before: &Task,
@@ -105,16 +105,19 @@ impl State {
         task.agent = agent;
         task.is_last = false;
         if task.call().is_none() {
-            task.call_again(at);
+            task.reschedule(at);
             self.task_event("task.again", &task, None);
         }
         self.write_task(rows, Some(before), task.clone());
-        self.note_on_case(rows, &task);
+        self.record_case_attempt(rows, &task);
     }
 }
 
 /// A change of a case that names the talk in which it was made.
-pub(crate) fn of_talk(change: CaseChange, (call, agent): &(CallId, Option<AgentId>)) -> CaseChange {
+pub(crate) fn link_to_call(
+    change: CaseChange,
+    (call, agent): &(CallId, Option<AgentId>),
+) -> CaseChange {
     match change {
         CaseChange::Open(new) => CaseChange::Open(NewCase {
             call: Some(*call),

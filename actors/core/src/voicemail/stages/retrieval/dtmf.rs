@@ -5,19 +5,19 @@ use crate::call::stages::playback::ANSWERED;
 use crate::call::{Cause, Disposition};
 use crate::ids::{CallId, MailboxName};
 use crate::ivr::flow::MenuAnswer;
-use crate::ivr::speech::Key;
+use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 use crate::security::usage::UsageRow;
 use crate::site::Target;
 use crate::state::State;
-use crate::state::command::MessageChange;
-use crate::voicemail::mailbox::{MailSound, MessageKey};
-use crate::voicemail::prompts::MailWords;
-use crate::voicemail::stages::common::Spoke;
+use crate::state::command::VoicemailChange;
+use crate::voicemail::mailbox::{MailboxAudio, VoicemailKey};
+use crate::voicemail::prompts::VoicemailPrompt;
+use crate::voicemail::stages::common::RecordTransition;
 
 impl State {
     /// The owner has pressed keys, or has heard all of a prompt.
-    pub(crate) fn collecting_answered(
+    pub(crate) fn handle_retrieval_input(
         &mut self,
         id: CallId,
         collecting: VoicemailRetrieval,
@@ -34,7 +34,7 @@ impl State {
         };
         match collecting.step {
             RetrievalStep::Pin => self.pin_answered(id, collecting, answer),
-            RetrievalStep::Counted if key.map(Key::as_char) == Some('9') => {
+            RetrievalStep::Counted if key.map(DtmfDigit::as_char) == Some('9') => {
                 self.ask_for_greeting(id, collecting);
             }
             RetrievalStep::Counted => self.next_message(id, collecting, Vec::new()),
@@ -42,58 +42,67 @@ impl State {
                 self.message_answered(id, collecting, key);
             }
             RetrievalStep::Dials => self.pass_message_on(id, collecting, answer),
-            RetrievalStep::NoMore => match key.map(Key::as_char) {
+            RetrievalStep::NoMore => match key.map(DtmfDigit::as_char) {
                 Some('1') => self.count_messages(id, collecting),
                 Some('9') => self.ask_for_greeting(id, collecting),
                 _ => self.clear_call(id, ANSWERED),
             },
             RetrievalStep::Asked => {
-                if let Some(collecting) = self.speak_into(id, collecting) {
-                    self.collects(id, collecting);
+                if let Some(collecting) = self.start_mailbox_recording(id, collecting) {
+                    self.set_retrieval_stage(id, collecting);
                 }
             }
             RetrievalStep::Speaks(speaking) => {
-                match self.speaking_answered(id, (collecting, speaking), answer) {
-                    Spoke::Waits => {}
-                    Spoke::GoesOn(collecting) => self.collects(id, collecting),
-                    Spoke::TooLittle(collecting) => self.greeting_kept(id, collecting, false),
+                match self.handle_record_input(id, (collecting, speaking), answer) {
+                    RecordTransition::Waits => {}
+                    RecordTransition::GoesOn(collecting) => {
+                        self.set_retrieval_stage(id, collecting)
+                    }
+                    RecordTransition::TooLittle(collecting) => {
+                        self.announce_greeting_result(id, collecting, false)
+                    }
                 }
             }
         }
     }
 
     /// The owner has pressed a key for the present message, or none.
-    fn message_answered(&mut self, id: CallId, collecting: VoicemailRetrieval, key: Option<Key>) {
+    fn message_answered(
+        &mut self,
+        id: CallId,
+        collecting: VoicemailRetrieval,
+        key: Option<DtmfDigit>,
+    ) {
         let Some(message) = self.present_message(id, &collecting) else {
             return self.next_message(id, collecting, Vec::new());
         };
         if collecting.step == RetrievalStep::Played {
-            self.message_heard(&message);
+            self.mark_voicemail_heard(&message);
         }
         let after = |collecting: VoicemailRetrieval| VoicemailRetrieval {
             place: collecting.place + 1,
             ..collecting
         };
-        match (key.map(Key::as_char), collecting.step) {
+        match (key.map(DtmfDigit::as_char), collecting.step) {
             (None, RetrievalStep::Announced) | (Some('1'), _) => {
                 let collecting = VoicemailRetrieval {
                     step: RetrievalStep::Played,
-                    hears: Some(MailSound::Spoken(message.2)),
+                    hears: Some(MailboxAudio::Spoken(message.2)),
                     failed: 0,
                     ..collecting
                 };
-                self.collects(id, collecting);
+                self.set_retrieval_stage(id, collecting);
             }
             (Some('2' | '#'), _) => self.next_message(id, after(collecting), Vec::new()),
             (Some('3'), _) => {
-                self.drop_message(&message);
-                self.next_message(id, after(collecting), vec![MailWords::Deleted]);
+                self.delete_voicemail(&message);
+                self.next_message(id, after(collecting), vec![VoicemailPrompt::Deleted]);
             }
             (Some('4'), _) => self.call_sender(id, collecting, &message),
             (Some('5'), _) => {
-                self.collects(
+                self.set_retrieval_stage(
                     id,
-                    collecting.says(RetrievalStep::Dials, vec![MailWords::Dial]),
+                    collecting.with_prompts(RetrievalStep::Dials, vec![VoicemailPrompt::Dial]),
                 );
             }
             (Some('9'), _) => self.ask_for_greeting(id, collecting),
@@ -106,8 +115,11 @@ impl State {
                     failed,
                     ..collecting
                 };
-                let choices = vec![MailWords::Choices];
-                self.collects(id, collecting.says(RetrievalStep::Choices, choices));
+                let choices = vec![VoicemailPrompt::Choices];
+                self.set_retrieval_stage(
+                    id,
+                    collecting.with_prompts(RetrievalStep::Choices, choices),
+                );
             }
         }
     }
@@ -125,8 +137,8 @@ impl State {
             | MenuAnswer::Unchecked => None,
         };
         let passed = message.zip(to).is_some_and(|(message, to)| {
-            let change = MessageChange::PassOn(to);
-            self.change_message(&message, change).is_ok()
+            let change = VoicemailChange::PassOn(to);
+            self.change_voicemail(&message, change).is_ok()
         });
         if passed {
             let place = collecting.place + 1;
@@ -134,48 +146,48 @@ impl State {
                 place,
                 ..collecting
             };
-            return self.next_message(id, next, vec![MailWords::PassedOn]);
+            return self.next_message(id, next, vec![VoicemailPrompt::PassedOn]);
         }
-        let words = vec![MailWords::Refused, MailWords::Choices];
-        self.collects(id, collecting.says(RetrievalStep::Choices, words));
+        let words = vec![VoicemailPrompt::Refused, VoicemailPrompt::Choices];
+        self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::Choices, words));
     }
 
     /// The phone calls the number from which the message came. The call goes on there.
-    fn call_sender(&mut self, id: CallId, collecting: VoicemailRetrieval, message: &MessageKey) {
+    fn call_sender(&mut self, id: CallId, collecting: VoicemailRetrieval, message: &VoicemailKey) {
         let now = self.meta.now;
         let row = self.messages.get(message);
         let from = row.map(|row| row.from.clone());
         let target = from.and_then(|from| match &from.extension {
             Some(extension) => Some(Target::Extension(extension.clone())),
             None => {
-                let to = self.dialled_back(&message.0, &from)?;
+                let to = self.callback_dial_string(&message.0, &from)?;
                 Some(Target::Outside(to))
             }
         });
         let called = target.is_some_and(|target| {
             if let Some(call) = self.calls.get_mut(&id) {
-                call.note_menu(None, now);
+                call.track_menu_visit(None, now);
             }
-            self.go_to(id, &target).is_none()
+            self.route_to_target(id, &target).is_none()
         });
         if !called {
-            let words = vec![MailWords::Refused, MailWords::Choices];
-            self.collects(id, collecting.says(RetrievalStep::Choices, words));
+            let words = vec![VoicemailPrompt::Refused, VoicemailPrompt::Choices];
+            self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::Choices, words));
         }
     }
 
     /// The owner is told whether the greeting is saved, and goes on with the messages.
-    pub(crate) fn greeting_kept(
+    pub(crate) fn announce_greeting_result(
         &mut self,
         id: CallId,
         collecting: VoicemailRetrieval,
         is_safe: bool,
     ) {
-        self.settle_greeting(id, is_safe);
+        self.finish_greeting(id, is_safe);
         let what = if is_safe {
-            MailWords::GreetingSaved
+            VoicemailPrompt::GreetingSaved
         } else {
-            MailWords::Refused
+            VoicemailPrompt::Refused
         };
         self.next_message(id, collecting, vec![what]);
     }
@@ -190,7 +202,9 @@ impl State {
             MenuAnswer::Code { is_right: false } => {
                 for key in &extensions {
                     let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);
-                    self.usage.get_or_insert_with(key, new).note_wrong_pin(now);
+                    self.usage
+                        .get_or_insert_with(key, new)
+                        .record_wrong_pin(now);
                 }
             }
             _ => {}
@@ -200,16 +214,16 @@ impl State {
         if failed >= limits::MAILBOX_TRIES || self.is_pin_barred(&extensions) {
             return self.clear_call(id, (Disposition::Rejected, Cause::FORBIDDEN));
         }
-        let again = vec![MailWords::Refused, MailWords::Pin];
+        let again = vec![VoicemailPrompt::Refused, VoicemailPrompt::Pin];
         let collecting = VoicemailRetrieval {
             failed,
             ..collecting
         };
-        self.collects(id, collecting.says(RetrievalStep::Pin, again));
+        self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::Pin, again));
     }
 
     /// The present message.
-    fn present_message(&self, id: CallId, collecting: &VoicemailRetrieval) -> Option<MessageKey> {
+    fn present_message(&self, id: CallId, collecting: &VoicemailRetrieval) -> Option<VoicemailKey> {
         let tenant = self.calls.get(&id)?.tenant.clone();
         let message = collecting.messages.get(collecting.place)?;
         let key = (tenant, collecting.mailbox.clone(), *message);
@@ -221,25 +235,25 @@ impl State {
         &mut self,
         id: CallId,
         mut collecting: VoicemailRetrieval,
-        mut words: Vec<MailWords>,
+        mut words: Vec<VoicemailPrompt>,
     ) {
         collecting.failed = 0;
         while collecting.place < collecting.messages.len() {
             let key = self.present_message(id, &collecting);
             if let Some(row) = key.and_then(|key| self.messages.get(&key)) {
                 let number = Some(&row.from.number).filter(|_| !row.from.hidden);
-                words.push(MailWords::From(number.cloned().unwrap_or_default()));
-                let next = collecting.says(RetrievalStep::Announced, words);
-                return self.collects(id, next);
+                words.push(VoicemailPrompt::From(number.cloned().unwrap_or_default()));
+                let next = collecting.with_prompts(RetrievalStep::Announced, words);
+                return self.set_retrieval_stage(id, next);
             }
             collecting.place += 1;
         }
-        words.push(MailWords::NoMore);
-        self.collects(id, collecting.says(RetrievalStep::NoMore, words));
+        words.push(VoicemailPrompt::NoMore);
+        self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::NoMore, words));
     }
 
     fn ask_for_greeting(&mut self, id: CallId, collecting: VoicemailRetrieval) {
-        let words = vec![MailWords::Speak];
-        self.collects(id, collecting.says(RetrievalStep::Asked, words));
+        let words = vec![VoicemailPrompt::Speak];
+        self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::Asked, words));
     }
 }

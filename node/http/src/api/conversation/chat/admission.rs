@@ -11,10 +11,10 @@ use serde::Deserialize;
 use strowger_core::conversation::Medium;
 use strowger_core::ids::{AccountId, TenantId};
 use strowger_core::site::{AccountSpec, Site};
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_service::NodeContext;
 use strowger_service::conversation::chat_limits::Rate;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use strowger_service::reader::{ApiState, Bypass};
 
 use crate::api::listen::Peer;
@@ -35,12 +35,12 @@ struct ChatQuery {
 }
 
 impl FromRequestParts<ApiState> for Client {
-    type Rejection = Refused;
+    type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, state: &ApiState) -> Result<Self, Refused> {
+    async fn from_request_parts(parts: &mut Parts, state: &ApiState) -> Result<Self, ApiError> {
         let Ok(Bypass(context)) = Bypass::from_request_parts(parts, state).await;
         let Query(ChatQuery { name }) = Query::try_from_uri(&parts.uri)
-            .map_err(|error| Refused::bad_request(error.body_text(), "use ?name=CHAT"))?;
+            .map_err(|error| ApiError::bad_request(error.body_text(), "use ?name=CHAT"))?;
         let site = context.site().map_err(|_| unknown(&name))?;
         let mut chats = site.accounts.iter().filter(|(id, _)| {
             id.medium() == Medium::Chat && (name.is_empty() || id.name() == name)
@@ -51,9 +51,10 @@ impl FromRequestParts<ApiState> for Client {
         // Apps and kiosks send no origin. The check only stops other websites from embedding the chat.
         if let Some(origin) = parts.headers.get(header::ORIGIN) {
             let origin = String::from_utf8_lossy(origin.as_bytes());
-            if !spec.chat.allows(&origin) && !is_hosted_page(&context, &site, &parts.headers) {
+            if !spec.chat.allows_origin(&origin) && !is_hosted_page(&context, &site, &parts.headers)
+            {
                 let what = format!("origin {origin:.200} may not use chat {}", account.name());
-                return Err(Fault::new(
+                return Err(OperatorError::new(
                     code::CHAT_NOT_ENABLED,
                     what,
                     "add it to `origins` under [[chat]]",
@@ -75,14 +76,14 @@ impl FromRequestParts<ApiState> for Client {
 }
 
 impl Client {
-    pub(super) fn site(&self) -> Result<Arc<Site>, Refused> {
+    pub(super) fn site(&self) -> Result<Arc<Site>, ApiError> {
         self.context
             .site()
             .map_err(|_| unknown(self.account.name()))
     }
 
     /// The current settings. A site change may have removed them.
-    pub(super) fn spec(&self) -> Result<AccountSpec, Refused> {
+    pub(super) fn spec(&self) -> Result<AccountSpec, ApiError> {
         self.site()?
             .accounts
             .get(&self.account)
@@ -90,18 +91,18 @@ impl Client {
             .ok_or_else(|| unknown(self.account.name()))
     }
 
-    pub(super) fn count(&self, rate: Rate) -> Result<(), Refused> {
+    pub(super) fn check_rate_limit(&self, rate: Rate) -> Result<(), ApiError> {
         Ok(self.context.chat.count(self.address, rate)?)
     }
 
-    pub(super) fn count_request(&self) -> Result<(), Refused> {
-        self.count(Rate::Requests(self.spec()?.chat.messages_per_minute))
+    pub(super) fn count_request(&self) -> Result<(), ApiError> {
+        self.check_rate_limit(Rate::Requests(self.spec()?.chat.messages_per_minute))
     }
 }
 
-fn unknown(name: &str) -> Refused {
+fn unknown(name: &str) -> ApiError {
     let next = "name a [[chat]] of the site file in data-chat or ?name=";
-    Fault::new(
+    OperatorError::new(
         code::CHAT_NOT_ENABLED,
         format!("no chat named \"{name:.100}\""),
         next,
@@ -143,8 +144,8 @@ fn address_of(uri: &Uri) -> Option<IpAddr> {
 
 /// True for the origin of `/chat` on any node.
 fn is_hosted_page(context: &NodeContext, site: &Site, headers: &HeaderMap) -> bool {
-    let origin =
-        uri_in(headers, header::ORIGIN).filter(|origin| origin.port_u16() == pages::port(headers));
+    let origin = uri_in(headers, header::ORIGIN)
+        .filter(|origin| origin.port_u16() == pages::request_port(headers));
     origin.is_some_and(|origin| match address_of(&origin) {
         Some(address) => {
             address.is_loopback()
@@ -178,7 +179,7 @@ pub(super) fn failover_urls(context: &NodeContext, headers: &HeaderMap) -> Vec<S
         };
         format!(
             "{scheme}://{}",
-            SocketAddr::new(node, pages::port(headers).unwrap_or(port))
+            SocketAddr::new(node, pages::request_port(headers).unwrap_or(port))
         )
     };
     failover_nodes(context, headers)

@@ -17,8 +17,8 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router, middleware};
 use serde::Deserialize;
-use strowger_platform::fault::{Fault, code};
-use strowger_service::error::{self, Refused};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_service::error::{self, ApiError};
 use strowger_service::reader::{ApiState, Bypass};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -36,8 +36,8 @@ pub(crate) fn routes() -> Router<ApiState> {
         .route("/chat/socket", get(connect))
         .route("/chat/attachment", post(attachment))
         .layer(DefaultBodyLimit::max(limits::CHAT_FRAME_BYTES))
-        .layer(middleware::from_fn(error::timed))
-        .layer(middleware::map_response(error::as_json))
+        .layer(middleware::from_fn(error::enforce_timeout))
+        .layer(middleware::map_response(error::rejection_to_json))
         .layer(middleware::map_response(cross_origin))
 }
 
@@ -64,9 +64,9 @@ async fn widget() -> Response {
 }
 
 async fn page(Bypass(context): Bypass, _configured: Client, request: HeaderMap) -> Response {
-    let policy = pages::policy(
+    let policy = pages::content_security_policy(
         &admission::failover_nodes(&context, &request),
-        pages::port(&request),
+        pages::request_port(&request),
         &[],
     );
     let headers = [
@@ -82,8 +82,8 @@ async fn connect(
     Extension(slot): Extension<ConnectionSlot>,
     request: HeaderMap,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
-) -> Result<Response, Refused> {
-    client.context.majority().await?;
+) -> Result<Response, ApiError> {
+    client.context.require_quorum().await?;
     let permit = client
         .context
         .chat
@@ -131,10 +131,10 @@ async fn attachment(
     client: Client,
     Query(query): Query<AttachmentQuery>,
     secret: String,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     client.count_request()?;
     let _permit = DOWNLOADS.try_acquire().map_err(|_| {
-        Fault::new(
+        OperatorError::new(
             code::CHAT_RATE_LIMIT,
             "too many concurrent downloads",
             "try again later",

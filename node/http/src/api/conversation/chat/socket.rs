@@ -2,9 +2,9 @@
 
 use axum::extract::ws::{Message, WebSocket};
 use serde::de::DeserializeOwned;
-use strowger_core::conversation::Topic;
+use strowger_core::conversation::WakeTopic;
 use strowger_platform::fault::code;
-use strowger_service::error::Refused;
+use strowger_service::error::ApiError;
 use tokio::time::{sleep, timeout};
 
 use super::admission::Client;
@@ -15,18 +15,22 @@ use crate::limits;
 /// Why a session ends.
 enum End {
     Closed,
-    Refused(Refused),
+    Refused(ApiError),
 }
 
-impl From<Refused> for End {
-    fn from(refused: Refused) -> Self {
+impl From<ApiError> for End {
+    fn from(refused: ApiError) -> Self {
         Self::Refused(refused)
     }
 }
 
 pub(super) async fn serve(mut socket: WebSocket, client: Client, nodes: Vec<String>) {
     let context = client.context.clone();
-    let session = async { context.guarded(run(&mut socket, client, nodes)).await? };
+    let session = async {
+        context
+            .while_available(run(&mut socket, client, nodes))
+            .await?
+    };
     if let Some(Err(End::Refused(refused))) = context.stop.run_until_cancelled(session).await {
         let _ = send(&mut socket, &error(None, &refused, true)).await;
     }
@@ -58,10 +62,10 @@ async fn run(socket: &mut WebSocket, client: Client, nodes: Vec<String>) -> Resu
     .await?;
     loop {
         // An isolated node would keep the visitor from the replies.
-        context.majority().await?;
+        context.require_quorum().await?;
         let mut subscription = context
             .conversations
-            .subscribe(Topic::Conversation(visitor.conversation()));
+            .subscribe(WakeTopic::Conversation(visitor.conversation()));
         let (frames, has_more) = visitor.updates().await?;
         for frame in &frames {
             send(socket, frame).await?;
@@ -92,7 +96,7 @@ async fn respond(
     Ok(())
 }
 
-fn error(id: Option<String>, refused: &Refused, may_retry: bool) -> Frame {
+fn error(id: Option<String>, refused: &ApiError, may_retry: bool) -> Frame {
     let retry = match &*refused.0.code {
         code::CHAT_RATE_LIMIT => may_retry,
         code::NO_QUORUM | code::OUTCOME_UNKNOWN | code::BUSY | code::UNAVAILABLE => true,
@@ -101,7 +105,7 @@ fn error(id: Option<String>, refused: &Refused, may_retry: bool) -> Frame {
     Frame::Error {
         id,
         retry,
-        error: refused.0.body().error,
+        error: refused.0.to_body().error,
     }
 }
 
@@ -112,7 +116,7 @@ async fn receive<T: DeserializeOwned>(socket: &mut WebSocket) -> Result<T, End> 
             "send JSON frames of at most {} bytes",
             limits::CHAT_FRAME_BYTES
         );
-        End::Refused(Refused::bad_request(
+        End::Refused(ApiError::bad_request(
             format!("invalid chat frame: {why}"),
             &next,
         ))

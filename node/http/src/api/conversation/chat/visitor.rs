@@ -2,20 +2,20 @@
 
 use strowger_core::acd::web_callback::WebCallback;
 use strowger_core::conversation::{
-    Content, ConversationAction, ConversationRow, Inbound, Message, MessageId, Party, Routing,
-    Sender, read,
+    ConversationAction, ConversationParty, ConversationRow, InboundMessage, InboundRouting,
+    Message, MessageContent, MessageId, MessageSender, read,
 };
 use strowger_core::ids::{AgentId, InteractionId};
 use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_core::state::command::Command;
 use strowger_dialplan::phone;
-use strowger_platform::fault::{Fault, code};
+use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::secrets::secret_hash;
 use strowger_service::conversation;
 use strowger_service::conversation::chat_limits::Rate;
-use strowger_service::crm::customers::reading;
-use strowger_service::error::Refused;
+use strowger_service::crm::customers::read_blocking;
+use strowger_service::error::ApiError;
 use strowger_service::view::acd::agent_name;
 
 use super::admission::Client;
@@ -35,7 +35,7 @@ pub(super) struct Visitor {
 }
 
 impl Visitor {
-    pub(super) fn new(client: Client, secret: &str, after: &str) -> Result<Self, Refused> {
+    pub(super) fn new(client: Client, secret: &str, after: &str) -> Result<Self, ApiError> {
         check_length("visitor", secret, 32, 128)?;
         let cursor = if after.is_empty() {
             MessageId::default()
@@ -60,14 +60,14 @@ impl Visitor {
     }
 
     /// The frames after the cursor, and whether more are ready. The last batch ends with the status.
-    pub(super) async fn updates(&mut self) -> Result<(Vec<Frame>, bool), Refused> {
+    pub(super) async fn updates(&mut self) -> Result<(Vec<Frame>, bool), ApiError> {
         let (site, question) = (self.client.site()?, self.client.spec()?.survey);
         let row = self.row(self.conversation()).await?;
         let mut frames = Vec::new();
         if let Some(row) = row.as_ref().filter(|row| row.messages > self.cursor.seq) {
             // The state in memory is ahead of the stored messages.
             let index = self.client.context.state.read().meta.index;
-            conversation::readable(&self.client.context, index).await;
+            conversation::wait_readable(&self.client.context, index).await;
             let page = conversation::messages(
                 &self.client.context,
                 row.id,
@@ -132,22 +132,22 @@ impl Visitor {
     }
 
     /// A conversation, if it is this visitor's.
-    async fn row(&self, id: InteractionId) -> Result<Option<ConversationRow>, Refused> {
+    async fn row(&self, id: InteractionId) -> Result<Option<ConversationRow>, ApiError> {
         let context = &self.client.context;
         let mut row = context.state.read().conversations.get(&id).cloned();
         if row.is_none() && id != InteractionId::default() {
-            row = reading(context, move |rows| read::conversation(rows, id)).await?;
+            row = read_blocking(context, move |rows| read::conversation(rows, id)).await?;
         }
         Ok(row.filter(|row| self.may_see(row)))
     }
 
-    async fn latest(&self) -> Result<Option<ConversationRow>, Refused> {
+    async fn latest(&self) -> Result<Option<ConversationRow>, ApiError> {
         let (tenant, account, address) = (
             self.client.tenant.clone(),
             self.client.account.clone(),
             self.address.clone(),
         );
-        let row = reading(&self.client.context, move |rows| {
+        let row = read_blocking(&self.client.context, move |rows| {
             read::latest(rows, &tenant, &account, &address)
         })
         .await?;
@@ -162,13 +162,13 @@ impl Visitor {
                 .is_none_or(|(at, _)| self.client.context.now().since(at) < limits::CHAT_RESUME_MS)
     }
 
-    pub(super) async fn attachment(&self, cursor: &str, index: usize) -> Result<Vec<u8>, Refused> {
+    pub(super) async fn attachment(&self, cursor: &str, index: usize) -> Result<Vec<u8>, ApiError> {
         let (context, id) = (&self.client.context, parse_cursor(cursor)?);
-        let missing = || Refused::not_found("attachment");
+        let missing = || ApiError::not_found("attachment");
         self.row(id.conversation).await?.ok_or_else(missing)?;
-        let message = reading(context, move |rows| read::message(rows, id)).await?;
+        let message = read_blocking(context, move |rows| read::message(rows, id)).await?;
         let message = message
-            .filter(|message| !matches!(message.sender, Sender::Note(_)))
+            .filter(|message| !matches!(message.sender, MessageSender::Note(_)))
             .ok_or_else(missing)?;
         conversation::download(
             context,
@@ -183,7 +183,7 @@ impl Visitor {
     }
 
     /// Returns after the commit.
-    pub(super) async fn handle(&self, id: &str, action: Action) -> Result<(), Refused> {
+    pub(super) async fn handle(&self, id: &str, action: Action) -> Result<(), ApiError> {
         self.client.count_request()?;
         check_length("id", id, 1, 64)?;
         match action {
@@ -201,7 +201,7 @@ impl Visitor {
         &self,
         id: &str,
         NewMessage { text, name, email }: NewMessage,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), ApiError> {
         check_length("text", text.trim(), 1, limits::CHAT_TEXT_CHARS)?;
         check_length("name", &name, 0, 100)?;
         check_length("email", &email, 0, 254)?;
@@ -213,15 +213,15 @@ impl Visitor {
             .is_none_or(has_ended);
         if is_new {
             self.client
-                .count(Rate::Chats(self.client.spec()?.chat.chats_per_hour))?;
+                .check_rate_limit(Rate::Chats(self.client.spec()?.chat.chats_per_hour))?;
         }
         let is_offline = is_new && !self.is_online(&context.state.read());
-        let mut content = Content::text(text.trim());
+        let mut content = MessageContent::text(text.trim());
         content.headers.insert(REQUEST_ID.to_owned(), id.to_owned());
         let single_line = |text: &str| text.trim().replace(char::is_control, " ");
-        let inbound = Inbound {
+        let inbound = InboundMessage {
             account: self.client.account.clone(),
-            from: Party {
+            from: ConversationParty {
                 address: self.address.clone(),
                 name: single_line(&name),
                 claimed: single_line(&email),
@@ -229,23 +229,23 @@ impl Visitor {
             content,
             dedup: Some(id.to_owned()),
             routing: if is_offline {
-                Routing::Offline
+                InboundRouting::Offline
             } else {
-                Routing::Queue
+                InboundRouting::Queue
             },
-            ..Inbound::default()
+            ..InboundMessage::default()
         };
         conversation::receive(context, inbound).await.map(drop)
     }
 
-    async fn rate(&self, score: u8, comment: String) -> Result<(), Refused> {
+    async fn rate(&self, score: u8, comment: String) -> Result<(), ApiError> {
         check_length("comment", &comment, 0, 500)?;
         let row = self
             .latest()
             .await?
             .filter(|row| row.survey_pending || row.score == Some(score));
         let row = row.ok_or_else(|| {
-            Refused::bad_request("no survey is open", "answer once, after the chat has ended")
+            ApiError::bad_request("no survey is open", "answer once, after the chat has ended")
         })?;
         if row.survey_pending {
             self.act(row.id, ConversationAction::Rate(score)).await?;
@@ -254,21 +254,21 @@ impl Visitor {
             return Ok(());
         }
         let (sender, dedup) = (
-            Sender::Note(SURVEY.to_owned()),
+            MessageSender::Note(SURVEY.to_owned()),
             Some(format!("{SURVEY} {}", row.id)),
         );
         self.act(
             row.id,
             ConversationAction::Send {
                 sender,
-                content: Content::text(comment),
+                content: MessageContent::text(comment),
                 dedup,
             },
         )
         .await
     }
 
-    async fn request_callback(&self, number: &str) -> Result<(), Refused> {
+    async fn request_callback(&self, number: &str) -> Result<(), ApiError> {
         let Client {
             context,
             tenant,
@@ -276,7 +276,7 @@ impl Visitor {
             ..
         } = &self.client;
         let refused = |what: String| {
-            Refused(Fault::new(
+            ApiError(OperatorError::new(
                 code::CHAT_CALLBACK,
                 what,
                 "check the number, or send a message",
@@ -285,14 +285,14 @@ impl Visitor {
         check_length("number", number, 1, 32)?;
         let number = phone::parse(&self.client.site()?.numbering, number).map_err(refused)?;
         self.client
-            .count(Rate::Callbacks(limits::CHAT_CALLBACKS_PER_HOUR))?;
+            .check_rate_limit(Rate::Callbacks(limits::CHAT_CALLBACKS_PER_HOUR))?;
         let command = Command::WebCallback(WebCallback {
             tenant: tenant.clone(),
             account: account.clone(),
             number,
         });
         match context.commit(&command).await {
-            Err(Refused(fault)) if fault.code == code::REFUSED => {
+            Err(ApiError(fault)) if fault.code == code::REFUSED => {
                 // The reason could reveal that somebody else has asked for this number.
                 tracing::warn!(code = code::CHAT_CALLBACK, %account, why = %fault.what, "callback request refused");
                 Err(refused("this number cannot be called back".to_owned()))
@@ -301,7 +301,7 @@ impl Visitor {
         }
     }
 
-    async fn act(&self, id: InteractionId, action: ConversationAction) -> Result<(), Refused> {
+    async fn act(&self, id: InteractionId, action: ConversationAction) -> Result<(), ApiError> {
         conversation::act(&self.client.context, id, None, action)
             .await
             .map(drop)
@@ -316,11 +316,11 @@ fn has_ended(row: &ConversationRow) -> bool {
 fn frame(site: &Site, question: Option<&String>, message: Message) -> Option<Frame> {
     let mut content = message.content;
     let (from, agent) = match message.sender {
-        Sender::Note(_) => return None,
-        Sender::Automatic if question == Some(&content.text) => return None,
-        Sender::Automatic => ("agent", None),
-        Sender::Agent(id) => ("agent", agent_name(site, &AgentId::from(id.as_str()))),
-        Sender::Customer => ("visitor", None),
+        MessageSender::Note(_) => return None,
+        MessageSender::Automatic if question == Some(&content.text) => return None,
+        MessageSender::Automatic => ("agent", None),
+        MessageSender::Agent(id) => ("agent", agent_name(site, &AgentId::from(id.as_str()))),
+        MessageSender::Customer => ("visitor", None),
     };
     Some(Frame::Message {
         cursor: message.id.to_string(),
@@ -337,17 +337,17 @@ fn frame(site: &Site, question: Option<&String>, message: Message) -> Option<Fra
     })
 }
 
-fn parse_cursor(text: &str) -> Result<MessageId, Refused> {
+fn parse_cursor(text: &str) -> Result<MessageId, ApiError> {
     MessageId::parse(text)
-        .ok_or_else(|| Refused::bad_request("invalid cursor", "use the `cursor` of a message"))
+        .ok_or_else(|| ApiError::bad_request("invalid cursor", "use the `cursor` of a message"))
 }
 
-fn check_length(field: &str, text: &str, min: usize, max: usize) -> Result<(), Refused> {
+fn check_length(field: &str, text: &str, min: usize, max: usize) -> Result<(), ApiError> {
     let length = text.chars().count();
     if (min..=max).contains(&length) {
         return Ok(());
     }
-    Err(Refused::bad_request(
+    Err(ApiError::bad_request(
         format!("`{field}` has {length} characters"),
         &format!("use {min} to {max}"),
     ))

@@ -9,19 +9,19 @@ use strowger_api as api;
 use strowger_core::security::access::Author;
 use strowger_core::security::user::UserChange;
 use strowger_core::state::command::{Action, Command};
-use strowger_service::commit::applied;
+use strowger_service::commit::wait_applied;
 use strowger_service::crm::fields;
-use strowger_service::error::{Body, Refused};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::{Bypass, Reader};
 use strowger_service::security::login::{self, credentials};
-use strowger_service::security::principal::{Bearer, about};
+use strowger_service::security::principal::{Principal, set_audit_target};
 use strowger_service::tenant;
 
 use super::{Peer, cookie, users};
 use crate::api::desktop::session::own_agent;
 
-pub async fn show(Bypass(context): Bypass) -> Result<Json<api::LoginSession>, Refused> {
-    let bearer = Bearer::present()?;
+pub async fn show(Bypass(context): Bypass) -> Result<Json<api::LoginSession>, ApiError> {
+    let bearer = Principal::current()?;
     let sessions = context.state.read().sessions_of(&bearer.name).len() as u64;
     let user = login::current_user(&context).ok();
     let locale = context
@@ -39,9 +39,9 @@ pub async fn show(Bypass(context): Bypass) -> Result<Json<api::LoginSession>, Re
     }))
 }
 
-pub async fn token(request: Request) -> Result<Json<api::SessionToken>, Refused> {
+pub async fn token(request: Request) -> Result<Json<api::SessionToken>, ApiError> {
     let token = cookie::session(&request)?
-        .ok_or_else(|| Refused::bad_request("missing session cookie", "log in at /login"))?;
+        .ok_or_else(|| ApiError::bad_request("missing session cookie", "log in at /login"))?;
     Ok(Json(api::SessionToken {
         token: Some(token.to_owned()),
     }))
@@ -51,15 +51,15 @@ pub async fn set_password(
     Bypass(context): Bypass,
     ConnectInfo(peer): ConnectInfo<Peer>,
     Body(request): Body<api::PasswordChange>,
-) -> Result<Json<Value>, Refused> {
-    context.count_change(&Bearer::present()?)?;
+) -> Result<Json<Value>, ApiError> {
+    context.count_change(&Principal::current()?)?;
     let user = login::reauthenticate(&context, request.password, peer.0.ip()).await?;
     let hash = login::hash_new_password(&context, &user, request.new_password).await?;
     login::change(&context, &user, UserChange::Password(hash)).await?;
     Ok(Json(json!({})))
 }
 
-pub async fn new_totp_key(Bypass(context): Bypass) -> Result<Json<api::TotpKey>, Refused> {
+pub async fn new_totp_key(Bypass(context): Bypass) -> Result<Json<api::TotpKey>, ApiError> {
     credentials::new_totp_key(login::current_user(&context)?.name()).map(Json)
 }
 
@@ -67,8 +67,8 @@ pub async fn set_totp(
     Bypass(context): Bypass,
     ConnectInfo(peer): ConnectInfo<Peer>,
     Body(request): Body<api::TotpChange>,
-) -> Result<Json<Value>, Refused> {
-    context.count_change(&Bearer::present()?)?;
+) -> Result<Json<Value>, ApiError> {
+    context.count_change(&Principal::current()?)?;
     let user = login::reauthenticate(&context, request.password, peer.0.ip()).await?;
     let code = request.code.unwrap_or_default();
     let totp = request
@@ -76,7 +76,7 @@ pub async fn set_totp(
         .map(|secret| credentials::confirm_totp_key(&secret, &code, context.now()))
         .transpose()?;
     let totp = totp.map(|(key, step)| (context.vault.seal_totp_key(&user, &key), step));
-    about(if totp.is_some() { "on" } else { "off" });
+    set_audit_target(if totp.is_some() { "on" } else { "off" });
     login::change(&context, &user, UserChange::Totp(totp)).await?;
     Ok(Json(json!({})))
 }
@@ -84,18 +84,18 @@ pub async fn set_totp(
 pub async fn set_pin(
     Bypass(context): Bypass,
     Body(request): Body<api::AgentPin>,
-) -> Result<Json<api::AgentPin>, Refused> {
-    context.count_change(&Bearer::present()?)?;
+) -> Result<Json<api::AgentPin>, ApiError> {
+    context.count_change(&Principal::current()?)?;
     let user = login::current_user(&context)?;
     users::store_pin(&Reader::new(context)?, &user, request).await
 }
 
-pub async fn logout(Bypass(context): Bypass, headers: HeaderMap) -> Result<Response, Refused> {
-    let bearer = Bearer::present()?;
+pub async fn logout(Bypass(context): Bypass, headers: HeaderMap) -> Result<Response, ApiError> {
+    let bearer = Principal::current()?;
     context.count_change(&bearer)?;
     let tenant = tenant(&context.state.read());
     if let Some((tenant, agent)) = tenant.zip(own_agent()) {
-        about(&format!("agent {agent}"));
+        set_audit_target(&format!("agent {agent}"));
         let command = Command::Act {
             id: String::new(),
             tenant,
@@ -106,14 +106,21 @@ pub async fn logout(Bypass(context): Bypass, headers: HeaderMap) -> Result<Respo
     if let Author::Token(token) = bearer.author
         && login::current_user(&context).is_ok()
     {
-        about(&format!("session {token}"));
+        set_audit_target(&format!("session {token}"));
         context.commit(&Command::TokenRevoke { token }).await?;
-        applied(&context, |state| !state.tokens.contains_key(&token)).await;
+        wait_applied(&context, |state| !state.tokens.contains_key(&token)).await;
     }
     // A tab with its own token must not log out the browser's user.
-    let owner = cookie::read(&headers, cookie::SESSION).and_then(|token| context.bearer(token));
+    let owner =
+        cookie::read(&headers, cookie::SESSION).and_then(|token| context.authenticate(token));
     let is_own = owner.is_none_or(|owner| owner.author == bearer.author);
-    let cleared =
-        is_own.then(|| cookie::set(cookie::SESSION, "", 0, cookie::text(&headers, "origin")));
+    let cleared = is_own.then(|| {
+        cookie::set(
+            cookie::SESSION,
+            "",
+            0,
+            cookie::header_text(&headers, "origin"),
+        )
+    });
     Ok((AppendHeaders(cleared), Json(json!({}))).into_response())
 }

@@ -5,14 +5,14 @@
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderName, header};
 use strowger_core::security::user::SESSION_MS;
-use strowger_platform::fault::{Fault, code};
-use strowger_service::error::Refused;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_service::error::ApiError;
 
 pub(super) const SESSION: &str = "strowger_session";
 /// A pending single sign-on.
 pub(super) const SSO: &str = "strowger_sso";
 
-pub(super) fn text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
+pub(super) fn header_text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     headers.get(name)?.to_str().ok()
 }
 
@@ -49,7 +49,7 @@ pub(super) fn set_session(token: &str, origin: Option<&str>) -> (HeaderName, Str
 ///
 /// # Errors
 /// If another site may have made the browser send the request.
-pub fn session(request: &Request) -> Result<Option<&str>, Refused> {
+pub fn session(request: &Request) -> Result<Option<&str>, ApiError> {
     let headers = request.headers();
     let Some(token) = read(headers, SESSION) else {
         return Ok(None);
@@ -66,35 +66,39 @@ pub fn session(request: &Request) -> Result<Option<&str>, Refused> {
 
 /// True if a browser opens the URL as a page.
 pub fn is_navigation(request: &Request) -> bool {
-    request.method().is_safe() && text(request.headers(), "sec-fetch-dest") == Some("document")
+    request.method().is_safe()
+        && header_text(request.headers(), "sec-fetch-dest") == Some("document")
 }
 
 /// True if the request has the header that pages send and HTML forms cannot.
 pub(super) fn is_from_page(headers: &HeaderMap) -> bool {
-    text(headers, "x-requested-with") == Some("strowger")
+    header_text(headers, "x-requested-with") == Some("strowger")
 }
 
-pub(super) fn require_own_page(headers: &HeaderMap) -> Result<(), Refused> {
+pub(super) fn require_own_page(headers: &HeaderMap) -> Result<(), ApiError> {
     require_same_origin(headers)?;
     is_from_page(headers).then_some(()).ok_or_else(cross_site)
 }
 
-pub(super) fn require_same_origin(headers: &HeaderMap) -> Result<(), Refused> {
-    let is_same = match (text(headers, "sec-fetch-site"), text(headers, "origin")) {
+pub(super) fn require_same_origin(headers: &HeaderMap) -> Result<(), ApiError> {
+    let is_same = match (
+        header_text(headers, "sec-fetch-site"),
+        header_text(headers, "origin"),
+    ) {
         (Some(site), _) => matches!(site, "same-origin" | "none"),
         // WebSocket handshakes may lack fetch metadata, but always have an origin.
         (None, Some(origin)) => origin
             .split_once("://")
-            .is_some_and(|(_, host)| Some(host) == text(headers, "host")),
+            .is_some_and(|(_, host)| Some(host) == header_text(headers, "host")),
         (None, None) => true,
     };
     is_same.then_some(()).ok_or_else(cross_site)
 }
 
-fn cross_site() -> Refused {
+fn cross_site() -> ApiError {
     let next =
         "send it from the same origin with `X-Requested-With: strowger`, or use a bearer token";
-    Refused(Fault::new(
+    ApiError(OperatorError::new(
         code::CROSS_SITE,
         "the request failed the CSRF check",
         next,

@@ -15,8 +15,8 @@ use serde_json::{Value, json};
 use strowger_api as api;
 use strowger_core::security::access::Role;
 use strowger_core::security::user::{Credential, SESSION_MS};
-use strowger_platform::masking::Impersonal;
-use strowger_service::error::{self, Body, Refused};
+use strowger_platform::masking::MaskExempt;
+use strowger_service::error::{self, ApiError, Body};
 use strowger_service::reader::{ApiState, Bypass};
 use strowger_service::security::login;
 use strowger_service::security::login::oidc::url_encode;
@@ -60,16 +60,16 @@ pub fn public_routes(operations: Router<ApiState>) -> Router<ApiState> {
         .route("/login/sso", post(sso::begin))
         .route("/login/callback", get(sso::callback))
         .route_layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
-        .route_layer(middleware::from_fn(error::timed))
-        .route_layer(middleware::map_response(private))
+        .route_layer(middleware::from_fn(error::enforce_timeout))
+        .route_layer(middleware::map_response(mark_private))
 }
 
 /// Keeps a response out of caches, and exempts it from masking: its names and digits are not a caller's.
-pub(crate) async fn private(mut response: Response) -> Response {
+pub(crate) async fn mark_private(mut response: Response) -> Response {
     response
         .headers_mut()
         .insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    response.extensions_mut().insert(Impersonal);
+    response.extensions_mut().insert(MaskExempt);
     response
 }
 
@@ -86,7 +86,8 @@ fn asset(media_type: &'static str, text: &'static str) -> MethodRouter<ApiState>
 
 /// Redirects to the page for the user's role.
 async fn home(Bypass(context): Bypass, headers: HeaderMap) -> Redirect {
-    let bearer = cookie::read(&headers, cookie::SESSION).and_then(|token| context.bearer(token));
+    let bearer =
+        cookie::read(&headers, cookie::SESSION).and_then(|token| context.authenticate(token));
     Redirect::to(match bearer.map(|bearer| bearer.role) {
         None => "/login",
         Some(Role::Agent) => "/agent",
@@ -96,7 +97,7 @@ async fn home(Bypass(context): Bypass, headers: HeaderMap) -> Redirect {
 }
 
 /// The response to an unauthenticated request: the login page for a browser, else the error.
-pub fn challenge(request: &Request, refused: Refused) -> Response {
+pub fn challenge(request: &Request, refused: ApiError) -> Response {
     match request
         .uri()
         .path_and_query()
@@ -118,7 +119,7 @@ struct OptionsRequest {
 async fn options(
     Bypass(context): Bypass,
     Body(request): Body<OptionsRequest>,
-) -> Result<Json<Value>, Refused> {
+) -> Result<Json<Value>, ApiError> {
     let user = request
         .invitation
         .map(|secret| login::invited_user(&context, &secret))
@@ -135,7 +136,7 @@ pub async fn with_password(
     ConnectInfo(peer): ConnectInfo<Peer>,
     headers: HeaderMap,
     Body(request): Body<api::LoginRequest>,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     cookie::require_same_origin(&headers)?;
     let token = login::with_password(&context, request, peer.0.ip()).await?;
     Ok(deliver(&headers, token))
@@ -146,7 +147,7 @@ pub async fn accept_invitation(
     ConnectInfo(peer): ConnectInfo<Peer>,
     headers: HeaderMap,
     Body(request): Body<api::AcceptInvitation>,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     cookie::require_same_origin(&headers)?;
     let user = login::invited_user(&context, &request.invitation)?;
     let hash = login::hash_new_password(&context, &user, request.password).await?;
@@ -166,11 +167,11 @@ async fn with_token(
     Bypass(context): Bypass,
     headers: HeaderMap,
     Body(request): Body<api::SessionToken>,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     cookie::require_own_page(&headers)?;
     let token = request.token.unwrap_or_default();
     let bearer = context
-        .bearer(&token)
+        .authenticate(&token)
         .ok_or_else(|| unauthorized("invalid, expired or revoked token"))?;
     let lifetime_ms = if bearer.role == Role::Reader {
         WALLBOARD_COOKIE_MS
@@ -181,7 +182,7 @@ async fn with_token(
         cookie::SESSION,
         &token,
         lifetime_ms,
-        cookie::text(&headers, "origin"),
+        cookie::header_text(&headers, "origin"),
     );
     Ok(([cookie], Json(api::SessionToken { token: None })).into_response())
 }
@@ -190,6 +191,6 @@ fn deliver(headers: &HeaderMap, token: String) -> Response {
     if !cookie::is_from_page(headers) {
         return Json(api::SessionToken { token: Some(token) }).into_response();
     }
-    let cookie = cookie::set_session(&token, cookie::text(headers, "origin"));
+    let cookie = cookie::set_session(&token, cookie::header_text(headers, "origin"));
     ([cookie], Json(api::SessionToken { token: None })).into_response()
 }

@@ -7,9 +7,9 @@ use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use serde::Deserialize;
 use serde_json::json;
 use strowger_platform::fault::code;
-use strowger_service::error::{Body, Refused};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Bypass;
-use strowger_service::security::login::oidc::{self, PENDING_MS, Pending, url_encode};
+use strowger_service::security::login::oidc::{self, PENDING_MS, PendingSsoLogin, url_encode};
 
 use super::{Peer, cookie};
 
@@ -17,7 +17,7 @@ use super::{Peer, cookie};
 const NEXT_BYTES_MAX: usize = 1_024;
 
 #[derive(Deserialize)]
-pub(super) struct Begin {
+pub(super) struct SsoBeginRequest {
     next: Option<String>,
     invitation: Option<String>,
 }
@@ -25,12 +25,12 @@ pub(super) struct Begin {
 pub(super) async fn begin(
     Bypass(context): Bypass,
     headers: HeaderMap,
-    Body(request): Body<Begin>,
-) -> Result<Response, Refused> {
+    Body(request): Body<SsoBeginRequest>,
+) -> Result<Response, ApiError> {
     cookie::require_own_page(&headers)?;
     // The provider accepts only registered redirect URIs, and the cookie returns only to this host.
-    let origin = cookie::text(&headers, "origin")
-        .ok_or_else(|| Refused::bad_request("missing Origin header", "use the login page"))?;
+    let origin = cookie::header_text(&headers, "origin")
+        .ok_or_else(|| ApiError::bad_request("missing Origin header", "use the login page"))?;
     let next = request
         .next
         .filter(|path| is_local_path(path))
@@ -50,7 +50,7 @@ fn is_local_path(path: &str) -> bool {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Callback {
+pub(super) struct SsoCallbackQuery {
     state: String,
     code: Option<String>,
     error: String,
@@ -60,10 +60,10 @@ pub(super) async fn callback(
     Bypass(context): Bypass,
     ConnectInfo(peer): ConnectInfo<Peer>,
     headers: HeaderMap,
-    Query(query): Query<Callback>,
+    Query(query): Query<SsoCallbackQuery>,
 ) -> Response {
     let pending = cookie::read(&headers, cookie::SSO)
-        .and_then(|sealed| Pending::open(&context, sealed, &query.state));
+        .and_then(|sealed| PendingSsoLogin::open(&context, sealed, &query.state));
     let Some(pending) = pending else {
         return Redirect::to(&format!("/login?error={}", code::SSO_FAILED)).into_response();
     };
@@ -81,10 +81,10 @@ pub(super) async fn callback(
             cookies.push(cookie::set_session(&token, origin));
             pending.next
         }
-        (Err(Refused(fault)), Some(invitation)) => {
+        (Err(ApiError(fault)), Some(invitation)) => {
             format!("/invite?error={}#{invitation}", fault.code)
         }
-        (Err(Refused(fault)), None) => format!(
+        (Err(ApiError(fault)), None) => format!(
             "/login?error={}&next={}",
             fault.code,
             url_encode(&pending.next)

@@ -16,19 +16,19 @@ use strowger_core::security::user::{Credential, INVITATION_MS, NewUser, UserChan
 use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
 use strowger_platform::config::oidc::is_loopback_host;
-use strowger_platform::fault::{Fault, code};
-use strowger_platform::secrets::{secret_hash, token_secret};
-use strowger_service::error::{Body, Refused};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::secrets::{generate_token_secret, secret_hash};
+use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
 use strowger_service::security::login::credentials;
-use strowger_service::security::principal::about;
+use strowger_service::security::principal::set_audit_target;
 
 use super::cookie;
 use crate::api::security::tokens;
 
 const AGENT_NUMBER_DIGITS_MAX: usize = 10;
 
-pub async fn list(reader: Reader) -> Result<Json<Vec<api::User>>, Refused> {
+pub async fn list(reader: Reader) -> Result<Json<Vec<api::User>>, ApiError> {
     let (users, now) = (reader.users(), reader.now());
     let users = users
         .iter()
@@ -69,26 +69,28 @@ pub async fn add(
     reader: Reader,
     headers: HeaderMap,
     Body(request): Body<api::NewUser>,
-) -> Result<Json<api::UserInvitation>, Refused> {
-    let secret = token_secret();
+) -> Result<Json<api::UserInvitation>, ApiError> {
+    let secret = generate_token_secret();
     let tenant = reader.tenant();
     let new = validate(request, tenant, &secret)?;
     reader.authorise_new(&new.access)?;
     if !reader.has_level(2) {
-        return Err(Refused(Fault::new(
+        return Err(ApiError(OperatorError::new(
             code::REFUSED,
             "users need feature level 2",
             "finish upgrading all nodes",
         )));
     }
     let name = new.access.name.clone();
-    about(&format!("{name} ({})", new.access.role_name()));
+    set_audit_target(&format!("{name} ({})", new.access.role_name()));
     reader.commit(&Command::UserAdd(Box::new(new))).await?;
-    reader.applied::<UserRow>(&name, |row| row.is_some()).await;
+    reader
+        .wait_applied::<UserRow>(&name, |row| row.is_some())
+        .await;
     Ok(Json(invitation(&reader, &headers, name, &secret)))
 }
 
-fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<NewUser, Refused> {
+fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<NewUser, ApiError> {
     let name = credentials::normalise_name(&request.name);
     let is_plain = name
         .chars()
@@ -97,13 +99,13 @@ fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<New
         let next = format!(
             "use up to {TOKEN_NAME_BYTES} bytes of letters, digits and . _ - @ +, starting with a letter or digit"
         );
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             format!("invalid user name \"{name:.80}\""),
             &next,
         ));
     }
     if name == ADMIN {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             "the name admin is reserved for the admin token",
             "use the person's name",
         ));
@@ -114,13 +116,13 @@ fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<New
             && number.bytes().all(|byte| byte.is_ascii_digit());
         if !is_number || !is_agent {
             let next = format!("use up to {AGENT_NUMBER_DIGITS_MAX} digits, and the role agent");
-            return Err(Refused::bad_request(
+            return Err(ApiError::bad_request(
                 format!("invalid agent number \"{number:.20}\""),
                 &next,
             ));
         }
     }
-    let access = api::TokenWish {
+    let access = api::TokenRequest {
         role: request.role,
         name,
         agent: request.agent.or(is_agent.then_some(request.name)),
@@ -128,7 +130,7 @@ fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<New
         client: request.client,
         days: None,
     };
-    let access = tokens::spec(access, tenant, secret, "see `strowger user add --help`")?;
+    let access = tokens::token_spec(access, tenant, secret, "see `strowger user add --help`")?;
     Ok(NewUser {
         access,
         agent_number: request.agent_number,
@@ -139,8 +141,8 @@ pub async fn reset(
     reader: Reader,
     Path(name): Path<String>,
     headers: HeaderMap,
-) -> Result<Json<api::UserInvitation>, Refused> {
-    let (user, secret) = (reader.managed_user(&name)?, token_secret());
+) -> Result<Json<api::UserInvitation>, ApiError> {
+    let (user, secret) = (reader.managed_user(&name)?, generate_token_secret());
     reader
         .change_user(&user, UserChange::Reset(secret_hash(&secret)))
         .await?;
@@ -152,28 +154,28 @@ pub async fn reset(
     )))
 }
 
-pub async fn logout(reader: Reader, Path(name): Path<String>) -> Result<Json<Value>, Refused> {
+pub async fn logout(reader: Reader, Path(name): Path<String>) -> Result<Json<Value>, ApiError> {
     let user = reader.managed_user(&name)?;
     reader.change_user(&user, UserChange::Logout).await?;
     Ok(Json(json!({"name": user.name()})))
 }
 
-pub async fn disable(reader: Reader, Path(name): Path<String>) -> Result<Json<Value>, Refused> {
+pub async fn disable(reader: Reader, Path(name): Path<String>) -> Result<Json<Value>, ApiError> {
     switch(&reader, &name, UserChange::Disable).await
 }
 
-pub async fn enable(reader: Reader, Path(name): Path<String>) -> Result<Json<Value>, Refused> {
+pub async fn enable(reader: Reader, Path(name): Path<String>) -> Result<Json<Value>, ApiError> {
     switch(&reader, &name, UserChange::Enable).await
 }
 
-async fn switch(reader: &Reader, name: &str, change: UserChange) -> Result<Json<Value>, Refused> {
+async fn switch(reader: &Reader, name: &str, change: UserChange) -> Result<Json<Value>, ApiError> {
     let user = reader.managed_user(name)?;
     reader.require_level(3, "disabling or enabling a user")?;
     reader.change_user(&user, change).await?;
     Ok(Json(json!({"name": user.name()})))
 }
 
-pub async fn remove(reader: Reader, Path(name): Path<String>) -> Result<Json<Value>, Refused> {
+pub async fn remove(reader: Reader, Path(name): Path<String>) -> Result<Json<Value>, ApiError> {
     let user = reader.managed_user(&name)?;
     reader.change_user(&user, UserChange::Remove).await?;
     Ok(Json(json!({"name": user.name()})))
@@ -183,7 +185,7 @@ pub async fn set_pin(
     reader: Reader,
     Path(name): Path<String>,
     Body(request): Body<api::AgentPin>,
-) -> Result<Json<api::AgentPin>, Refused> {
+) -> Result<Json<api::AgentPin>, ApiError> {
     let user = reader.managed_user(&name)?;
     store_pin(&reader, &user, request).await
 }
@@ -192,9 +194,9 @@ pub(super) async fn store_pin(
     reader: &Reader,
     user: &UserRow,
     request: api::AgentPin,
-) -> Result<Json<api::AgentPin>, Refused> {
+) -> Result<Json<api::AgentPin>, ApiError> {
     if user.agent_number.is_none() {
-        return Err(Refused::bad_request(
+        return Err(ApiError::bad_request(
             format!("user {} is not an agent", user.name()),
             "only agents have a PIN",
         ));
@@ -232,7 +234,7 @@ fn origin(reader: &Reader, headers: &HeaderMap) -> String {
     if let Some(web) = &reader.site().unwrap_or_default().web {
         return web.origin();
     }
-    let host = cookie::text(headers, "host").and_then(|host| host.parse::<Authority>().ok());
+    let host = cookie::header_text(headers, "host").and_then(|host| host.parse::<Authority>().ok());
     let host = host.unwrap_or_else(|| Authority::from_static("localhost"));
     if !is_loopback_host(host.host()) {
         return format!("https://{host}");

@@ -47,7 +47,7 @@ fn client_company_is_not_told_who_is_on_pause() {
     let named = "queue main: 2 waiting, longest 0:44, no agent available; \
                      1 not ready (Lisa Berg lunch 0:32)";
     assert_eq!(found.what, named);
-    found.tell_client();
+    found.redact_for_client();
     assert_eq!(found.what, named.replace("Lisa Berg ", ""));
 }
 
@@ -84,7 +84,7 @@ fn what_hurts_callers_most_comes_first_and_then_the_oldest() {
 #[test]
 fn condition_names_its_node_and_is_about_the_thing_of_the_site() {
     let told = |code: &str| {
-        let condition = Condition {
+        let condition = NodeAlarm {
             code: code.to_owned(),
             key: "people".to_owned(),
             severity: Severity::Warning,
@@ -92,7 +92,7 @@ fn condition_names_its_node_and_is_about_the_thing_of_the_site() {
             next: "look".to_owned(),
             since: TimeMs(1),
         };
-        let finding = Finding::told("node_2", &condition);
+        let finding = Finding::from_node_alarm("node_2", &condition);
         (finding.about, finding.what)
     };
     let (named, plain) = ("node_2: the file is missing", "the file is missing");
@@ -109,7 +109,7 @@ fn condition_names_its_node_and_is_about_the_thing_of_the_site() {
 #[test]
 fn calls_without_sound_are_one_line_with_their_number() {
     let told = |call: &str, since: u64| {
-        let condition = Condition {
+        let condition = NodeAlarm {
             code: code::ONE_WAY.to_owned(),
             key: call.to_owned(),
             severity: Severity::Warning,
@@ -117,7 +117,7 @@ fn calls_without_sound_are_one_line_with_their_number() {
             next: "ask".to_owned(),
             since: TimeMs(since),
         };
-        Finding::told("node_1", &condition)
+        Finding::from_node_alarm("node_1", &condition)
     };
     let found = lines(vec![
         told("call_1", 7),
