@@ -243,6 +243,8 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     let (code, _, error) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{error}");
     page.shows(SOON, "Transfer");
+    hear_each_other(&mut page, &phone);
+    println!("the page is unmuted");
 
     let owner = |cluster: &Cluster| {
         let calls = cluster.any_api().list("/v1/calls")?;
