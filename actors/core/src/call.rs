@@ -20,6 +20,7 @@ pub mod stages;
 use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 pub use self::caller::{Caller, PresentedCallerId};
 pub use self::flow::{FlowRef, LegTarget, Transport};
@@ -51,46 +52,30 @@ use crate::statistics::counted::CountedFact;
 use crate::targets::canary::CanaryMark;
 use crate::time::TimeMs;
 
-/// Why a call is over, as figures and records count it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Disposition {
-    /// Two parties talked.
-    Answered,
-    /// The caller left before an answer.
-    Abandoned,
-    /// The called party was busy.
-    Busy,
-    /// Nobody answered in time.
-    NoAnswer,
-    /// Refused by a rule or by the called party.
-    Rejected,
-    /// Could not be carried out.
-    Failed,
-    /// Left the queue for another destination by rule.
-    Overflowed,
-    /// Left the queue with a callback.
-    CallbackTaken,
-    /// Ended because its node died.
-    NodeLost,
-    /// The caller used the IVR, and the call ended there.
-    SelfService,
-}
-
-impl Disposition {
-    /// The word in records.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Answered => "answered",
-            Self::Abandoned => "abandoned",
-            Self::Busy => "busy",
-            Self::NoAnswer => "no_answer",
-            Self::Rejected => "rejected",
-            Self::Failed => "failed",
-            Self::Overflowed => "overflowed",
-            Self::CallbackTaken => "callback_taken",
-            Self::NodeLost => "node_lost",
-            Self::SelfService => "self_service",
-        }
+named_enum! {
+    /// Why a call is over, as figures and records count it.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum Disposition {
+        /// Two parties talked.
+        Answered = "answered",
+        /// The caller left before an answer.
+        Abandoned = "abandoned",
+        /// The called party was busy.
+        Busy = "busy",
+        /// Nobody answered in time.
+        NoAnswer = "no_answer",
+        /// Refused by a rule or by the called party.
+        Rejected = "rejected",
+        /// Could not be carried out.
+        Failed = "failed",
+        /// Left the queue for another destination by rule.
+        Overflowed = "overflowed",
+        /// Left the queue with a callback.
+        CallbackTaken = "callback_taken",
+        /// Ended because its node died.
+        NodeLost = "node_lost",
+        /// The caller used the IVR, and the call ended there.
+        SelfService = "self_service",
     }
 }
 

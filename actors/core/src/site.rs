@@ -45,6 +45,7 @@ use std::fmt;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 pub use self::account::AccountSpec;
 pub use self::callback::{Callback, CallbackOrder};
@@ -105,27 +106,16 @@ use crate::statistics::tally::Formula;
 use crate::targets::TargetSpec;
 use crate::targets::canary::CanarySpec;
 
-/// How calls follow when a service address gets another holder.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "TakeoverMode")]
-pub enum FailoverMode {
-    /// The service address itself moves.
-    #[default]
-    Address,
-    /// The new owner sends re-INVITE from its own address.
-    Reinvite,
-}
-
-impl FailoverMode {
-    /// Both, in the order documents list them.
-    pub const ALL: [Self; 2] = [Self::Address, Self::Reinvite];
-
-    /// The word in the site file.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Address => "address",
-            Self::Reinvite => "reinvite",
-        }
+named_enum! {
+    /// How calls follow when a service address gets another holder.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename = "TakeoverMode")]
+    pub enum FailoverMode {
+        /// The service address itself moves.
+        #[default]
+        Address = "address",
+        /// The new owner sends re-INVITE from its own address.
+        Reinvite = "reinvite",
     }
 }
 
@@ -151,54 +141,25 @@ impl DigestAlgorithm {
     }
 }
 
-/// How a queue picks among the agents who could take a caller.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Strategy {
-    /// The agent idle longest.
-    #[default]
-    LongestIdle,
-    /// The agent whose last offer lies back furthest.
-    RoundRobin,
-    /// The agent with the fewest calls since sign-in.
-    FewestCalls,
-    /// The agent with the least talk time since sign-in.
-    LeastTalk,
-    /// The first one in the order of the site file.
-    Linear,
-    /// All agents at once; the first answer wins.
-    RingAll,
-    /// Any agent, drawn from the log.
-    Random,
-}
-
-impl Strategy {
-    /// Every strategy, in the order documents list them.
-    pub const ALL: [Self; 7] = [
-        Self::LongestIdle,
-        Self::RoundRobin,
-        Self::FewestCalls,
-        Self::LeastTalk,
-        Self::Linear,
-        Self::RingAll,
-        Self::Random,
-    ];
-
-    /// The word in the site file.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::LongestIdle => "longest-idle",
-            Self::RoundRobin => "round-robin",
-            Self::FewestCalls => "fewest-calls",
-            Self::LeastTalk => "least-talk",
-            Self::Linear => "linear",
-            Self::RingAll => "ring-all",
-            Self::Random => "random",
-        }
-    }
-
-    /// The strategy with this word.
-    pub fn from_name(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|one| one.as_str() == word)
+named_enum! {
+    /// How a queue picks among the agents who could take a caller.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum Strategy {
+        /// The agent idle longest.
+        #[default]
+        LongestIdle = "longest-idle",
+        /// The agent whose last offer lies back furthest.
+        RoundRobin = "round-robin",
+        /// The agent with the fewest calls since sign-in.
+        FewestCalls = "fewest-calls",
+        /// The agent with the least talk time since sign-in.
+        LeastTalk = "least-talk",
+        /// The first one in the order of the site file.
+        Linear = "linear",
+        /// All agents at once; the first answer wins.
+        RingAll = "ring-all",
+        /// Any agent, drawn from the log.
+        Random = "random",
     }
 }
 
@@ -599,27 +560,16 @@ pub struct PhoneModel {
     pub template: BlobId,
 }
 
-/// Whether agents can see that a supervisor listens to them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Listening")]
-pub enum MonitoringVisibility {
-    /// Their phones and lists say so.
-    #[default]
-    Shown,
-    /// They cannot.
-    Hidden,
-}
-
-impl MonitoringVisibility {
-    /// Both, in the order documents list them.
-    pub const ALL: [Self; 2] = [Self::Shown, Self::Hidden];
-
-    /// The word in the site file.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Shown => "shown",
-            Self::Hidden => "hidden",
-        }
+named_enum! {
+    /// Whether agents can see that a supervisor listens to them.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename = "Listening")]
+    pub enum MonitoringVisibility {
+        /// Their phones and lists say so.
+        #[default]
+        Shown = "shown",
+        /// They cannot.
+        Hidden = "hidden",
     }
 }
 

@@ -2,54 +2,38 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The state of a call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[cfg_attr(feature = "api", derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
-pub enum CallState {
-    /// The called party is ringing.
-    Ringing,
-    /// The transfer target is ringing.
-    Transferring,
-    /// Waiting in a queue.
-    Queued,
-    /// Offered to an agent.
-    Offered,
-    /// Two parties are connected.
-    Bridged,
-    /// One party is on hold.
-    Held,
-    /// An announcement is playing.
-    Announcing,
-    /// Originating the first leg: the customer of a callback, or the extension of a click-to-dial call.
-    Dialling,
-    /// Ended; the remaining legs are being released.
-    Clearing,
-    /// Waiting in a parking slot with music on hold.
-    Parked,
-    /// In an ad hoc conference or a conference room.
-    Conference,
-    /// The caller is in an IVR menu or flow.
-    Menu,
-}
+use crate::named_enum;
 
-impl CallState {
-    /// The word.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Ringing => "ringing",
-            Self::Transferring => "transferring",
-            Self::Queued => "queued",
-            Self::Offered => "offered",
-            Self::Bridged => "bridged",
-            Self::Held => "held",
-            Self::Announcing => "announcing",
-            Self::Dialling => "dialling",
-            Self::Clearing => "clearing",
-            Self::Parked => "parked",
-            Self::Conference => "conference",
-            Self::Menu => "menu",
-        }
+named_enum! {
+    /// The state of a call.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+    #[cfg_attr(feature = "api", derive(utoipa::ToSchema))]
+    #[serde(rename_all = "snake_case")]
+    pub enum CallState {
+        /// The called party is ringing.
+        Ringing = "ringing",
+        /// The transfer target is ringing.
+        Transferring = "transferring",
+        /// Waiting in a queue.
+        Queued = "queued",
+        /// Offered to an agent.
+        Offered = "offered",
+        /// Two parties are connected.
+        Bridged = "bridged",
+        /// One party is on hold.
+        Held = "held",
+        /// An announcement is playing.
+        Announcing = "announcing",
+        /// Originating the first leg: the customer of a callback, or the extension of a click-to-dial call.
+        Dialling = "dialling",
+        /// Ended; the remaining legs are being released.
+        Clearing = "clearing",
+        /// Waiting in a parking slot with music on hold.
+        Parked = "parked",
+        /// In an ad hoc conference or a conference room.
+        Conference = "conference",
+        /// The caller is in an IVR menu or flow.
+        Menu = "menu",
     }
 }
 

@@ -2,37 +2,29 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The codecs of the exchange. G.711 and G.722 have 8,000 bytes a second, and count time in as many
-/// steps (RFC 3551).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Codec {
-    /// G.711 with µ-law, 8,000 samples a second.
-    Pcmu,
-    /// G.711 with A-law, 8,000 samples a second.
-    Pcma,
-    /// G.722 at 64 kbit/s, 16,000 samples a second.
-    G722,
-    /// Opus (RFC 6716, RFC 7587), up to 48,000 samples a second, in packets of any size.
-    Opus,
+use crate::named_enum;
+
+named_enum! {
+    /// The codecs of the exchange. G.711 and G.722 have 8,000 bytes a second, and count time in as many
+    /// steps (RFC 3551). The encoding names are those of RFC 3551 and RFC 7587.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+    pub enum Codec {
+        /// G.711 with µ-law, 8,000 samples a second.
+        Pcmu = "PCMU",
+        /// G.711 with A-law, 8,000 samples a second.
+        Pcma = "PCMA",
+        /// G.722 at 64 kbit/s, 16,000 samples a second.
+        G722 = "G722",
+        /// Opus (RFC 6716, RFC 7587), up to 48,000 samples a second, in packets of any size.
+        Opus = "opus",
+    }
 }
 
 impl Codec {
-    /// Every codec.
-    pub const ALL: [Self; 4] = [Self::Pcmu, Self::Pcma, Self::G722, Self::Opus];
     /// The codecs of a trunk for which the site names none.
     pub const UNNAMED: [Self; 3] = [Self::Pcmu, Self::Pcma, Self::G722];
     /// The two of G.711, which every phone has; the one we prefer first.
     pub const G711: [Self; 2] = [Self::Pcmu, Self::Pcma];
-
-    /// The encoding name (RFC 3551, RFC 7587).
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Pcmu => "PCMU",
-            Self::Pcma => "PCMA",
-            Self::G722 => "G722",
-            Self::Opus => "opus",
-        }
-    }
 
     /// True if it has sound above 4 kHz.
     pub const fn is_wideband(self) -> bool {

@@ -6,6 +6,7 @@ pub mod amd;
 pub mod call_state;
 pub mod codec;
 pub mod countries;
+mod enums;
 pub mod misread;
 pub mod srtp;
 mod tls;

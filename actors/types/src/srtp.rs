@@ -5,6 +5,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::named_enum;
+
 /// Bytes of the longest master key with its salt.
 pub const KEY_BYTES_MAX: usize = 44;
 
@@ -126,24 +128,16 @@ pub struct Rollover {
     pub count: u32,
 }
 
-/// How the sound of a leg travels, as records and screens say it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum MediaKind {
-    /// Somebody on the way can hear it: it is not encrypted, was not for a part of the talk, or its keys came
-    /// in messages that anybody can read.
-    #[default]
-    Rtp,
-    /// Nobody on the way can hear it.
-    Srtp,
-}
-
-impl MediaKind {
-    /// The word in lists.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Rtp => "rtp",
-            Self::Srtp => "srtp",
-        }
+named_enum! {
+    /// How the sound of a leg travels, as records and screens say it.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum MediaKind {
+        /// Somebody on the way can hear it: it is not encrypted, was not for a part of the talk, or its keys came
+        /// in messages that anybody can read.
+        #[default]
+        Rtp = "rtp",
+        /// Nobody on the way can hear it.
+        Srtp = "srtp",
     }
 }
 

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use strowger_cluster::{Cluster, Liveness};
 use strowger_core::ids::RecordingId;
+use strowger_core::named_enum;
 use strowger_core::ports::NodeNumber;
 use strowger_core::recording::archive::ArchiveObject;
 use strowger_media::{OpusReader, RecordingChunk};
@@ -29,25 +30,16 @@ const SILENCE: u64 = 2 * RATE;
 /// Samples of an archived recording that are decoded at once.
 const DECODED: u64 = 2 * RATE;
 
-/// The reason why sound is missing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum GapReason {
-    /// Another node took the call over.
-    Takeover,
-    /// Somebody had paused the recording, or nobody talked.
-    Pause,
-    /// No reachable replica of it is intact.
-    Damage,
-}
-
-impl GapReason {
-    /// The word in the interface.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Takeover => "takeover",
-            Self::Pause => "pause",
-            Self::Damage => "damage",
-        }
+named_enum! {
+    /// The reason why sound is missing.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum GapReason {
+        /// Another node took the call over.
+        Takeover = "takeover",
+        /// Somebody had paused the recording, or nobody talked.
+        Pause = "pause",
+        /// No reachable replica of it is intact.
+        Damage = "damage",
     }
 }
 

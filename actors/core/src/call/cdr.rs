@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::acd::outage::OutageEncounter;
 use crate::acd::survey::Survey;
@@ -27,50 +28,31 @@ use crate::statistics::counted::{CountedFact, CountedOutcome};
 use crate::targets::canary::CanaryMark;
 use crate::time::TimeMs;
 
-/// Between whom a call went.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CdrDirection {
-    /// From outside to the house.
-    In,
-    /// From the house to somebody outside.
-    Out,
-    /// From outside through the house to somebody outside.
-    Through,
-    /// Between phones of the house.
-    Internal,
-}
-
-impl CdrDirection {
-    /// The word in lists.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::In => "in",
-            Self::Out => "out",
-            Self::Through => "through",
-            Self::Internal => "internal",
-        }
+named_enum! {
+    /// Between whom a call went.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum CdrDirection {
+        /// From outside to the house.
+        In = "in",
+        /// From the house to somebody outside.
+        Out = "out",
+        /// From outside through the house to somebody outside.
+        Through = "through",
+        /// Between phones of the house.
+        Internal = "internal",
     }
 }
 
-/// The side that has answered a call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AnsweredBy {
-    /// Somebody who talked with the caller.
-    Person,
-    /// A mailbox, into which the caller could speak.
-    Mailbox,
-    /// The exchange itself: a menu, an announcement, a feature code.
-    Exchange,
-}
-
-impl AnsweredBy {
-    /// The word in lists.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Person => "person",
-            Self::Mailbox => "mailbox",
-            Self::Exchange => "exchange",
-        }
+named_enum! {
+    /// The side that has answered a call.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum AnsweredBy {
+        /// Somebody who talked with the caller.
+        Person = "person",
+        /// A mailbox, into which the caller could speak.
+        Mailbox = "mailbox",
+        /// The exchange itself: a menu, an announcement, a feature code.
+        Exchange = "exchange",
     }
 }
 

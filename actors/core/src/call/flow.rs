@@ -3,36 +3,28 @@
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::ids::NodeId;
 
-/// Transport protocol of a flow.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Transport {
-    /// Datagrams.
-    Udp,
-    /// A connection.
-    Tcp,
-    /// An encrypted connection.
-    Tls,
-    /// A WebSocket of a browser (RFC 7118).
-    Ws,
-    /// An encrypted WebSocket of a browser.
-    Wss,
+named_enum! {
+    /// Transport protocol of a flow.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    pub enum Transport {
+        /// Datagrams.
+        Udp = "udp",
+        /// A connection.
+        Tcp = "tcp",
+        /// An encrypted connection.
+        Tls = "tls",
+        /// A WebSocket of a browser (RFC 7118).
+        Ws = "ws",
+        /// An encrypted WebSocket of a browser.
+        Wss = "wss",
+    }
 }
 
 impl Transport {
-    /// The word in URIs and lists.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Udp => "udp",
-            Self::Tcp => "tcp",
-            Self::Tls => "tls",
-            Self::Ws => "ws",
-            Self::Wss => "wss",
-        }
-    }
-
     /// True if nobody on the way can read or change what is sent.
     pub fn is_secure(self) -> bool {
         matches!(self, Self::Tls | Self::Wss)

@@ -1,6 +1,7 @@
 //! A call's stay in a queue: its place, the offers to agents, and why it left.
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::ids::{AgentId, BlobId, Extension, QueueName};
 use crate::time::TimeMs;
@@ -90,28 +91,18 @@ impl QueueEntry {
     }
 }
 
-/// Why a caller left a queue for another destination.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum ExitCause {
-    /// The caller had waited as long as the queue lets callers wait.
-    MaxWait,
-    /// As many waited as the queue takes.
-    Full,
-    /// No agent who could serve the caller was at work.
-    Unstaffed,
-    /// The caller pressed the key for it.
-    Key,
-}
-
-impl ExitCause {
-    /// The word in records and events.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::MaxWait => "max_wait",
-            Self::Full => "full",
-            Self::Unstaffed => "no_agents",
-            Self::Key => "key",
-        }
+named_enum! {
+    /// Why a caller left a queue for another destination.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum ExitCause {
+        /// The caller had waited as long as the queue lets callers wait.
+        MaxWait = "max_wait",
+        /// As many waited as the queue takes.
+        Full = "full",
+        /// No agent who could serve the caller was at work.
+        Unstaffed = "no_agents",
+        /// The caller pressed the key for it.
+        Key = "key",
     }
 }
 

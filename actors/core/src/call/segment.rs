@@ -4,43 +4,31 @@
 //! has to report them. A record shows them as the story of the call.
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::call::{CallRow, DesiredLegState, ForwardInfo, LegRole, LegRow, ObservedLegState};
 use crate::ids::{Extension, QueueName};
 use crate::limits;
 use crate::time::TimeMs;
 
-/// The kind of a part of a call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum SegmentKind {
-    /// The phones of `party` ring.
-    Ring,
-    /// `party` waits in a queue.
-    Queue,
-    /// Two parties hear each other.
-    Talk,
-    /// `party` holds the other one.
-    Hold,
-    /// `party` is parked.
-    Park,
-    /// `party` asks another one before it passes the call on.
-    Consult,
-    /// `party` talks with several others, or is in a conference room.
-    Conference,
-}
-
-impl SegmentKind {
-    /// The word in records.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Ring => "ring",
-            Self::Queue => "queue",
-            Self::Talk => "talk",
-            Self::Hold => "hold",
-            Self::Park => "park",
-            Self::Consult => "consult",
-            Self::Conference => "conference",
-        }
+named_enum! {
+    /// The kind of a part of a call.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum SegmentKind {
+        /// The phones of `party` ring.
+        Ring = "ring",
+        /// `party` waits in a queue.
+        Queue = "queue",
+        /// Two parties hear each other.
+        Talk = "talk",
+        /// `party` holds the other one.
+        Hold = "hold",
+        /// `party` is parked.
+        Park = "park",
+        /// `party` asks another one before it passes the call on.
+        Consult = "consult",
+        /// `party` talks with several others, or is in a conference room.
+        Conference = "conference",
     }
 }
 

@@ -1,53 +1,31 @@
 //! The digital channels.
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::ids::AccountId;
 
-/// A digital channel. Agents have a capacity for each.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
-pub enum Medium {
-    /// Web chat.
-    #[default]
-    Chat,
-    /// SMS.
-    Sms,
-    /// A messenger behind the connector API.
-    Connector,
-    /// E-mail.
-    Email,
-    /// Fax.
-    Fax,
+named_enum! {
+    /// A digital channel. Agents have a capacity for each. Ordered by urgency, highest first.
+    #[derive(
+        Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+    )]
+    pub enum Medium {
+        /// Web chat.
+        #[default]
+        Chat = "chat",
+        /// SMS.
+        Sms = "sms",
+        /// A messenger behind the connector API.
+        Connector = "connector",
+        /// E-mail.
+        Email = "email",
+        /// Fax.
+        Fax = "fax",
+    }
 }
 
 impl Medium {
-    /// Every channel, the most urgent first.
-    pub const ALL: [Self; 5] = [
-        Self::Chat,
-        Self::Sms,
-        Self::Connector,
-        Self::Email,
-        Self::Fax,
-    ];
-
-    /// Its name in the site file and the API.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Chat => "chat",
-            Self::Sms => "sms",
-            Self::Connector => "connector",
-            Self::Email => "email",
-            Self::Fax => "fax",
-        }
-    }
-
-    /// The channel with this name.
-    pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|medium| medium.as_str() == name)
-    }
-
     /// Concurrent conversations of an agent without a configured `capacity`.
     pub fn default_capacity(self) -> u16 {
         match self {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use super::Medium;
 use crate::call::QueueEntry;
@@ -26,31 +27,20 @@ pub struct ConversationParty {
     pub claimed: String,
 }
 
-/// Why a conversation was closed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CloseReason {
-    /// By an agent or supervisor.
-    Resolved,
-    /// The customer left before an agent accepted it.
-    Abandoned,
-    /// By the idle timeout.
-    Idle,
-    /// It never needed an agent, like a notification or an opt-out.
-    Automatic,
-    /// Its message is unreadable.
-    SetAside,
-}
-
-impl CloseReason {
-    /// Its name in the API.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Resolved => "resolved",
-            Self::Abandoned => "abandoned",
-            Self::Idle => "idle",
-            Self::Automatic => "automatic",
-            Self::SetAside => "set_aside",
-        }
+named_enum! {
+    /// Why a conversation was closed.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum CloseReason {
+        /// By an agent or supervisor.
+        Resolved = "resolved",
+        /// The customer left before an agent accepted it.
+        Abandoned = "abandoned",
+        /// By the idle timeout.
+        Idle = "idle",
+        /// It never needed an agent, like a notification or an opt-out.
+        Automatic = "automatic",
+        /// Its message is unreadable.
+        SetAside = "set_aside",
     }
 }
 

@@ -13,6 +13,7 @@ use std::fmt;
 use std::sync::LazyLock;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 pub use self::count::{CaseCount, CountBy, DayCount, count_cases};
 pub use self::index::{
@@ -51,34 +52,17 @@ pub const OWN_FIELDS: [&str; 13] = [
 /// The word for a case that nobody owns.
 pub const NOBODY: &str = "nobody";
 
-/// The state of a case.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CaseState {
-    /// Its owner has something to do.
-    #[default]
-    Open,
-    /// Others have: the customer, or a supplier. Its dates stand all the same.
-    Waiting,
-    /// It is over.
-    Closed,
-}
-
-impl CaseState {
-    /// All, in the order documents list them.
-    pub const ALL: [Self; 3] = [Self::Open, Self::Waiting, Self::Closed];
-
-    /// The word in commands and formulas.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Open => "open",
-            Self::Waiting => "waiting",
-            Self::Closed => "closed",
-        }
-    }
-
-    /// The state with this word.
-    pub fn from_name(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|one| one.as_str() == word)
+named_enum! {
+    /// The state of a case.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum CaseState {
+        /// Its owner has something to do.
+        #[default]
+        Open = "open",
+        /// Others have: the customer, or a supplier. Its dates stand all the same.
+        Waiting = "waiting",
+        /// It is over.
+        Closed = "closed",
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use super::customer::check_single_line;
 use super::segmentation::OfferResult;
@@ -47,22 +48,14 @@ impl Channel {
     }
 }
 
-/// The party that began a contact.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Direction {
-    /// The customer.
-    In,
-    /// The company.
-    Out,
-}
-
-impl Direction {
-    /// The word in lists.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::In => "in",
-            Self::Out => "out",
-        }
+named_enum! {
+    /// The party that began a contact.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum Direction {
+        /// The customer.
+        In = "in",
+        /// The company.
+        Out = "out",
     }
 }
 

@@ -4,6 +4,7 @@
 //! leaves nothing to restore. Keys contain no personal data.
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use super::from_file::ColumnHashes;
 use super::{
@@ -122,38 +123,25 @@ pub struct ImportedContact {
     pub last_contact_at: Option<TimeMs>,
 }
 
-/// Why an undo leaves a row as it is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "SpareReason")]
-pub enum UndoSkipReason {
-    /// It was edited after the import.
-    Edited,
-    /// The new customer has gained calls, conversations, cases or records.
-    InUse,
-    /// The customer was merged with another.
-    Merged,
-    /// The row, or the customer to whom it would return, was deleted.
-    Deleted,
-    /// The history no longer has the overwritten version.
-    HistoryExpired,
-    /// The overwritten version concerns an erased person.
-    Erased,
-    /// Somebody else has also put the number on the DNC list.
-    Confirmed,
-}
-
-impl UndoSkipReason {
-    /// The word in the API.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Edited => "edited",
-            Self::InUse => "in_use",
-            Self::Merged => "merged",
-            Self::Deleted => "deleted",
-            Self::HistoryExpired => "history_expired",
-            Self::Erased => "erased",
-            Self::Confirmed => "confirmed",
-        }
+named_enum! {
+    /// Why an undo leaves a row as it is.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename = "SpareReason")]
+    pub enum UndoSkipReason {
+        /// It was edited after the import.
+        Edited = "edited",
+        /// The new customer has gained calls, conversations, cases or records.
+        InUse = "in_use",
+        /// The customer was merged with another.
+        Merged = "merged",
+        /// The row, or the customer to whom it would return, was deleted.
+        Deleted = "deleted",
+        /// The history no longer has the overwritten version.
+        HistoryExpired = "history_expired",
+        /// The overwritten version concerns an erased person.
+        Erased = "erased",
+        /// Somebody else has also put the number on the DNC list.
+        Confirmed = "confirmed",
     }
 }
 

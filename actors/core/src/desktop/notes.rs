@@ -4,6 +4,7 @@
 //! An agent may still write after the call has ended.
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::attribution::Attribution;
 use crate::crm::OfferResult;
@@ -86,32 +87,21 @@ pub struct AgentScriptPath {
     pub at: TimeMs,
 }
 
-/// The result of a question for secret digits in a talk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "SecretOutcome")]
-pub enum SecureDtmfOutcome {
-    /// They were right.
-    Valid,
-    /// They were wrong, each time.
-    Invalid,
-    /// Somebody has typed some, and nobody could say whether they are right.
-    Unchecked,
-    /// Nobody has typed any.
-    Missing,
-    /// The digits are typed now; or the question was taken back, or somebody hung up, before there was a result.
-    Unfinished,
-}
-
-impl SecureDtmfOutcome {
-    /// The word in events and records.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Valid => "valid",
-            Self::Invalid => "invalid",
-            Self::Unchecked => "unchecked",
-            Self::Missing => "missing",
-            Self::Unfinished => "unfinished",
-        }
+named_enum! {
+    /// The result of a question for secret digits in a talk.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename = "SecretOutcome")]
+    pub enum SecureDtmfOutcome {
+        /// They were right.
+        Valid = "valid",
+        /// They were wrong, each time.
+        Invalid = "invalid",
+        /// Somebody has typed some, and nobody could say whether they are right.
+        Unchecked = "unchecked",
+        /// Nobody has typed any.
+        Missing = "missing",
+        /// The digits are typed now; or the question was taken back, or somebody hung up, before there was a result.
+        Unfinished = "unfinished",
     }
 }
 

@@ -5,6 +5,7 @@
 //! why.
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::limits;
 use crate::time::TimeMs;
@@ -14,25 +15,14 @@ pub const MEDIA_CPU: &str = "SW0725";
 /// The key with which that condition holds back campaign calls. Older logs have another, and replay unchanged.
 pub const MEDIA_CPU_KEY: &str = "media CPU";
 
-/// How bad something is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Severity {
-    /// No call is affected yet.
-    Warning,
-    /// Somebody cannot call, or the next fault will have that effect.
-    Critical,
-}
-
-impl Severity {
-    /// Both, mildest first.
-    pub const ALL: [Self; 2] = [Self::Warning, Self::Critical];
-
-    /// The word in the interface.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Warning => "warning",
-            Self::Critical => "critical",
-        }
+named_enum! {
+    /// How bad something is. Mildest first.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum Severity {
+        /// No call is affected yet.
+        Warning = "warning",
+        /// Somebody cannot call, or the next fault will have that effect.
+        Critical = "critical",
     }
 }
 

@@ -3,35 +3,23 @@
 //! An extension that has set nothing has no row.
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::ids::{Extension, TenantId};
 use crate::limits;
 
-/// The calls that an extension forwards.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum ForwardWhen {
-    /// All.
-    Always,
-    /// Those that find it busy.
-    Busy,
-    /// Those that nobody answers in time.
-    NoAnswer,
-    /// Those for which no phone can be reached.
-    Unreachable,
-}
-
-impl ForwardWhen {
-    /// All, in the order documents list them.
-    pub const ALL: [Self; 4] = [Self::Always, Self::Busy, Self::NoAnswer, Self::Unreachable];
-
-    /// The word in lists and events.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Always => "always",
-            Self::Busy => "busy",
-            Self::NoAnswer => "no_answer",
-            Self::Unreachable => "unreachable",
-        }
+named_enum! {
+    /// The calls that an extension forwards.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum ForwardWhen {
+        /// All.
+        Always = "always",
+        /// Those that find it busy.
+        Busy = "busy",
+        /// Those that nobody answers in time.
+        NoAnswer = "no_answer",
+        /// Those for which no phone can be reached.
+        Unreachable = "unreachable",
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use super::scorecard::{CriterionRatings, Grade, Scorecard};
 use crate::ids::{
@@ -75,51 +76,26 @@ impl fmt::Display for Origin {
     }
 }
 
-/// The progress of a review.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ReviewState {
-    /// Awaits a reviewer.
-    Pending,
-    /// Awaits the agent.
-    Scored,
-    /// The agent has accepted it.
-    Acknowledged,
-    /// The agent awaits a revision or a reply.
-    Disputed,
-    /// Reviewers score it without seeing each other's ratings.
-    Calibrating,
-    /// Their ratings are revealed.
-    Calibrated,
+named_enum! {
+    /// The progress of a review. The names are stored in index keys.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum ReviewState {
+        /// Awaits a reviewer.
+        Pending = "pending",
+        /// Awaits the agent.
+        Scored = "scored",
+        /// The agent has accepted it.
+        Acknowledged = "acknowledged",
+        /// The agent awaits a revision or a reply.
+        Disputed = "disputed",
+        /// Reviewers score it without seeing each other's ratings.
+        Calibrating = "calibrating",
+        /// Their ratings are revealed.
+        Calibrated = "calibrated",
+    }
 }
 
 impl ReviewState {
-    /// Every state.
-    pub const ALL: [Self; 6] = [
-        Self::Pending,
-        Self::Scored,
-        Self::Acknowledged,
-        Self::Disputed,
-        Self::Calibrating,
-        Self::Calibrated,
-    ];
-
-    /// Its name in the API and in index keys.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Pending => "pending",
-            Self::Scored => "scored",
-            Self::Acknowledged => "acknowledged",
-            Self::Disputed => "disputed",
-            Self::Calibrating => "calibrating",
-            Self::Calibrated => "calibrated",
-        }
-    }
-
-    /// The state with this name.
-    pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|state| state.as_str() == name)
-    }
-
     /// True once the review has a score that its agent sees.
     pub fn is_published(self) -> bool {
         matches!(self, Self::Scored | Self::Acknowledged | Self::Disputed)

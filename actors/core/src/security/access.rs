@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::ids::{AgentId, ClientName, QueueName, TenantId, TokenId};
 use crate::limits;
@@ -16,36 +17,18 @@ use crate::time::TimeMs;
 /// The name of the admin token in events and in the audit trail.
 pub const ADMIN: &str = "admin";
 
-/// The purpose of a token.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Role {
-    /// Everything.
-    Admin,
-    /// Leads agents: sees queues, calls and customers, and acts on them.
-    Supervisor,
-    /// Works at the phone: own state, own calls.
-    Agent,
-    /// Reads lists and figures; for wallboards and monitoring.
-    Reader,
-}
-
-impl Role {
-    /// All roles.
-    pub const ALL: [Self; 4] = [Self::Admin, Self::Supervisor, Self::Agent, Self::Reader];
-
-    /// Its name in commands and in the interface.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Admin => "admin",
-            Self::Supervisor => "supervisor",
-            Self::Agent => "agent",
-            Self::Reader => "reader",
-        }
-    }
-
-    /// The role with this name.
-    pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|role| role.as_str() == name)
+named_enum! {
+    /// The purpose of a token.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum Role {
+        /// Everything.
+        Admin = "admin",
+        /// Leads agents: sees queues, calls and customers, and acts on them.
+        Supervisor = "supervisor",
+        /// Works at the phone: own state, own calls.
+        Agent = "agent",
+        /// Reads lists and figures; for wallboards and monitoring.
+        Reader = "reader",
     }
 }
 

@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::ids::NodeId;
 use crate::time::TimeMs;
@@ -31,55 +32,35 @@ pub fn banned_network(network: IpNet) -> IpNet {
     whole.map_or(network, |whole| whole.trunc())
 }
 
-/// The reason for which a source is held back.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename = "Offence")]
-pub enum BanReason {
-    /// Wrong passwords.
-    Guesses,
-    /// Many requests that were asked for a password and never gave one.
-    Scan,
-    /// Somebody has given the ban by hand.
-    ByHand,
-    /// Wrong passwords for many accounts, perhaps the same one for all of them.
-    ManyAccounts,
-}
-
-impl BanReason {
-    /// The word in lists.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Guesses => "wrong passwords",
-            Self::Scan => "scan",
-            Self::ByHand => "by hand",
-            Self::ManyAccounts => "many accounts",
-        }
+named_enum! {
+    /// The reason for which a source is held back.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    #[serde(rename = "Offence")]
+    pub enum BanReason {
+        /// Wrong passwords.
+        Guesses = "wrong passwords",
+        /// Many requests that were asked for a password and never gave one.
+        Scan = "scan",
+        /// Somebody has given the ban by hand.
+        ByHand = "by hand",
+        /// Wrong passwords for many accounts, perhaps the same one for all of them.
+        ManyAccounts = "many accounts",
     }
 }
 
-/// How far a source is held back.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename = "Hold")]
-pub enum BanLevel {
-    /// Passwords of one account are not checked there. Others log in as always.
-    Account,
-    /// Senders that nobody knows have little room. Phones that are known go on.
-    Slowed,
-    /// The same, and passwords are checked only for extensions that have a phone there.
-    Logins,
-    /// Nothing is taken from senders that nobody knows.
-    Banned,
-}
-
-impl BanLevel {
-    /// The word in lists.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Account => "account",
-            Self::Slowed => "slowed",
-            Self::Logins => "logins",
-            Self::Banned => "banned",
-        }
+named_enum! {
+    /// How far a source is held back.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    #[serde(rename = "Hold")]
+    pub enum BanLevel {
+        /// Passwords of one account are not checked there. Others log in as always.
+        Account = "account",
+        /// Senders that nobody knows have little room. Phones that are known go on.
+        Slowed = "slowed",
+        /// The same, and passwords are checked only for extensions that have a phone there.
+        Logins = "logins",
+        /// Nothing is taken from senders that nobody knows.
+        Banned = "banned",
     }
 }
 

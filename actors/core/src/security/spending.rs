@@ -8,6 +8,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::call::Cause;
 use crate::ids::{CallId, ClientName, Extension, LegId, TenantId, TrunkName};
@@ -62,27 +63,29 @@ impl FromStr for Payer {
     }
 }
 
-/// The limits that can refuse a call outside, or end one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Limit {
-    /// Calls at once.
-    Calls,
-    /// Calls that began within the hour.
-    CallsPerHour,
-    /// Minutes of the day.
-    MinutesPerDay,
-    /// Minutes of the month.
-    MinutesPerMonth,
-    /// Money of the day.
-    CostPerDay,
-    /// Money of the month.
-    CostPerMonth,
-    /// The number is closed.
-    Numbers,
-    /// No call outside may begin at this time.
-    Hours,
-    /// Money is limited, and nobody knows what the call costs.
-    Price,
+named_enum! {
+    /// The limits that can refuse a call outside, or end one. Each is named after its site key.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum Limit {
+        /// Calls at once.
+        Calls = "calls_out",
+        /// Calls that began within the hour.
+        CallsPerHour = "calls_per_hour",
+        /// Minutes of the day.
+        MinutesPerDay = "minutes_per_day",
+        /// Minutes of the month.
+        MinutesPerMonth = "minutes_per_month",
+        /// Money of the day.
+        CostPerDay = "cost_per_day",
+        /// Money of the month.
+        CostPerMonth = "cost_per_month",
+        /// The number is closed.
+        Numbers = "countries",
+        /// No call outside may begin at this time.
+        Hours = "hours_out",
+        /// Money is limited, and nobody knows what the call costs.
+        Price = "rate",
+    }
 }
 
 impl Limit {
@@ -95,21 +98,6 @@ impl Limit {
         Self::CostPerDay,
         Self::CostPerMonth,
     ];
-
-    /// The key of the site that sets it.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Calls => "calls_out",
-            Self::CallsPerHour => "calls_per_hour",
-            Self::MinutesPerDay => "minutes_per_day",
-            Self::MinutesPerMonth => "minutes_per_month",
-            Self::CostPerDay => "cost_per_day",
-            Self::CostPerMonth => "cost_per_month",
-            Self::Numbers => "countries",
-            Self::Hours => "hours_out",
-            Self::Price => "rate",
-        }
-    }
 
     /// The trouble, as people read it behind the name of the one who pays.
     pub fn description(self) -> &'static str {

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::cluster::clock::ClockReversal;
 use crate::ids::{ClientName, QueueName};
@@ -21,45 +22,27 @@ const TERMS_MAX: usize = 16;
 /// The holder or custody of a merged term whose parts differed. It equals no current one.
 pub(crate) const MIXED: u64 = u64::MAX;
 
-/// The kinds of names. An object belongs only to objects of earlier kinds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum NameKind {
-    /// A client.
-    Client,
-    /// A team, which exists while it has members.
-    Team,
-    /// A queue.
-    Queue,
-    /// A campaign.
-    Campaign,
-    /// An agent ID.
-    Agent,
-    /// An extension number.
-    Extension,
+named_enum! {
+    /// The kinds of names. An object belongs only to objects of earlier kinds.
+    /// Named after its section in the site file.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum NameKind {
+        /// A client.
+        Client = "client",
+        /// A team, which exists while it has members.
+        Team = "team",
+        /// A queue.
+        Queue = "queue",
+        /// A campaign.
+        Campaign = "campaign",
+        /// An agent ID.
+        Agent = "agent",
+        /// An extension number.
+        Extension = "extension",
+    }
 }
 
 impl NameKind {
-    pub(crate) const ALL: [Self; 6] = [
-        Self::Client,
-        Self::Team,
-        Self::Queue,
-        Self::Campaign,
-        Self::Agent,
-        Self::Extension,
-    ];
-
-    /// Its section in the site file.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Client => "client",
-            Self::Team => "team",
-            Self::Queue => "queue",
-            Self::Campaign => "campaign",
-            Self::Agent => "agent",
-            Self::Extension => "extension",
-        }
-    }
-
     /// The kind of name that a subject of statistics has.
     pub fn for_subject(subject: &Subject) -> Option<Self> {
         match subject {

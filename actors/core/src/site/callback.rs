@@ -1,6 +1,7 @@
 //! How queues call back, as a site orders it.
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::ids::HoursName;
 use crate::ivr::speech::DtmfDigit;
@@ -52,33 +53,15 @@ impl Callback {
     }
 }
 
-/// The party that is rung first for a callback.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "RungFirst")]
-pub enum CallbackOrder {
-    /// The customer, while an agent is kept free.
-    #[default]
-    Customer,
-    /// The agent; the customer is dialled when the agent has answered.
-    Agent,
-}
-
-impl CallbackOrder {
-    /// Both, in the order documents list them.
-    pub const ALL: [Self; 2] = [Self::Customer, Self::Agent];
-
-    /// The word in the site file.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Customer => "customer",
-            Self::Agent => "agent",
-        }
-    }
-
-    /// The one with this word.
-    pub fn from_name(word: &str) -> Option<Self> {
-        [Self::Customer, Self::Agent]
-            .into_iter()
-            .find(|one| one.as_str() == word)
+named_enum! {
+    /// The party that is rung first for a callback.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename = "RungFirst")]
+    pub enum CallbackOrder {
+        /// The customer, while an agent is kept free.
+        #[default]
+        Customer = "customer",
+        /// The agent; the customer is dialled when the agent has answered.
+        Agent = "agent",
     }
 }

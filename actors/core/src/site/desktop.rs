@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use super::SecureDtmfSpec;
 use crate::ids::{BlobId, ClientName, KindName};
@@ -38,26 +39,15 @@ pub struct DesktopSpec {
     pub secrets: BTreeMap<String, SecureDtmfSpec>,
 }
 
-/// Whether agents have to choose an outcome after the talks of a queue.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum OutcomeRule {
-    /// They may.
-    #[default]
-    Asked,
-    /// Wrap-up does not end before they have.
-    Forced,
-}
-
-impl OutcomeRule {
-    /// Both, in the order documents list them.
-    pub const ALL: [Self; 2] = [Self::Asked, Self::Forced];
-
-    /// The word in the site file.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Asked => "asked",
-            Self::Forced => "forced",
-        }
+named_enum! {
+    /// Whether agents have to choose an outcome after the talks of a queue.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum OutcomeRule {
+        /// They may.
+        #[default]
+        Asked = "asked",
+        /// Wrap-up does not end before they have.
+        Forced = "forced",
     }
 }
 

@@ -1,39 +1,28 @@
 //! Whether the signalling and the sound of an extension or a trunk are encrypted.
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use super::Site;
 use crate::call::{Caller, Transport};
 use crate::ids::Extension;
 
-/// How much encryption an extension or a trunk uses, for signalling and for sound.
-///
-/// Calls are in the clear unless the site says otherwise, as in most exchanges: a phone first needs
-/// the certificate of the exchange's own authority, and one that has a connection open must
-/// open another when a node dies, while a phone that sends datagrams notices nothing.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename = "Secure")]
-pub enum EncryptionPolicy {
-    /// Signalling as the far end likes, and sound in the clear.
-    #[default]
-    Off,
-    /// With far ends that can do it.
-    Wanted,
-    /// Nothing goes on in the clear.
-    Required,
-}
-
-impl EncryptionPolicy {
-    /// All, in the order documents list them.
-    pub const ALL: [Self; 3] = [Self::Off, Self::Wanted, Self::Required];
-
-    /// The word in the site file.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Off => "off",
-            Self::Wanted => "wanted",
-            Self::Required => "required",
-        }
+named_enum! {
+    /// How much encryption an extension or a trunk uses, for signalling and for sound.
+    ///
+    /// Calls are in the clear unless the site says otherwise, as in most exchanges: a phone first needs
+    /// the certificate of the exchange's own authority, and one that has a connection open must
+    /// open another when a node dies, while a phone that sends datagrams notices nothing.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    #[serde(rename = "Secure")]
+    pub enum EncryptionPolicy {
+        /// Signalling as the far end likes, and sound in the clear.
+        #[default]
+        Off = "off",
+        /// With far ends that can do it.
+        Wanted = "wanted",
+        /// Nothing goes on in the clear.
+        Required = "required",
     }
 }
 

@@ -1,35 +1,24 @@
 //! How much of people outside is shown to whom: their numbers, and the names kept with customers.
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::security::access::Role;
 
-/// How much of people outside somebody is shown. The later one shows less.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
-#[serde(rename = "Shows")]
-pub enum PrivacyLevel {
-    /// Whole numbers, and names.
-    #[default]
-    Full,
-    /// The last four digits of numbers, and names.
-    LastFour,
-    /// Neither.
-    Nothing,
-}
-
-impl PrivacyLevel {
-    /// All, the one that shows most first.
-    pub const ALL: [Self; 3] = [Self::Full, Self::LastFour, Self::Nothing];
-
-    /// The word in the site file.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Full => "full",
-            Self::LastFour => "last 4",
-            Self::Nothing => "none",
-        }
+named_enum! {
+    /// How much of people outside somebody is shown. Least restrictive first.
+    #[derive(
+        Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+    )]
+    #[serde(rename = "Shows")]
+    pub enum PrivacyLevel {
+        /// Whole numbers, and names.
+        #[default]
+        Full = "full",
+        /// The last four digits of numbers, and names.
+        LastFour = "last 4",
+        /// Neither.
+        Nothing = "none",
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reports that the exchange writes by itself.
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::ids::ClientName;
 use crate::site::{PrivacyLevel, Site};
@@ -63,33 +64,10 @@ impl Site {
     }
 }
 
-macro_rules! words {
-    ($(#[$doc:meta])* $name:ident { $($(#[$one:meta])* $variant:ident = $word:literal,)* }) => {
-        $(#[$doc])*
-        #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-        pub enum $name {
-            $($(#[$one])* $variant,)*
-        }
-
-        impl $name {
-            /// All, in the order documents list them.
-            pub const ALL: [Self; [$($word),*].len()] = [$(Self::$variant),*];
-
-            /// The word in the site file.
-            pub fn as_str(self) -> &'static str {
-                match self {
-                    $(Self::$variant => $word,)*
-                }
-            }
-        }
-    };
-}
-
-pub(super) use words;
-
-words! {
+named_enum! {
     /// The subjects of a report.
-    ReportOf {
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum ReportOf {
         /// Queues.
         #[default]
         Queue = "queue",
@@ -110,9 +88,10 @@ words! {
     }
 }
 
-words! {
+named_enum! {
     /// Length of the intervals of a report.
-    ReportBy {
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum ReportBy {
         /// A quarter of an hour.
         Quarter = "quarter",
         /// An hour.
@@ -125,9 +104,10 @@ words! {
     }
 }
 
-words! {
+named_enum! {
     /// How often a report is written.
-    ReportEvery {
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum ReportEvery {
         /// After each day.
         #[default]
         Day = "day",
@@ -138,9 +118,10 @@ words! {
     }
 }
 
-words! {
+named_enum! {
     /// The form of a report.
-    ReportFormat {
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum ReportFormat {
         /// An Excel workbook.
         #[default]
         Xlsx = "xlsx",

@@ -3,31 +3,21 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use super::Target;
 use crate::ids::{Extension, GroupName};
 use crate::limits;
 
-/// The order in which the members of a ring group ring.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RingOrder {
-    /// All at once; the first answer wins.
-    #[default]
-    All,
-    /// One after the other, as the site lists them.
-    InTurn,
-}
-
-impl RingOrder {
-    /// Both, in the order documents list them.
-    pub const ALL: [Self; 2] = [Self::All, Self::InTurn];
-
-    /// The word in the site file.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::All => "all",
-            Self::InTurn => "in_turn",
-        }
+named_enum! {
+    /// The order in which the members of a ring group ring.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum RingOrder {
+        /// All at once; the first answer wins.
+        #[default]
+        All = "all",
+        /// One after the other, as the site lists them.
+        InTurn = "in_turn",
     }
 }
 

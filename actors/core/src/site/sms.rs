@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
-use super::report::words;
-
-words! {
+named_enum! {
     /// How the carrier is reached.
-    SmsProtocol {
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum SmsProtocol {
         /// An SMPP 3.4 transceiver bind.
         #[default]
         Smpp = "smpp",
@@ -21,9 +21,10 @@ words! {
     }
 }
 
-words! {
+named_enum! {
     /// What an SMSC means by `data_coding` 0.
-    SmsAlphabet {
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum SmsAlphabet {
         /// Unpacked GSM-7.
         #[default]
         Gsm = "gsm",
@@ -32,9 +33,10 @@ words! {
     }
 }
 
-words! {
+named_enum! {
     /// How the text of a receipt writes the id of `submit_sm_resp`.
-    ReceiptIds {
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum ReceiptIds {
         /// Unchanged, apart from case and zero padding.
         #[default]
         Same = "same",

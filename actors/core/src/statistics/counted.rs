@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use super::tally::{Fact, Subject};
 use crate::ids::{AgentId, ClientName, QueueName};
@@ -88,96 +89,50 @@ impl OutcomeCounters {
     }
 }
 
-/// A figure that can be asked for its calls.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum DrillDownStat {
-    /// Came into the queue.
-    Offered,
-    /// Answered by an agent.
-    Answered,
-    /// Answered within the target of the queue.
-    AnsweredInTarget,
-    /// Answered later.
-    AnsweredLate,
-    /// Gave up before an answer.
-    Abandoned,
-    /// Gave up so soon that it does not count against the service level.
-    ShortAbandoned,
-    /// Went on elsewhere by a rule.
-    Overflowed,
-    /// Left with a callback.
-    CallbackTaken,
-    /// Lost with its node.
-    NodeLost,
-    /// Rang at an agent who did not answer.
-    Missed,
-    /// Passed on by an agent.
-    Transfers,
-    /// Judged by its caller after the talk.
-    Surveys,
-    /// Came again after an answer.
-    CalledAgain,
-    /// Came while the number was closed.
-    Closed,
-    /// Talked with an agent, and has an outcome. That is not a fact, since it may still change: see
-    /// [`CountedOutcome`].
-    Outcomes,
-    /// Placed by an agent.
-    Outbound,
-    /// Served by the IVR alone.
-    SelfService,
+named_enum! {
+    /// A figure that can be asked for its calls.
+    /// In display order, and named after the API field if there is one.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum DrillDownStat {
+        /// Came into the queue.
+        Offered = "offered",
+        /// Answered by an agent.
+        Answered = "answered",
+        /// Answered within the target of the queue.
+        AnsweredInTarget = "answered_in_target",
+        /// Answered later.
+        AnsweredLate = "answered_late",
+        /// Gave up before an answer.
+        Abandoned = "abandoned",
+        /// Gave up so soon that it does not count against the service level.
+        ShortAbandoned = "short_abandoned",
+        /// Went on elsewhere by a rule.
+        Overflowed = "overflowed",
+        /// Left with a callback.
+        CallbackTaken = "callback_taken",
+        /// Lost with its node.
+        NodeLost = "node_lost",
+        /// Rang at an agent who did not answer.
+        Missed = "missed",
+        /// Passed on by an agent.
+        Transfers = "transfers",
+        /// Judged by its caller after the talk.
+        Surveys = "surveys",
+        /// Came again after an answer.
+        CalledAgain = "called_again",
+        /// Came while the number was closed.
+        Closed = "closed",
+        /// Talked with an agent, and has an outcome. That is not a fact, since it may still change: see
+        /// [`CountedOutcome`].
+        Outcomes = "outcomes",
+        /// Placed by an agent.
+        Outbound = "outbound",
+        /// Served by the IVR alone.
+        SelfService = "self_service",
+    }
 }
 
 impl DrillDownStat {
-    /// All of them, in the order in which figures are shown.
-    pub const ALL: [Self; 17] = [
-        Self::Offered,
-        Self::Answered,
-        Self::AnsweredInTarget,
-        Self::AnsweredLate,
-        Self::Abandoned,
-        Self::ShortAbandoned,
-        Self::Overflowed,
-        Self::CallbackTaken,
-        Self::NodeLost,
-        Self::Missed,
-        Self::Transfers,
-        Self::Surveys,
-        Self::CalledAgain,
-        Self::Closed,
-        Self::Outcomes,
-        Self::Outbound,
-        Self::SelfService,
-    ];
-
-    /// Its name: that of the figure in the interface, if there is one.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Offered => "offered",
-            Self::Answered => "answered",
-            Self::AnsweredInTarget => "answered_in_target",
-            Self::AnsweredLate => "answered_late",
-            Self::Abandoned => "abandoned",
-            Self::ShortAbandoned => "short_abandoned",
-            Self::Overflowed => "overflowed",
-            Self::CallbackTaken => "callback_taken",
-            Self::NodeLost => "node_lost",
-            Self::Missed => "missed",
-            Self::Transfers => "transfers",
-            Self::Surveys => "surveys",
-            Self::CalledAgain => "called_again",
-            Self::Closed => "closed",
-            Self::Outcomes => "outcomes",
-            Self::Outbound => "outbound",
-            Self::SelfService => "self_service",
-        }
-    }
-
-    /// The figure with this name.
-    pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|one| one.as_str() == name)
-    }
-
     /// True if the figure counts this fact.
     pub fn counts(self, fact: Fact) -> bool {
         match (self, fact) {

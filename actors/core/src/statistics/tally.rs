@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::acd::estimator::WaitEstimator;
 use crate::conversation::Medium;
@@ -44,38 +45,20 @@ pub fn wait_bucket(wait_ms: u64) -> u8 {
         .unwrap_or(WAIT_CLASSES - 1)
 }
 
-/// How the service level is computed. T is the queue's target.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Formula {
-    /// Answered within T, of those answered.
-    A,
-    /// Answered or abandoned within T, of those answered or abandoned.
-    B,
-    /// Answered within T, of those offered without short abandons and without those who still
-    /// wait and have not waited longer than T.
-    #[default]
-    C,
-    /// Answered within T, of all offered but those who still wait and have not waited longer than T.
-    D,
-}
-
-impl Formula {
-    /// Every formula.
-    pub const ALL: [Self; 4] = [Self::A, Self::B, Self::C, Self::D];
-
-    /// The name printed beside the number.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::A => "SL-A",
-            Self::B => "SL-B",
-            Self::C => "SL-C",
-            Self::D => "SL-D",
-        }
-    }
-
-    /// The formula of this name.
-    pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|one| one.as_str() == name)
+named_enum! {
+    /// How the service level is computed. T is the queue's target.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum Formula {
+        /// Answered within T, of those answered.
+        A = "SL-A",
+        /// Answered or abandoned within T, of those answered or abandoned.
+        B = "SL-B",
+        /// Answered within T, of those offered without short abandons and without those who still
+        /// wait and have not waited longer than T.
+        #[default]
+        C = "SL-C",
+        /// Answered within T, of all offered but those who still wait and have not waited longer than T.
+        D = "SL-D",
     }
 }
 

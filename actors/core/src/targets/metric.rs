@@ -1,46 +1,29 @@
 //! The metrics that can have a target, and the statistics that drive them.
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::statistics::tally::{Fact, Formula, StatsCounters, permille};
 
-/// What a target measures.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Metric {
-    /// By each queue's own formula and threshold.
-    #[default]
-    ServiceLevel,
-    /// Abandoned calls of those offered.
-    Abandonment,
-    /// First-call resolution.
-    Fcr,
-    /// Satisfied callers of those surveyed.
-    Csat,
-    /// The mean score of reviews.
-    Quality,
+named_enum! {
+    /// What a target measures.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum Metric {
+        /// By each queue's own formula and threshold.
+        #[default]
+        ServiceLevel = "service_level",
+        /// Abandoned calls of those offered.
+        Abandonment = "abandonment",
+        /// First-call resolution.
+        Fcr = "fcr",
+        /// Satisfied callers of those surveyed.
+        Csat = "csat",
+        /// The mean score of reviews.
+        Quality = "quality",
+    }
 }
 
 impl Metric {
-    /// Every metric.
-    pub const ALL: [Self; 5] = [
-        Self::ServiceLevel,
-        Self::Abandonment,
-        Self::Fcr,
-        Self::Csat,
-        Self::Quality,
-    ];
-
-    /// The word in the site file and the API.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::ServiceLevel => "service_level",
-            Self::Abandonment => "abandonment",
-            Self::Fcr => "fcr",
-            Self::Csat => "csat",
-            Self::Quality => "quality",
-        }
-    }
-
     /// True if the goal is a maximum rather than a minimum.
     pub fn has_ceiling(self) -> bool {
         self == Self::Abandonment

@@ -6,30 +6,20 @@ pub mod text;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::encoding::decode_row;
 use crate::ids::RecordingId;
 use crate::ports::{RowsRead, Table};
 
-/// A channel of a recording.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Speaker {
-    /// The first channel.
-    Customer,
-    /// The second: all other parties.
-    Agent,
-}
-
-impl Speaker {
-    /// Both, in channel order.
-    pub const ALL: [Self; 2] = [Self::Customer, Self::Agent];
-
-    /// Its name in the API and the site file.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Customer => "customer",
-            Self::Agent => "agent",
-        }
+named_enum! {
+    /// A channel of a recording, in channel order.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum Speaker {
+        /// The first channel.
+        Customer = "customer",
+        /// The second: all other parties.
+        Agent = "agent",
     }
 }
 

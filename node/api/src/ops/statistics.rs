@@ -1,6 +1,7 @@
 //! Operations for statistics, reports and billing statements.
 
 use serde::Deserialize;
+use strowger_types::named_enum;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::*;
@@ -115,46 +116,31 @@ pub struct StatementFileQuery {
     pub costs: Option<bool>,
 }
 
-/// What statistics are grouped by.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-#[schema(as = Of)]
-pub enum StatsGrouping {
-    /// Each queue.
-    #[default]
-    Queue,
-    /// Each agent.
-    Agent,
-    /// Each team.
-    Team,
-    /// Each client: the sum of its queues.
-    Client,
-    /// Each VIP tier with a wait target. A call is counted when its wait ends.
-    Tier,
-    /// Each tenant.
-    Tenant,
-    /// Each IVR menu or flow in which calls start.
-    Ivr,
-    /// Each digital channel of each queue, named like `chat:sales`.
-    Channel,
-    /// Each digital channel of each agent, named like `chat:amy`.
-    AgentChannel,
-}
-
-impl StatsGrouping {
-    /// Its name in the interface.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Queue => "queue",
-            Self::Agent => "agent",
-            Self::Team => "team",
-            Self::Client => "client",
-            Self::Tier => "tier",
-            Self::Ivr => "ivr",
-            Self::Channel => "channel",
-            Self::AgentChannel => "agent_channel",
-            Self::Tenant => "tenant",
-        }
+named_enum! {
+    /// What statistics are grouped by.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
+    #[serde(rename_all = "snake_case")]
+    #[schema(as = Of)]
+    pub enum StatsGrouping {
+        /// Each queue.
+        #[default]
+        Queue = "queue",
+        /// Each agent.
+        Agent = "agent",
+        /// Each team.
+        Team = "team",
+        /// Each client: the sum of its queues.
+        Client = "client",
+        /// Each VIP tier with a wait target. A call is counted when its wait ends.
+        Tier = "tier",
+        /// Each tenant.
+        Tenant = "tenant",
+        /// Each IVR menu or flow in which calls start.
+        Ivr = "ivr",
+        /// Each digital channel of each queue, named like `chat:sales`.
+        Channel = "channel",
+        /// Each digital channel of each agent, named like `chat:amy`.
+        AgentChannel = "agent_channel",
     }
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use strowger_core::call::{CallRow, Cause, DesiredLegState};
 use strowger_core::ids::LegId;
+use strowger_core::named_enum;
 use strowger_core::pbx::transfer::TransferProgress;
 
 use super::xml::Element;
@@ -16,29 +17,17 @@ use crate::view::{self, Leg};
 /// The prefix of a queue's device ID.
 pub(super) const QUEUE: &str = "queue:";
 
-/// A connection state of ECMA-269.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum State {
-    Null,
-    Initiated,
-    Alerting,
-    Connected,
-    Hold,
-    Queued,
-    Fail,
-}
-
-impl State {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Null => "null",
-            Self::Initiated => "initiated",
-            Self::Alerting => "alerting",
-            Self::Connected => "connected",
-            Self::Hold => "hold",
-            Self::Queued => "queued",
-            Self::Fail => "fail",
-        }
+named_enum! {
+    /// A connection state of ECMA-269.
+    #[derive(Clone, Copy, PartialEq, Eq)]
+    pub(super) enum State {
+        Null = "null",
+        Initiated = "initiated",
+        Alerting = "alerting",
+        Connected = "connected",
+        Hold = "hold",
+        Queued = "queued",
+        Fail = "fail",
     }
 }
 

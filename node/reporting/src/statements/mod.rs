@@ -20,6 +20,7 @@ use strowger_api as api;
 use strowger_core::clients::storage::read_storage;
 use strowger_core::ids::NodeId;
 use strowger_core::ivr::speech::Language;
+use strowger_core::named_enum;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::quality::score::scores;
 use strowger_core::security::tenure::Tenures;
@@ -232,27 +233,18 @@ pub async fn finalise(
     Ok(made)
 }
 
-/// The form of a file with a statement.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StatementFileFormat {
-    /// A page to print (HTML).
-    Page,
-    /// A sheet for Excel.
-    Sheet,
+named_enum! {
+    /// The form of a file with a statement. The name is also the file extension.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum StatementFileFormat {
+        /// A page to print (HTML).
+        Page = "html",
+        /// A sheet for Excel.
+        Sheet = "xlsx",
+    }
 }
 
 impl StatementFileFormat {
-    /// Both.
-    pub const ALL: [Self; 2] = [Self::Page, Self::Sheet];
-
-    /// The ending of its files, and its name in the interface.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Page => "html",
-            Self::Sheet => "xlsx",
-        }
-    }
-
     /// The type of its files, as browsers and mail programs name it.
     pub fn content_type(self) -> &'static str {
         match self {

@@ -9,6 +9,7 @@ use std::fmt;
 use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use super::crypto::SelectedMedia;
 use super::{LocalMedia, Media, OfferRejection, Sdp};
@@ -25,27 +26,17 @@ const MID: &str = "0";
 /// The priority of our only candidate: a host's own address (RFC 8445 §5.1.2.1).
 const PRIORITY: u32 = 2_130_706_431;
 
-/// Which side begins the handshake (RFC 4145 §4).
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum DtlsSetup {
-    /// The one that writes this.
-    Active,
-    /// The other one.
-    Passive,
-    /// Either, as the other one chooses.
-    #[default]
-    ActPass,
-}
-
-impl DtlsSetup {
-    const ALL: [Self; 3] = [Self::Active, Self::Passive, Self::ActPass];
-
-    fn as_str(self) -> &'static str {
-        match self {
-            Self::Active => "active",
-            Self::Passive => "passive",
-            Self::ActPass => "actpass",
-        }
+named_enum! {
+    /// Which side begins the handshake (RFC 4145 §4).
+    #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum DtlsSetup {
+        /// The one that writes this.
+        Active = "active",
+        /// The other one.
+        Passive = "passive",
+        /// Either, as the other one chooses.
+        #[default]
+        ActPass = "actpass",
     }
 }
 
@@ -120,8 +111,7 @@ impl WebRtcAttributes {
             // There may be several, each with another hash.
             "fingerprint" => self.fingerprint = self.fingerprint.or_else(|| sha256(value)),
             "setup" => {
-                let mut all = DtlsSetup::ALL.into_iter();
-                self.setup = all.find(|one| one.as_str() == value).unwrap_or_default();
+                self.setup = DtlsSetup::from_name(value).unwrap_or_default();
             }
             "mid" => self.mid = Some(value.to_owned()),
             "rtcp-mux" => self.rtcp_mux = true,

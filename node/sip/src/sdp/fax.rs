@@ -6,53 +6,31 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::limits;
 
-/// How it is checked that the modems understand each other (`T38FaxRateManagement`).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RateManagement {
-    /// Each gateway checks its own modem.
-    Local,
-    /// The check passes through to the other machine.
-    Transferred,
-}
-
-impl RateManagement {
-    const ALL: [Self; 2] = [Self::Local, Self::Transferred];
-
-    /// The word in an SDP.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Local => "localTCF",
-            Self::Transferred => "transferredTCF",
-        }
+named_enum! {
+    /// How it is checked that the modems understand each other (`T38FaxRateManagement`).
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum RateManagement {
+        /// Each gateway checks its own modem.
+        Local = "localTCF",
+        /// The check passes through to the other machine.
+        Transferred = "transferredTCF",
     }
 }
 
-/// How lost datagrams are made good (`T38FaxUdpEC`).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ErrorCorrection {
-    /// Each datagram repeats those before it.
-    Redundancy,
-    /// Each datagram has parity of those before it.
-    Parity,
-    /// Not at all.
-    Nothing,
-}
-
-impl ErrorCorrection {
-    const ALL: [Self; 3] = [Self::Redundancy, Self::Parity, Self::Nothing];
-
-    /// The word in an SDP.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Redundancy => "t38UDPRedundancy",
-            Self::Parity => "t38UDPFEC",
-            Self::Nothing => "t38UDPNoEC",
-        }
+named_enum! {
+    /// How lost datagrams are made good (`T38FaxUdpEC`).
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum ErrorCorrection {
+        /// Each datagram repeats those before it.
+        Redundancy = "t38UDPRedundancy",
+        /// Each datagram has parity of those before it.
+        Parity = "t38UDPFEC",
+        /// Not at all.
+        Nothing = "t38UDPNoEC",
     }
 }
 

@@ -2,35 +2,26 @@
 
 use crate::message::{Scheme, Uri};
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
-/// A transport protocol.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Protocol {
-    /// Datagrams.
-    Udp,
-    /// Streams.
-    Tcp,
-    /// Encrypted streams.
-    Tls,
-    /// WebSocket, as browsers have it (RFC 7118).
-    Ws,
-    /// WebSocket over TLS.
-    Wss,
+named_enum! {
+    /// A transport protocol. Named as in a Via header.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum Protocol {
+        /// Datagrams.
+        Udp = "UDP",
+        /// Streams.
+        Tcp = "TCP",
+        /// Encrypted streams.
+        Tls = "TLS",
+        /// WebSocket, as browsers have it (RFC 7118).
+        Ws = "WS",
+        /// WebSocket over TLS.
+        Wss = "WSS",
+    }
 }
 
 impl Protocol {
-    /// The name in a Via.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Udp => "UDP",
-            Self::Tcp => "TCP",
-            Self::Tls => "TLS",
-            Self::Ws => "WS",
-            Self::Wss => "WSS",
-        }
-    }
-
     /// The `transport` parameter of a URI that is reached over it; `None` for UDP, which needs none. Both
     /// kinds of WebSocket have the same (RFC 7118 §5.2.3).
     #[must_use]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use jiff::civil;
+use strowger_types::named_enum;
 
 use super::index::{CaseSubset, for_each_case};
 use super::{Case, NOBODY};
@@ -10,39 +11,23 @@ use crate::ports::RowsRead;
 use crate::site::Site;
 use crate::time::TimeMs;
 
-/// The thing by which cases are counted.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum CountBy {
-    /// Their kind.
-    #[default]
-    Kind,
-    /// The product that they name.
-    Product,
-    /// Their owner.
-    Owner,
-    /// The client company for which they are.
-    Client,
+named_enum! {
+    /// The thing by which cases are counted.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+    pub enum CountBy {
+        /// Their kind.
+        #[default]
+        Kind = "kind",
+        /// The product that they name.
+        Product = "product",
+        /// Their owner.
+        Owner = "owner",
+        /// The client company for which they are.
+        Client = "client",
+    }
 }
 
 impl CountBy {
-    /// All, in the order documents list them.
-    pub const ALL: [Self; 4] = [Self::Kind, Self::Product, Self::Owner, Self::Client];
-
-    /// The word in commands.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Kind => "kind",
-            Self::Product => "product",
-            Self::Owner => "owner",
-            Self::Client => "client",
-        }
-    }
-
-    /// The one with this word.
-    pub fn from_name(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|one| one.as_str() == word)
-    }
-
     /// The name under which a case counts; empty if it has none.
     fn name(self, site: &Site, case: &Case) -> String {
         let content = &case.content;

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::crm::formula::{Date, ZonedClock};
 use crate::limits;
@@ -12,30 +13,21 @@ use crate::time::TimeMs;
 /// Weeks beyond the known opening hours that are looked through for the end of a term.
 const WEEKS: u64 = 104;
 
-/// A unit of time in which terms are given.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "TermUnit")]
-pub enum SlaUnit {
-    /// Sixty seconds.
-    Minute,
-    /// Sixty minutes.
-    Hour,
-    /// A day; by opening hours, a day on which they open.
-    Day,
+named_enum! {
+    /// A unit of time in which terms are given.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename = "TermUnit")]
+    pub enum SlaUnit {
+        /// Sixty seconds.
+        Minute = "minute",
+        /// Sixty minutes.
+        Hour = "hour",
+        /// A day; by opening hours, a day on which they open.
+        Day = "day",
+    }
 }
 
 impl SlaUnit {
-    const ALL: [Self; 3] = [Self::Minute, Self::Hour, Self::Day];
-
-    /// The word for one of them.
-    fn as_str(self) -> &'static str {
-        match self {
-            Self::Minute => "minute",
-            Self::Hour => "hour",
-            Self::Day => "day",
-        }
-    }
-
     fn ms(self) -> u64 {
         match self {
             Self::Minute => 60_000,
@@ -81,9 +73,7 @@ impl SlaDuration {
         let (count, word) = text.trim().split_once(' ')?;
         let word = word.trim_start();
         let word = word.strip_suffix('s').unwrap_or(word);
-        let unit = SlaUnit::ALL
-            .into_iter()
-            .find(|unit| unit.as_str() == word)?;
+        let unit = SlaUnit::from_name(word)?;
         let count = count.parse::<u32>().ok().filter(|count| *count > 0)?;
         let term = Self { count, unit };
         (term.as_ms() <= limits::CASE_TERM_MS).then_some(term)

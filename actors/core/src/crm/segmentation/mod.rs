@@ -19,6 +19,7 @@ mod spread;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 pub use self::counts::{ProfileCounts, client_counts, counts_key, total_counts};
 pub use self::names::{BaseSchema, SEGMENTS};
@@ -126,30 +127,14 @@ impl DerivedValue {
     }
 }
 
-/// The answer of a customer to an offer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum OfferResult {
-    /// The customer has accepted it.
-    Taken,
-    /// The customer does not want it.
-    Declined,
-}
-
-impl OfferResult {
-    /// Both, in the order documents list them.
-    pub const ALL: [Self; 2] = [Self::Taken, Self::Declined];
-
-    /// The word in commands, records and formulas.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Taken => "taken",
-            Self::Declined => "declined",
-        }
-    }
-
-    /// The result with this word.
-    pub fn from_name(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|one| one.as_str() == word)
+named_enum! {
+    /// The answer of a customer to an offer.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum OfferResult {
+        /// The customer has accepted it.
+        Taken = "taken",
+        /// The customer does not want it.
+        Declined = "declined",
     }
 }
 

@@ -85,8 +85,7 @@ pub async fn download(
         .format
         .as_deref()
         .unwrap_or(StatementFileFormat::Page.as_str());
-    let mut forms = StatementFileFormat::ALL.into_iter();
-    let form = forms.find(|form| form.as_str() == word).ok_or_else(|| {
+    let form = StatementFileFormat::from_name(word).ok_or_else(|| {
         let what = format!("invalid statement format \"{word}\"");
         ApiError::bad_request(what, "use html or xlsx")
     })?;
