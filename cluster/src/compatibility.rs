@@ -5,17 +5,20 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 use strowger_port::{FEATURE_LEVEL, NodeNumber};
 
 use crate::core::Core;
 use crate::event::FenceReason;
 
 /// The program that a node runs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Build {
     /// As `--version` prints it.
+    #[default(env!("CARGO_PKG_VERSION").to_owned())]
     pub version: String,
     /// The highest feature level that it supports. All lower ones are sealed.
+    #[default(FEATURE_LEVEL)]
     pub level: u32,
     /// The fingerprint of that level; `None` if it is sealed.
     pub fingerprint: Option<String>,
@@ -30,16 +33,6 @@ impl Build {
 
     fn fingerprint_of(&self, level: u32) -> Option<&str> {
         self.fingerprint.as_deref().filter(|_| level == self.level)
-    }
-}
-
-impl Default for Build {
-    fn default() -> Self {
-        Self {
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            level: FEATURE_LEVEL,
-            fingerprint: None,
-        }
     }
 }
 

@@ -3,27 +3,20 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use rocksdb::{Direction, IteratorMode, ReadOptions};
+use smart_default::SmartDefault;
 use strowger_port::Table;
 
 use crate::store::{Family, keys, verify_checksum};
 use crate::{Cluster, Liveness, Role, StoreError, limits};
 
 /// One pass over the store. It holds no snapshot between steps, so it never delays the purge after an erasure.
+#[derive(SmartDefault)]
 pub struct Scrub {
+    #[default(Family::ALL.into())]
     families: VecDeque<Family>,
     from: Vec<u8>,
     /// The number of rows that are intact but cannot be decoded, by table.
     pub undecodable: BTreeMap<Table, u64>,
-}
-
-impl Default for Scrub {
-    fn default() -> Self {
-        Self {
-            families: Family::ALL.into(),
-            from: Vec::new(),
-            undecodable: BTreeMap::new(),
-        }
-    }
 }
 
 impl Scrub {

@@ -45,6 +45,7 @@ use std::fmt;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 use strowger_types::named_enum;
 
 pub use self::account::AccountSpec;
@@ -164,7 +165,7 @@ named_enum! {
 }
 
 /// An internal line.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct ExtensionSpec {
     /// SIP URI of a fixed device that neither registers nor is challenged.
     pub contact: Option<String>,
@@ -173,6 +174,7 @@ pub struct ExtensionSpec {
     pub qualify_s: Option<u32>,
     /// Calls over trunks at once; `None` = as many as there are channels. Emergency calls are
     /// not counted.
+    #[default(Some(limits::CALLS_OUT))]
     pub calls_out: Option<u32>,
     /// It takes one call at a time: a second one finds it busy instead of ringing.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -201,25 +203,6 @@ pub struct ExtensionSpec {
     /// The client company for which it calls outside.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
-}
-
-impl Default for ExtensionSpec {
-    fn default() -> Self {
-        Self {
-            contact: None,
-            qualify_s: None,
-            calls_out: Some(limits::CALLS_OUT),
-            one_call: false,
-            pickup: None,
-            name: None,
-            caller_id: None,
-            emergency_caller_id: None,
-            no_intercom: false,
-            secure: EncryptionPolicy::default(),
-            limits: LimitSpec::default(),
-            client: None,
-        }
-    }
 }
 
 /// The destination of a number.
@@ -304,39 +287,48 @@ pub struct Treatment {
 }
 
 /// A queue.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct QueueSpec {
     /// How agents are picked.
     pub strategy: Strategy,
     /// How long one offer rings, ms.
+    #[default(15_000)]
     pub ring_ms: u64,
     /// After-call work, ms, of agents who have no time of their own.
+    #[default(10_000)]
     pub wrap_ms: u64,
     /// Missed offers in a row before the agent is paused; 0 = never.
+    #[default(3)]
     pub missed_max: u32,
     /// Music for waiting callers.
     pub music: Option<BlobId>,
     /// Sound that an agent who answers hears before being connected with the caller.
     pub agent_announcement: Option<BlobId>,
     /// Target of the service level, ms.
+    #[default(limits::SL_TARGET_MS)]
     pub sl_ms: u64,
     /// The service level that the queue is to reach, in percent; `None` = as usual.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub sl_percent: Option<u64>,
     /// A caller who leaves before this does not count against the service level, ms.
+    #[default(limits::SHORT_ABANDON_MS)]
     pub short_abandon_ms: u64,
     /// How the service level is computed.
     pub sl_formula: Formula,
     /// Queue treatment of waiting callers.
     #[serde(rename = "comfort")]
+    #[default(Treatment { redial_ms: limits::REDIAL_MS, ..Treatment::default() })]
     pub treatment: Treatment,
     /// Added to the score of each caller.
     pub weight: i64,
     /// Score a caller gains with each second of waiting.
+    #[default(1)]
     pub slope: u32,
     /// A caller who has waited this long, ms, is overtaken by nobody who came later.
+    #[default(600_000)]
     pub age_max_ms: u64,
     /// The skills an agent must have.
+    #[default(SkillRule::Anyone)]
     pub skills: SkillRule,
     /// Lets more agents serve as the wait grows, earliest step first.
     pub relax: Vec<RelaxStep>,
@@ -364,40 +356,6 @@ pub struct QueueSpec {
     /// The address that agents' screens open with a call; names in braces stand for values.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pop: Option<String>,
-}
-
-impl Default for QueueSpec {
-    fn default() -> Self {
-        Self {
-            strategy: Strategy::default(),
-            ring_ms: 15_000,
-            wrap_ms: 10_000,
-            missed_max: 3,
-            music: None,
-            agent_announcement: None,
-            sl_ms: limits::SL_TARGET_MS,
-            sl_percent: None,
-            short_abandon_ms: limits::SHORT_ABANDON_MS,
-            sl_formula: Formula::default(),
-            treatment: Treatment {
-                redial_ms: limits::REDIAL_MS,
-                ..Treatment::default()
-            },
-            weight: 0,
-            slope: 1,
-            age_max_ms: 600_000,
-            skills: SkillRule::Anyone,
-            relax: Vec::new(),
-            sticky_ms: 0,
-            hold_max_ms: None,
-            hold_return_ms: 0,
-            record: None,
-            survey: None,
-            outcome: OutcomeRule::default(),
-            guide: None,
-            pop: None,
-        }
-    }
 }
 
 impl QueueSpec {
@@ -469,7 +427,7 @@ pub struct PauseSpec {
 }
 
 /// An agent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct AgentSpec {
     /// Display name, instead of the extension's.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -493,6 +451,8 @@ pub struct AgentSpec {
     /// Signed in as soon as the site is applied.
     pub signed_in: bool,
     /// Interval of OPTIONS checks, s; 0 = none.
+    // Two silences in a row are noticed within 8 s.
+    #[default(4)]
     pub qualify_s: u32,
     /// Phones are asked to answer the calls of queues by themselves.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -503,28 +463,6 @@ pub struct AgentSpec {
     /// Whether the agent's calls are recorded.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
-}
-
-impl Default for AgentSpec {
-    fn default() -> Self {
-        Self {
-            name: None,
-            extension: None,
-            contact: None,
-            devices: Vec::new(),
-            queues: BTreeSet::new(),
-            skills: BTreeMap::new(),
-            team: None,
-            wrap_ms: None,
-            place: 0,
-            signed_in: false,
-            // Two silences in a row are noticed within 8 s.
-            qualify_s: 4,
-            auto_answer: false,
-            capacity: BTreeMap::new(),
-            record: None,
-        }
-    }
 }
 
 /// How numbers are written in the tenant's country.
@@ -574,9 +512,10 @@ named_enum! {
 }
 
 /// A validated site.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Site {
     /// The company whose exchange this is.
+    #[default(TenantId::from(""))]
     pub tenant: TenantId,
     /// SIP domain.
     pub domain: String,
@@ -584,10 +523,14 @@ pub struct Site {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub first_domain: Option<String>,
     /// Algorithms offered, in order.
+    // Baresip 1.0 does not answer a challenge that also offers other algorithms.
+    #[default(vec![DigestAlgorithm::Md5])]
     pub digest: Vec<DigestAlgorithm>,
     /// Time zone of its hours, days and months in reports: a name of the IANA database.
+    #[default("UTC")]
     pub timezone: String,
     /// Days for which call records are kept.
+    #[default(limits::RECORDS_DAYS)]
     pub records_days: u32,
     /// How numbers are written.
     pub numbering: Numbering,
@@ -759,81 +702,6 @@ pub struct Site {
     /// Values and segments of customers, and how each tier is served.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub standing: ProfileSpec,
-}
-
-impl Default for Site {
-    fn default() -> Self {
-        Self {
-            tenant: TenantId::from(""),
-            domain: String::new(),
-            first_domain: None,
-            // Baresip 1.0 does not answer a challenge that also offers other algorithms.
-            digest: vec![DigestAlgorithm::Md5],
-            timezone: "UTC".to_owned(),
-            records_days: limits::RECORDS_DAYS,
-            numbering: Numbering::default(),
-            emergency: BTreeSet::new(),
-            music: None,
-            tiers: BTreeMap::new(),
-            service_addresses: Vec::new(),
-            takeover: FailoverMode::default(),
-            extensions: BTreeMap::new(),
-            imported: BTreeSet::new(),
-            numbers: BTreeMap::new(),
-            queues: BTreeMap::new(),
-            accounts: BTreeMap::new(),
-            hours: BTreeMap::new(),
-            agents: BTreeMap::new(),
-            pauses: Vec::new(),
-            trunks: BTreeMap::new(),
-            routes: Vec::new(),
-            blobs: BTreeMap::new(),
-            provisioning: Provisioning::default(),
-            codes: FeatureCodes::default(),
-            ring_groups: BTreeMap::new(),
-            parking: BTreeMap::new(),
-            quality: Default::default(),
-            pages: BTreeMap::new(),
-            transcription: BTreeMap::new(),
-            keywords: BTreeMap::new(),
-            training: BTreeMap::new(),
-            faxes: BTreeMap::new(),
-            bots: BTreeMap::new(),
-            streams: BTreeMap::new(),
-            max_call_ms: 0,
-            public: None,
-            web: None,
-            turn: BTreeMap::new(),
-            credentials: BTreeMap::new(),
-            origins: BTreeSet::new(),
-            rooms: BTreeMap::new(),
-            listening: MonitoringVisibility::default(),
-            recordings: Recordings::default(),
-            menus: BTreeMap::new(),
-            flows: BTreeMap::new(),
-            voice: None,
-            spoken: BTreeMap::new(),
-            own_words: BTreeMap::new(),
-            look_ups: BTreeMap::new(),
-            mailboxes: Mailboxes::default(),
-            emergency_here: BTreeSet::new(),
-            workplace: DesktopSpec::default(),
-            copies: BTreeMap::new(),
-            crms: BTreeMap::new(),
-            clients: BTreeMap::new(),
-            reports: BTreeMap::new(),
-            issuer: Vec::new(),
-            statement_footer: Vec::new(),
-            targets: BTreeMap::new(),
-            canaries: BTreeMap::new(),
-            webhooks: BTreeMap::new(),
-            privacy: Privacy::default(),
-            tariff: Tariff::default(),
-            files: BTreeMap::new(),
-            records: RecordsSpec::default(),
-            standing: ProfileSpec::default(),
-        }
-    }
 }
 
 impl Site {

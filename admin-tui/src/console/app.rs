@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers, MouseEvent};
+use smart_default::SmartDefault;
 use strowger_api::Event;
 
 use super::act::UserAction;
@@ -132,41 +133,35 @@ pub struct DetailPage {
 }
 
 /// The screen as last drawn.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, SmartDefault)]
 pub struct LastFrame {
     /// Places that can be clicked.
     pub spots: Vec<HitArea>,
     /// Number of rows that fit on the screen.
+    #[default(10)]
     pub page: usize,
     /// The most lines by which the help can be scrolled.
     pub help_last: usize,
     /// The parts of the first screen that had room.
+    #[default(Pane::FIRST.to_vec())]
     pub parts: Vec<Pane>,
 }
 
-impl Default for LastFrame {
-    fn default() -> Self {
-        Self {
-            spots: Vec::new(),
-            page: 10,
-            help_last: 0,
-            parts: Pane::FIRST.to_vec(),
-        }
-    }
-}
-
 /// The console.
-#[derive(Debug)]
+#[derive(Debug, SmartDefault)]
 pub struct App {
     /// Data from the exchange.
     pub model: Model,
     /// The language of the screen.
     pub languages: Languages,
     /// The present view.
+    #[default(View::Now)]
     pub view: View,
     /// The part of the first screen in which keys move.
+    #[default(Pane::Queues)]
     pub part: Pane,
     /// The present meaning of keys.
+    #[default(Mode::Browse)]
     pub mode: Mode,
     /// Things that were opened, each from the one before.
     pub opened: Vec<DetailPage>,
@@ -189,6 +184,7 @@ pub struct App {
     /// Transfers that have begun and not ended, oldest first.
     pub(super) passing: Vec<UserAction>,
     /// True if something on the screen may have changed since it was drawn.
+    #[default(true)]
     pub is_dirty: bool,
     pub(super) notice: Option<Notice>,
     /// Keys that come too fast, and rows that move.
@@ -200,36 +196,6 @@ pub struct App {
     pub(super) selections: BTreeMap<Pane, Selection>,
     sorts: BTreeMap<Pane, Sort>,
     grids: GridCache,
-}
-
-impl Default for App {
-    fn default() -> Self {
-        Self {
-            model: Model::default(),
-            languages: Languages::default(),
-            view: View::Now,
-            part: Pane::Queues,
-            mode: Mode::Browse,
-            opened: Vec::new(),
-            link: ClusterConnection::default(),
-            drawn: LastFrame::default(),
-            help_scroll: 0,
-            phone: None,
-            has_browser: false,
-            is_read_only: false,
-            last: None,
-            done_at: None,
-            passing: Vec::new(),
-            is_dirty: true,
-            notice: None,
-            haste: InputGuard::default(),
-            refusals: BTreeMap::new(),
-            filters: BTreeMap::new(),
-            selections: BTreeMap::new(),
-            sorts: BTreeMap::new(),
-            grids: GridCache::default(),
-        }
-    }
 }
 
 impl App {

@@ -18,6 +18,7 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use parking_lot::Mutex;
 use rocksdb::WriteBatch;
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 use strowger_lease::{BootTime, ClusterClock};
 use strowger_port::{EntryMeta, Machine, Proposal, Table};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -81,9 +82,10 @@ pub struct ApplyStats {
 }
 
 /// Information from the apply thread for the rest of the node.
-#[derive(Clone)]
+#[derive(Clone, SmartDefault)]
 pub struct ApplyOutputs {
     /// Last applied index.
+    #[default(Arc::new(watch::Sender::new(0)))]
     pub applied: Arc<watch::Sender<u64>>,
     /// The leader that appended this entry.
     pub last_applied_leader: Arc<Mutex<Option<LeaderId>>>,
@@ -93,18 +95,6 @@ pub struct ApplyOutputs {
     pub figures: Arc<ApplyStats>,
     /// The unsupported feature level at which applying ended.
     pub beyond: Arc<OnceLock<u32>>,
-}
-
-impl Default for ApplyOutputs {
-    fn default() -> Self {
-        Self {
-            applied: Arc::new(watch::Sender::new(0)),
-            last_applied_leader: Arc::default(),
-            clock: Arc::default(),
-            figures: Arc::default(),
-            beyond: Arc::default(),
-        }
-    }
 }
 
 /// Replies of applied entries. They go back to the library's thread together, which wakes it once.

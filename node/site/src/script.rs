@@ -8,6 +8,7 @@ pub(super) mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use smart_default::SmartDefault;
 use strowger_core::call::data::FROM_CARRIER;
 use strowger_core::ids::{AccountId, FlowName, HoursName, LookUpName, MenuName};
 use strowger_core::ivr::flow::lookup::{CALLER, placeholders};
@@ -127,7 +128,7 @@ pub(super) const FLOW: &[FlowKey] = &[
 ];
 
 /// A step of a flow as it is written.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, SmartDefault)]
 pub(super) struct FlowStepDraft {
     prompt: Option<Prompt>,
     digits: Option<(usize, usize)>,
@@ -135,7 +136,9 @@ pub(super) struct FlowStepDraft {
     secret: bool,
     is: Option<Located<String>>,
     check_digit: bool,
+    #[default(ANSWER_WAIT_MS)]
     wait_ms: u64,
+    #[default(ANSWER_TRIES)]
     tries: u32,
     otherwise: Option<IvrTarget>,
     when: Option<String>,
@@ -145,6 +148,7 @@ pub(super) struct FlowStepDraft {
     go: Option<IvrTarget>,
     look_up: Option<LookUpName>,
     key: Option<String>,
+    #[default(LOOK_UP_MS)]
     timeout_ms: u64,
     unknown: Option<IvrTarget>,
     bot: Option<String>,
@@ -152,46 +156,12 @@ pub(super) struct FlowStepDraft {
     record: Option<String>,
     owner: Option<RecordingOwner>,
     again: Option<Prompt>,
+    #[default(record::SPEAK_MS)]
     speak_ms: u64,
     attribute: Option<Attribute>,
     priority: u32,
     sms: Option<AccountId>,
     text: Option<String>,
-}
-
-impl Default for FlowStepDraft {
-    fn default() -> Self {
-        Self {
-            prompt: None,
-            digits: None,
-            into: None,
-            secret: false,
-            is: None,
-            check_digit: false,
-            wait_ms: ANSWER_WAIT_MS,
-            tries: ANSWER_TRIES,
-            otherwise: None,
-            when: None,
-            hours: None,
-            set: None,
-            to: None,
-            go: None,
-            look_up: None,
-            key: None,
-            timeout_ms: LOOK_UP_MS,
-            unknown: None,
-            bot: None,
-            handover: Vec::new(),
-            record: None,
-            owner: None,
-            again: None,
-            speak_ms: record::SPEAK_MS,
-            attribute: None,
-            priority: 0,
-            sms: None,
-            text: None,
-        }
-    }
 }
 
 /// The keys of a step of `steps`, beside those of [`record`].

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use crate::cluster::clock::ClockRow;
 use crate::ids::ClientName;
@@ -16,9 +17,10 @@ pub const META_KEY: &[u8] = b"floor";
 pub const FEATURE_LEVEL_FIRST: u32 = 1;
 
 /// Values that exist once in the state.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct MetaRow {
     /// Log time.
+    #[default(TimeMs(0))]
     pub now: TimeMs,
     /// The steps of the date.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -26,6 +28,7 @@ pub struct MetaRow {
     /// Index of the last applied entry.
     pub index: u64,
     /// Feature level in force.
+    #[default(FEATURE_LEVEL_FIRST)]
     pub feature_level: u32,
     /// Running hash over everything `apply` has written: equal on every node that has
     /// applied the same log.
@@ -40,6 +43,7 @@ pub struct MetaRow {
     /// When the last of the calls ended whose records were deleted by their age; 0 = none was. Sums over
     /// records from before say less than there was.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    #[default(TimeMs(0))]
     pub records_deleted_to: TimeMs,
     /// Somebody has saved the key that opens the backups of this exchange.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -53,23 +57,4 @@ pub struct MetaRow {
     /// When the last emergency call ended that another PBX placed through a trunk.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub relayed_emergency_at: Option<TimeMs>,
-}
-
-impl Default for MetaRow {
-    fn default() -> Self {
-        Self {
-            now: TimeMs(0),
-            clock: ClockRow::default(),
-            index: 0,
-            feature_level: FEATURE_LEVEL_FIRST,
-            hash: [0; 16],
-            admin_renewals: 0,
-            spoken_ms: 0,
-            records_deleted_to: TimeMs(0),
-            key_saved: false,
-            restore_hold: RestoreHold::default(),
-            storage_alerts: BTreeMap::new(),
-            relayed_emergency_at: None,
-        }
-    }
 }

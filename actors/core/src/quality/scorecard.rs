@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use crate::crm::Direction;
 use crate::ids::{AgentId, ClientName, QueueName, TeamName};
@@ -23,34 +24,24 @@ pub struct QualitySpec {
 }
 
 /// An evaluation form.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Scorecard {
     /// Display name; may be empty.
     pub title: String,
     /// The only client whose contacts it may score.
     pub client: Option<ClientName>,
     /// The lowest passing score.
+    #[default(80)]
     pub pass_percent: u64,
     /// Agents may play their reviewed calls.
+    #[default(true)]
     pub agent_playback: bool,
     /// In display order.
     pub criteria: Vec<Criterion>,
 }
 
-impl Default for Scorecard {
-    fn default() -> Self {
-        Self {
-            title: String::new(),
-            client: None,
-            pass_percent: 80,
-            agent_playback: true,
-            criteria: Vec::new(),
-        }
-    }
-}
-
 /// A question on a scorecard.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Criterion {
     /// Unique within the scorecard.
     pub name: String,
@@ -59,27 +50,15 @@ pub struct Criterion {
     /// Guidance for reviewers.
     pub help: String,
     /// Relative weight.
+    #[default(1)]
     pub weight: u16,
     /// The highest rating; 1 is yes or no.
+    #[default(1)]
     pub scale: u16,
     /// A rating of 0 is a critical error.
     pub critical: bool,
     /// N/A is allowed.
     pub optional: bool,
-}
-
-impl Default for Criterion {
-    fn default() -> Self {
-        Self {
-            name: String::new(),
-            title: String::new(),
-            help: String::new(),
-            weight: 1,
-            scale: 1,
-            critical: false,
-            optional: false,
-        }
-    }
 }
 
 /// The result of a completed scorecard.
@@ -168,15 +147,17 @@ impl Criterion {
 }
 
 /// Selects finished contacts for review. An empty filter matches everything.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct SamplingRule {
     /// The scorecard of its reviews.
     pub scorecard: String,
     /// The share of matching contacts.
+    #[default(100)]
     pub percent: u64,
     /// Reviews per agent within `days`.
     pub max_per_agent: Option<usize>,
     /// The rolling window of that quota.
+    #[default(7)]
     pub days: u64,
     /// Queue filter.
     pub queues: BTreeSet<QueueName>,
@@ -196,26 +177,6 @@ pub struct SamplingRule {
     pub max_survey_score: Option<u16>,
     /// Calls without a recording match too.
     pub unrecorded: bool,
-}
-
-impl Default for SamplingRule {
-    fn default() -> Self {
-        Self {
-            scorecard: String::new(),
-            percent: 100,
-            max_per_agent: None,
-            days: 7,
-            queues: BTreeSet::new(),
-            agents: BTreeSet::new(),
-            teams: BTreeSet::new(),
-            channels: BTreeSet::new(),
-            outcomes: BTreeSet::new(),
-            direction: None,
-            min_duration_ms: 0,
-            max_survey_score: None,
-            unrecorded: false,
-        }
-    }
 }
 
 impl SamplingRule {

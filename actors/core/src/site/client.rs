@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::{LimitSpec, RecordRule, Site};
 use crate::ids::{BlobId, ClientName, KindName, QueueName, TrunkName};
@@ -101,11 +102,12 @@ impl ClientSpec {
 
 /// The service level that was agreed on with a client company. Its statements are judged by it; queues have
 /// targets of their own.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 #[serde(rename = "Agreed")]
 pub struct SlaSpec {
     /// A caller who is answered within this, ms, is served in time.
+    #[default(limits::SL_TARGET_MS)]
     pub sl_ms: u64,
     /// The share of callers to be served in time, in percent; `None` if none was agreed on.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
@@ -113,16 +115,6 @@ pub struct SlaSpec {
     /// How the service level is computed.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub sl_formula: Formula,
-}
-
-impl Default for SlaSpec {
-    fn default() -> Self {
-        Self {
-            sl_ms: limits::SL_TARGET_MS,
-            sl_percent: None,
-            sl_formula: Formula::default(),
-        }
-    }
 }
 
 /// A price that a client company pays.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::Site;
 use crate::ids::{BlobId, Extension};
@@ -10,7 +11,7 @@ use crate::ivr::speech::Language;
 use crate::limits;
 
 /// A conference room.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct RoomSpec {
     /// Further numbers that lead there, such as one that a carrier sends.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -25,8 +26,10 @@ pub struct RoomSpec {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub language: Language,
     /// Those inside hear a tone when somebody comes or goes.
+    #[default(true)]
     pub tones: bool,
     /// How many may be inside at once.
+    #[default(limits::CONFERENCE_PARTIES)]
     pub people: usize,
     /// Each extension that dials the number has a room of its own, to which its phone passes others on.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -39,20 +42,6 @@ const OF: &str = " of ";
 /// The number and the extension in the name of an extension's own room; `None` for any other room.
 pub fn parse_personal_room(name: &str) -> Option<(&str, &str)> {
     name.split_once(OF)
-}
-
-impl Default for RoomSpec {
-    fn default() -> Self {
-        Self {
-            numbers: BTreeSet::new(),
-            pin: None,
-            greeting: None,
-            language: Language::default(),
-            tones: true,
-            people: limits::CONFERENCE_PARTIES,
-            personal: false,
-        }
-    }
 }
 
 impl RoomSpec {

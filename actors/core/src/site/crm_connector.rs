@@ -4,12 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::{LookupSource, Site};
 use crate::ids::{ClientName, CrmName, CustomerId, LookUpName, QueueName};
 
 /// A company's own system that keeps customers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct CrmSpec {
     /// The look-up that tells which customer has a number; `None` = no cards are fetched.
     pub card: Option<LookUpName>,
@@ -17,9 +18,11 @@ pub struct CrmSpec {
     /// answer keep their names.
     pub fields: BTreeMap<String, String>,
     /// How long a fetched card counts as new, ms.
+    #[default(3_600_000)]
     pub cache_ms: u64,
     /// How long a caller who is not known here is offered to no agent while the answer is awaited, ms;
     /// 0 = not at all.
+    #[default(300)]
     pub wait_ms: u64,
     /// Where calls are written; `None` = nowhere.
     pub calls: Option<CallLogTarget>,
@@ -32,6 +35,7 @@ pub struct CrmSpec {
     /// The beginning of links to recordings; `None` = without links.
     pub links: Option<String>,
     /// How long such a link works, in days.
+    #[default(30)]
     pub link_days: u32,
     /// Only for callers of this client company.
     pub client: Option<ClientName>,
@@ -62,25 +66,6 @@ impl CallLogTarget {
     pub fn address(&self) -> &str {
         match self {
             Self::Url(address) | Self::Line(address) => address,
-        }
-    }
-}
-
-impl Default for CrmSpec {
-    fn default() -> Self {
-        Self {
-            card: None,
-            fields: BTreeMap::new(),
-            cache_ms: 3_600_000,
-            wait_ms: 300,
-            calls: None,
-            has_secret: false,
-            authorities: None,
-            inside: false,
-            links: None,
-            link_days: 30,
-            client: None,
-            queues: BTreeSet::new(),
         }
     }
 }

@@ -3,21 +3,24 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::{CallLogTarget, LookupSource, Site};
 use crate::ids::{CopyName, LookUpName};
 
 /// A table of customers at a place of the company.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(rename = "CopySpec")]
 pub struct SyncSpec {
     /// Where the table is.
+    #[default(SyncSource::Url(String::new()))]
     pub from: SyncSource,
     /// Whether the exchange has a secret for it, which is kept apart, sealed.
     pub has_secret: bool,
     /// Certificates of the authorities that may vouch for the host, in PEM; `None` = the usual ones.
     pub authorities: Option<String>,
     /// The time from the end of one copy to the beginning of the next, ms.
+    #[default(900_000)]
     pub every_ms: u64,
     /// The layout of a JSON API.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -43,18 +46,6 @@ impl SyncSource {
             Self::Url(url) => LookupSource::Url(url.clone()),
             Self::File(_) => LookupSource::Customers,
             Self::Line(address) => LookupSource::Line(address.clone()),
-        }
-    }
-}
-
-impl Default for SyncSpec {
-    fn default() -> Self {
-        Self {
-            from: SyncSource::Url(String::new()),
-            has_secret: false,
-            authorities: None,
-            every_ms: 900_000,
-            json: super::JsonSource::default(),
         }
     }
 }

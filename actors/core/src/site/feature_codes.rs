@@ -2,47 +2,61 @@
 //! site may change them, and switches one off with an empty text.
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use crate::pbx::forwarding::ForwardWhen;
 
 /// Codes of phones. A number follows those that begin a forward; without one the forward ends.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 #[serde(rename = "Codes")]
 pub struct FeatureCodes {
     /// Ends all forwards.
+    #[default("*70")]
     pub forward_none: String,
     /// Forwards all calls.
+    #[default("*71")]
     pub forward_always: String,
     /// Forwards calls while the extension is busy.
+    #[default("*72")]
     pub forward_busy: String,
     /// Forwards calls that nobody answers.
+    #[default("*73")]
     pub forward_no_answer: String,
     /// Forwards calls while no phone can be reached.
+    #[default("*74")]
     pub forward_unreachable: String,
     /// Phones do not ring.
+    #[default("*78")]
     pub dnd_on: String,
     /// Phones ring again.
+    #[default("*79")]
     pub dnd_off: String,
     /// Answers a call that rings elsewhere; an extension may follow.
+    #[default("*8")]
     pub pickup: String,
     /// Calls the extension that follows with auto-answer. Off by default, since it opens a microphone.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub intercom: String,
     /// During a talk: the number follows of a party that is asked before the other one is passed on.
     #[serde(skip_serializing_if = "is_usual_transfer")]
+    #[default(TRANSFER.to_owned())]
     pub transfer: String,
     /// While a party is asked: it talks with both others from now on.
     #[serde(skip_serializing_if = "is_usual_join")]
+    #[default(JOIN.to_owned())]
     pub join: String,
     /// During a talk: it is recorded from now on, or no more.
     #[serde(skip_serializing_if = "is_usual_record")]
+    #[default(RECORD.to_owned())]
     pub record: String,
     /// Plays the messages of the extension; that of another one may follow.
     #[serde(skip_serializing_if = "is_usual_messages")]
+    #[default(MESSAGES.to_owned())]
     pub messages: String,
     /// The agent at the phone takes the next task of a campaign.
     #[serde(skip_serializing_if = "is_usual_next_task")]
+    #[default(NEXT_TASK.to_owned())]
     pub next_task: String,
 }
 
@@ -79,27 +93,6 @@ const NEXT_TASK: &str = "*10";
 
 fn is_usual_next_task(code: &str) -> bool {
     code == NEXT_TASK
-}
-
-impl Default for FeatureCodes {
-    fn default() -> Self {
-        Self {
-            forward_none: "*70".to_owned(),
-            forward_always: "*71".to_owned(),
-            forward_busy: "*72".to_owned(),
-            forward_no_answer: "*73".to_owned(),
-            forward_unreachable: "*74".to_owned(),
-            dnd_on: "*78".to_owned(),
-            dnd_off: "*79".to_owned(),
-            pickup: "*8".to_owned(),
-            intercom: String::new(),
-            transfer: TRANSFER.to_owned(),
-            join: JOIN.to_owned(),
-            record: RECORD.to_owned(),
-            messages: MESSAGES.to_owned(),
-            next_task: NEXT_TASK.to_owned(),
-        }
-    }
 }
 
 impl FeatureCodes {

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::{BotStep, SecureDtmfCheck, Site, Target};
 use crate::acd::skill::SkillRule;
@@ -57,25 +58,16 @@ impl fmt::Display for Script {
 }
 
 /// A sound that is played to a caller in a menu or flow, or a text that is spoken.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Prompt {
     /// The sound. A text with values has none of its own, but a hash that no other prompt has.
+    #[default(BlobId([0; 32]))]
     pub sound: BlobId,
     /// The name of its file, or the text, as the site writes it.
     pub file: String,
     /// The text, if it is one.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub text: Option<TextSpec>,
-}
-
-impl Default for Prompt {
-    fn default() -> Self {
-        Self {
-            sound: BlobId([0; 32]),
-            file: String::new(),
-            text: None,
-        }
-    }
 }
 
 impl fmt::Display for Prompt {
@@ -139,30 +131,20 @@ impl fmt::Display for IvrTarget {
 }
 
 /// A menu.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct MenuSpec {
     /// Names the choices.
     pub prompt: Prompt,
     /// Where each key leads.
     pub keys: BTreeMap<DtmfDigit, IvrTarget>,
     /// How long the exchange waits for a key behind the prompt, ms.
+    #[default(limits::ANSWER_WAIT_MS)]
     pub wait_ms: u64,
     /// How often the prompt is played to a caller who presses no key of the menu.
+    #[default(limits::ANSWER_TRIES)]
     pub tries: u32,
     /// Where such a caller goes then.
     pub otherwise: IvrTarget,
-}
-
-impl Default for MenuSpec {
-    fn default() -> Self {
-        Self {
-            prompt: Prompt::default(),
-            keys: BTreeMap::new(),
-            wait_ms: limits::ANSWER_WAIT_MS,
-            tries: limits::ANSWER_TRIES,
-            otherwise: IvrTarget::default(),
-        }
-    }
 }
 
 /// A flow.

@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use crate::limits;
 
 /// A place where flows look something up.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(rename = "LookUpSpec")]
 pub struct LookupSpec {
     /// Where the answers come from.
@@ -20,8 +21,10 @@ pub struct LookupSpec {
     /// Certificates of the authorities that may vouch for the host, in PEM; `None` = the usual ones.
     pub authorities: Option<String>,
     /// Questions that each node may have under way at once.
+    #[default(8)]
     pub at_once: u32,
     /// How long an answer is used again for the same key, ms; 0 = not at all.
+    #[default(60_000)]
     pub keep_ms: u64,
 }
 
@@ -44,19 +47,6 @@ impl LookupSource {
         match self {
             Self::Customers => "",
             Self::Url(address) | Self::Line(address) => address,
-        }
-    }
-}
-
-impl Default for LookupSpec {
-    fn default() -> Self {
-        Self {
-            from: LookupSource::default(),
-            fields: Vec::new(),
-            has_secret: false,
-            authorities: None,
-            at_once: 8,
-            keep_ms: 60_000,
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::{LookupSource, Site};
 use crate::ids::{AccountId, CopyName, CrmName, LookUpName, WebhookName};
@@ -10,21 +11,13 @@ use crate::ids::{AccountId, CopyName, CrmName, LookUpName, WebhookName};
 const HTTPS_PORT: u16 = 443;
 
 /// HTTPS under one DNS name on all service addresses.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Web {
     /// The DNS name, in lower case.
     pub name: String,
     /// The TCP port.
+    #[default(HTTPS_PORT)]
     pub port: u16,
-}
-
-impl Default for Web {
-    fn default() -> Self {
-        Self {
-            name: String::new(),
-            port: HTTPS_PORT,
-        }
-    }
 }
 
 impl Web {

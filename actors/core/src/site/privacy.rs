@@ -1,6 +1,7 @@
 //! How much of people outside is shown to whom: their numbers, and the names kept with customers.
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 use strowger_types::named_enum;
 
 use crate::security::access::Role;
@@ -23,26 +24,19 @@ named_enum! {
 }
 
 /// How much each role is shown. Administrators are shown everything.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct Privacy {
     /// Supervisors.
+    #[default(PrivacyLevel::Full)]
     pub supervisor: PrivacyLevel,
     /// Agents, at their screens and at their phones.
+    #[default(PrivacyLevel::Full)]
     pub agent: PrivacyLevel,
     /// Readers, such as wallboards and reports.
+    // A wallboard hangs where everybody passes by.
+    #[default(PrivacyLevel::LastFour)]
     pub reader: PrivacyLevel,
-}
-
-impl Default for Privacy {
-    fn default() -> Self {
-        Self {
-            supervisor: PrivacyLevel::Full,
-            agent: PrivacyLevel::Full,
-            // A wallboard hangs where everybody passes by.
-            reader: PrivacyLevel::LastFour,
-        }
-    }
 }
 
 impl Privacy {

@@ -1,6 +1,7 @@
 //! Recordings of calls, as a site orders them.
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use crate::ids::BlobId;
 use crate::ivr::speech::DtmfDigit;
@@ -33,10 +34,11 @@ impl RecordRule {
 }
 
 /// Rules for all recordings of a site.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct Recordings {
     /// Days for which they are kept.
+    #[default(limits::RECORDINGS_DAYS)]
     pub days: u32,
     /// Sound that says that a call is recorded; the parties hear it before.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
@@ -44,14 +46,4 @@ pub struct Recordings {
     /// The key with which a caller from outside refuses.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub refuse_key: Option<DtmfDigit>,
-}
-
-impl Default for Recordings {
-    fn default() -> Self {
-        Self {
-            days: limits::RECORDINGS_DAYS,
-            notice: None,
-            refuse_key: None,
-        }
-    }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 use strowger_types::named_enum;
 
 use super::Target;
@@ -22,27 +23,17 @@ named_enum! {
 }
 
 /// A ring group.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct RingGroupSpec {
     /// The extensions, in the order written.
     pub members: Vec<Extension>,
     /// How they ring.
     pub ring: RingOrder,
     /// How long they ring together, or each of them in turn, ms.
+    #[default(limits::GROUP_RING_MS)]
     pub ring_ms: u64,
     /// Where the call goes if nobody answers; `None` = it ends.
     pub otherwise: Option<Target>,
-}
-
-impl Default for RingGroupSpec {
-    fn default() -> Self {
-        Self {
-            members: Vec::new(),
-            ring: RingOrder::default(),
-            ring_ms: limits::GROUP_RING_MS,
-            otherwise: None,
-        }
-    }
 }
 
 /// The first ring groups that lead to one another more often than a call may pass on, in their

@@ -2,6 +2,7 @@
 //! card. Only whether they were right is kept.
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use crate::ids::{BlobId, LookUpName};
 use crate::limits;
@@ -35,32 +36,22 @@ pub struct SecureDtmfLookup {
 }
 
 /// Secret digits for which agents can ask in the middle of a talk.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(rename = "SecretSpec")]
 pub struct SecureDtmfSpec {
     /// Their name as agents read it; empty = as the site file names them.
     pub title: String,
     /// The question, which the other party hears.
+    #[default(BlobId([0; 32]))]
     pub sound: BlobId,
     /// Which ones are right.
     pub check: SecureDtmfCheck,
     /// How long the first digit is awaited behind the question, ms.
+    #[default(limits::SECRET_WAIT_MS)]
     pub wait_ms: u64,
     /// How often the question is put.
+    #[default(limits::ANSWER_TRIES)]
     pub tries: u32,
     /// The code with which a phone begins the question in a talk; empty = none.
     pub code: String,
-}
-
-impl Default for SecureDtmfSpec {
-    fn default() -> Self {
-        Self {
-            title: String::new(),
-            sound: BlobId([0; 32]),
-            check: SecureDtmfCheck::default(),
-            wait_ms: limits::SECRET_WAIT_MS,
-            tries: limits::ANSWER_TRIES,
-            code: String::new(),
-        }
-    }
 }

@@ -4,29 +4,22 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use crate::ids::{BlobId, Extension, MailboxName, QueueName};
 use crate::ivr::speech::Language;
 use crate::limits;
 
 /// The mailboxes of a site.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct Mailboxes {
     /// Days for which messages are kept.
+    #[default(limits::MAILBOX_DAYS)]
     pub days: u32,
     /// Mailboxes by name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub all: BTreeMap<MailboxName, MailboxSpec>,
-}
-
-impl Default for Mailboxes {
-    fn default() -> Self {
-        Self {
-            days: limits::MAILBOX_DAYS,
-            all: BTreeMap::new(),
-        }
-    }
 }
 
 /// The extension or queue that has a mailbox.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::metric::Sample;
 use crate::ids::TenantId;
@@ -11,11 +12,13 @@ use crate::site::{Script, Site};
 use crate::time::TimeMs;
 
 /// A `[[canary]]` of the site.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct CanarySpec {
     /// The existing menu or flow.
+    #[default(Script::Flow("".into()))]
     pub baseline: Script,
     /// The new one.
+    #[default(Script::Flow("".into()))]
     pub candidate: Script,
     /// The candidate's share of calls.
     pub percent: u64,
@@ -23,18 +26,6 @@ pub struct CanarySpec {
     pub is_sticky: bool,
     /// The targets that the candidate's calls must meet.
     pub targets: BTreeSet<String>,
-}
-
-impl Default for CanarySpec {
-    fn default() -> Self {
-        Self {
-            baseline: Script::Flow("".into()),
-            candidate: Script::Flow("".into()),
-            percent: 0,
-            is_sticky: false,
-            targets: BTreeSet::new(),
-        }
-    }
 }
 
 impl Site {

@@ -10,6 +10,7 @@ pub mod rules;
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use self::metric::{Driver, Measurement, Metric, Sample};
 use crate::ids::{QueueName, TenantId};
@@ -34,7 +35,7 @@ pub struct TargetSpec {
 }
 
 /// The part of a target that decides its result.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Goal {
     /// What is measured.
     pub metric: Metric,
@@ -43,21 +44,11 @@ pub struct Goal {
     /// Queues that are measured together; empty for all.
     pub queues: BTreeSet<QueueName>,
     /// The length of the rolling window of each daily check.
+    #[default(1)]
     pub days: u32,
     /// Smaller samples are not judged.
+    #[default(20)]
     pub min_sample: u64,
-}
-
-impl Default for Goal {
-    fn default() -> Self {
-        Self {
-            metric: Metric::default(),
-            permille: 0,
-            queues: BTreeSet::new(),
-            days: 1,
-            min_sample: 20,
-        }
-    }
 }
 
 impl Goal {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Bytes;
+use smart_default::SmartDefault;
 use strowger_api as api;
 use strowger_core::security::access::Role;
 
@@ -14,12 +15,17 @@ use crate::security::access_scope::AccessScope;
 use crate::security::principal::Principal;
 
 /// The boards made last. Twenty consoles of supervisors with the same rights cost little more than one.
+#[derive(SmartDefault)]
 pub struct BoardCache {
     /// The part that all of them show, by the things that the reader sees.
+    #[default(ResponseCache::new(limits::BOARD_REST))]
     pub looks: ResponseCache<AccessScope, Arc<api::Board>>,
     /// Whole answers.
+    // It adds only the callers of one queue.
+    #[default(ResponseCache::new(Duration::ZERO))]
     pub answers: ResponseCache<BoardCacheKey, Bytes>,
     /// Lists of agents. Each may need the names of hundreds of customers.
+    #[default(ResponseCache::new(Duration::ZERO))]
     pub agents: ResponseCache<BoardCacheKey, Bytes>,
     /// The forecast need of each queue.
     pub next_hour: NextHour,
@@ -46,18 +52,6 @@ impl BoardCacheKey {
             role: bearer.role,
             hides_names: bearer.mask.hides_names(),
             queue,
-        }
-    }
-}
-
-impl Default for BoardCache {
-    fn default() -> Self {
-        Self {
-            looks: ResponseCache::new(limits::BOARD_REST),
-            // It adds only the callers of one queue.
-            answers: ResponseCache::new(Duration::ZERO),
-            agents: ResponseCache::new(Duration::ZERO),
-            next_hour: NextHour::default(),
         }
     }
 }

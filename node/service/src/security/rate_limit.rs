@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use smart_default::SmartDefault;
 use strowger_api::Action;
 use strowger_core::ids::ClientName;
 use strowger_core::limits::TOKENS;
@@ -28,21 +29,14 @@ const AGENT: (u32, Duration) = (50, Duration::from_millis(200));
 const OTHERS: (u32, Duration) = (500, Duration::from_millis(20));
 
 /// The commands given lately, by the name of the token.
+#[derive(SmartDefault)]
 pub struct TokenRateLimiter {
+    #[default(Mutex::new(Buckets::new(TOKENS, AGENT.1)))]
     agents: Mutex<Buckets<String>>,
+    #[default(Mutex::new(Buckets::new(TOKENS, OTHERS.1)))]
     others: Mutex<Buckets<String>>,
     /// Each client's quota, with a bucket that leaks at that rate.
     clients: Mutex<HashMap<ClientName, (u32, Buckets<()>)>>,
-}
-
-impl Default for TokenRateLimiter {
-    fn default() -> Self {
-        Self {
-            agents: Mutex::new(Buckets::new(TOKENS, AGENT.1)),
-            others: Mutex::new(Buckets::new(TOKENS, OTHERS.1)),
-            clients: Mutex::default(),
-        }
-    }
 }
 
 impl NodeContext {

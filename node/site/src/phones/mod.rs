@@ -16,6 +16,7 @@ pub(crate) mod zone;
 
 use std::net::SocketAddr;
 
+use smart_default::SmartDefault;
 use strowger_core::ids::Mac;
 use strowger_core::site::Site;
 
@@ -26,24 +27,17 @@ pub use self::settings::{Settings, blf_target, servers};
 pub const AUTHORITY: &str = "ca.crt";
 
 /// The ports that phones use, the same on every node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, SmartDefault)]
 pub struct Ports {
     /// For their files, over TCP.
+    #[default(8_088)]
     pub files: u16,
     /// For SIP over UDP.
+    #[default(5_060)]
     pub sip: u16,
     /// For SIP over TLS.
+    #[default(5_061)]
     pub tls: u16,
-}
-
-impl Default for Ports {
-    fn default() -> Self {
-        Self {
-            files: 8_088,
-            sip: 5_060,
-            tls: 5_061,
-        }
-    }
 }
 
 /// The address to enter at a phone, or to put into DHCP option 66. It is that of the service address

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use axum::body::Body;
 use axum::http::{HeaderValue, Method, Response, StatusCode, header};
 use parking_lot::Mutex;
+use smart_default::SmartDefault;
 use strowger_core::ids::Mac;
 use strowger_core::pbx::provisioning::PhoneSpec;
 use strowger_core::site::Site;
@@ -91,29 +92,18 @@ impl Often {
 }
 
 /// Phones' files at this node.
-#[derive(Debug)]
+#[derive(Debug, SmartDefault)]
 pub struct ProvisioningServer {
     ports: OnceLock<Ports>,
     authority: OnceLock<String>,
     answered: [AtomicU64; Outcome::ALL.len()],
+    #[default(Often::new(limits::PHONE_REQUESTS, limits::PHONE_REQUEST_EVERY))]
     requests: Often,
     /// Requests for phones that are not there.
+    #[default(Often::new(limits::PHONE_GUESSES, limits::PHONE_GUESS_EVERY))]
     guesses: Often,
     /// When the log last named a refused source.
     noted: Mutex<Option<Instant>>,
-}
-
-impl Default for ProvisioningServer {
-    fn default() -> Self {
-        Self {
-            ports: OnceLock::new(),
-            authority: OnceLock::new(),
-            answered: Default::default(),
-            requests: Often::new(limits::PHONE_REQUESTS, limits::PHONE_REQUEST_EVERY),
-            guesses: Often::new(limits::PHONE_GUESSES, limits::PHONE_GUESS_EVERY),
-            noted: Mutex::default(),
-        }
-    }
 }
 
 impl ProvisioningServer {

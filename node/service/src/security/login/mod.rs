@@ -11,6 +11,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use smart_default::SmartDefault;
 use strowger_api as api;
 use strowger_core::security::access::Author;
 use strowger_core::security::user::{Credential, UserChange, UserRow};
@@ -31,21 +32,13 @@ const HASHES_MAX: usize = 2;
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The login state of this node.
+#[derive(SmartDefault)]
 pub struct Logins {
     /// The identity provider, if the node file has one.
     pub provider: OnceLock<Arc<oidc::Provider>>,
+    #[default(Arc::new(Semaphore::new(HASHES_MAX)))]
     hashing: Arc<Semaphore>,
     throttle: Mutex<Throttle>,
-}
-
-impl Default for Logins {
-    fn default() -> Self {
-        Self {
-            provider: OnceLock::new(),
-            hashing: Arc::new(Semaphore::new(HASHES_MAX)),
-            throttle: Mutex::default(),
-        }
-    }
 }
 
 /// Logs a user in with a password, and returns the session token.

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
+use smart_default::SmartDefault;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::rate_limit::{Buckets, source_of};
 use strowger_platform::secrets::secret_hash;
@@ -33,20 +34,14 @@ impl Attempt {
     }
 }
 
+#[derive(SmartDefault)]
 pub(super) struct Throttle {
+    #[default(Buckets::new(BUCKETS_MAX, PAIR.1))]
     pairs: Buckets<Attempt>,
+    #[default(Buckets::new(BUCKETS_MAX, ACCOUNT.1))]
     accounts: Buckets<[u8; 32]>,
+    #[default(Buckets::new(BUCKETS_MAX, SOURCE.1))]
     sources: Buckets<IpAddr>,
-}
-
-impl Default for Throttle {
-    fn default() -> Self {
-        Self {
-            pairs: Buckets::new(BUCKETS_MAX, PAIR.1),
-            accounts: Buckets::new(BUCKETS_MAX, ACCOUNT.1),
-            sources: Buckets::new(BUCKETS_MAX, SOURCE.1),
-        }
-    }
 }
 
 impl Throttle {
