@@ -3,6 +3,7 @@
 //! Nearly every crate depends on this one, so it holds only what rarely changes.
 
 pub mod amd;
+pub mod backoff;
 pub mod call_state;
 pub mod codec;
 pub mod countries;

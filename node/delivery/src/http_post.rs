@@ -1,6 +1,7 @@
 //! Sends one event to an address, signed as the specification "Standard Webhooks" says, for which
 //! libraries exist in many languages.
 
+use std::io::Read;
 use std::time::SystemTime;
 
 use base64::Engine as _;
@@ -8,6 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
 use rustls_pki_types::CertificateDer;
 use sha2::Sha256;
+use strowger_platform::failure::Failure;
 use strowger_platform::http_client::{Client, Credential, Destinations};
 
 use crate::limits;
@@ -19,15 +21,6 @@ pub struct WebhookMessage {
     pub id: String,
     /// The event, as JSON.
     pub body: String,
-}
-
-/// The answer of a receiver.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum WebhookResponse {
-    /// It has the event.
-    Taken,
-    /// It rejects this message for this reason, and may accept the next.
-    Rejected(String),
 }
 
 /// An address and the secret with which its messages are signed.
@@ -62,8 +55,8 @@ impl WebhookClient {
     /// Sends a message. Blocks until it is answered, at most for [`limits::WEBHOOK_ANSWER`].
     ///
     /// # Errors
-    /// Why it is to be sent again.
-    pub fn send(&self, message: &WebhookMessage) -> Result<WebhookResponse, String> {
+    /// Any response but 2xx, or none.
+    pub fn send(&self, message: &WebhookMessage) -> Result<(), Failure> {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
         let seconds = now.map_or(0, |since| since.as_secs()).to_string();
         let signature = signature(&self.key, &message.id, &seconds, &message.body);
@@ -72,22 +65,23 @@ impl WebhookClient {
             ("webhook-timestamp", seconds.as_str()),
             ("webhook-signature", signature.as_str()),
         ];
-        let mut answer = self.client.send(
+        let mut answer = self.client.send_as(
             &self.url,
             &headers,
-            Some(&message.body),
+            Some(("application/json", &message.body)),
             limits::WEBHOOK_ANSWER,
         )?;
-        let status = answer.status().as_u16();
-        // The connection can be used again only once the answer is read. Its text says nothing to us.
-        let body = answer.body_mut().with_config();
-        let _ = body.limit(limits::WEBHOOK_ANSWER_BYTES).read_to_vec();
-        match status {
-            200..=299 => Ok(WebhookResponse::Taken),
-            400 | 413 | 422 => Ok(WebhookResponse::Rejected(format!("HTTP {status}"))),
-            300..=399 => Err(format!("redirect not followed (HTTP {status})")),
-            _ => Err(format!("the server returned HTTP {status}")),
+        // Reading the body also frees the connection for reuse. The status counts even if the body is cut short.
+        let mut body = Vec::new();
+        let _ = answer
+            .body_mut()
+            .as_reader()
+            .take(limits::WEBHOOK_ANSWER_BYTES)
+            .read_to_end(&mut body);
+        if answer.status().is_success() {
+            return Ok(());
         }
+        Err(Failure::from_http(&answer, &String::from_utf8_lossy(&body)))
     }
 }
 
@@ -159,6 +153,6 @@ mod tests {
         };
         let post = WebhookClient::new("http://localhost:9/", Vec::new(), false, &[]);
         let why = post.send(&message).expect_err("refused");
-        assert!(why.contains("resolves to a loopback"), "{why}");
+        assert!(why.message.contains("resolves to a loopback"), "{why}");
     }
 }

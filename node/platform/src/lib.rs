@@ -18,6 +18,7 @@ pub mod egress;
 pub mod erasure_marks;
 #[cfg(debug_assertions)]
 pub mod failpoint;
+pub mod failure;
 pub mod fault;
 pub mod http_client;
 pub mod limits;
