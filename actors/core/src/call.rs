@@ -349,6 +349,39 @@ pub struct Emergency {
 }
 
 impl LegRow {
+    /// A leg that has yet to ring.
+    pub(crate) fn new(id: LegId, role: LegRole, started_at: TimeMs) -> Self {
+        Self {
+            id,
+            role,
+            target: None,
+            want: DesiredLegState::Alert,
+            seen: ObservedLegState::Fresh,
+            sip_call_id: String::new(),
+            remote: None,
+            codec: None,
+            held: false,
+            started_at,
+            answered_at: None,
+            ended_at: None,
+            cause: None,
+            late: false,
+            checkpoint: None,
+            forwarded: None,
+            other_than: None,
+            epochs: 0,
+            address: None,
+            hidden: false,
+            was_served: false,
+            quality: None,
+            held_here: false,
+            answers: false,
+            after: None,
+            media: MediaKind::default(),
+            is_secure: false,
+        }
+    }
+
     /// True until its end was seen.
     pub fn is_live(&self) -> bool {
         self.seen != ObservedLegState::Ended

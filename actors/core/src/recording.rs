@@ -201,6 +201,33 @@ pub struct AudioReplica {
 }
 
 impl RecordingRow {
+    /// A recording without parties or audio.
+    pub(crate) fn empty(id: RecordingId, call: CallId, tenant: TenantId, began_at: TimeMs) -> Self {
+        Self {
+            id,
+            call,
+            tenant,
+            from: String::new(),
+            to: String::new(),
+            queue: None,
+            queues: BTreeSet::new(),
+            campaign_queue: None,
+            agents: BTreeSet::new(),
+            began_at,
+            ended_at: None,
+            is_held: false,
+            review: None,
+            key: Vec::new(),
+            copies: BTreeSet::new(),
+            samples: 0,
+            is_message: false,
+            answers: None,
+            client: None,
+            archive: None,
+            training: None,
+        }
+    }
+
     /// Its object in the archive, once that is verified.
     pub fn archived(&self) -> Option<&ArchiveObject> {
         self.archive.as_ref().filter(|object| object.is_verified)
@@ -209,27 +236,12 @@ impl RecordingRow {
     /// The row of something that the caller has spoken alone.
     pub(crate) fn new(spoken: CallerRecording, call: &CallRow, ended_at: Option<TimeMs>) -> Self {
         Self {
-            id: spoken.recording,
-            call: call.id,
-            tenant: call.tenant.clone(),
             from: call.from.number.clone(),
             to: call.to.clone(),
-            queue: None,
-            queues: BTreeSet::new(),
-            campaign_queue: None,
-            agents: BTreeSet::new(),
-            began_at: spoken.since,
             ended_at,
-            is_held: false,
-            review: None,
-            key: Vec::new(),
-            copies: BTreeSet::new(),
-            samples: 0,
-            is_message: false,
             training: call.training.clone(),
-            archive: None,
-            answers: None,
             client: call.client.clone(),
+            ..Self::empty(spoken.recording, call.id, call.tenant.clone(), spoken.since)
         }
     }
 
@@ -241,6 +253,7 @@ impl RecordingRow {
 
     /// The row of the recording that a call has.
     pub(crate) fn for_call(call: &CallRow, ended_at: Option<TimeMs>) -> Option<Self> {
+        let id = call.recording.id?;
         let attribution = call.attribution();
         let campaign_queue = attribution.campaign_queue.filter(|queue| {
             call.recording.queues.contains(*queue)
@@ -248,27 +261,16 @@ impl RecordingRow {
         });
         let (from, to) = call.calling_and_called();
         Some(Self {
-            id: call.recording.id?,
-            call: call.id,
-            tenant: call.tenant.clone(),
             from: from.to_owned(),
             to: to.to_owned(),
             queue: attribution.queue().cloned(),
             queues: call.recording.queues.clone(),
             campaign_queue: campaign_queue.cloned(),
             agents: attribution.primary_agents().cloned().collect(),
-            began_at: call.recording.began_at,
             ended_at,
-            is_held: false,
-            review: None,
-            key: Vec::new(),
-            copies: BTreeSet::new(),
-            samples: 0,
-            is_message: false,
             training: call.training.clone(),
-            archive: None,
-            answers: None,
             client: call.client.clone(),
+            ..Self::empty(id, call.id, call.tenant.clone(), call.recording.began_at)
         })
     }
 

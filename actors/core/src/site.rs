@@ -248,6 +248,19 @@ pub struct NumberSpec {
     pub record: Option<RecordRule>,
 }
 
+impl NumberSpec {
+    /// An internal number that routes straight to its target.
+    pub fn new(target: Target) -> Self {
+        Self {
+            target,
+            public: false,
+            greeting: None,
+            hours: None,
+            record: None,
+        }
+    }
+}
+
 /// The treatment of callers outside the hours.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Closed")]

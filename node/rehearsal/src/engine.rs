@@ -269,11 +269,9 @@ impl<'r> Engine<'r> {
             epoch: row.epoch,
             from: call::Caller {
                 number,
-                display: String::new(),
-                extension: None,
                 trunk: Some(trunk.clone()),
                 e164,
-                hidden: false,
+                ..call::Caller::default()
             },
             to: to.to_owned(),
             sip_call_id: String::new(),

@@ -266,11 +266,8 @@ impl Resolver<'_> {
             self.site.numbers.insert(
                 number.clone(),
                 NumberSpec {
-                    target,
                     public: true,
-                    greeting: None,
-                    hours: None,
-                    record: None,
+                    ..NumberSpec::new(target)
                 },
             );
             number

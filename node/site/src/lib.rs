@@ -101,7 +101,7 @@ pub use self::keys::NewestKey;
 use self::mistakes::SiteErrors;
 
 /// A site as read from its files.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct ParsedSite {
     /// The validated site.
     pub site: Site,

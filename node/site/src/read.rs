@@ -1,7 +1,7 @@
 //! Reads the sections of a site file in the order of their references: a name must have been
 //! read before another section refers to it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use strowger_core::ids::{BlobId, Extension, SpeechId, TenantId};
@@ -360,18 +360,7 @@ pub(super) fn read_site(
         voice: None,
         spoken: BTreeMap::new(),
         sounds: BTreeMap::new(),
-        read: ParsedSite {
-            ineffective: Vec::new(),
-            newest_key: None,
-            site: Site::default(),
-            text: String::new(),
-            passwords: BTreeMap::new(),
-            accounts: BTreeMap::new(),
-            look_ups: BTreeMap::new(),
-            webhooks: BTreeMap::new(),
-            generated: BTreeSet::new(),
-            blobs: BTreeMap::new(),
-        },
+        read: ParsedSite::default(),
         noted: ErrorCollector::default(),
         named: NameRefs::default(),
         ways: Vec::new(),
@@ -690,14 +679,8 @@ impl<'a> SiteReader<'a> {
         });
         let targets = targets.collect::<Result<Vec<_>, _>>()?;
         let first = targets.first().cloned();
-        let mut spec = NumberSpec {
-            // Without a number that is left, the other keys are checked all the same.
-            target: first.unwrap_or_else(|| Target::Outside(String::new())),
-            public: false,
-            greeting: None,
-            hours: None,
-            record: None,
-        };
+        // Without a number that is left, the other keys are checked all the same.
+        let mut spec = NumberSpec::new(first.unwrap_or_else(|| Target::Outside(String::new())));
         fill(&[NUMBER], self, &mut part, &mut spec)?;
         let cost = part.text("cost_per_minute")?;
         let cost = cost.as_ref().map(limit::parse_money).transpose()?;

@@ -112,13 +112,7 @@ fn build() -> Reference {
         "[[number]]",
         "DIDs and internal numbers. See also [business hours](../operators/business-hours.md).",
         &[read::NUMBER],
-        &NumberSpec {
-            target: Target::Queue("main".into()),
-            public: false,
-            greeting: None,
-            hours: None,
-            record: None,
-        },
+        &NumberSpec::new(Target::Queue("main".into())),
     );
     section(
         into,

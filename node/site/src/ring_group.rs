@@ -99,13 +99,7 @@ impl SiteReader<'_> {
             return Err(duplicate("ring group", &name));
         }
         for number in part.texts("numbers")?.unwrap_or_default() {
-            let own = NumberSpec {
-                target: Target::Group(group.clone()),
-                public: false,
-                greeting: None,
-                hours: None,
-                record: None,
-            };
+            let own = NumberSpec::new(Target::Group(group.clone()));
             self.add_number(&normalize_number(number)?, own)?;
         }
         Ok(())

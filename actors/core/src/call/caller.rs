@@ -6,7 +6,7 @@ use crate::ids::{Extension, TrunkName};
 use crate::number::E164;
 
 /// The caller.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Caller {
     /// Number or user part shown to the called party.
     pub number: String,
@@ -29,11 +29,8 @@ impl Caller {
     pub fn from_extension(extension: Extension) -> Self {
         Self {
             number: extension.to_string(),
-            display: String::new(),
             extension: Some(extension),
-            trunk: None,
-            e164: None,
-            hidden: false,
+            ..Self::default()
         }
     }
 

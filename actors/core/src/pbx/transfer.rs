@@ -34,6 +34,24 @@ pub struct Transfer {
     pub asks_first: bool,
 }
 
+impl Transfer {
+    /// A blind transfer whose target is ringing.
+    pub(crate) fn new(leg: LegId, by: String, to: String, at: TimeMs) -> Self {
+        Self {
+            leg,
+            request: 0,
+            by,
+            to,
+            at,
+            progress: TransferProgress::Rings,
+            since: at,
+            talk: None,
+            consult: None,
+            asks_first: false,
+        }
+    }
+}
+
 /// How far a transfer has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Progress")]

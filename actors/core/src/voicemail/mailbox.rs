@@ -4,8 +4,6 @@
 //! message. So each message has a row among the recordings too, which has the key of its sound
 //! ([`RecordingRow`]). Both rows are deleted together.
 
-use std::collections::BTreeSet;
-
 use serde::{Deserialize, Serialize};
 
 use crate::call::Caller;
@@ -83,27 +81,11 @@ impl VoicemailRow {
     /// The row of its sound.
     pub(crate) fn recording(&self) -> RecordingRow {
         RecordingRow {
-            id: self.id,
-            call: self.call,
-            tenant: self.tenant.clone(),
             from: self.from.number.clone(),
             to: self.to.clone(),
-            queue: None,
-            queues: BTreeSet::new(),
-            agents: BTreeSet::new(),
-            began_at: self.left_at,
             ended_at: self.ended_at,
-            is_held: false,
-            review: None,
-            key: Vec::new(),
-            copies: BTreeSet::new(),
-            samples: 0,
             is_message: true,
-            campaign_queue: None,
-            training: None,
-            archive: None,
-            answers: None,
-            client: None,
+            ..RecordingRow::empty(self.id, self.call, self.tenant.clone(), self.left_at)
         }
     }
 }

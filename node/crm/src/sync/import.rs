@@ -64,18 +64,8 @@ impl<'o> SyncImporter<'o> {
             opt_outs: Vec::new(),
             batch: ImportBatch {
                 import: job.name.import_id(),
-                offset: 0,
-                count: 0,
                 restart: true,
-                last: false,
-                rows: Vec::new(),
-                rejects: Vec::new(),
-                unchanged: 0,
-                columns: BTreeSet::new(),
-                mark: String::new(),
-                records: Vec::new(),
-                overwrites: false,
-                contacts: Vec::new(),
+                ..ImportBatch::default()
             },
         }
     }
@@ -207,17 +197,8 @@ impl<'o> SyncImporter<'o> {
         let next = ImportBatch {
             import: self.batch.import.clone(),
             offset: self.batch.offset + self.batch.count,
-            count: 0,
-            restart: false,
-            last: false,
-            rows: Vec::new(),
-            rejects: Vec::new(),
-            unchanged: 0,
             columns: self.batch.columns.clone(),
-            mark: String::new(),
-            records: Vec::new(),
-            overwrites: false,
-            contacts: Vec::new(),
+            ..ImportBatch::default()
         };
         let mut batch = std::mem::replace(&mut self.batch, next);
         batch.last = mark.is_some();

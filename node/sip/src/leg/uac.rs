@@ -50,6 +50,7 @@ pub struct InviteSpec {
 }
 
 /// An INVITE of ours that is not finished.
+#[derive(Default)]
 pub(super) struct UacInvite {
     pub(super) request: Option<Request>,
     pub(super) cseq: u32,
@@ -78,35 +79,18 @@ impl UacInvite {
             cseq: request.headers.cseq().map_or(0, |cseq| cseq.number),
             request: Some(request),
             had_offer,
-            provisional: false,
-            cancelled: false,
-            answered: false,
-            refresh: false,
-            backing_off: false,
-            attempts: 0,
-            keeps_crossed: false,
-            other_sdps: Vec::new(),
-            redirects: Redirects::default(),
-            early: Vec::new(),
+            ..Self::default()
         }
     }
 
     /// An INVITE that another node sent; it is answered but not acknowledged yet.
     pub(super) fn answered(cseq: u32, had_offer: bool) -> Self {
         Self {
-            request: None,
             cseq,
             had_offer,
             provisional: true,
-            cancelled: false,
             answered: true,
-            refresh: false,
-            backing_off: false,
-            attempts: 0,
-            keeps_crossed: false,
-            other_sdps: Vec::new(),
-            redirects: Redirects::default(),
-            early: Vec::new(),
+            ..Self::default()
         }
     }
 

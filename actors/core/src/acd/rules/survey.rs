@@ -7,7 +7,7 @@
 use crate::acd::survey::Survey;
 use crate::call::{CallRow, Cause, LegRole, LegRow};
 use crate::ids::{CallId, LegId, QueueName};
-use crate::pbx::transfer::{Transfer, TransferProgress};
+use crate::pbx::transfer::Transfer;
 use crate::site::Script;
 use crate::state::State;
 
@@ -49,18 +49,12 @@ impl State {
             answers: Default::default(),
             is_over: false,
         });
-        call.transfers.push(Transfer {
-            leg: leg.id,
-            request: 0,
-            by: agent.to_string(),
-            to: script.to_string(),
-            at: now,
-            progress: TransferProgress::Rings,
-            since: now,
-            talk: None,
-            consult: None,
-            asks_first: false,
-        });
+        call.transfers.push(Transfer::new(
+            leg.id,
+            agent.to_string(),
+            script.to_string(),
+            now,
+        ));
         self.release_transferor(id);
         if let Some(ending) = self.enter_ivr(id, script) {
             self.clear_call(id, ending);

@@ -213,16 +213,8 @@ impl State {
         self.set_transfer_progress(id, TransferProgress::Over(Cause::NORMAL));
         if let Some(call) = self.calls.get_mut(&other.call) {
             call.transfers.push(Transfer {
-                leg: other.leg,
-                request: 0,
-                by: by.unwrap_or_default(),
-                to,
-                at: now,
-                progress: TransferProgress::Rings,
-                since: now,
-                talk: None,
                 consult: Some(id),
-                asks_first: false,
+                ..Transfer::new(other.leg, by.unwrap_or_default(), to, now)
             });
         }
         self.bring_together((other.call, two), (id, one));
@@ -390,16 +382,10 @@ impl State {
             TransferMode::Nobody | TransferMode::Here => to,
         };
         let transfer = Transfer {
-            leg,
             request,
-            by: by.number.clone(),
-            to: to.clone(),
-            at: now,
             progress: TransferProgress::Over(Cause::FORBIDDEN),
-            since: now,
-            talk: None,
-            consult: None,
             asks_first: asks == TransferMode::Here,
+            ..Transfer::new(leg, by.number.clone(), to.clone(), now)
         };
         if may {
             self.release_command_hold(id, leg);

@@ -11,7 +11,6 @@ use crate::limits;
 use crate::pbx::rules::forward::is_ringing_leg;
 use crate::recording::Recording;
 use crate::security::ban::source_of;
-use crate::srtp::MediaKind;
 use crate::state::State;
 use crate::state::command::CallArrived;
 use crate::time::TimeMs;
@@ -28,33 +27,10 @@ impl State {
         let placed_by =
             station.and_then(|station| self.signed_in_at(&(arrived.tenant.clone(), station)));
         let leg = LegRow {
-            id: LegId(self.mint_id()),
-            role: LegRole::Caller,
-            target: None,
-            want: DesiredLegState::Alert,
-            seen: ObservedLegState::Fresh,
             sip_call_id: arrived.sip_call_id,
             remote: arrived.remote,
-            codec: None,
-            held: false,
-            started_at: now,
-            answered_at: None,
-            ended_at: None,
-            cause: None,
-            late: false,
             checkpoint: arrived.checkpoint,
-            forwarded: None,
-            other_than: None,
-            epochs: 0,
-            address: None,
-            hidden: false,
-            was_served: false,
-            quality: None,
-            held_here: false,
-            answers: false,
-            after: None,
-            media: MediaKind::default(),
-            is_secure: false,
+            ..LegRow::new(LegId(self.mint_id()), LegRole::Caller, now)
         };
         CallRow {
             id,
@@ -129,33 +105,9 @@ impl State {
     pub(crate) fn add_leg(&mut self, id: CallId, role: LegRole, target: LegTarget) -> LegId {
         let leg_id = LegId(self.mint_id());
         let leg = LegRow {
-            id: leg_id,
-            role,
             remote: Some(target.uri.clone()),
             target: Some(target),
-            want: DesiredLegState::Alert,
-            seen: ObservedLegState::Fresh,
-            sip_call_id: String::new(),
-            codec: None,
-            held: false,
-            started_at: self.meta.now,
-            answered_at: None,
-            ended_at: None,
-            cause: None,
-            late: false,
-            checkpoint: None,
-            forwarded: None,
-            other_than: None,
-            epochs: 0,
-            address: None,
-            hidden: false,
-            was_served: false,
-            quality: None,
-            held_here: false,
-            answers: false,
-            after: None,
-            media: MediaKind::default(),
-            is_secure: false,
+            ..LegRow::new(leg_id, role, self.meta.now)
         };
         let Some(call) = self.calls.get_mut(&id) else {
             return leg_id;

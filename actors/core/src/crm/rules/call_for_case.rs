@@ -91,11 +91,8 @@ impl State {
     fn way_outside(&self, tenant: &TenantId, number: E164) -> Result<String, Rejection> {
         let party = Caller {
             number: number.to_string(),
-            display: String::new(),
-            extension: None,
-            trunk: None,
             e164: Some(number),
-            hidden: false,
+            ..Caller::default()
         };
         let way = self.callback_dial_string(tenant, &party);
         way.ok_or_else(|| {

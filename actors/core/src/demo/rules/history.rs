@@ -1,7 +1,5 @@
 //! Stores synthetic calls with their statistics, recordings and reviews. They reach no timeline or external CRM.
 
-use std::collections::BTreeSet;
-
 use crate::call::cdr::{CdrRow, read_cdr};
 use crate::call::{Cause, Disposition};
 use crate::crm::Direction;
@@ -145,27 +143,14 @@ impl State {
             }));
         let queue = training.is_none().then(|| queue.clone());
         let recording = RecordingRow {
-            id,
-            call: call.call_id(),
-            tenant: site.tenant.clone(),
             from: call.from.clone(),
             to: call.to.clone(),
             queues: queue.iter().cloned().collect(),
             queue,
             agents: [agent.clone()].into(),
-            began_at: call.left_at(),
             ended_at: Some(call.ended_at()),
-            is_held: false,
-            review: None,
-            key: Vec::new(),
-            copies: BTreeSet::new(),
-            samples: 0,
-            is_message: false,
-            campaign_queue: None,
-            archive: None,
-            answers: None,
-            client: None,
             training: training.map(Box::new),
+            ..RecordingRow::empty(id, call.call_id(), site.tenant.clone(), call.left_at())
         };
         let transcript = TranscriptRow {
             recording: id,

@@ -233,18 +233,12 @@ impl State {
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
-        call.transfers.push(Transfer {
+        call.transfers.push(Transfer::new(
             leg,
-            request: 0,
-            by: agent.to_string(),
-            to: format!("queue:{queue}"),
-            at: now,
-            progress: TransferProgress::Rings,
-            since: now,
-            talk: None,
-            consult: None,
-            asks_first: false,
-        });
+            agent.to_string(),
+            format!("queue:{queue}"),
+            now,
+        ));
         self.event(
             "call.requeued",
             id,

@@ -447,16 +447,10 @@ impl State {
         let is_noted = call.transfers.last().is_some_and(is_own);
         if let Some(call) = self.calls.get_mut(&id).filter(|_| !is_noted) {
             call.transfers.push(Transfer {
-                leg: left.id,
-                request: 0,
-                by,
-                to: to.unwrap_or_default(),
-                at: now,
                 progress: TransferProgress::Over(Cause::JOINED),
                 since: now.before(limits::TRANSFER_LEFT_MS),
-                talk: None,
-                consult: None,
                 asks_first: true,
+                ..Transfer::new(left.id, by, to.unwrap_or_default(), now)
             });
         }
         self.end_transferor_talk(id);

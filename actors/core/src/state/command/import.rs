@@ -17,7 +17,7 @@ pub enum SyncUpdate {
 }
 
 /// Some rows of a file of customers, records or contacts, all of them valid.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportBatch {
     /// The import, by an id that the same file has again.
     pub import: String,

@@ -265,17 +265,10 @@ impl Rest {
         let mut batch = ImportBatch {
             import: portion.import.clone(),
             offset: self.offset,
-            count: 0,
             restart: portion.restart && self.offset == 0,
-            last: false,
-            rows: Vec::new(),
-            rejects: Vec::new(),
-            unchanged: 0,
             columns: portion.columns.clone(),
-            mark: String::new(),
-            records: Vec::new(),
             overwrites: portion.overwrites,
-            contacts: Vec::new(),
+            ..ImportBatch::default()
         };
         while batch.count - batch.unchanged < u64::try_from(most).unwrap_or(u64::MAX) {
             let Some(read) = self.rows.next() else {

@@ -64,16 +64,11 @@ pub async fn import(
     };
     let rows = made.passwords.len() + made.passwordless.len();
     let read = ParsedSite {
-        ineffective: Vec::new(),
-        newest_key: None,
         site: made.site,
         text: row.text.clone(),
         passwords: made.passwords,
-        accounts: std::collections::BTreeMap::new(),
-        look_ups: std::collections::BTreeMap::new(),
-        webhooks: std::collections::BTreeMap::new(),
         generated: made.passwordless,
-        blobs: std::collections::BTreeMap::new(),
+        ..ParsedSite::default()
     };
     let (secrets, generated) = seal_secrets(&context, &read);
     made.changed.extend(secrets.iter().map(|one| one.0.clone()));

@@ -598,16 +598,10 @@ pub async fn rollback(
         lacking.remove(extension);
     }
     let read = ParsedSite {
-        ineffective: Vec::new(),
-        newest_key: None,
         generated: lacking,
         text: row.text,
         site,
-        passwords: BTreeMap::new(),
-        accounts: BTreeMap::new(),
-        look_ups: BTreeMap::new(),
-        webhooks: BTreeMap::new(),
-        blobs: BTreeMap::new(),
+        ..ParsedSite::default()
     };
     let mut plan = plan(&context, &read.site, base);
     plan.rollback = Some(version);

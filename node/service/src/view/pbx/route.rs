@@ -204,11 +204,9 @@ fn caller(site: &Site, from: &str) -> Caller {
     };
     Caller {
         number: number.to_owned(),
-        display: String::new(),
-        extension: None,
         trunk: trunk.cloned(),
         e164: numbering::e164(&site.numbering, number),
-        hidden: false,
+        ..Caller::default()
     }
 }
 
