@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// Keys of a site's text whose value names a file. Those files are sent with the text.
-pub const SITE_FILE_KEYS: [&str; 14] = [
+pub const SITE_FILE_KEYS: [&str; 15] = [
     "play",
     "again",
     "greeting",
@@ -17,6 +17,7 @@ pub const SITE_FILE_KEYS: [&str; 14] = [
     "abandon_message",
     "file",
     "password_file",
+    "smtp_password_file",
     "secret_file",
     "refresh_token_file",
     "ca_file",
@@ -24,7 +25,12 @@ pub const SITE_FILE_KEYS: [&str; 14] = [
 ];
 
 /// Those of them whose file holds a secret. If it does not come along, the exchange takes the one it has.
-pub const SITE_SECRET_KEYS: [&str; 3] = ["password_file", "secret_file", "refresh_token_file"];
+pub const SITE_SECRET_KEYS: [&str; 4] = [
+    "password_file",
+    "secret_file",
+    "refresh_token_file",
+    "smtp_password_file",
+];
 
 /// The section of a site's text with the languages of its texts. The `words` of each entry name a folder, whose files are
 /// sent with the text as well.

@@ -10,6 +10,7 @@ use super::account::AccountKey;
 use super::credential::single_line;
 use super::look_up::{ca_fingerprint, certificates};
 use super::read::{Part, SiteReader, invalid_value};
+use super::webhook::check_url;
 use super::words;
 
 pub(super) const EMAIL: &[AccountKey] = &[
@@ -58,7 +59,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
     AccountKey::text(
         "user",
         "\"support\"",
-        "login at both servers; by default, `address`",
+        "login; by default, `address`",
         |_, spec, text| {
             spec.email.user = Some(single_line(text)?);
             Ok(())
@@ -71,6 +72,32 @@ pub(super) const EMAIL: &[AccountKey] = &[
         "file containing only the password; stored encrypted. For OAuth 2, use a `[[credential]]` instead",
     ).since(2)
     .display_with(|spec| words::secret(spec.has_secret)),
+    AccountKey::text(
+        "smtp_user",
+        "\"anna@example.com\"",
+        "SMTP login, for a shared mailbox or a relay; by default, `user`",
+        |_, spec, text| {
+            spec.email.smtp_user = Some(single_line(text)?);
+            Ok(())
+        },
+    ).since(3)
+    .display_with(|spec| words::optional(spec.email.smtp_user.as_ref())),
+    AccountKey::manual(
+        "smtp_password_file",
+        "\"shop.secret\"",
+        "file containing only the SMTP password; by default, SMTP uses `password_file` or the credential",
+    ).since(3)
+    .display_with(|spec| words::secret(spec.email.has_smtp_password)),
+    AccountKey::text(
+        "unsubscribe_url",
+        "\"https://pbx.example\"",
+        "public base URL of the one-click unsubscribe links in campaigns; defaults to the `[web]` name",
+        |_, spec, text| {
+            spec.email.unsubscribe_url = Some(unsubscribe_url(&text)?);
+            Ok(())
+        },
+    ).since(3)
+    .display_with(|spec| words::optional(spec.email.unsubscribe_url.as_ref())),
     AccountKey::text(
         "folder",
         "\"INBOX\"",
@@ -136,6 +163,19 @@ fn smtp(text: Located<String>) -> Result<String, OperatorError> {
     ))
 }
 
+fn unsubscribe_url(text: &Located<String>) -> Result<String, OperatorError> {
+    let url = text.value.trim_end_matches('/');
+    let is_base = url.starts_with("https://") && url.is_ascii() && !url.contains('?');
+    if is_base && check_url(text).is_ok() {
+        return Ok(url.to_owned());
+    }
+    Err(invalid_value(
+        text,
+        "an HTTPS base URL",
+        "use a URL such as https://pbx.example, without a query",
+    ))
+}
+
 fn auto_reply(text: Located<String>) -> Result<String, OperatorError> {
     let content = MessageContent::text(text.value);
     let checked = if content.is_empty() {
@@ -182,6 +222,10 @@ impl SiteReader<'_> {
         if let Some(path) = part.text("password_file")? {
             self.account_secret(&id, &mut spec, &path)?;
         }
+        if let Some(path) = part.text("smtp_password_file")? {
+            spec.email.has_smtp_password = true;
+            self.store_secret(id.smtp_secret(), &path)?;
+        }
         self.read.site.accounts.insert(id, spec);
         Ok(())
     }
@@ -197,6 +241,9 @@ impl SiteReader<'_> {
             let is_oauth = site
                 .credential_of(id.as_str())
                 .map(|(_, credential)| credential.token_url.is_some());
+            let email = &spec.email;
+            let needs_login =
+                email.imap.is_some() || (email.smtp_user.is_some() && !email.has_smtp_password);
             let (what, next) = match (spec.has_secret, is_oauth) {
                 (true, Some(_)) => ("has both a password and a credential", "remove one of them"),
                 (false, Some(false)) => (
@@ -204,11 +251,12 @@ impl SiteReader<'_> {
                     "use OAuth 2, or `password_file`",
                 ),
                 // Its credential may be among the earlier errors.
-                (false, None) if spec.email.imap.is_none() || !self.noted.is_empty() => continue,
-                (false, None) => (
+                (false, None) if !self.noted.is_empty() => continue,
+                (false, None) if needs_login => (
                     "has no login",
                     "add `password_file`, or list it in `applies_to` of a [[credential]]",
                 ),
+                (false, None) if !email.has_smtp_password => continue,
                 _ if can_send_password(&spec.email.smtp) => continue,
                 _ => (
                     "would log in to `smtp` unencrypted",

@@ -85,7 +85,17 @@ pub fn secret_files(text: &str) -> Vec<SecretFile> {
                 "webhook" => SecretOwner::Webhook(WebhookName::from(name)),
                 "turn" => SecretOwner::LookUp(TurnSpec::secret(name)),
                 "email" | "sms" | "connector" => {
-                    SecretOwner::LookUp(AccountId::from(format!("{section}:{name}")).secret())
+                    let id = AccountId::from(format!("{section}:{name}"));
+                    let secrets = [
+                        ("password_file", id.secret()),
+                        ("secret_file", id.secret()),
+                        ("smtp_password_file", id.smtp_secret()),
+                    ];
+                    found.extend(secrets.into_iter().filter_map(|(key, secret)| {
+                        let (path, of) = (written(key)?.to_owned(), SecretOwner::LookUp(secret));
+                        Some(SecretFile { path, of })
+                    }));
+                    continue;
                 }
                 "credential" => {
                     found.extend(written("refresh_token_file").map(|path| SecretFile {

@@ -23,12 +23,26 @@ pub struct EmailSpec {
     pub auto_reply: Option<String>,
     /// CA certificates (PEM) of both servers.
     pub authorities: Option<String>,
+    /// The SMTP login, if it differs from `user`.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub smtp_user: Option<String>,
+    /// SMTP has a password of its own.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub has_smtp_password: bool,
+    /// The base URL of unsubscribe links, if not the `[web]` name.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub unsubscribe_url: Option<String>,
 }
 
 impl EmailSpec {
-    /// The login at both servers.
+    /// The IMAP login.
     pub fn user(&self) -> &str {
         self.user.as_deref().unwrap_or(&self.address)
+    }
+
+    /// The SMTP login.
+    pub fn smtp_user(&self) -> &str {
+        self.smtp_user.as_deref().unwrap_or(self.user())
     }
 
     /// The folder to import from.
@@ -50,5 +64,10 @@ impl AccountId {
     /// The name under which the account's secret is stored.
     pub fn secret(&self) -> LookUpName {
         LookUpName::from(format!("account {self}"))
+    }
+
+    /// The same for a mailbox's separate SMTP password.
+    pub fn smtp_secret(&self) -> LookUpName {
+        LookUpName::from(format!("smtp {self}"))
     }
 }

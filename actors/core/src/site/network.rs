@@ -158,6 +158,11 @@ impl Site {
         for (id, spec) in self.accounts.iter().filter(|(_, spec)| spec.has_secret) {
             secrets.insert(id.secret(), LookupSource::Url(spec.endpoint.clone()));
         }
+        for (id, spec) in &self.accounts {
+            if spec.email.has_smtp_password {
+                secrets.insert(id.smtp_secret(), LookupSource::Url(spec.email.smtp.clone()));
+            }
+        }
         for (name, spec) in &self.turn {
             // With a user, browsers receive the secret itself.
             let user = spec.user.as_deref().unwrap_or_default();
