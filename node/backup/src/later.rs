@@ -174,7 +174,7 @@ impl LaterState {
             }
             Table::Task => {
                 let task = decode_row::<Task>(value).filter(|task| task.id.index() <= self.since);
-                let task = task.filter(|task| !task.state.is_open() || task.call().is_some());
+                let task = task.filter(|task| !task.state.is_open() || task.is_in_progress());
                 self.contacted
                     .extend(task.map(|task| (task.id, contacts(&task))));
             }

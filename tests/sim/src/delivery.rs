@@ -160,7 +160,7 @@ impl World {
                     TaskState::Due | TaskState::Again => Some("leads pending"),
                     TaskState::Never => Some("leads closed"),
                     TaskState::Done => (!task.note.is_empty()).then_some("leads closed"),
-                    TaskState::Dialling { .. } => None,
+                    TaskState::Dialling { .. } | TaskState::Sending => None,
                 }
             }
             Item::SalesLead => {

@@ -90,6 +90,24 @@ pub enum SendResult {
     Failed(String),
     /// Possibly sent.
     Unknown(String),
+    /// Like `Retry`, but the provider may be at fault, so the attempt does not count.
+    Released {
+        /// The backoff.
+        after_ms: u64,
+        /// The reason.
+        error: String,
+    },
+}
+
+impl SendResult {
+    /// The nearest result that a feature level knows.
+    #[must_use]
+    pub fn at_level(self, level: u32) -> Self {
+        match self {
+            Self::Released { after_ms, error } if level < 3 => Self::Retry { after_ms, error },
+            known => known,
+        }
+    }
 }
 
 /// An operation on one conversation.

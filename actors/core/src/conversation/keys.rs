@@ -99,6 +99,21 @@ pub(crate) fn outbox(tenant: &TenantId, account: &AccountId) -> Vec<u8> {
     [vec![b'o'], digest(&[tenant.as_str(), account.as_str()])].concat()
 }
 
+/// Like [`outbox`], without the messages of campaigns.
+pub(crate) fn priority_outbox(tenant: &TenantId, account: &AccountId) -> Vec<u8> {
+    [vec![b'n'], digest(&[tenant.as_str(), account.as_str()])].concat()
+}
+
+/// The prefix of the unsent messages that must keep their order. A handset shows all texts as one thread.
+pub(crate) fn sequence(row: &ConversationRow) -> Vec<u8> {
+    let thread = match row.medium().threads_by_address() {
+        true => row.party.address.clone(),
+        false => row.id.to_string(),
+    };
+    let parts = [row.tenant.as_str(), row.account.as_str(), &thread];
+    [vec![b'q'], digest(&parts)].concat()
+}
+
 pub(crate) fn outbox_entry(row: &ConversationRow, due: TimeMs, id: MessageId) -> Vec<u8> {
     [
         outbox(&row.tenant, &row.account),

@@ -221,7 +221,7 @@ pub struct Message {
     pub status: MessageStatus,
     /// Why it was set aside, or why the last attempt failed.
     pub error: Option<String>,
-    /// How often it was claimed.
+    /// How often it was claimed, not counting provider faults.
     pub attempts: u32,
     /// While in the outbox: the time of the next attempt, or the end of the claim's lease.
     pub due: Option<TimeMs>,

@@ -15,6 +15,7 @@ use crate::ids::{AccountId, AttachmentId, InteractionId, TenantId};
 use crate::limits;
 use crate::number::E164;
 use crate::ports::{RowsRead, Table};
+use crate::time::TimeMs;
 
 /// An open or closed conversation.
 pub fn conversation(rows: &(impl RowsRead + ?Sized), id: InteractionId) -> Option<ConversationRow> {
@@ -119,6 +120,45 @@ pub fn problems(
     );
     page.iter()
         .filter_map(|(_, value)| decode_row(value))
+        .collect()
+}
+
+/// The sent message that the provider knows by this id.
+pub fn sent_message(
+    rows: &(impl RowsRead + ?Sized),
+    (tenant, account): (&TenantId, &AccountId),
+    provider_id: &str,
+) -> Option<MessageId> {
+    let alias = keys::alias(AliasKind::Part, (tenant, account, ""), provider_id);
+    resolve_alias(rows, &alias)
+}
+
+/// An account's unsent messages with their due times. Starting at `from` skips the tombstones of sent messages.
+pub fn outbox(
+    rows: &(impl RowsRead + ?Sized),
+    (tenant, account): (&TenantId, &AccountId),
+    from: TimeMs,
+    limit: usize,
+) -> Vec<(TimeMs, MessageId)> {
+    due_page(rows, &keys::outbox(tenant, account), from, limit)
+}
+
+/// A page of an index that is ordered by due time.
+pub(crate) fn due_page(
+    rows: &(impl RowsRead + ?Sized),
+    prefix: &[u8],
+    from: TimeMs,
+    limit: usize,
+) -> Vec<(TimeMs, MessageId)> {
+    let after = [prefix, &from.0.to_be_bytes()].concat();
+    let page = rows.scan(Table::ConversationIndex, prefix, Some(&after), limit);
+    let due = |key: &[u8]| {
+        Some(TimeMs(u64::from_be_bytes(
+            *key.get(prefix.len()..)?.first_chunk::<8>()?,
+        )))
+    };
+    page.iter()
+        .filter_map(|(key, value)| Some((due(key)?, decode_row(value)?)))
         .collect()
 }
 

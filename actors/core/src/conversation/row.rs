@@ -202,6 +202,9 @@ pub struct AccountRow {
     /// A restore has moved the cursor back, and the connector has not set it since.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_rewound: bool,
+    /// The last attempt met a provider fault.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_probing: bool,
     /// Messages in the outbox.
     pub outbox: u64,
     /// When the first of them is due.

@@ -3,6 +3,7 @@
 
 /// Fields added to a type of an earlier level, as `("Struct.field", 3)` or `("Enum::Variant.field", 3)`.
 pub(super) const FIELDS: &[(&str, u32)] = &[
+    ("AccountRow.is_probing", 3),
     ("AccountRow.is_rewound", 3),
     ("Binding.token", 3),
     ("CallArrived.received_at", 3),
@@ -14,6 +15,9 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("CdrRow.unowned_queues", 3),
     ("ChosenOutcome.credited_to", 3),
     ("RecordingRow.campaign_queue", 3),
+    ("EmailSpec.has_smtp_password", 3),
+    ("EmailSpec.smtp_user", 3),
+    ("EmailSpec.unsubscribe_url", 3),
     ("EraseWish.original", 3),
     ("EraseWish.client", 3),
     ("EraseWish.is_unlinked", 3),
@@ -112,7 +116,7 @@ variants! {
     crate::conversation::Medium as Medium { 2: Chat Sms Connector Email Fax; }
     crate::conversation::ConversationPhase as ConversationPhase { 2: Deferred Waiting Active Closed; }
     crate::conversation::InboundRouting as Routing { 2: Queue Offline Store SetAside; }
-    crate::conversation::SendResult as SendResult { 2: Sent Retry Failed Unknown; }
+    crate::conversation::SendResult as SendResult { 2: Sent Retry Failed Unknown; 3: Released; }
     crate::conversation::MessageSender as Sender { 2: Customer Agent Note Automatic; }
     crate::conversation::MessageStatus as Status {
         2: Received SetAside Queued Sending Sent Delivered Failed Unknown;
@@ -190,7 +194,7 @@ variants! {
         2: Reserved Ringing Machine Waiting Connected Abandoned;
     }
     crate::outbound::response::SurveyStatus as SurveyStatus { 2: Partial Complete OverQuota; }
-    crate::outbound::task::TaskState as TaskState { 1: Due Dialling Again Done Never; }
+    crate::outbound::task::TaskState as TaskState { 1: Due Dialling Again Done Never; 3: Sending; }
     crate::pbx::forwarding::ForwardWhen as ForwardWhen { 1: Always Busy NoAnswer Unreachable; }
     crate::pbx::phone::PhoneName as PhoneName { 1: Extension Agent; }
     crate::pbx::transfer::TransferProgress as Progress { 1: Rings Returns Over; }

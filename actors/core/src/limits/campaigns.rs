@@ -71,7 +71,7 @@ pub const AMD_GREETING_MS: u64 = 60_000;
 /// How much unused time an agentless campaign may catch up on in one round, ms.
 pub const AGENTLESS_BURST_MS: u64 = 900;
 
-/// A campaign's messages in an outbox, which agents' replies wait behind. Further tasks stay on the list.
+/// A campaign's messages in an outbox, which bounds the burst after an outage. Further tasks stay on the list.
 pub const CAMPAIGN_BACKLOG: u64 = 20;
 
 /// A queued message that a pause or the calling hours hold back is checked again after this time, ms.

@@ -10,6 +10,8 @@ use strowger_types::named_enum;
 use crate::limits;
 use crate::time::TimeMs;
 
+/// The code of a channel account that cannot send or receive.
+pub const CONNECTOR_DOWN: &str = "SW0810";
 /// The code of a node whose media threads are near their CPU limit.
 pub const MEDIA_CPU: &str = "SW0725";
 /// The key with which that condition holds back campaign calls. Older logs have another, and replay unchanged.

@@ -29,7 +29,7 @@ pub struct TaskCounts {
 impl TaskCounts {
     fn of_state(&mut self, state: &TaskState) -> &mut u64 {
         match state {
-            TaskState::Due => &mut self.due,
+            TaskState::Due | TaskState::Sending => &mut self.due,
             TaskState::Dialling { .. } => &mut self.dialling,
             TaskState::Again => &mut self.again,
             TaskState::Done => &mut self.done,

@@ -42,6 +42,8 @@ pub enum TaskState {
     Done,
     /// The customer does not want to be called.
     Never,
+    /// Its SMS or e-mail is in the outbox. It counts as due, but is off the call list.
+    Sending,
 }
 
 impl TaskState {
@@ -51,7 +53,7 @@ impl TaskState {
     /// The word in lists.
     pub fn as_str(&self) -> &'static str {
         match self {
-            Self::Due => "due",
+            Self::Due | Self::Sending => "due",
             Self::Dialling { .. } => "dialling",
             Self::Again => "again",
             Self::Done => "done",
@@ -62,7 +64,7 @@ impl TaskState {
     /// True while somebody calls, or is to call.
     pub fn is_open(&self) -> bool {
         match self {
-            Self::Due | Self::Dialling { .. } | Self::Again => true,
+            Self::Due | Self::Dialling { .. } | Self::Again | Self::Sending => true,
             Self::Done | Self::Never => false,
         }
     }
@@ -161,8 +163,17 @@ impl Task {
     pub fn call(&self) -> Option<CallId> {
         match &self.state {
             TaskState::Dialling { call, .. } => Some(*call),
-            TaskState::Due | TaskState::Again | TaskState::Done | TaskState::Never => None,
+            TaskState::Due
+            | TaskState::Again
+            | TaskState::Done
+            | TaskState::Never
+            | TaskState::Sending => None,
         }
+    }
+
+    /// True during its call, or while its message is in the outbox.
+    pub fn is_in_progress(&self) -> bool {
+        self.call().is_some() || self.state == TaskState::Sending
     }
 
     /// When anybody may take it: the agent who has promised to call comes first for a while.

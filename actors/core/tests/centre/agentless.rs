@@ -1,5 +1,7 @@
 //! Agentless campaigns, AMD, survey quotas, A/B variants and media admission.
 
+mod outage;
+
 use strowger_core::amd::AmdResult;
 use strowger_core::call::Cause;
 use strowger_core::conversation::{

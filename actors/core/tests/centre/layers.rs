@@ -118,6 +118,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "conversation/rules/intake",
             "conversation/rules/lifecycle",
             "conversation/rules/outbox",
+            "conversation/rules/outbox_order",
             "conversation/rules/retention",
             "conversation/rules/save",
             "conversation/rules/sms_policy",

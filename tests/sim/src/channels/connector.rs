@@ -73,6 +73,8 @@ impl Connection {
                 read::conversation(&world.nodes.get(&self.lived.node)?.disk, id.conversation)?;
             world.submit_message(id, &row.party.address)
         };
+        let state = self.lived.with(|life| life.state.clone())?;
+        let result = result.at_level(state.read().meta.feature_level);
         self.commit(Change::Settle(self.account.clone(), id, result.clone()))
             .await;
         let SendResult::Sent(mut parts) = result else {

@@ -89,6 +89,10 @@ impl World {
             // Half of these were delivered.
             60..70 => SendResult::Unknown("response timeout".to_owned()),
             70..85 => SendResult::Failed(format!("{to} rejected")),
+            85..92 => SendResult::Released {
+                after_ms: 0,
+                error: format!("quota exceeded for {to}"),
+            },
             _ => SendResult::Retry {
                 after_ms: 2_000,
                 error: format!("{to} deferred"),

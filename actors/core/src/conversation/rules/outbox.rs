@@ -3,20 +3,20 @@
 //! A claimed message stays in the outbox, due at the end of its lease. The next claim finds it there if its connector
 //! has failed, so no message leaves the outbox without a status.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::conversation::keys::{self, AliasKind};
 use crate::conversation::{
     ConversationRow, Medium, Message, MessageContent, MessageId, MessageSender, MessageStatus,
     SendResult, WakeTopic, read,
 };
-use crate::ids::{AccountId, TenantId};
+use crate::ids::AccountId;
 use crate::limits;
 use crate::operations::event::Value;
 use crate::ports::{Rows, Table};
 use crate::state::command::Rejection;
 use crate::state::engine::store::truncate_for_audit;
-use crate::state::{State, TenantKey, Wake, decode_row};
+use crate::state::{State, TenantKey, Wake};
 use crate::time::{TimeMs, TimeShift};
 
 impl State {
@@ -122,7 +122,7 @@ impl State {
         mut message: Message,
         change: impl FnOnce(&mut Message),
     ) {
-        let before = message.status;
+        let (before, was_pending) = (message.status, message.due.is_some());
         self.index_message(rows, row, &message, false);
         change(&mut message);
         message.error = message.error.take().map(truncate_for_audit);
@@ -139,7 +139,27 @@ impl State {
             ];
             self.conversation_event("interaction.delivery", row, fields);
             self.update_task_delivery(rows, row, &message);
+            if was_pending {
+                self.release_successor(rows, row, &message);
+            }
+        } else if !was_pending && message.due.is_some() && self.has_level(3) {
+            self.update_task_delivery(rows, row, &message);
         }
+    }
+
+    /// Makes the message due that has waited for `finished`.
+    fn release_successor(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &ConversationRow,
+        finished: &Message,
+    ) -> Option<()> {
+        let (now, next) = (self.meta.now, self.sequence_head(rows, row, finished)?);
+        if next.id > finished.id && next.status == MessageStatus::Queued && next.due > Some(now) {
+            let row = self.load_conversation(rows, next.id.conversation)?;
+            self.update_message(rows, &row, next, |next| next.due = Some(now));
+        }
+        Some(())
     }
 
     /// Adds a message to the outbox or the problem list, as its status requires, or removes it.
@@ -155,11 +175,13 @@ impl State {
             None if message.is_problem() => keys::problem(message.id),
             None => return,
         };
-        match add {
-            true => self
-                .writer(rows)
-                .put(Table::ConversationIndex, &key, &message.id),
-            false => self.writer(rows).delete(Table::ConversationIndex, &key),
+        for key in std::iter::once(key).chain(self.ordering_keys(row, message)) {
+            match add {
+                true => self
+                    .writer(rows)
+                    .put(Table::ConversationIndex, &key, &message.id),
+                false => self.writer(rows).delete(Table::ConversationIndex, &key),
+            }
         }
         if let Some(due) = message.due.filter(|_| add && row.medium() == Medium::Fax) {
             self.set_deadline(due, crate::state::Deadline::Fax);
@@ -177,7 +199,7 @@ impl State {
         account.next_due = match account.outbox {
             0 => None,
             _ if add || from < due => Some(from),
-            _ => outbox_page(rows, (&row.tenant, &row.account), from, 1)
+            _ => read::outbox(rows, (&row.tenant, &row.account), from, 1)
                 .first()
                 .map(|(due, _)| *due),
         };
@@ -206,16 +228,33 @@ impl State {
         let Some(from) = self.next_claim_at(account) else {
             return claimed;
         };
-        let page = outbox_page(
+        let max = limits::CONVERSATION_BATCH.min(max as usize);
+        let mut page = self.priority_messages(rows, account, from);
+        // Messages that have to wait do not count towards `max`.
+        let considered = match self.has_level(3) {
+            true => limits::CONVERSATION_BATCH,
+            false => max,
+        };
+        page.extend(read::outbox(
             rows,
             (&account.0, &account.1),
             from,
-            limits::CONVERSATION_BATCH.min(max as usize),
-        );
-        for (_, id) in page.into_iter().take_while(|(due, _)| *due <= now) {
+            considered,
+        ));
+        page.retain(|(due, _)| *due <= now);
+        let mut visited = BTreeSet::new();
+        page.retain(|(_, id)| visited.insert(*id));
+        for (_, id) in page {
+            if claimed.len() >= max {
+                break;
+            }
             let Ok((row, message)) = self.load_message(rows, account, id) else {
                 continue;
             };
+            if let Some(due) = self.predecessor_due(rows, &row, &message) {
+                self.update_message(rows, &row, message, |message| message.due = Some(due));
+                continue;
+            }
             if let Some(withheld) = self.withhold_reason(rows, &row, &message) {
                 self.update_message(rows, &row, message, |message| withheld.apply_to(message));
                 self.save_conversation(rows, row);
@@ -245,7 +284,7 @@ impl State {
     pub(crate) fn mark_outboxes_unknown(&mut self, rows: &mut dyn Rows) {
         for account in self.accounts.keys().cloned().collect::<Vec<_>>() {
             // Newest first, so that the head of the outbox is searched for only at the end.
-            for (_, id) in outbox_page(rows, (&account.0, &account.1), TimeMs(0), usize::MAX)
+            for (_, id) in read::outbox(rows, (&account.0, &account.1), TimeMs(0), usize::MAX)
                 .into_iter()
                 .rev()
             {
@@ -279,9 +318,13 @@ impl State {
         {
             return Ok(());
         }
+        let is_released = matches!(result, SendResult::Released { .. });
+        if self.has_level(3) {
+            self.account_row(&row.tenant, &row.account).is_probing = is_released;
+        }
         let (status, due, error, parts) = match result {
             SendResult::Sent(parts) => (MessageStatus::Sent, None, None, parts),
-            SendResult::Retry { after_ms, error } => (
+            SendResult::Retry { after_ms, error } | SendResult::Released { after_ms, error } => (
                 MessageStatus::Queued,
                 Some(self.meta.now.plus(after_ms)),
                 Some(error),
@@ -298,12 +341,16 @@ impl State {
             );
         }
         if status == MessageStatus::Sent {
-            self.count_conversation(&row, None, |tally| {
-                tally.message_parts += parts.len().max(1) as u64
-            });
+            // The ids of an e-mail are aliases: ours, and the one that the server gave it.
+            let billed = match self.has_level(3) && row.medium() == Medium::Email {
+                true => 1,
+                false => parts.len().max(1) as u64,
+            };
+            self.count_conversation(&row, None, |tally| tally.message_parts += billed);
         }
         self.update_message(rows, &row, message, |message| {
             (message.status, message.due, message.error) = (status, due, error);
+            message.attempts = message.attempts.saturating_sub(u32::from(is_released));
             message.parts = parts.into_iter().map(|part| (part, false)).collect();
         });
         self.save_conversation(rows, row);
@@ -342,7 +389,7 @@ impl State {
     /// Moves the retries and claims of all outboxes with a step of the date.
     pub(crate) fn shift_outboxes(&mut self, rows: &mut dyn Rows, shift: TimeShift) {
         for account in self.accounts.keys().cloned().collect::<Vec<_>>() {
-            let outbox = outbox_page(rows, (&account.0, &account.1), TimeMs(0), usize::MAX);
+            let outbox = read::outbox(rows, (&account.0, &account.1), TimeMs(0), usize::MAX);
             for (_, id) in outbox.into_iter().rev() {
                 if let Ok((row, message)) = self.load_message(rows, &account, id) {
                     self.update_message(rows, &row, message, |message| {
@@ -365,24 +412,4 @@ impl State {
         row.zip(read::message(rows, id))
             .ok_or_else(|| Rejection::NotFound(format!("message {id}")))
     }
-}
-
-/// Starting at `from` skips the tombstones of sent messages.
-pub(crate) fn outbox_page(
-    rows: &dyn Rows,
-    (tenant, account): (&TenantId, &AccountId),
-    from: TimeMs,
-    limit: usize,
-) -> Vec<(TimeMs, MessageId)> {
-    let prefix = keys::outbox(tenant, account);
-    let after = [prefix.as_slice(), &from.0.to_be_bytes()].concat();
-    let page = rows.scan(Table::ConversationIndex, &prefix, Some(&after), limit);
-    let due = |key: &[u8]| {
-        Some(TimeMs(u64::from_be_bytes(
-            *key.get(prefix.len()..)?.first_chunk::<8>()?,
-        )))
-    };
-    page.iter()
-        .filter_map(|(key, value)| Some((due(key)?, decode_row(value)?)))
-        .collect()
 }

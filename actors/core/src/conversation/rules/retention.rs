@@ -29,6 +29,7 @@ impl State {
                 continue;
             };
             self.index_message(rows, row, &message, false);
+            self.cancel_task_delivery(rows, row, &message);
             self.writer(rows)
                 .delete(Table::ConversationMessage, &keys::message_key(message.id));
         }

@@ -162,6 +162,7 @@ impl State {
             id: id.clone(),
             cursor: None,
             is_rewound: false,
+            is_probing: false,
             outbox: 0,
             next_due: None,
             problems: 0,

@@ -136,7 +136,7 @@ impl State {
             let is_same = other.campaign == task.campaign && other.state.is_open();
             is_same && other.id != task.id
         });
-        let is_free = |task: &Task| task.case.is_none() && task.call().is_none();
+        let is_free = |task: &Task| task.case.is_none() && !task.is_in_progress();
         let is_promised = |task: &Task| task.agent.is_some() || task.agreed.is_some();
         let spare = match other {
             Some(other) if is_free(&other) && is_promised(task) && !is_promised(&other) => {

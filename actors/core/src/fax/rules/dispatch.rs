@@ -3,7 +3,6 @@
 use crate::acd::stages::callback_dial::Anchor;
 use crate::call::stage::Stage;
 use crate::call::{Caller, Cause, Disposition, LegRole};
-use crate::conversation::rules::outbox::outbox_page;
 use crate::conversation::{
     ConversationRow, InboundMessage, InboundRouting, Medium, Message, MessageId, MessageStatus,
     read,
@@ -170,7 +169,7 @@ impl State {
             .values()
             .filter_map(|call| call.fax().filter(|fax| fax.line == account.name())?.attempt);
         let mut live: Vec<MessageId> = calls.map(|attempt| attempt.message).collect();
-        for (_, id) in outbox_page(rows, (tenant, account), from, limits::CONVERSATION_BATCH)
+        for (_, id) in read::outbox(rows, (tenant, account), from, limits::CONVERSATION_BATCH)
             .into_iter()
             .take_while(|(due, _)| *due <= now)
         {

@@ -2,9 +2,9 @@
 
 use crate::acd::stages::callback_dial::Anchor;
 use crate::conversation::MessageStatus;
-use crate::ids::{CampaignName, NodeId};
+use crate::ids::{AccountId, CampaignName, NodeId};
 use crate::limits;
-use crate::operations::condition::{MEDIA_CPU, MEDIA_CPU_KEY};
+use crate::operations::condition::{CONNECTOR_DOWN, MEDIA_CPU, MEDIA_CPU_KEY, NodeAlarm};
 use crate::outbound::campaign::CampaignRow;
 use crate::site::{ContentSpec, Site};
 use crate::state::State;
@@ -66,12 +66,28 @@ impl State {
     pub fn campaign_blocked_by(&self, site: &Site, name: &CampaignName) -> Option<String> {
         let row = self.campaigns.get(&(site.tenant.clone(), name.clone()))?;
         let content = &site.campaign(name)?.content;
+        if let Some(alarm) = content
+            .account
+            .as_ref()
+            .and_then(|id| self.outbox_alarm(id))
+        {
+            return Some(format!("{} ({CONNECTOR_DOWN})", alarm.what));
+        }
         let refused = row
             .throttle
             .blocked
             .as_deref()
             .filter(|_| content.is_agentless());
         self.bottleneck(content, row).or(refused).map(str::to_owned)
+    }
+
+    /// The alarm of an account that cannot send. Its key is the account and the protocol.
+    fn outbox_alarm(&self, account: &AccountId) -> Option<&NodeAlarm> {
+        let nodes = self.nodes.values().filter(|node| node.up);
+        nodes.flat_map(|node| &node.conditions).find(|alarm| {
+            let (owner, protocol) = alarm.key.rsplit_once(' ').unwrap_or_default();
+            alarm.code == CONNECTOR_DOWN && owner == account.as_str() && protocol != "IMAP"
+        })
     }
 
     fn bottleneck(&self, content: &ContentSpec, row: &CampaignRow) -> Option<&'static str> {

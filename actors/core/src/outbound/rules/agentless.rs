@@ -100,10 +100,15 @@ impl State {
                 self.campaign_row_mut(key)
                     .count_call(site.tariff.periods(now).day);
                 self.charge_message(site, spec);
+                if self.has_level(3) {
+                    task.state = TaskState::Sending;
+                }
             }
             Err(why) => task.note = format!("not sent: {why}"),
         }
-        self.task_event("task.done", &task, None);
+        if task.state == TaskState::Done {
+            self.task_event("task.done", &task, None);
+        }
         self.write_task(rows, Some(&before), task);
         Ok(())
     }

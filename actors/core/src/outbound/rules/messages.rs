@@ -144,6 +144,14 @@ impl State {
         let Some(task) = read_task(rows, &row.tenant, id).filter(|task| !task.is_last) else {
             return Some(WithholdReason::Cancelled("the task was cancelled"));
         };
+        let is_current = task
+            .response
+            .message
+            .as_ref()
+            .is_some_and(|own| own.id == message.id);
+        if self.has_level(3) && (!is_current || task.state == TaskState::Due) {
+            return Some(WithholdReason::Cancelled("the task was rescheduled"));
+        }
         if self.meta.clock.is_unconfirmed() {
             return Some(WithholdReason::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)));
         }
@@ -170,7 +178,32 @@ impl State {
         waits.then_some(WithholdReason::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)))
     }
 
-    /// Copies a campaign message's final status to its task.
+    /// Closes the task of a message that is deleted before it was sent.
+    pub(crate) fn cancel_task_delivery(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &ConversationRow,
+        message: &Message,
+    ) -> Option<()> {
+        let id = task_id(message).filter(|_| self.has_level(3) && message.due.is_some())?;
+        let before = read_task(rows, &row.tenant, id)?;
+        let mut task = before.clone();
+        let own = task.response.message.as_mut();
+        own.filter(|own| own.id == message.id)?.status = MessageStatus::Failed;
+        if task.state == TaskState::Sending {
+            (task.state, task.note) = (TaskState::Done, "the message was deleted".to_owned());
+            // The cause may be an erasure that has already searched the events.
+            let anonymous = Task {
+                customer: None,
+                ..task.clone()
+            };
+            self.task_event("task.done", &anonymous, None);
+        }
+        self.write_task(rows, Some(&before), task);
+        Some(())
+    }
+
+    /// Copies a campaign message's status to its task, which is open while the message is in the outbox.
     pub(crate) fn update_task_delivery(
         &mut self,
         rows: &mut dyn Rows,
@@ -189,13 +222,21 @@ impl State {
             MessageStatus::Sent | MessageStatus::Delivered
         );
         task.note = message.error.clone().unwrap_or_default();
+        let is_pending = message.due.is_some();
+        if is_pending && task.state == TaskState::Done && !task.is_last {
+            task.state = TaskState::Sending;
+        } else if !is_pending && task.state == TaskState::Sending {
+            task.state = TaskState::Done;
+            self.task_event("task.done", &task, None);
+        }
         self.task_event("task.updated", &task, None);
         self.write_task(rows, Some(&before), task);
         Some(())
     }
 }
 
-fn task_id(message: &Message) -> Option<crate::ids::TaskId> {
+/// The task of a campaign message.
+pub(crate) fn task_id(message: &Message) -> Option<crate::ids::TaskId> {
     message
         .content
         .headers

@@ -167,7 +167,7 @@ pub fn index_rows(task: &Task) -> Vec<Vec<u8>> {
         TaskState::Done | TaskState::Never => {
             rows.push(by_time(ended(tenant), task.changed_at, id));
         }
-        TaskState::Dialling { .. } => {}
+        TaskState::Dialling { .. } | TaskState::Sending => {}
     }
     rows
 }

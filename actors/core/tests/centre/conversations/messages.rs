@@ -189,6 +189,27 @@ fn an_unsettled_claim_becomes_unknown_until_it_is_retried() {
 }
 
 #[test]
+fn a_retried_text_is_overtaken_only_by_texts_to_others() {
+    let mut world = staffed(&[]);
+    let [first, second, other] = [LEE, LEE, "+8613900000000"].map(|to| send(&mut world, SMS, to));
+    let settle =
+        |world: &mut World, id, result| commit(world, Change::Settle(SMS.into(), id, result));
+    assert_eq!(claim(&mut world, SMS), [first, other]);
+    let retry = SendResult::Retry {
+        after_ms: 5_000,
+        error: "busy".to_owned(),
+    };
+    settle(&mut world, first, retry);
+    settle(&mut world, other, SendResult::Sent(Vec::new()));
+    world.advance(2_000);
+    assert_eq!(claim(&mut world, SMS), []);
+    world.advance(3_000);
+    assert_eq!(claim(&mut world, SMS), [first]);
+    settle(&mut world, first, SendResult::Failed("barred".to_owned()));
+    assert_eq!(claim(&mut world, SMS), [second]);
+}
+
+#[test]
 fn a_restore_does_not_resend_the_outbox() {
     let mut world = staffed(&[]);
     let id = send(&mut world, SMS, LEE);

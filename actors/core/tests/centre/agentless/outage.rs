@@ -1,0 +1,115 @@
+//! Message campaigns while their provider fails.
+
+use strowger_core::conversation::{ConversationAction, OutboundMessage};
+
+use super::*;
+
+fn queued<const N: usize>(subscribers: [u32; N]) -> (World, [TaskId; N]) {
+    let mut world = mailing(|_, _| {});
+    let tasks = subscribers.map(|n| try_add(&mut world, subscriber(n)).expect("added"));
+    round(&mut world);
+    (world, tasks)
+}
+
+/// Claims the next message, and settles it.
+fn attempt(world: &mut World, result: SendResult) -> MessageId {
+    world.advance(10);
+    let claim = ConversationChange::Claim {
+        account: account(),
+        max: 1,
+        lease_ms: HOUR,
+        resend: false,
+    };
+    let id = converse(world, claim)[0];
+    converse(world, ConversationChange::Settle(account(), id, result));
+    id
+}
+
+fn over_quota() -> SendResult {
+    SendResult::Released {
+        after_ms: 0,
+        error: "550 5.4.5".to_owned(),
+    }
+}
+
+fn act(world: &mut World, message: MessageId, action: ConversationAction) {
+    let id = message.conversation;
+    converse(
+        world,
+        ConversationChange::Act {
+            id,
+            agent: None,
+            action,
+        },
+    );
+}
+
+#[test]
+fn a_task_is_open_while_its_message_is_in_the_outbox() {
+    let (mut world, [id]) = queued([0]);
+    let progress = |world: &World| {
+        let counts = check_counts(world);
+        (counts.due, counts.done, counts.reached)
+    };
+    let message = attempt(&mut world, over_quota());
+    assert_eq!(
+        read::message(&world.copy.rows, message)
+            .expect("stored")
+            .attempts,
+        0
+    );
+    assert_eq!(try_add(&mut world, subscriber(0)), Some(id));
+    round(&mut world);
+    assert_eq!(progress(&world), (1, 0, 0));
+    attempt(&mut world, SendResult::Failed("554".to_owned()));
+    assert_eq!(progress(&world), (0, 1, 0));
+    act(&mut world, message, ConversationAction::Retry(message.seq));
+    assert_eq!(progress(&world), (1, 0, 0));
+    attempt(&mut world, SendResult::Sent(Vec::new()));
+    assert_eq!(progress(&world), (0, 1, 1));
+    assert_eq!(claim(&mut world), []);
+}
+
+#[test]
+fn deleting_an_unsent_message_closes_its_task() {
+    let (mut world, [id]) = queued([0]);
+    let message = attempt(&mut world, over_quota());
+    act(&mut world, message, ConversationAction::Delete);
+    let task = task(&world, id);
+    assert_eq!(
+        (task.state, task.note.as_str()),
+        (TaskState::Done, "the message was deleted")
+    );
+}
+
+#[test]
+fn replies_go_first_but_probes_rotate() {
+    let (mut world, _) = queued([0, 1, 2]);
+    let reply = OutboundMessage {
+        account: account(),
+        to: ConversationParty {
+            address: "lee@example.org".to_owned(),
+            ..ConversationParty::default()
+        },
+        content: MessageContent::text("reply"),
+        ..OutboundMessage::default()
+    };
+    converse(&mut world, ConversationChange::Start(reply));
+    let sent = || SendResult::Sent(Vec::new());
+    let recipients = [over_quota(), over_quota(), sent(), sent()].map(|result| {
+        let id = attempt(&mut world, result).conversation;
+        read::conversation(&world.copy.rows, id)
+            .expect("stored")
+            .party
+            .address
+    });
+    assert_eq!(
+        recipients,
+        [
+            "lee@example.org",
+            "user0@example.com",
+            "user1@example.com",
+            "lee@example.org"
+        ]
+    );
+}
