@@ -1,129 +1,74 @@
 //! The screens of the console, and the lists on them.
 
+use strowger_types::named_enum;
+
 use super::model::Topic;
 
-/// A screen of the console.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum View {
-    /// The first screen: what needs somebody.
-    Now,
-    /// Queues.
-    Queues,
-    /// Agents.
-    Agents,
-    /// Live calls.
-    Calls,
-    /// Registered phones.
-    Phones,
-    /// Nodes.
-    Nodes,
-    /// Problems.
-    Alarms,
-    /// Trunks.
-    Trunks,
-    /// Callers who gave up and were not reached since.
-    Unreached,
-    /// Mailboxes.
-    Mailboxes,
-    /// Open conversations, and messages that need attention.
-    Conversations,
-    /// The service level of each digital channel.
-    Channels,
-    /// Cases that are open.
-    Cases,
-    /// Cases by kind and product: what makes people call.
-    Causes,
-    /// Campaigns.
-    Campaigns,
-    /// Customers by the four steps, and by segment.
-    Steps,
-    /// Callbacks.
-    Callbacks,
-    /// Opening hours.
-    Hours,
-    /// Reports that the exchange writes by itself.
-    Reports,
-    /// Calls that are still to be written to a company's own system.
-    Unwritten,
-    /// Targets and IVR canaries.
-    Targets,
-    /// Recordings of talks.
-    Recordings,
-    /// Quality reviews.
-    Reviews,
-    /// Finished calls.
-    History,
-    /// Actors.
-    Actors,
-    /// Real-time schedule adherence.
-    Adherence,
-    /// Everybody whose name or number contains what is typed.
-    Anyone,
+named_enum! {
+    /// A screen of the console, with its English title. The first ten have number keys.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum View {
+        /// The first screen: what needs somebody.
+        Now = "Overview",
+        /// Queues.
+        Queues = "Queues",
+        /// Agents.
+        Agents = "Agents",
+        /// Live calls.
+        Calls = "Calls",
+        /// Registered phones.
+        Phones = "Phones",
+        /// Nodes.
+        Nodes = "Nodes",
+        /// Problems.
+        Alarms = "Alarms",
+        /// Trunks.
+        Trunks = "Trunks",
+        /// Callers who gave up and were not reached since.
+        Unreached = "Abandoned",
+        /// Mailboxes.
+        Mailboxes = "Voicemail",
+        /// Cases that are open.
+        Cases = "Cases",
+        /// Cases by kind and product: what makes people call.
+        Causes = "Call reasons",
+        /// Campaigns.
+        Campaigns = "Campaigns",
+        /// Customers by the four steps, and by segment.
+        Steps = "Customers",
+        /// Callbacks.
+        Callbacks = "Callbacks",
+        /// Opening hours.
+        Hours = "Business hours",
+        /// Reports that the exchange writes by itself.
+        Reports = "Reports",
+        /// Calls that are still to be written to a company's own system.
+        Unwritten = "CRM write-backs",
+        /// Targets and IVR canaries.
+        Targets = "Targets",
+        /// Recordings of talks.
+        Recordings = "Recordings",
+        /// Finished calls.
+        History = "Call history",
+        /// Open conversations, and messages that need attention.
+        Conversations = "Conversations",
+        /// The service level of each digital channel.
+        Channels = "Channels",
+        /// Quality reviews.
+        Reviews = "Reviews",
+        /// Actors.
+        Actors = "Actors",
+        /// Real-time schedule adherence.
+        Adherence = "Adherence",
+        /// Everybody whose name or number contains what is typed.
+        Anyone = "Search",
+    }
 }
 
 impl View {
-    /// All; the first ten have number keys.
-    pub const ALL: [Self; 27] = [
-        Self::Now,
-        Self::Queues,
-        Self::Agents,
-        Self::Calls,
-        Self::Phones,
-        Self::Nodes,
-        Self::Alarms,
-        Self::Trunks,
-        Self::Unreached,
-        Self::Mailboxes,
-        Self::Cases,
-        Self::Causes,
-        Self::Campaigns,
-        Self::Steps,
-        Self::Callbacks,
-        Self::Hours,
-        Self::Reports,
-        Self::Unwritten,
-        Self::Targets,
-        Self::Recordings,
-        Self::History,
-        Self::Conversations,
-        Self::Channels,
-        Self::Reviews,
-        Self::Actors,
-        Self::Adherence,
-        Self::Anyone,
-    ];
-
     /// Its name in English.
     pub fn title(self) -> &'static str {
-        match self {
-            Self::Now => "Overview",
-            Self::Queues => "Queues",
-            Self::Agents => "Agents",
-            Self::Calls => "Calls",
-            Self::Phones => "Phones",
-            Self::Nodes => "Nodes",
-            Self::Alarms => "Alarms",
-            Self::Trunks => "Trunks",
-            Self::Unreached => "Abandoned",
-            Self::Mailboxes => "Voicemail",
-            Self::Cases => "Cases",
-            Self::Causes => "Call reasons",
-            Self::Campaigns => "Campaigns",
-            Self::Steps => "Customers",
-            Self::Callbacks => "Callbacks",
-            Self::Hours => "Business hours",
-            Self::Reports => "Reports",
-            Self::Unwritten => "CRM write-backs",
-            Self::Targets => "Targets",
-            Self::Recordings => "Recordings",
-            Self::Reviews => "Reviews",
-            Self::History => "Call history",
-            Self::Conversations => "Conversations",
-            Self::Channels => "Channels",
-            Self::Actors => "Actors",
-            Self::Adherence => "Adherence",
-            Self::Anyone => "Search",
-        }
+        self.as_str()
     }
 
     /// Other words by which people look for it.

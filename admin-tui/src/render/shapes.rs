@@ -20,13 +20,14 @@ impl Shape {
 
 macro_rules! shapes {
     ($($(#[$doc:meta])* $name:ident: [$($head:literal $field:literal),* $(,)?],
-        csv [$($csv:literal)*] $(, sort_aliases [$($alias:literal $target:literal),*])?;)*) => {
+        csv $([$($csv:literal)*])? $(as $same:ident)?
+        $(, sort_aliases [$($alias:literal $target:literal),*])?;)*) => {
         /// The shapes by name of the object.
         pub mod shape {
             use super::Shape;
             $($(#[$doc])* pub static $name: Shape = Shape {
                 table: &[$(($head, $field)),*],
-                csv: &[$($csv),*],
+                csv: $(&[$($csv),*])? $($same.csv)?,
                 sort_aliases: &[$($(($alias, $target)),*)?],
             };)*
         }
@@ -540,16 +541,7 @@ shapes! {
         "ABANDONED" "abandoned", "OVERFLOWED" "overflowed", "CALLBACK" "callback_taken",
         "NODE LOST" "node_lost", "FORMULA" "sl_formula", "SL" "sl_permille",
         "ASA" "asa_ms", "P90" "wait_p90_ms", "AHT" "aht_ms"],
-        csv ["tenant" "of" "name" "queue" "from_at" "to_at" "offered" "answered" "abandoned"
-            "overflowed" "callback_taken" "node_lost" "waiting" "answered_in_target"
-            "abandoned_in_target" "short_abandoned" "sl_formula" "sl_words" "sl_target_ms"
-            "sl_permille" "sl_a_permille" "sl_b_permille" "sl_c_permille" "sl_d_permille" "asa_ms" "wait_p90_ms"
-            "wait_max_ms" "answered_wait_ms" "aht_ms" "talk_ms" "hold_ms" "wrap_ms" "ring_ms"
-            "offers" "missed" "missed_permille" "adverts" "foretold" "foretold_wait_ms"
-            "foretold_off_ms" "transfers" "staffed_ms" "paused_ms" "busy_ms"
-            "occupancy_permille" "surveys" "satisfied_permille" "called_again"
-            "resolved_permille" "outbound" "outbound_connected" "outbound_talk_ms" "outbound_wrap_ms"
-            "ivr_calls" "self_service" "containment_permille"];
+        csv as FIGURES;
     /// Statistics of an IVR entry point.
     IVR: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "CALLS" "ivr_calls",
         "SELF-SERVICE" "self_service", "CONTAINMENT" "containment_permille"],
@@ -586,32 +578,14 @@ shapes! {
         "HOLD" "hold_ms", "WRAP-UP" "wrap_ms", "SIGNED IN" "staffed_ms",
         "NOT READY" "paused_ms", "OCCUPANCY" "occupancy_permille", "OUTBOUND" "outbound",
         "OUT TALK" "outbound_talk_ms"],
-        csv ["tenant" "of" "name" "queue" "from_at" "to_at" "offered" "answered" "abandoned"
-            "overflowed" "callback_taken" "node_lost" "waiting" "answered_in_target"
-            "abandoned_in_target" "short_abandoned" "sl_formula" "sl_words" "sl_target_ms"
-            "sl_permille" "sl_a_permille" "sl_b_permille" "sl_c_permille" "sl_d_permille" "asa_ms" "wait_p90_ms"
-            "wait_max_ms" "answered_wait_ms" "aht_ms" "talk_ms" "hold_ms" "wrap_ms" "ring_ms"
-            "offers" "missed" "missed_permille" "adverts" "foretold" "foretold_wait_ms"
-            "foretold_off_ms" "transfers" "staffed_ms" "paused_ms" "busy_ms"
-            "occupancy_permille" "surveys" "satisfied_permille" "called_again"
-            "resolved_permille" "outbound" "outbound_connected" "outbound_talk_ms" "outbound_wrap_ms"
-            "ivr_calls" "self_service" "containment_permille"];
+        csv as FIGURES;
     /// Figures of an agent or team in an interval.
     WORK_INTERVAL: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "OFFERS" "offers", "ANSWERED" "answered",
         "MISSED" "missed", "TRANSFERS" "transfers", "AHT" "aht_ms", "TALK" "talk_ms",
         "HOLD" "hold_ms", "WRAP-UP" "wrap_ms", "SIGNED IN" "staffed_ms",
         "NOT READY" "paused_ms", "OCCUPANCY" "occupancy_permille", "OUTBOUND" "outbound",
         "OUT TALK" "outbound_talk_ms"],
-        csv ["tenant" "of" "name" "queue" "from_at" "to_at" "offered" "answered" "abandoned"
-            "overflowed" "callback_taken" "node_lost" "waiting" "answered_in_target"
-            "abandoned_in_target" "short_abandoned" "sl_formula" "sl_words" "sl_target_ms"
-            "sl_permille" "sl_a_permille" "sl_b_permille" "sl_c_permille" "sl_d_permille" "asa_ms" "wait_p90_ms"
-            "wait_max_ms" "answered_wait_ms" "aht_ms" "talk_ms" "hold_ms" "wrap_ms" "ring_ms"
-            "offers" "missed" "missed_permille" "adverts" "foretold" "foretold_wait_ms"
-            "foretold_off_ms" "transfers" "staffed_ms" "paused_ms" "busy_ms"
-            "occupancy_permille" "surveys" "satisfied_permille" "called_again"
-            "resolved_permille" "outbound" "outbound_connected" "outbound_talk_ms" "outbound_wrap_ms"
-            "ivr_calls" "self_service" "containment_permille"];
+        csv as FIGURES;
     /// A figure of one queue, agent, team, client or tenant, and how it is counted.
     FIGURE: ["STATISTIC" "figure", "VALUE" "value", "DEFINITION" "words"],
         csv ["figure" "value" "words"];

@@ -3,23 +3,26 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::ids::{Extension, QueueName, TokenId};
 use crate::time::TimeMs;
 
-/// How far a supervisor takes part in a talk.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Listens")]
-pub enum MonitorMode {
-    /// Hears everybody, and is not heard.
-    #[default]
-    Hears,
-    /// Is heard by the agent alone.
-    Whispers,
-    /// Talks with everybody.
-    Joins,
-    /// Talks in the place of the agent, who is let go.
-    TakesOver,
+named_enum! {
+    /// How far a supervisor takes part in a talk.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename = "Listens")]
+    pub enum MonitorMode {
+        /// Hears everybody, and is not heard.
+        #[default]
+        Hears = "listen",
+        /// Is heard by the agent alone.
+        Whispers = "whisper",
+        /// Talks with everybody.
+        Joins = "join",
+        /// Talks in the place of the agent, who is let go.
+        TakesOver = "take_over",
+    }
 }
 
 /// A supervisor who takes part in a call.

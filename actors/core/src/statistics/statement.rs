@@ -12,6 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::call::cdr::CdrRow;
 use crate::call::{LegRole, LegRow};
@@ -26,71 +27,46 @@ use crate::time::TimeMs;
 
 const MINUTE_MS: u64 = 60_000;
 
-macro_rules! figures {
-    ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
-        /// A figure of a statement that leads to its calls.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum StatementFigure {
-            $($(#[$doc])* $variant,)*
-        }
-
-        impl StatementFigure {
-            /// All of them.
-            pub const ALL: [Self; [$($name),*].len()] = [$(Self::$variant),*];
-
-            /// Its name in the interface.
-            pub fn as_str(self) -> &'static str {
-                match self {
-                    $(Self::$variant => $name,)*
-                }
-            }
-        }
-    };
-}
-
-figures! {
-    /// All calls that came for the client company, or were made for it.
-    Calls = "calls",
-    /// Somebody of the house has talked with the caller, or with the party that was called.
-    Contacts = "contacts",
-    /// Came while the hours of the number were closed.
-    Closed = "closed",
-    /// Came into a queue.
-    Offered = "offered",
-    /// Answered there by an agent.
-    Answered = "answered",
-    /// Answered within the time that was agreed on.
-    AnsweredInTarget = "answered_in_target",
-    /// Answered later.
-    AnsweredLate = "answered_late",
-    /// Gave up before an answer.
-    Abandoned = "abandoned",
-    /// Gave up within the time that was agreed on.
-    AbandonedInTarget = "abandoned_in_target",
-    /// Gave up so soon that it may not count against the service level.
-    ShortAbandoned = "short_abandoned",
-    /// Went on elsewhere by a rule of the queue.
-    Overflowed = "overflowed",
-    /// Left with a callback.
-    CallbackTaken = "callback_taken",
-    /// Lost with a node.
-    NodeLost = "node_lost",
-    /// Came again after an answer that did not help.
-    CalledAgain = "called_again",
-    /// Judged by its caller after the talk.
-    Surveys = "surveys",
-    /// Judged as good.
-    Satisfied = "satisfied",
-    /// A contact for which no outcome was chosen.
-    WithoutOutcome = "without_outcome",
-    /// Was also in a queue of another client company, or of none. The client's own token does not see it.
-    Shared = "shared",
-}
-
-impl StatementFigure {
-    /// The figure with this name.
-    pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|one| one.as_str() == name)
+named_enum! {
+    /// A figure of a statement that leads to its calls.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum StatementFigure {
+        /// All calls that came for the client company, or were made for it.
+        Calls = "calls",
+        /// Somebody of the house has talked with the caller, or with the party that was called.
+        Contacts = "contacts",
+        /// Came while the hours of the number were closed.
+        Closed = "closed",
+        /// Came into a queue.
+        Offered = "offered",
+        /// Answered there by an agent.
+        Answered = "answered",
+        /// Answered within the time that was agreed on.
+        AnsweredInTarget = "answered_in_target",
+        /// Answered later.
+        AnsweredLate = "answered_late",
+        /// Gave up before an answer.
+        Abandoned = "abandoned",
+        /// Gave up within the time that was agreed on.
+        AbandonedInTarget = "abandoned_in_target",
+        /// Gave up so soon that it may not count against the service level.
+        ShortAbandoned = "short_abandoned",
+        /// Went on elsewhere by a rule of the queue.
+        Overflowed = "overflowed",
+        /// Left with a callback.
+        CallbackTaken = "callback_taken",
+        /// Lost with a node.
+        NodeLost = "node_lost",
+        /// Came again after an answer that did not help.
+        CalledAgain = "called_again",
+        /// Judged by its caller after the talk.
+        Surveys = "surveys",
+        /// Judged as good.
+        Satisfied = "satisfied",
+        /// A contact for which no outcome was chosen.
+        WithoutOutcome = "without_outcome",
+        /// Was also in a queue of another client company, or of none. The client's own token does not see it.
+        Shared = "shared",
     }
 }
 

@@ -25,24 +25,6 @@ use crate::state::command::Rejection;
 use crate::state::{Deadline, State};
 
 impl MonitorMode {
-    /// All, in the order documents list them.
-    pub const ALL: [Self; 4] = [Self::Hears, Self::Whispers, Self::Joins, Self::TakesOver];
-
-    /// The word in commands, lists and events.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Hears => "listen",
-            Self::Whispers => "whisper",
-            Self::Joins => "join",
-            Self::TakesOver => "take_over",
-        }
-    }
-
-    /// The one with this word.
-    pub fn from_name(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|one| one.as_str() == word)
-    }
-
     /// True for a supervisor whom everybody hears.
     fn is_party(self) -> bool {
         matches!(self, Self::Joins | Self::TakesOver)
