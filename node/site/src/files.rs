@@ -43,33 +43,37 @@ fn words(beside: &Path, text: &str) -> Vec<String> {
 
 /// The files named in a site's text, as far as it can be parsed.
 fn files_named(text: &str) -> Vec<String> {
-    fn walk(value: &toml::Value, found: &mut Vec<String>) {
-        match value {
-            toml::Value::Table(table) => {
-                for (key, value) in table {
-                    match value {
-                        toml::Value::String(name)
-                            if SITE_FILE_KEYS.contains(&key.as_str())
-                                && !name.starts_with(SITE_SPOKEN) =>
-                        {
-                            found.push(name.clone());
-                        }
-                        other => walk(other, found),
-                    }
+    let site = toml::Value::Table(text.parse().unwrap_or_default());
+    let mut found = Vec::new();
+    collect_paths(&site, &[], &mut found);
+    found.truncate(limits::SITE_ATTACHMENTS_MAX);
+    found.into_iter().map(str::to_owned).collect()
+}
+
+/// Collects the file paths in a part of a site, except those under the `skipped` keys.
+pub(crate) fn collect_paths<'v>(
+    value: &'v toml::Value,
+    skipped: &[&str],
+    found: &mut Vec<&'v str>,
+) {
+    match value {
+        toml::Value::Table(table) => {
+            for (key, value) in table {
+                let key = key.as_str();
+                let is_file = SITE_FILE_KEYS.contains(&key) && !skipped.contains(&key);
+                match value.as_str() {
+                    Some(path) if is_file && !path.starts_with(SITE_SPOKEN) => found.push(path),
+                    _ => collect_paths(value, skipped, found),
                 }
             }
-            toml::Value::Array(items) => items.iter().for_each(|item| walk(item, found)),
-            toml::Value::String(_)
-            | toml::Value::Integer(_)
-            | toml::Value::Float(_)
-            | toml::Value::Boolean(_)
-            | toml::Value::Datetime(_) => {}
         }
+        toml::Value::Array(items) => items
+            .iter()
+            .for_each(|item| collect_paths(item, skipped, found)),
+        toml::Value::String(_)
+        | toml::Value::Integer(_)
+        | toml::Value::Float(_)
+        | toml::Value::Boolean(_)
+        | toml::Value::Datetime(_) => {}
     }
-    let mut found = Vec::new();
-    if let Ok(table) = text.parse::<toml::Table>() {
-        walk(&toml::Value::Table(table), &mut found);
-    }
-    found.truncate(limits::SITE_ATTACHMENTS_MAX);
-    found
 }

@@ -5,14 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_api::{
-    SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SECRET_KEYS, SITE_SPOKEN, is_prompt_set_file,
-};
+use strowger_api::{SITE_LANGUAGES, SITE_SECRET_KEYS, is_prompt_set_file};
 use strowger_core::ids::{
     AccountId, BlobId, CopyName, CrmName, LookUpName, TrunkName, WebhookName,
 };
 use strowger_core::site::{Account, CredentialSpec, Site, TurnSpec};
 
+use super::files::collect_paths;
 use super::{ParsedSite, language, users};
 
 /// A file with a secret that a site names.
@@ -111,7 +110,9 @@ pub fn secret_files(text: &str) -> Vec<SecretFile> {
         }
     }
     let mut others = Vec::new();
-    table.values().for_each(|value| walk(value, &mut others));
+    table
+        .values()
+        .for_each(|value| collect_paths(value, &SITE_SECRET_KEYS, &mut others));
     let others: BTreeSet<&str> = others.into_iter().collect();
     let folders = table.get(SITE_LANGUAGES).map(language::prompt_dirs);
     let folders = folders.unwrap_or_default();
@@ -129,7 +130,7 @@ pub(super) fn store_attachments(read: &mut ParsedSite, attachments: &BTreeMap<St
     };
     for (section, value) in &table {
         let mut paths = Vec::new();
-        walk(value, &mut paths);
+        collect_paths(value, &SITE_SECRET_KEYS, &mut paths);
         if section == SITE_LANGUAGES {
             let folders = language::prompt_dirs(value);
             let files = attachments.keys().map(String::as_str);
@@ -161,28 +162,6 @@ fn is_word(path: &str, folders: &[&str]) -> bool {
         let name = rest.and_then(|rest| rest.strip_prefix('/'));
         name.is_some_and(is_prompt_set_file)
     })
-}
-
-/// The paths of files without secrets in a part of a site.
-fn walk<'v>(value: &'v toml::Value, found: &mut Vec<&'v str>) {
-    match value {
-        toml::Value::Table(table) => {
-            for (key, value) in table {
-                let key = key.as_str();
-                let is_kept = SITE_FILE_KEYS.contains(&key) && !SITE_SECRET_KEYS.contains(&key);
-                match value.as_str() {
-                    Some(path) if is_kept && !path.starts_with(SITE_SPOKEN) => found.push(path),
-                    _ => walk(value, found),
-                }
-            }
-        }
-        toml::Value::Array(items) => items.iter().for_each(|item| walk(item, found)),
-        toml::Value::String(_)
-        | toml::Value::Integer(_)
-        | toml::Value::Float(_)
-        | toml::Value::Boolean(_)
-        | toml::Value::Datetime(_) => {}
-    }
 }
 
 #[cfg(test)]

@@ -156,17 +156,22 @@ pub(super) const KIND: &[KindKey] = &[
 
 /// A title as people read it.
 pub(super) fn title(text: Located<String>) -> Result<String, OperatorError> {
-    let most = limits::NAME_LETTERS_MAX;
+    display_text(text, "a title", limits::NAME_LETTERS_MAX)
+}
+
+/// A single trimmed line of at most `most` characters.
+pub(super) fn display_text(
+    text: Located<String>,
+    wanted: &str,
+    most: usize,
+) -> Result<String, OperatorError> {
     let fits = (1..=most).contains(&text.value.chars().count());
     if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
         return Ok(text.value);
     }
-    let wanted = format!("a title of 1 to {most} characters");
-    Err(invalid_value(
-        &text,
-        &wanted,
-        "use a single line without leading or trailing spaces",
-    ))
+    let wanted = format!("{wanted} of 1 to {most} characters");
+    let next = "use a single line without leading or trailing spaces";
+    Err(invalid_value(&text, &wanted, next))
 }
 
 fn form(reading: &mut SiteReader<'_>, text: &Located<String>) -> Result<FieldType, OperatorError> {

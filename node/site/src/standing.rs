@@ -9,7 +9,7 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
-use super::kinds::{identifier, title};
+use super::kinds::{display_text, identifier, title};
 use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
 use super::words;
 use crate::limits;
@@ -102,7 +102,7 @@ pub(super) const VALUE: &[ValueKey] = &[
         "\"898 after purchases for 499 and for 399\"",
         "worked example that explains the value to users",
         |_, value, text| {
-            value.example = line(text, "an example")?;
+            value.example = display_text(text, "an example", limits::OFFER_LETTERS_MAX)?;
             Ok(())
         },
     )
@@ -186,7 +186,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
         "\"Offer the warranty for five years\"",
         "one-line sales offer or handling note in the screen pop. The first matching segment with an offer wins",
         |_, segment, text| {
-            segment.offer = line(text, "an offer")?;
+            segment.offer = display_text(text, "an offer", limits::OFFER_LETTERS_MAX)?;
             Ok(())
         },
     ).since(1)
@@ -206,18 +206,6 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
     .requires("offer")
     .display_with(|segment| words::optional(segment.guide.as_ref())),
 ];
-
-/// A sentence that people read at a glance.
-fn line(text: Located<String>, wanted: &str) -> Result<String, OperatorError> {
-    let most = limits::OFFER_LETTERS_MAX;
-    let fits = (1..=most).contains(&text.value.chars().count());
-    if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
-        return Ok(text.value);
-    }
-    let wanted = format!("{wanted} of 1 to {most} characters");
-    let next = "use a single line without leading or trailing spaces";
-    Err(invalid_value(&text, &wanted, next))
-}
 
 /// A fault in the formula that stands at `key`.
 fn told(key: &str, fault: formula::FormulaError, text: &Located<String>) -> OperatorError {

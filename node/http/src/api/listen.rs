@@ -39,6 +39,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
+use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -452,9 +453,9 @@ impl Host {
     }
 
     /// The TLS handshake, if there is one; `None` when it fails.
-    async fn shake_hands(&self, stream: TcpStream) -> Option<Kind> {
+    async fn shake_hands(&self, stream: TcpStream) -> Option<PlainOrTls> {
         let Some(acceptor) = &self.acceptor else {
-            return Some(Kind::Plain(stream));
+            return Some(Either::Left(stream));
         };
         let shaking = timeout(limits::HANDSHAKE_TIMEOUT, acceptor.accept(stream));
         let shaken = tokio::select! {
@@ -462,22 +463,18 @@ impl Host {
             shaken = shaking => shaken,
         };
         let stream = shaken.ok()?.ok()?;
-        Some(Kind::Tls(Box::new(stream)))
+        Some(Either::Right(Box::new(stream)))
     }
 }
 
 /// A connection and its place.
 #[derive(Debug)]
 struct Stream {
-    kind: Kind,
+    kind: PlainOrTls,
     _slot: ConnectionSlot,
 }
 
-#[derive(Debug)]
-enum Kind {
-    Plain(TcpStream),
-    Tls(Box<TlsStream<TcpStream>>),
-}
+type PlainOrTls = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
 impl AsyncRead for Stream {
     fn poll_read(
@@ -485,10 +482,7 @@ impl AsyncRead for Stream {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        match &mut self.get_mut().kind {
-            Kind::Plain(stream) => Pin::new(stream).poll_read(context, buffer),
-            Kind::Tls(stream) => Pin::new(stream).poll_read(context, buffer),
-        }
+        Pin::new(&mut self.get_mut().kind).poll_read(context, buffer)
     }
 }
 
@@ -498,24 +492,15 @@ impl AsyncWrite for Stream {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        match &mut self.get_mut().kind {
-            Kind::Plain(stream) => Pin::new(stream).poll_write(context, bytes),
-            Kind::Tls(stream) => Pin::new(stream).poll_write(context, bytes),
-        }
+        Pin::new(&mut self.get_mut().kind).poll_write(context, bytes)
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut self.get_mut().kind {
-            Kind::Plain(stream) => Pin::new(stream).poll_flush(context),
-            Kind::Tls(stream) => Pin::new(stream).poll_flush(context),
-        }
+        Pin::new(&mut self.get_mut().kind).poll_flush(context)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut self.get_mut().kind {
-            Kind::Plain(stream) => Pin::new(stream).poll_shutdown(context),
-            Kind::Tls(stream) => Pin::new(stream).poll_shutdown(context),
-        }
+        Pin::new(&mut self.get_mut().kind).poll_shutdown(context)
     }
 }
 
