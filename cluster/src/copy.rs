@@ -135,7 +135,7 @@ impl RowsFile {
     /// families and their keys. Rows of tables that this version does not know are left out.
     ///
     /// # Errors
-    /// As [`RowsFile::verify`]. Then `each` has had rows of a damaged file.
+    /// The system's error, or `InvalidData` when the file is damaged. `each` may then have had some of its rows.
     pub fn read(path: &Path, mut each: impl FnMut(Table, &[u8], &[u8])) -> io::Result<()> {
         let mut staged = SnapshotReader::open(path)?;
         while let Some(chunk) = staged.next()? {
@@ -170,7 +170,7 @@ impl RowsFile {
     /// The chunks of the file at `path`, not decoded. Stop at the first error.
     ///
     /// # Errors
-    /// As [`RowsFile::verify`].
+    /// The system's error, or `InvalidData` when the file is damaged.
     pub fn encoded_chunks(
         path: &Path,
     ) -> io::Result<impl Iterator<Item = io::Result<Vec<u8>>> + use<>> {
@@ -183,14 +183,6 @@ impl RowsFile {
     pub fn is_postcard(path: &Path) -> bool {
         let first = SnapshotReader::open(path).and_then(|mut staged| staged.next_encoded());
         matches!(first, Ok(Some(chunk)) if chunk.first() == Some(&1))
-    }
-
-    /// Reads the whole file at `path` and checks its hash.
-    ///
-    /// # Errors
-    /// The system's error, or `InvalidData` when the file is damaged.
-    pub fn verify(path: &Path) -> io::Result<()> {
-        SnapshotReader::verify(path)
     }
 }
 

@@ -215,11 +215,6 @@ impl<'s> CustomerFacts<'s> {
         text.filter(|text| !text.is_empty()).map(FieldValue::Text)
     }
 
-    /// True if the customer has this tag.
-    pub fn has_tag(&self, tag: &str) -> bool {
-        self.customer.profile.tags.contains(tag)
-    }
-
     /// The customer's records of a kind, oldest first: by the days on which they happened, and those of the same day
     /// by when they were made. None unless the kind was needed.
     pub fn records(&self, kind: &KindName) -> &[Record] {

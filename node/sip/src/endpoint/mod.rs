@@ -499,12 +499,6 @@ impl Endpoint {
         self.core.table.len()
     }
 
-    /// Legs held here, including those that ended within the last 64·T1.
-    #[must_use]
-    pub fn leg_count(&self) -> usize {
-        self.core.leg_count.load(Ordering::Relaxed)
-    }
-
     /// Closes every socket and stops the timers. Legs are dropped without telling their peers.
     pub async fn shutdown(&self) {
         for ip in self.bound_addresses() {

@@ -71,16 +71,6 @@ impl NameAddr {
     pub fn tag(&self) -> Option<&str> {
         self.param("tag").flatten()
     }
-
-    /// Adds a header parameter.
-    #[must_use]
-    pub fn with_param(mut self, name: &str, value: &str) -> Self {
-        self.params.push(';');
-        self.params.push_str(name);
-        self.params.push('=');
-        self.params.push_str(value);
-        self
-    }
 }
 
 impl fmt::Display for NameAddr {

@@ -11,8 +11,6 @@ use strowger_core::call::{LegRole, PresentedCallerId};
 use strowger_dialplan::numbering::{self, Subscriber};
 use strowger_sip::message::{HeaderName, Headers, NameAddr, Uri, format_host, split_list};
 
-use crate::limits;
-
 /// Replaces the number of a hidden caller (RFC 3323 §4.1.1.3).
 const ANONYMOUS: &str = "anonymous";
 const ANONYMOUS_HOST: &str = "anonymous.invalid";
@@ -78,11 +76,6 @@ impl ClaimedIdentity {
             display: display.unwrap_or_default(),
             hidden,
         }
-    }
-
-    /// True when the number may be copied into rows and records.
-    pub fn is_storable(&self) -> bool {
-        self.number.len() <= limits::USER_BYTES_MAX
     }
 }
 

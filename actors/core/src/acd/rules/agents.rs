@@ -1,6 +1,6 @@
 //! Agents: sign-in and sign-out, pauses, wrap-up, and the events that report their state.
 
-use crate::acd::agent::{AgentActivity, AgentState, MISSED, PhoneState};
+use crate::acd::agent::{AgentActivity, AgentState, MISSED};
 use crate::call::{CallRow, Cause, LegTarget};
 use crate::conversation::WakeTopic;
 use crate::ids::{AgentId, CallId, Extension, TenantId};
@@ -483,13 +483,6 @@ impl State {
         bindings.sort_by_key(|binding| std::cmp::Reverse(binding.q));
         let targets = bindings.into_iter().map(|binding| binding.target());
         targets.take(limits::FORKS_PER_CALL).collect()
-    }
-
-    /// The phone state of an agent by key; unreachable when there is no such agent.
-    pub fn agent_phone_state(&self, key: &TenantKey<AgentId>) -> PhoneState {
-        self.agents
-            .get(key)
-            .map_or(PhoneState::Unreachable, |agent| self.phone_state(agent))
     }
 }
 
