@@ -7,6 +7,7 @@ use strowger_core::ids::{AgentId, CampaignName, QueueName};
 use strowger_core::site::DiallingMode;
 use strowger_core::state::command::{Command, CrmChange, PacingPlan, Rejection, Reply, TaskChange};
 use strowger_core::state::{State, TenantKey};
+use strowger_types::backoff::Backoff;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::context::ActorContext;
@@ -14,8 +15,8 @@ use crate::limits;
 
 /// Without calls or log entries, the service level and the call list are checked this often.
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
-/// A refused plan, for example with full trunks, is repeated after a delay that doubles between these.
-const RETRY: (Duration, Duration) = (Duration::from_millis(400), Duration::from_secs(10));
+/// A refused plan, for example with full trunks, is repeated with this backoff.
+const RETRY: Backoff = Backoff::from_millis(400, 10_000);
 /// A command defers a limited number of ineligible tasks. The next one follows after this delay.
 const DEFER_INTERVAL: Duration = Duration::from_millis(50);
 /// So many of them per round, so that other campaigns get their turn.
@@ -77,8 +78,8 @@ pub(super) async fn run(
 
 struct Pacer {
     campaign: TenantKey<CampaignName>,
-    /// The last plan, when it was proposed, and the delay before it is repeated.
-    last: Option<(PacingPlan, Instant, Duration)>,
+    /// The last plan, when it was proposed, and how often it was repeated.
+    last: Option<(PacingPlan, Instant, u32)>,
 }
 
 impl Pacer {
@@ -127,10 +128,14 @@ impl Pacer {
             let now = context.effects.now();
             let plan = context.state.read().plan_pace(&self.campaign, now);
             let Some(plan) = plan else { return };
-            let delay = match &self.last {
-                Some((last, at, delay)) if *last == plan && at.elapsed() < *delay => return,
-                Some((last, _, delay)) if *last == plan => (*delay * 2).min(RETRY.1),
-                Some(_) | None => RETRY.0,
+            let retries = match &self.last {
+                Some((last, at, retries)) if *last == plan => {
+                    if at.elapsed() < RETRY.delay(*retries) {
+                        return;
+                    }
+                    retries.saturating_add(1)
+                }
+                Some(_) | None => 0,
             };
             if !self.has_due_task(context).await {
                 return;
@@ -139,7 +144,7 @@ impl Pacer {
                 Some(Reply::Refused(Rejection::NobodyDue(_))) => sleep(DEFER_INTERVAL).await,
                 // A plan that started a call never recurs, because it names the call before.
                 Some(_) | None => {
-                    self.last = Some((plan, Instant::now(), delay));
+                    self.last = Some((plan, Instant::now(), retries));
                     return;
                 }
             }

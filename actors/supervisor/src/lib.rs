@@ -11,14 +11,13 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use parking_lot::Mutex;
+use strowger_types::backoff::Backoff;
 use tokio::sync::{Notify, OwnedMutexGuard, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-/// The first restart delay; it doubles with each consecutive panic.
-const BACKOFF: Duration = Duration::from_millis(10);
-/// Short, because calls wait for some tasks.
-const BACKOFF_MAX: Duration = Duration::from_secs(1);
+/// The restart delay. Its limit is short, because calls wait for some tasks.
+const BACKOFF: Backoff = Backoff::from_millis(10, 1_000);
 /// A task has recovered after running this long.
 const STABLE: Duration = Duration::from_secs(60);
 /// Panics without a recovery after which a task counts as down.
@@ -79,7 +78,7 @@ impl Crashes {
         {
             self.consecutive = 0;
         }
-        let backoff = BACKOFF.saturating_mul(2_u32.saturating_pow(self.consecutive));
+        let backoff = BACKOFF.delay(self.consecutive);
         self.consecutive = self.consecutive.saturating_add(1);
         let mut tasks = TASKS.lock();
         let status = tasks.entry(name.to_owned()).or_default();
@@ -89,7 +88,7 @@ impl Crashes {
             status.down_until = status.unstable_until;
         }
         CRASHED.notify_one();
-        backoff.min(BACKOFF_MAX)
+        backoff
     }
 }
 

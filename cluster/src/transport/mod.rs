@@ -29,6 +29,7 @@ use rustls_pki_types::CertificateDer;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use strowger_port::NodeNumber;
+use strowger_types::backoff::Backoff;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
@@ -139,8 +140,7 @@ const REFUSED_PAUSE_MAX: Duration = Duration::from_secs(5);
 /// The pause after this many refusals in a row. It doubles each time, and a random part of up to
 /// a fifth is taken off, so that nodes refused together do not return together.
 pub fn rejection_backoff(refusals: u32) -> Duration {
-    let doubled = REDIAL_PAUSE.saturating_mul(1_u32.checked_shl(refusals).unwrap_or(u32::MAX));
-    let whole = doubled.min(REFUSED_PAUSE_MAX);
+    let whole = Backoff::new(REDIAL_PAUSE, REFUSED_PAUSE_MAX).delay(refusals);
     whole.mul_f64(1.0 - 0.2 * rand::random::<f64>())
 }
 

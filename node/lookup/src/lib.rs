@@ -32,6 +32,7 @@ use strowger_core::site::{LookupSource, LookupSpec, Numbering};
 use strowger_core::state::SharedState;
 use strowger_core::state::engine::store::{lookup_secret, secret_key};
 use strowger_platform::alarms::NodeAlarms;
+use strowger_platform::failure::Backoff;
 use strowger_platform::fault::code;
 use strowger_platform::http_client::{Credential, parse_ca_certificates};
 use strowger_platform::secrets::Vault;
@@ -225,9 +226,10 @@ impl Lookups {
     /// Asks a host that is down again and again, until it answers.
     async fn watch(self: Arc<Self>, key: Key, timeout_ms: u64, look_up: Arc<CircuitBreaker>) {
         let (name, outage) = (&key.1, look_up.outages());
-        let mut rest = limits::LOOK_UP_REST;
+        let backoff = Backoff::new(limits::LOOK_UP_REST, limits::LOOK_UP_REST_MAX);
+        let mut probes = 0;
         while look_up.is_down() {
-            tokio::time::sleep(rest).await;
+            tokio::time::sleep(backoff.delay(probes)).await;
             if look_up.outages() != outage {
                 // It has answered meanwhile and is down again, which has a watch of its own.
                 return;
@@ -244,7 +246,7 @@ impl Lookups {
             if let Err(why) = look_up.probe(until).await {
                 self.tell(name, &why);
             }
-            rest = (rest * 2).min(limits::LOOK_UP_REST_MAX);
+            probes += 1;
         }
         self.conditions.clear(code::LOOK_UP_DOWN, name.as_str());
     }

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use strowger_core::ids::{NodeId, RecordingId};
 use strowger_core::state::Wake;
+use strowger_platform::failure::Backoff;
 
 use crate::limits;
 
@@ -50,8 +51,8 @@ pub enum ReplicaStatus {
 #[derive(Debug)]
 struct Turn {
     at: Instant,
-    /// How long it is left alone after that.
-    rest: Duration,
+    /// Checks that left it open, for the backoff.
+    retries: u32,
     is_single: bool,
 }
 
@@ -59,7 +60,7 @@ impl Turn {
     fn new(at: Instant) -> Self {
         Self {
             at,
-            rest: limits::RECORDING_COMPARED,
+            retries: 0,
             is_single: false,
         }
     }
@@ -112,7 +113,7 @@ impl ReplicationSchedule {
         if nodes != self.nodes {
             // A node may be back, or a disk may have room again.
             for turn in self.open.values_mut() {
-                (turn.at, turn.rest) = (now, limits::RECORDING_COMPARED);
+                (turn.at, turn.retries) = (now, 0);
             }
             self.nodes = nodes;
         }
@@ -156,8 +157,10 @@ impl ReplicationSchedule {
                 }
                 ReplicaStatus::Open { is_single } => {
                     let turn = self.open.entry(*id).or_insert_with(|| Turn::new(now));
-                    turn.at = now + turn.rest;
-                    turn.rest = turn.rest.saturating_mul(2).min(limits::RECORDING_LACKED);
+                    let backoff =
+                        Backoff::new(limits::RECORDING_COMPARED, limits::RECORDING_LACKED);
+                    turn.at = now + backoff.delay(turn.retries);
+                    turn.retries += 1;
                     turn.is_single = is_single;
                 }
             }

@@ -9,6 +9,8 @@
 //! left from an earlier address and are removed. The numbers of the requests come from outside,
 //! because they must rise even when another node goes on with the registration.
 
+use strowger_types::backoff::Backoff;
+
 use crate::credentials::{Credentials, realm_of};
 use crate::limits;
 use crate::message::{HeaderName, Method, NameAddr, Request, Response, Uri, new_request};
@@ -392,10 +394,9 @@ impl Registrant {
             self.until = None;
             self.state.is_registered = false;
         }
-        let doubled = 1_u32 << self.failures.min(16);
+        let backoff = Backoff::new(limits::REGISTER_AGAIN_MIN, limits::REGISTER_AGAIN_MAX);
+        let longest = backoff.delay(self.failures);
         self.failures = self.failures.saturating_add(1);
-        let longest = limits::REGISTER_AGAIN_MIN.saturating_mul(doubled);
-        let longest = longest.min(limits::REGISTER_AGAIN_MAX);
         // RFC 5626 §4.5: between half of the time and all of it.
         let wait = longest.mul_f64(0.5 + chance.clamp(0.0, 1.0) / 2.0);
         let asked = Duration::from_secs(u64::from(retry_after.unwrap_or(0)));

@@ -9,8 +9,8 @@ use strowger_tests::programs::repository;
 /// A crate depends only on earlier tiers. So an edit of the core rebuilds nothing in its own tier, and the domain crates
 /// do not know each other.
 const TIERS: &[&[&str]] = &[
-    &["types", "port", "supervisor"],
-    &["api", "lease"],
+    &["types", "port"],
+    &["api", "lease", "supervisor"],
     &["table", "document", "fax"],
     &["planning"],
     &["core", "cluster", "sip", "media", "strowger"],

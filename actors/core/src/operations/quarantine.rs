@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::backoff::Backoff;
 
 use crate::limits;
 use crate::time::TimeMs;
@@ -62,9 +63,8 @@ impl QuarantineRow {
 impl Panics {
     /// The end of the backoff.
     pub fn retry_at(&self) -> TimeMs {
-        let factor = 2_u64.saturating_pow(self.count.saturating_sub(1));
-        let backoff_ms = limits::QUARANTINE_MS_MIN.saturating_mul(factor);
-        self.at.plus(backoff_ms.min(limits::QUARANTINE_MS_MAX))
+        let backoff = Backoff::from_millis(limits::QUARANTINE_MS_MIN, limits::QUARANTINE_MS_MAX);
+        self.at.plus(backoff.delay_ms(self.count.saturating_sub(1)))
     }
 
     /// True during the backoff.

@@ -22,6 +22,7 @@ use strowger_core::state::command::{Command, CrmChange, SyncUpdate};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_platform::alarms::Severity;
+use strowger_platform::failure::Backoff;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
@@ -70,10 +71,9 @@ impl SyncJob {
             (0, None) => TimeMs(0),
             (0, Some(ended_at)) => ended_at.plus(self.spec.every_ms),
             (failures, _) => {
-                let times = 2u64.saturating_pow(failures - 1);
-                let rest = limits::COPY_REST_MS.saturating_mul(times);
-                let most = self.spec.every_ms.max(limits::COPY_REST_MS);
-                row.updated_at.plus(rest.min(most))
+                let max_ms = self.spec.every_ms.max(limits::COPY_REST_MS);
+                let backoff = Backoff::from_millis(limits::COPY_REST_MS, max_ms);
+                row.updated_at.plus(backoff.delay_ms(failures - 1))
             }
         }
     }

@@ -10,6 +10,7 @@ use strowger_core::ids::RecordingId;
 use strowger_core::recording::RecordedLegs;
 use strowger_media::LegKey;
 use strowger_media::stream::{FRAME_TIME, Tap};
+use strowger_platform::failure::Backoff;
 
 use super::connection::{Connection, Failure};
 use super::{Stream, runtime};
@@ -102,14 +103,15 @@ struct Listener {
 
 impl Listener {
     async fn run(self) {
-        let mut backoff = Duration::from_secs(1);
+        let backoff = Backoff::new(Duration::from_secs(1), limits::STREAM_BACKOFF_MAX);
+        let mut retries = 0;
         while self.is_wanted() {
             let Err((_, reason)) = self.connect().await else {
                 break;
             };
             self.stream.raise_alarm(&reason);
-            tokio::time::sleep(backoff).await;
-            backoff = (backoff * 2).min(limits::STREAM_BACKOFF_MAX);
+            tokio::time::sleep(backoff.delay(retries)).await;
+            retries += 1;
         }
         let mut taps = self.stream.shared.streams.taps.lock();
         let own = taps.entry(self.key).or_default();

@@ -21,6 +21,7 @@ use strowger_core::operations::condition::Severity;
 use strowger_core::site::TrunkSpec;
 use strowger_core::state::State;
 use strowger_platform::alarms::NodeAlarms;
+use strowger_platform::failure::Backoff;
 use strowger_platform::fault::code;
 use strowger_sip::message::{NameAddr, Uri};
 use strowger_sip::transport::{Flow, Protocol};
@@ -90,7 +91,7 @@ pub struct ResolvedAddress {
 #[derive(Clone, Copy, Debug)]
 struct Rest {
     until: Instant,
-    lasts: Duration,
+    failures: u32,
 }
 
 /// The known addresses of hosts.
@@ -178,11 +179,11 @@ impl DnsCache {
         resting.retain(|_, rest| rest.until + REST_MAX > now);
         let rest = resting.entry(address).or_insert(Rest {
             until: now,
-            lasts: REST / 2,
+            failures: 0,
         });
         if rest.until <= now {
-            rest.lasts = (rest.lasts * 2).min(REST_MAX);
-            rest.until = now + rest.lasts;
+            rest.until = now + Backoff::new(REST, REST_MAX).delay(rest.failures);
+            rest.failures += 1;
         }
     }
 
