@@ -35,7 +35,7 @@ pub struct Erasure {
     /// Name of the requesting token.
     pub by: String,
     /// `waits` (for the person's call to end), `goes_on` (in progress), `gone` (removed from the database) or
-    /// `confirmed` (purged from every node's disk).
+    /// `confirmed` (purged from every node's disk and from the archive).
     pub state: String,
     /// When removal from the database completed.
     pub gone_at: Option<String>,
@@ -49,6 +49,8 @@ pub struct Erasure {
     pub messages: u64,
     /// Recordings under legal hold, which are deleted on release.
     pub held: Vec<String>,
+    /// Files of its recordings that are still in the archive, for example under S3 Object Lock.
+    pub archive_objects: Vec<String>,
     /// Purge status per node.
     pub nodes: Vec<ErasureNode>,
     /// Backups that still contain the person's data, oldest first.

@@ -211,6 +211,7 @@ mod tests {
             client: None,
             original_id: None,
             manual_actions: Vec::new(),
+            archive_objects: Vec::new(),
             held: Vec::new(),
             gone_at: None,
             index: 0,

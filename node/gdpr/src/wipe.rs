@@ -120,7 +120,14 @@ fn clean_files(context: &NodeContext) -> Result<bool, String> {
     let Some(data) = context.gauges.data_dir() else {
         return Ok(false);
     };
-    if !is_silent(&context.cluster, &Store::new(&data)) {
+    // From level 3, each erasure waits for its own archive objects, so a locked one does not delay the wipe.
+    let awaits_archive = !context.state.read().has_level(3)
+        && !context
+            .cluster
+            .rows()
+            .scan(Table::Tombstone, &[], None, 1)
+            .is_empty();
+    if awaits_archive || !is_silent(&context.cluster, &Store::new(&data)) {
         return Ok(false);
     }
     let (erasures, sites) = {
@@ -143,7 +150,7 @@ fn clean_files(context: &NodeContext) -> Result<bool, String> {
     Ok(true)
 }
 
-/// True if there is no audio on the disk or in the archive whose recording was deleted. It is looked for all the time
+/// True if there is no audio on the disk whose recording was deleted. It is looked for all the time
 /// (`recordings::keep`), so there is only to wait.
 fn is_silent(cluster: &Cluster, store: &Store) -> bool {
     let (rows, applied) = (cluster.rows(), cluster.stats().applied);
@@ -151,9 +158,7 @@ fn is_silent(cluster: &Cluster, store: &Store) -> bool {
     let mut all = folders.flat_map(|folder| Store::list_dir(&folder));
     // The copy of a new recording may come before its row.
     let is_left = all.any(|id| id.index() <= applied && !catalog::row_exists(&*rows, id));
-    catalog::snapshot_generation(cluster).is_some()
-        && !is_left
-        && rows.scan(Table::Tombstone, &[], None, 1).is_empty()
+    catalog::snapshot_generation(cluster).is_some() && !is_left
 }
 
 #[cfg(test)]
@@ -203,6 +208,7 @@ mod tests {
                 client: None,
                 original_id: None,
                 manual_actions: Vec::new(),
+                archive_objects: Vec::new(),
                 held: Vec::new(),
                 gone_at: Some(TimeMs(gone_at)),
                 index: id,

@@ -76,6 +76,8 @@ pub enum ManualAction {
     CrmSync,
     /// An external CRM.
     ExternalCrm,
+    /// Archive objects of recordings that were deleted earlier, and can no longer be attributed.
+    ArchiveBacklog,
 }
 
 /// The request that a restore reapplies.
@@ -203,4 +205,7 @@ pub struct ErasureRow {
     /// What it left to the operator.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub manual_actions: Vec<ManualAction>,
+    /// The archive objects of its recordings that still exist. They delay its confirmation.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub archive_objects: Vec<String>,
 }

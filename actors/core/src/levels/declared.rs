@@ -24,6 +24,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("EraseWish.manual_actions", 3),
     ("EraseWish.shared", 3),
     ("ErasureRow.manual_actions", 3),
+    ("ErasureRow.archive_objects", 3),
     ("ErasureRow.client", 3),
     ("ErasureRow.original_id", 3),
     ("ErasureRow.tables", 3),
@@ -137,7 +138,7 @@ variants! {
     crate::crm::interaction::Direction as Direction { 1: In Out; }
     crate::crm::journal::ImportedChange as ImportedChange { 3: Customer Record Contact Dnc; }
     crate::crm::erasure::ManualAction as ManualAction {
-        3: SiteFile SharedAddress OtherClients ThirdParty CrmSync ExternalCrm;
+        3: SiteFile SharedAddress OtherClients ThirdParty CrmSync ExternalCrm ArchiveBacklog;
     }
     crate::crm::journal::UndoSkipReason as SpareReason {
         3: Edited InUse Merged Deleted HistoryExpired Erased Confirmed;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::cluster::host::HostReport;
 use strowger_core::crm::case::{CaseChange, NewCase};
-use strowger_core::crm::erasure::OriginalErasure;
+use strowger_core::crm::erasure::{ManualAction, OriginalErasure};
 use strowger_core::crm::personal_data::{ErasureAction, SubjectScanner, searched_tables};
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::sharing::{SharedAddresses, shared_addresses};
@@ -16,6 +16,7 @@ use strowger_core::ids::{CallId, CustomerId, ErasureId, NodeId, QueueName, Recor
 use strowger_core::outbound::task::NewTask;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::recording::RecordingRow;
+use strowger_core::recording::archive::ArchiveObject;
 use strowger_core::security::access::{AuditRow, Author};
 use strowger_core::site::{
     AgentScriptChoice, AgentScriptSpec, AgentScriptStep, CampaignSpec, RecordRule,
@@ -591,4 +592,41 @@ fn reapplied_erasure_keeps_its_id_requester_and_client() {
             original.client
         )
     );
+}
+
+#[test]
+fn confirmation_waits_only_for_the_persons_archive_objects() {
+    let mut world = world();
+    let call = talk(&mut world);
+    let own = world.cdr(call).recording.expect("it was recorded");
+    for (recording, name) in [(own, "own"), (RecordingId(1), "earlier")] {
+        let object = ArchiveObject {
+            name: name.to_owned(),
+            blake3: String::new(),
+            bytes: 1,
+            samples: 1,
+            gaps: Vec::new(),
+            is_verified: false,
+        };
+        world.propose(Command::RecordingArchived { recording, object });
+    }
+    let id = begun(begins(&mut world, Some(ID), None));
+    goes_on(&mut world, id);
+    let wiped = erasure(&world, id).index;
+    for node in [1, 2, 3].map(NodeId) {
+        let host = HostReport {
+            wiped,
+            ..HostReport::default()
+        };
+        world.propose(Command::HostTold {
+            node,
+            incarnation: 1,
+            host,
+        });
+    }
+    assert_eq!(erasure(&world, id).archive_objects, ["own"]);
+    world.propose(Command::ArchivePurged(vec!["own".to_owned()]));
+    let receipts = world.copy.rows.scan(Table::Erased, &[], None, 1);
+    let receipt: ErasureRow = decode_row(&receipts[0].1).expect("a receipt");
+    assert_eq!(receipt.manual_actions, [ManualAction::ArchiveBacklog]);
 }

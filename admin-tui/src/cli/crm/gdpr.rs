@@ -214,6 +214,9 @@ fn words(one: &Erasure) -> String {
         Some(at) => lines.push(format!("  logs and disks: purged on all nodes {at}")),
         None => lines.push(format!("  logs and disks: {}", disks(one))),
     }
+    for name in &one.archive_objects {
+        lines.push(format!("  archive: {name} is not deleted yet"));
+    }
     if !one.held.is_empty() {
         let held = one.held.join(", ");
         lines.push(format!("  retained under legal hold: {held}"));

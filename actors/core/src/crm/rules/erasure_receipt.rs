@@ -18,6 +18,7 @@ impl State {
         let mut counting = CountingRows {
             rows,
             deleted: Vec::new(),
+            tombstones: Vec::new(),
         };
         let reply = step(self, &mut counting);
         for table in counting.deleted {
@@ -31,6 +32,7 @@ impl State {
             if self.has_level(3)
                 && let Some(row) = id.and_then(|id| self.erasures.get_mut(&id))
             {
+                row.archive_objects.append(&mut counting.tombstones);
                 let total = row.tables.entry(table.name().to_owned()).or_default();
                 total.deleted += counts.deleted;
                 total.redacted += counts.redacted;
@@ -48,6 +50,7 @@ impl State {
 struct CountingRows<'a> {
     rows: &'a mut dyn Rows,
     deleted: Vec<Table>,
+    tombstones: Vec<String>,
 }
 
 impl RowsRead for CountingRows<'_> {
@@ -62,6 +65,10 @@ impl RowsRead for CountingRows<'_> {
 
 impl Rows for CountingRows<'_> {
     fn put(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
+        if table == Table::Tombstone {
+            self.tombstones
+                .push(String::from_utf8_lossy(key).into_owned());
+        }
         self.rows.put(table, key, value);
     }
 

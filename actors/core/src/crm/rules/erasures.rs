@@ -12,7 +12,7 @@ use crate::acd::callback::CallbackRow;
 use crate::acd::last_contact::contact_key;
 use crate::call::cdr::{CdrRow, read_cdr};
 use crate::crm::customer::{customers_by_number, index_rows, read_customer};
-use crate::crm::erasure::{ErasedCounts, ErasureTableCounts};
+use crate::crm::erasure::{ErasedCounts, ErasureTableCounts, ManualAction};
 use crate::crm::ownership::PersonScope;
 use crate::crm::personal_data::{ErasureAction, SubjectScanner};
 use crate::crm::sharing::shared_addresses;
@@ -187,6 +187,7 @@ impl State {
             tables: ErasureTableCounts::new(),
             marks: wish.marks,
             manual_actions: wish.manual_actions,
+            archive_objects: Vec::new(),
             person: Some(person),
             is_card_gone: false,
             searched: None,
@@ -575,12 +576,20 @@ impl State {
         let wiped = self.nodes.values().map(|node| node.host.wiped);
         let wiped = wiped.min().unwrap_or(0);
         let over = self.erasures.values();
-        let over = over.filter(|row| row.index > 0 && row.index <= wiped);
+        let over =
+            over.filter(|row| (1..=wiped).contains(&row.index) && row.archive_objects.is_empty());
         let over: Vec<ErasureId> = over.map(|row| row.id).collect();
         for id in over {
             let Some(mut row) = self.erasures.remove(&id) else {
                 continue;
             };
+            let backlog = ManualAction::ArchiveBacklog;
+            if self.has_level(3)
+                && !row.manual_actions.contains(&backlog)
+                && !rows.scan(Table::Tombstone, &[], None, 1).is_empty()
+            {
+                row.manual_actions.push(backlog);
+            }
             row.confirmed_at = Some(self.meta.now);
             let key = keys::completed_erasure(&row.tenant, id);
             self.writer(rows).put(Table::Erased, &key, &row);

@@ -134,6 +134,13 @@ impl State {
         names
             .iter()
             .for_each(|name| writer.delete(Table::Tombstone, name.as_bytes()));
+        let is_purged = |name: &String| names.contains(name);
+        for row in self
+            .erasures
+            .iter_mut_if(|row| row.archive_objects.iter().any(is_purged))
+        {
+            row.archive_objects.retain(|name| !is_purged(name));
+        }
         Reply::Done
     }
 

@@ -94,7 +94,7 @@ impl State {
     }
 
     /// The address that gets the messages of a mailbox by e-mail.
-    fn email_of(&self, key: &TenantKey<MailboxName>) -> Option<&str> {
+    pub fn email_of(&self, key: &TenantKey<MailboxName>) -> Option<&str> {
         self.mailbox_spec(key)?.email.as_deref()
     }
 

@@ -39,6 +39,7 @@ pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
         recordings: row.counts.recordings,
         messages: row.counts.messages,
         held: row.held.iter().map(ToString::to_string).collect(),
+        archive_objects: row.archive_objects.clone(),
         nodes: nodes.collect(),
         backups: backups
             .map(|(node, backup)| api::ErasureBackup {
@@ -76,6 +77,9 @@ fn manual_action(action: ManualAction) -> &'static str {
             "a CRM sync re-imports the customer unless you delete them at the source"
         }
         ManualAction::ExternalCrm => "an external CRM retains its own data",
+        ManualAction::ArchiveBacklog => {
+            "the archive still had recordings that were deleted earlier, possibly this person's: see `strowger job list --kind archive`"
+        }
     }
 }
 
@@ -188,6 +192,7 @@ mod tests {
             client: None,
             original_id: None,
             manual_actions: Vec::new(),
+            archive_objects: Vec::new(),
             held: Vec::new(),
             gone_at: Some(TimeMs(DAY_MS / 2)),
             index: 7,
