@@ -1,26 +1,21 @@
 //! A directory or S3 bucket that all nodes share: the recording archive, or the destination of continuous backup.
 
+mod s3;
+
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
-use rustls_pki_types::CertificateDer;
-use rusty_s3::{Bucket, Credentials, S3Action};
 use strowger_core::recording::archive::ArchiveObject;
-use ureq::http::{Method, Request};
 
+pub use self::s3::S3;
 use crate::durable;
+use crate::failure::Failure;
 
-/// Limit of one transfer, and lifetime of its signature.
-const TRANSFER_TIMEOUT: Duration = Duration::from_secs(900);
-/// Limit for connecting, and for the response to begin.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
-/// Limit of a response body that is not an object.
-const ERROR_BYTES: u64 = 64 * 1_024;
-
-/// Limit of one page of a listing, which has up to 1,000 keys.
-const LISTING_BYTES: u64 = 4 << 20;
+/// The error kind of a deletion that the store refuses for this object, as under Object Lock.
+pub const LOCKED: io::ErrorKind = io::ErrorKind::ResourceBusy;
+/// The error kind of a deletion that only added a delete marker, because the versions cannot be listed.
+pub const HIDDEN: io::ErrorKind = io::ErrorKind::Unsupported;
 
 /// The recording archive, as the node file configures it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,88 +35,16 @@ pub enum Backend {
     S3(Box<S3>),
 }
 
-/// An S3-compatible store.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct S3 {
-    pub(crate) bucket: Bucket,
-    pub(crate) credentials: Credentials,
-    /// Empty for the public CAs.
-    pub(crate) roots: Vec<CertificateDer<'static>>,
-}
-
-impl S3 {
-    /// ListObjectsV2, which is a GET of the bucket. Our keys need no XML escaping.
-    fn list(&self, prefix: &str) -> io::Result<Vec<String>> {
-        let mut names: Vec<String> = Vec::new();
-        loop {
-            let after = names.last().cloned();
-            let mut action = self.bucket.get_object(Some(&self.credentials), "");
-            action.query_mut().insert("list-type", "2");
-            action.query_mut().insert("prefix", prefix);
-            if let Some(after) = &after {
-                action
-                    .query_mut()
-                    .insert("start-after", format!("{prefix}{after}"));
-            }
-            let page = self.request(Method::GET, &action, &[], LISTING_BYTES)?;
-            let page = String::from_utf8_lossy(&page);
-            let keys = page
-                .split("<Key>")
-                .skip(1)
-                .filter_map(|rest| rest.split_once("</Key>")?.0.strip_prefix(prefix));
-            names.extend(keys.map(str::to_owned));
-            if page.contains("<IsTruncated>false<") {
-                return Ok(names);
-            }
-            if !page.contains("<IsTruncated>true<") || names.last() <= after.as_ref() {
-                return Err(io::Error::other("invalid response to ListObjectsV2"));
-            }
+/// Classifies an error of either backend.
+pub fn classify(error: io::Error) -> Failure {
+    match error.kind() {
+        // One object may be damaged, or the store may drop every upload.
+        io::ErrorKind::NotFound | io::ErrorKind::InvalidData => {
+            Failure::unclassified(error.to_string())
         }
-    }
-
-    /// Returns the response body. Errors omit the URL, which has the signature.
-    fn request<'a>(
-        &self,
-        method: Method,
-        action: &impl S3Action<'a>,
-        body: &[u8],
-        limit: u64,
-    ) -> io::Result<Vec<u8>> {
-        let failed = |why: ureq::Error| io::Error::other(crate::http_client::describe_error(&why));
-        let request = Request::builder()
-            .method(method)
-            .uri(action.sign(TRANSFER_TIMEOUT).as_str());
-        let agent = crate::http_client::agent(&self.roots);
-        let request = agent
-            .configure_request(request.body(body).map_err(io::Error::other)?)
-            .timeout_connect(Some(RESPONSE_TIMEOUT))
-            .timeout_recv_response(Some(RESPONSE_TIMEOUT))
-            .timeout_global(Some(TRANSFER_TIMEOUT));
-        let mut response = agent.run(request.build()).map_err(failed)?;
-        let body = response
-            .body_mut()
-            .with_config()
-            .limit(limit + ERROR_BYTES)
-            .read_to_vec()
-            .map_err(failed)?;
-        if response.status().is_success() {
-            return Ok(body);
-        }
-        let text = String::from_utf8_lossy(&body);
-        let code = text.split_once("<Code>").map_or("", |(_, rest)| rest);
-        let code: String = code
-            .chars()
-            .take_while(char::is_ascii_alphanumeric)
-            .collect();
-        let kind = if code == "NoSuchKey" {
-            io::ErrorKind::NotFound
-        } else {
-            io::ErrorKind::Other
-        };
-        Err(io::Error::new(
-            kind,
-            format!("HTTP {} {code}", response.status().as_u16()),
-        ))
+        _ => error
+            .downcast::<Failure>()
+            .unwrap_or_else(|error| Failure::provider(error.to_string())),
     }
 }
 
@@ -153,10 +76,7 @@ impl Backend {
                 durable::write(&path(root, name)?, content)?;
                 std::fs::File::open(root)?.sync_all()
             }
-            Self::S3(s3) => {
-                let action = s3.bucket.put_object(Some(&s3.credentials), name);
-                s3.request(Method::PUT, &action, content, 0).map(drop)
-            }
+            Self::S3(s3) => s3.put(name, content),
         }
     }
 
@@ -178,10 +98,7 @@ impl Backend {
     pub fn get(&self, name: &str, bytes_max: u64) -> io::Result<Vec<u8>> {
         match self {
             Self::Directory(root) => std::fs::read(path(root, name)?),
-            Self::S3(s3) => {
-                let action = s3.bucket.get_object(Some(&s3.credentials), name);
-                s3.request(Method::GET, &action, &[], bytes_max)
-            }
+            Self::S3(s3) => s3.get(name, bytes_max),
         }
     }
 
@@ -198,7 +115,7 @@ impl Backend {
         }
     }
 
-    /// Deletes an object, if it exists.
+    /// Deletes an object with all its versions, if it exists. See [`LOCKED`] and [`HIDDEN`].
     pub fn delete(&self, name: &str) -> io::Result<()> {
         match self {
             Self::Directory(root) => {
@@ -207,12 +124,7 @@ impl Backend {
                 std::fs::remove_file(path.with_extension("part")).or_else(unless_missing)?;
                 std::fs::remove_file(path).or_else(unless_missing)
             }
-            Self::S3(s3) => {
-                let action = s3.bucket.delete_object(Some(&s3.credentials), name);
-                s3.request(Method::DELETE, &action, &[], 0)
-                    .map(drop)
-                    .or_else(unless_missing)
-            }
+            Self::S3(s3) => s3.delete(name),
         }
     }
 }
@@ -263,7 +175,7 @@ impl Archive {
         .await
     }
 
-    /// Deletes an object, if it exists.
+    /// Deletes an object with all its versions, if it exists. See [`LOCKED`] and [`HIDDEN`].
     ///
     /// # Errors
     /// The store is unavailable, or refuses it.

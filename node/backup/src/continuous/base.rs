@@ -148,18 +148,19 @@ pub(super) fn prune(
     is_local: impl Fn(RecordingId) -> bool,
 ) -> io::Result<()> {
     // A higher id belongs to a node that has taken over meanwhile.
-    timeline.delete_if("base", |[_, id, _]: [u64; 3]| {
+    let bases = timeline.delete_if("base", |[_, id, _]: [u64; 3]| {
         id <= head.serial && head.bases.iter().all(|base| base.id != id)
-    })?;
+    });
     let Some(oldest) = head.bases.first() else {
-        return Ok(());
+        return bases;
     };
-    timeline.delete_if("log", |[_, last, _, _]: [u64; 4]| {
+    let log = timeline.delete_if("log", |[_, last, _, _]: [u64; 4]| {
         last <= oldest.point.index
-    })?;
+    });
     let needed: BTreeSet<RecordingId> = timeline.read(&oldest.part(0))?;
-    timeline.delete_if("audio", |[id, ..]: [u64; 4]| {
+    let audio = timeline.delete_if("audio", |[id, ..]: [u64; 4]| {
         let id = RecordingId(id);
         id.index() <= oldest.point.index && !needed.contains(&id) && !is_local(id)
-    })
+    });
+    bases.and(log).and(audio)
 }

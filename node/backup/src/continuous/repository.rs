@@ -18,13 +18,15 @@ use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use strowger_core::encoding::{decode, encode};
-use strowger_platform::object_store::Backend;
+use strowger_platform::object_store::{Backend, HIDDEN, LOCKED};
 use strowger_platform::secrets::SealKey;
 
 use super::head::{FORMAT, Head};
 use crate::limits;
 
 const PREFIX: &str = "strowger-";
+/// Locked objects after which the cleanup of a directory stops. Younger ones are likely locked too.
+const LOCKED_MAX: usize = 64;
 const KEY_ID_CONTEXT: &str = "strowger 2026 id of a backup key";
 
 /// A cluster's archive, or one timeline of it. Its methods block, and their errors name the object.
@@ -122,25 +124,29 @@ impl Repository {
         self.at(directory, |directory| self.backend.list(directory))
     }
 
-    /// Deletes the objects of `directory` whose numbers are `unwanted`, including interrupted writes.
+    /// Deletes the objects of `directory` whose numbers are `unwanted`, including interrupted writes, oldest first.
     pub(super) fn delete_if<const N: usize>(
         &self,
         directory: &str,
         unwanted: impl Fn([u64; N]) -> bool,
     ) -> io::Result<()> {
-        for name in self.list(directory)? {
-            if name
-                .split('~')
-                .next()
-                .and_then(fields)
-                .is_some_and(&unwanted)
-            {
-                self.at(&format!("{directory}/{name}"), |name| {
-                    self.backend.delete(name)
-                })?;
+        let numbers = |name: &String| name.split('~').next().and_then(fields::<N>);
+        let mut names = self.list(directory)?;
+        names.retain(|name| numbers(name).is_some_and(&unwanted));
+        names.sort_by_cached_key(numbers);
+        let (mut result, mut locked) = (Ok(()), 0);
+        for name in names {
+            match self.at(&format!("{directory}/{name}"), |name| {
+                self.backend.delete(name)
+            }) {
+                Err(why) if [LOCKED, HIDDEN].contains(&why.kind()) && locked < LOCKED_MAX => {
+                    locked += usize::from(why.kind() == LOCKED);
+                    result = result.and(Err(why));
+                }
+                other => other?,
             }
         }
-        Ok(())
+        result
     }
 
     /// The current head, or the saved one of a timeline.

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use rusty_s3::{Bucket, Credentials, UrlStyle};
+use url::Url;
 
 use crate::continuous_backup::Settings;
 use crate::fault::{OperatorError, code};
@@ -15,12 +16,15 @@ const AFTER_DAYS: u64 = 30;
 const RETAIN_DAYS: u64 = 7;
 /// Also the maximum: a failover of the backup writer takes up to four intervals, and must fit into the RPO of 60 s.
 const INTERVAL_S: u64 = 10;
-const S3_KEYS: [&str; 5] = [
+/// Alibaba OSS and Tencent COS, which refuse path-style requests.
+const VIRTUAL_HOST_DOMAINS: [&str; 2] = [".aliyuncs.com", ".myqcloud.com"];
+const S3_KEYS: [&str; 6] = [
     "bucket",
     "region",
     "access_key",
     "secret_key_file",
     "ca_file",
+    "addressing_style",
 ];
 
 fn invalid(name: &str, place: &str, what: &str, next: &str) -> OperatorError {
@@ -97,7 +101,7 @@ fn read_backend(
 fn read_s3(
     name: &str,
     endpoint: &Located<String>,
-    keys: [Option<Located<String>>; 5],
+    keys: [Option<Located<String>>; 6],
     folder: &Path,
 ) -> Result<S3, OperatorError> {
     let invalid = |place: &str, what: &str, next: &str| invalid(name, place, what, next);
@@ -107,6 +111,7 @@ fn read_s3(
         Some(access_key),
         Some(secret_file),
         ca_file,
+        style,
     ] = keys
     else {
         return Err(invalid(
@@ -134,10 +139,11 @@ fn read_s3(
         ));
     }
     let region = region.map_or_else(|| "us-east-1".to_owned(), |region| region.value);
-    let url = format!("{}/", endpoint.value.trim_end_matches('/'))
+    let url: Option<Url> = format!("{}/", endpoint.value.trim_end_matches('/'))
         .parse()
         .ok();
-    let bucket = url.and_then(|url| Bucket::new(url, UrlStyle::Path, bucket.value, region).ok());
+    let style = read_style(name, style, url.as_ref())?;
+    let bucket = url.and_then(|url| Bucket::new(url, style, bucket.value, region).ok());
     let roots = ca_file.map(|file| {
         let roots = parse_ca_certificates(&content(&file)?)
             .ok()
@@ -164,4 +170,33 @@ fn read_s3(
         ),
         roots: roots.transpose()?.unwrap_or_default(),
     })
+}
+
+fn read_style(
+    name: &str,
+    style: Option<Located<String>>,
+    endpoint: Option<&Url>,
+) -> Result<UrlStyle, OperatorError> {
+    let domain = endpoint.and_then(Url::domain).unwrap_or_default();
+    let Some(style) = style else {
+        let is_virtual = VIRTUAL_HOST_DOMAINS.iter().any(|end| domain.ends_with(end));
+        return Ok(if is_virtual {
+            UrlStyle::VirtualHost
+        } else {
+            UrlStyle::Path
+        });
+    };
+    let (what, next) = match style.value.as_str() {
+        "path" => return Ok(UrlStyle::Path),
+        "virtual" if !domain.is_empty() => return Ok(UrlStyle::VirtualHost),
+        "virtual" => (
+            "virtual-hosted style needs a URL with a host name in `endpoint`".to_owned(),
+            "use the store's DNS name, or \"path\"",
+        ),
+        other => (
+            format!("invalid `addressing_style` {other:?}"),
+            "use \"path\" or \"virtual\"",
+        ),
+    };
+    Err(invalid(name, &style.place, &what, next))
 }

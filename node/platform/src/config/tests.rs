@@ -267,6 +267,16 @@ fn incomplete_archive_sections_are_refused() {
             format!("{s3}endpoint = 'https://s3.example'\nbucket = 'b/c'"),
             "bucket name",
         ),
+        (
+            format!(
+                "{s3}endpoint = 'http://192.0.2.1'\nbucket = 'b'\naddressing_style = 'virtual'"
+            ),
+            "host name",
+        ),
+        (
+            format!("{s3}endpoint = 'http://s3.example'\nbucket = 'b'\naddressing_style = 'dns'"),
+            "invalid `addressing_style`",
+        ),
     ] {
         let fault = parse(&format!("{FULL}[archive]\n{keys}"), &[])
             .expect_err(error)
