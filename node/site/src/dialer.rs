@@ -199,6 +199,16 @@ mod tests {
                 midnight,
             );
             assert_eq!(opens, Some(midnight.plus(minutes * 60_000)), "{number}");
+            // Area code 850 spans two zones.
+            let span_ms = if number.starts_with("+1850") { 7 } else { 8 } * 3_600_000;
+            let (zones, from) = (&site.records.callee_zones, midnight.plus(minutes * 60_000));
+            let closes = zones.next_closing(
+                hours,
+                number.parse().expect("a number"),
+                from,
+                from.plus(86_400_000),
+            );
+            assert_eq!(closes, Some(from.plus(span_ms)), "{number}");
         }
     }
 }

@@ -174,7 +174,7 @@ pub enum ConversationChange {
         /// The operation.
         action: ConversationAction,
     },
-    /// Reassembles an inbound SMS, or records an opt-out.
+    /// Records parts of an SMS, an opt-out or an opt-in.
     Sms(super::sms::SmsChange),
     /// Sets an account's cursor.
     Cursor(AccountId, String),
@@ -256,7 +256,10 @@ impl ConversationChange {
             Self::Cursor(_, key) | Self::Receipt { part: key, .. } => {
                 check_keys(0, std::iter::once(key))
             }
-            Self::Settle(_, _, SendResult::Sent(parts)) => check_keys(parts.len(), parts.iter()),
+            Self::Settle(_, _, SendResult::Sent(parts))
+            | Self::Sms(super::sms::SmsChange::Accepted(_, _, parts)) => {
+                check_keys(parts.len(), parts.iter())
+            }
             Self::Upload { file, .. } => check_sizes(&[
                 ("bytes of file name", file.name.len(), limits::LABEL_BYTES),
                 (

@@ -229,9 +229,24 @@ pub struct Message {
     pub parts: BTreeMap<String, bool>,
     /// Somebody has acknowledged its failure.
     pub dismissed: bool,
+    /// The ids of the leading parts of an unfinished SMS that the SMSC has accepted. The next attempt skips them.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub accepted: Vec<String>,
 }
 
 impl Message {
+    /// Stores the ids that an attempt returned. Parts that were accepted earlier keep their receipts.
+    pub(crate) fn settle_parts(&mut self, ids: Vec<String>) {
+        self.parts.retain(|id, _| self.accepted.contains(id));
+        if self.status == MessageStatus::Sent {
+            self.parts.retain(|id, _| ids.contains(id));
+            self.accepted.clear();
+        }
+        for id in ids {
+            self.parts.entry(id).or_default();
+        }
+    }
+
     /// True until somebody retries or dismisses a set-aside, failed or unknown message.
     pub fn is_problem(&self) -> bool {
         !self.dismissed

@@ -85,6 +85,15 @@ pub(crate) fn resolve_alias(rows: &(impl RowsRead + ?Sized), alias: &[u8]) -> Op
     decode_row(&rows.get(Table::ConversationIndex, alias)?)
 }
 
+/// True if the inbound message with this deduplication id is stored.
+pub fn is_received(
+    rows: &(impl RowsRead + ?Sized),
+    party: (&TenantId, &AccountId, &str),
+    id: &str,
+) -> bool {
+    resolve_alias(rows, &keys::alias(AliasKind::Inbound, party, id)).is_some()
+}
+
 /// One message.
 pub fn message(rows: &(impl RowsRead + ?Sized), id: MessageId) -> Option<Message> {
     decode_row(&rows.get(Table::ConversationMessage, &keys::message_key(id))?)

@@ -4,9 +4,13 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::MessageId;
 use crate::ids::{AccountId, TenantId};
 use crate::number::E164;
 use crate::time::TimeMs;
+
+/// The header of a text that the carrier reported as an opt-out, whatever its words. Never set before feature level 3.
+pub const OPT_OUT_HEADER: &str = "opt-out";
 
 /// What the parts of one text have in common.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,6 +70,10 @@ pub enum SmsChange {
     Part(SmsEnvelope, u8, SmsPart),
     /// This text is in its conversation.
     Finished(u64),
-    /// This number sent an opt-out keyword to this account.
+    /// This number opted out of this account's texts.
     Stop(AccountId, E164),
+    /// This number withdrew that opt-out.
+    Start(AccountId, E164),
+    /// The SMSC has accepted the leading parts of an outbound text, under these ids.
+    Accepted(AccountId, MessageId, Vec<String>),
 }

@@ -30,6 +30,8 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("ErasureRow.tables", 3),
     ("ContactWish.token", 3),
     ("ImportRow.run", 3),
+    ("Message.accepted", 3),
+    ("OptOut.sms_stops", 3),
     ("Person.scope", 3),
     ("MetaRow.restore_hold", 3),
     ("ScoreRow.contact", 3),
@@ -123,7 +125,7 @@ variants! {
         2: Received SetAside Queued Sending Sent Delivered Failed Unknown;
     }
     crate::conversation::sms::Reassembly as Reassembly { 2: Duplicate Pending Finished; }
-    crate::conversation::sms::SmsChange as SmsChange { 2: Part Finished Stop; }
+    crate::conversation::sms::SmsChange as SmsChange { 2: Part Finished Stop; 3: Start Accepted; }
     crate::crm::case::CaseChange as CaseChange { 1: Open Edit; }
     crate::crm::case::CaseOwner as CaseOwner { 1: Agent Team Queue; }
     crate::crm::case::CaseState as CaseState { 1: Open Waiting Closed; }

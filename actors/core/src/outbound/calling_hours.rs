@@ -37,6 +37,24 @@ impl CalleeZones {
         Some(at)
     }
 
+    /// The earliest time from `now` at which `hours` are closed in any zone of a number, or `limit`. `None` if its zone
+    /// is unknown.
+    pub fn next_closing(
+        &self,
+        hours: &HoursSpec,
+        number: E164,
+        now: TimeMs,
+        limit: TimeMs,
+    ) -> Option<TimeMs> {
+        let closing = |zone: &TimeZone| {
+            (now.0 / MINUTE_MS..=limit.0 / MINUTE_MS)
+                .map(|minute| TimeMs(minute * MINUTE_MS).max(now))
+                .find(|at| local_opening(hours, zone.to_offset(timestamp(*at)), *at) != *at)
+                .unwrap_or(limit)
+        };
+        self.zones_of(number).iter().map(closing).min()
+    }
+
     /// The zones of the longest matching prefix.
     fn zones_of(&self, number: E164) -> Vec<TimeZone> {
         let number = number.to_string();

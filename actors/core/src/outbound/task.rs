@@ -255,9 +255,17 @@ pub struct OptOut {
     /// The call in which the customer has said so.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub call: Option<CallId>,
+    /// The SMS accounts that were sent a STOP; empty if the entry has any other reason.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub sms_stops: std::collections::BTreeSet<crate::ids::AccountId>,
 }
 
 impl OptOut {
+    /// True while only STOP texts have asked for it, so that START would remove it. Never before feature level 3.
+    pub fn is_from_sms(&self) -> bool {
+        !self.sms_stops.is_empty()
+    }
+
     /// True while only one import has asked for it, so that an undo would remove it. Never before feature level 3.
     pub fn is_from_import(&self) -> bool {
         matches!(self.by, WrittenBy::Import(_))

@@ -174,6 +174,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "call/stages/mod",
             "call/stages/playback",
             "conversation/rules/sms",
+            "conversation/rules/sms_consent",
             "crm/rules/erasures",
             "crm/rules/merge",
             "desktop/rules/wrap_up",

@@ -3,11 +3,12 @@
 use strowger_core::conversation::sms::{Reassembly, SmsChange, SmsEnvelope, SmsPart};
 use strowger_core::conversation::{
     ConversationChange, ConversationParty, Medium, MessageContent, MessageStatus, OutboundMessage,
-    read,
+    SendResult, read,
 };
 use strowger_core::limits::SMS_REDELIVERY_MS;
+use strowger_core::outbound::task::read_opt_out;
 use strowger_core::site::AccountSpec;
-use strowger_core::state::command::{Command, Reply};
+use strowger_core::state::command::{Command, CrmChange, NewOptOut, Reply, TaskChange};
 
 use crate::harness::{World, refusal, site, tenant};
 
@@ -134,6 +135,93 @@ fn an_opt_out_also_stops_what_is_in_the_outbox() {
                 .to_string()
                 .contains(reason),
             "{reason}"
+        );
+    }
+}
+
+#[test]
+fn start_lifts_only_what_stop_added() {
+    let number = NUMBER.parse().expect("a number");
+    for (steps, is_listed) in [
+        ("start", false),
+        ("stop stop start", false),
+        ("stop start stop", true),
+        ("letter stop start", true),
+        ("stop letter start", true),
+        ("stop start-other", true),
+        ("stop stop-other start", true),
+        ("stop stop-other start start-other", false),
+    ] {
+        let mut world = world();
+        for step in steps.split(' ') {
+            let (verb, name) = step.split_once('-').unwrap_or((step, "main"));
+            let account = format!("sms:{name}").as_str().into();
+            match verb {
+                "stop" => change(
+                    &mut world,
+                    ConversationChange::Sms(SmsChange::Stop(account, number)),
+                ),
+                "start" => change(
+                    &mut world,
+                    ConversationChange::Sms(SmsChange::Start(account, number)),
+                ),
+                _ => crate::crm::crm(
+                    &mut world,
+                    CrmChange::Task(TaskChange::OptOut(vec![NewOptOut {
+                        number,
+                        why: verb.to_owned(),
+                        call: None,
+                    }])),
+                ),
+            };
+        }
+        let entry = read_opt_out(&world.copy.rows, &tenant(), number);
+        assert_eq!(entry.is_some(), is_listed, "{steps}");
+    }
+}
+
+#[test]
+fn accepted_parts_and_their_receipts_outlast_an_attempt() {
+    let claim = || ConversationChange::Claim {
+        account: ACCOUNT.into(),
+        max: 1,
+        lease_ms: 1_000,
+        resend: false,
+    };
+    let receipt = |part: &str, error: Option<&str>| ConversationChange::Receipt {
+        account: ACCOUNT.into(),
+        part: part.to_owned(),
+        error: error.map(str::to_owned),
+    };
+    for (error, status) in [
+        (None, MessageStatus::Delivered),
+        (Some("expired"), MessageStatus::Failed),
+    ] {
+        let mut world = world();
+        let Reply::Conversation(queued) = send(&mut world, NUMBER, 100) else {
+            panic!("it is within the limit")
+        };
+        let id = queued.message;
+        let stored = |world: &World| read::message(&world.copy.rows, id).expect("stored");
+        let settle = |result| ConversationChange::Settle(ACCOUNT.into(), id, result);
+        let accepted = SmsChange::Accepted(ACCOUNT.into(), id, vec!["a".to_owned()]);
+        let retry = SendResult::Retry {
+            after_ms: 0,
+            error: "throttled".to_owned(),
+        };
+        for step in [claim(), ConversationChange::Sms(accepted), settle(retry)] {
+            change(&mut world, step);
+        }
+        assert_eq!(stored(&world).accepted, ["a"]);
+        change(&mut world, receipt("a", error));
+        assert_eq!(stored(&world).due.is_some(), error.is_none());
+        let sent = SendResult::Sent(vec!["a".to_owned(), "b".to_owned()]);
+        for step in [claim(), settle(sent), receipt("b", None)] {
+            change(&mut world, step);
+        }
+        assert_eq!(
+            (stored(&world).status, stored(&world).accepted.len()),
+            (status, 0)
         );
     }
 }

@@ -131,6 +131,7 @@ mod tests {
             by: Default::default(),
             why: "letter".to_owned(),
             call: None,
+            sms_stops: BTreeSet::new(),
         };
         rows.replace(
             Table::OptOut,

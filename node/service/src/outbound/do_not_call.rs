@@ -12,7 +12,7 @@ use strowger_core::state::command::{CrmChange, NewOptOut, TaskChange};
 use strowger_table::crm::forbids_calls;
 
 /// The numbers to add before this profile is written, including those that the customer already has. An import's
-/// entries are added again, so that they outlast its undo.
+/// entries are added again, so that they outlast its undo; likewise those that a START text would remove.
 pub fn unlisted_numbers(rows: &dyn RowsRead, tenant: &TenantId, profile: &Profile) -> Vec<E164> {
     if !forbids_calls(&profile.fields) {
         return Vec::new();
@@ -25,7 +25,8 @@ pub fn unlisted_numbers(rows: &dyn RowsRead, tenant: &TenantId, profile: &Profil
         .chain(stored.unwrap_or_default());
     numbers
         .filter(|number| {
-            read_opt_out(rows, tenant, *number).is_none_or(|entry| entry.is_from_import())
+            read_opt_out(rows, tenant, *number)
+                .is_none_or(|entry| entry.is_from_import() || entry.is_from_sms())
         })
         .collect()
 }

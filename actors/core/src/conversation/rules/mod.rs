@@ -13,4 +13,5 @@ mod retention;
 mod routing;
 mod save;
 mod sms;
+mod sms_consent;
 mod sms_policy;

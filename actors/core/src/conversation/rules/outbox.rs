@@ -85,6 +85,7 @@ impl State {
             due: (status == MessageStatus::Queued).then_some(now),
             parts: BTreeMap::new(),
             dismissed: false,
+            accepted: Vec::new(),
         };
         self.writer(rows).put(
             Table::ConversationMessage,
@@ -351,7 +352,7 @@ impl State {
         self.update_message(rows, &row, message, |message| {
             (message.status, message.due, message.error) = (status, due, error);
             message.attempts = message.attempts.saturating_sub(u32::from(is_released));
-            message.parts = parts.into_iter().map(|part| (part, false)).collect();
+            message.settle_parts(parts);
         });
         self.save_conversation(rows, row);
         Ok(())
@@ -371,13 +372,16 @@ impl State {
         )?;
         let (row, message) = self.load_message(rows, account, id).ok()?;
         // Otherwise it is a repetition, or belongs to an earlier attempt.
-        if message.status == MessageStatus::Sent && message.parts.contains_key(&part) {
+        let is_sent = message.status == MessageStatus::Sent;
+        if is_sent && message.parts.contains_key(&part) || message.accepted.contains(&part) {
             self.update_message(rows, &row, message, |message| {
                 message.parts.insert(part, true);
                 if error.is_some() {
                     (message.status, message.error, message.dismissed) =
                         (MessageStatus::Failed, error, false);
-                } else if message.parts.values().all(|confirmed| *confirmed) {
+                    // With a part lost, a retry starts over.
+                    (message.due, message.accepted) = (None, Vec::new());
+                } else if is_sent && message.parts.values().all(|confirmed| *confirmed) {
                     message.status = MessageStatus::Delivered;
                 }
             });
@@ -400,7 +404,7 @@ impl State {
         }
     }
 
-    fn load_message(
+    pub(crate) fn load_message(
         &self,
         rows: &dyn Rows,
         account: &TenantKey<AccountId>,

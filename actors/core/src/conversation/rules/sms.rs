@@ -1,14 +1,16 @@
-//! Inbound SMS: opt-outs, and the parts of concatenated texts.
+//! The changes that SMS connectors propose, and the parts of concatenated texts.
 
 use std::collections::BTreeMap;
 
+use crate::conversation::keys::{self, AliasKind};
 use crate::conversation::sms::{Reassembly, SmsChange, SmsEnvelope, SmsPart, SmsPartsRow};
-use crate::ids::TenantId;
+use crate::conversation::{MessageId, MessageStatus};
+use crate::ids::{AccountId, TenantId};
 use crate::limits;
 use crate::ports::Rows;
-use crate::state::State;
 use crate::state::command::Rejection;
 use crate::state::engine::deadline::Deadline;
+use crate::state::{State, TenantKey};
 
 impl State {
     pub(crate) fn change_sms(
@@ -26,19 +28,33 @@ impl State {
                     (row.state, row.at) = (Reassembly::Finished, self.meta.now);
                 }
             }
-            SmsChange::Stop(account, number) => {
-                let list = self.site(&tenant).and_then(|site| {
-                    site.dnc_list(site.client_of_queue(&site.accounts.get(&account)?.queue))
-                        .cloned()
-                });
-                self.add_to_dnc(
-                    rows,
-                    (&tenant, list.as_ref()),
-                    number,
-                    (format!("opted out by SMS to {}", account.name()), None),
-                );
+            SmsChange::Stop(account, number) => self.stop_sms(rows, &tenant, account, number),
+            SmsChange::Start(account, number) => self.start_sms(rows, &tenant, &account, number)?,
+            SmsChange::Accepted(account, id, parts) => {
+                self.record_accepted_parts(rows, &(tenant, account), id, parts)?
             }
         }
+        Ok(())
+    }
+
+    fn record_accepted_parts(
+        &mut self,
+        rows: &mut dyn Rows,
+        account: &TenantKey<AccountId>,
+        id: MessageId,
+        parts: Vec<String>,
+    ) -> Result<(), Rejection> {
+        let (row, message) = self.load_message(rows, account, id)?;
+        // A connector that has outlasted its lease still knows best.
+        let is_unfinished = message.due.is_some() || message.status == MessageStatus::Unknown;
+        if !is_unfinished || parts.len() <= message.accepted.len() {
+            return Ok(());
+        }
+        for part in parts.iter().filter(|part| !message.accepted.contains(part)) {
+            let alias = keys::alias(AliasKind::Part, (&row.tenant, &row.account, ""), part);
+            self.put_alias(rows, &alias, id);
+        }
+        self.update_message(rows, &row, message, |message| message.accepted = parts);
         Ok(())
     }
 

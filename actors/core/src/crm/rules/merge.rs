@@ -141,10 +141,9 @@ impl State {
             .flat_map(|number| dnc_entries(rows, tenant, *number));
         for entry in entries.collect::<Vec<_>>() {
             for &number in &numbers {
-                if dnc_entries(rows, tenant, number)
-                    .iter()
-                    .all(|known| known.client != entry.client)
-                {
+                if dnc_entries(rows, tenant, number).iter().all(|known| {
+                    known.client != entry.client || known.is_from_sms() && !entry.is_from_sms()
+                }) {
                     self.add_to_dnc(
                         rows,
                         (tenant, entry.client.as_ref()),

@@ -55,6 +55,36 @@ impl State {
         Some(opens.unwrap_or(now.plus(limits::TASK_REST_MS)))
     }
 
+    /// When a number's calling hours close or the campaign ends, or `limit` if that is sooner.
+    pub fn calling_hours_close_at(
+        &self,
+        site: &Site,
+        spec: &CampaignSpec,
+        number: E164,
+        limit: TimeMs,
+    ) -> TimeMs {
+        let (now, limit) = (
+            self.meta.now,
+            spec.until.map_or(limit, |end| end.min(limit)),
+        );
+        if let Some(hours) = self.local_hours(site, spec)
+            && spec.international_hours(number).is_none()
+            && let Some(closes) = site
+                .records
+                .callee_zones
+                .next_closing(hours, number, now, limit)
+        {
+            return closes;
+        }
+        self.hours
+            .get(&(site.tenant.clone(), spec.hours_of(number).clone()))
+            .filter(|row| row.is_open(now))
+            .map_or(now, |row| {
+                row.next_change(now)
+                    .map_or(limit, |closes| closes.min(limit))
+            })
+    }
+
     /// The schedule that applies in each callee's zone. An override can close it everywhere, but cannot open it.
     fn local_hours<'s>(&self, site: &'s Site, spec: &CampaignSpec) -> Option<&'s HoursSpec> {
         let hours = site

@@ -178,6 +178,22 @@ impl State {
         waits.then_some(WithholdReason::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)))
     }
 
+    /// Until when a carrier may deliver a campaign message, at most `limit`. `None` for other messages.
+    pub fn delivery_deadline(
+        &self,
+        rows: &dyn crate::ports::RowsRead,
+        row: &ConversationRow,
+        message: &Message,
+        limit: TimeMs,
+    ) -> Option<TimeMs> {
+        let (site, task) = (
+            self.site(&row.tenant)?,
+            read_task(rows, &row.tenant, task_id(message)?)?,
+        );
+        let limit = task.data.appointment.map_or(limit, |at| at.min(limit));
+        Some(self.calling_hours_close_at(site, site.campaign(&task.campaign)?, task.number, limit))
+    }
+
     /// Closes the task of a message that is deleted before it was sent.
     pub(crate) fn cancel_task_delivery(
         &mut self,

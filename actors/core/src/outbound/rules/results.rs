@@ -298,7 +298,7 @@ impl State {
         let key = keys::dnc_entry(tenant, client, number);
         let known = self.writer(rows).read::<OptOut>(Table::OptOut, &key);
         // An import's entry is replaced, so that undoing the import leaves this request in force.
-        if known.is_none_or(|entry| entry.is_from_import()) {
+        if known.as_ref().is_none_or(OptOut::is_from_import) {
             let row = OptOut {
                 client: client.cloned(),
                 tenant: tenant.clone(),
@@ -307,6 +307,7 @@ impl State {
                 by: self.written_by(),
                 why,
                 call,
+                sms_stops: std::collections::BTreeSet::new(),
             };
             self.writer(rows).put(Table::OptOut, &key, &row);
             let fields = [
@@ -315,6 +316,10 @@ impl State {
             ];
             let owner = client.map(|client| ("client", Value::from(client.as_str())));
             self.event("optout.added", "", fields.into_iter().chain(owner));
+        } else if let Some(mut entry) = known.filter(OptOut::is_from_sms) {
+            // This request outlasts a START.
+            entry.sms_stops.clear();
+            self.writer(rows).put(Table::OptOut, &key, &entry);
         }
         let prefix = keys::by_number(tenant, number);
         let tasks = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
