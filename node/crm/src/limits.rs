@@ -25,8 +25,11 @@ pub const COPY_PAGE_BYTES: u64 = 16 << 20;
 /// Pages of one sync, enough for `COPY_ROWS` at ten rows each; more fail the sync.
 pub const COPY_PAGES: usize = 100_000;
 
-/// Retries of a rate-limited page, after which the sync fails.
-pub const COPY_PAGE_RETRIES: u32 = 5;
+/// Retries of a page, after which the sync fails. Their backoff adds up to a minute.
+pub const COPY_PAGE_RETRIES: u32 = 7;
+
+/// The same for a first page that is not rate-limited: no progress is at stake, and other syncs are waiting.
+pub const COPY_FIRST_PAGE_RETRIES: u32 = 2;
 
 /// Rows of a table that is copied, and how many of them may be refused.
 pub const COPY_ROWS: u64 = 1_000_000;

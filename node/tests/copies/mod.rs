@@ -1,5 +1,7 @@
 //! Tables of customers that the exchange copies by itself, from a web server and from a database.
 
+mod paging;
+
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener};

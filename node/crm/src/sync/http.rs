@@ -1,19 +1,23 @@
 //! Syncs customers over HTTP: a table file or a JSON API, page by page.
 
 use std::collections::HashSet;
-use std::time::{Duration, Instant};
+use std::fs::File;
+use std::time::Instant;
 
 use rustls_pki_types::CertificateDer;
 use serde_json::{Map, Value};
 use strowger_core::site::JsonSource;
 use strowger_lookup::answers::field;
+use strowger_platform::failure::{Backoff, Failure, Scope};
 use strowger_platform::http_client::{Client, Destinations, Response, describe_error, parse_json};
 use url::Url;
 
 use super::import::{SyncAbort, SyncImporter};
-use super::pagination::{items, next_link, next_page, resolve};
+use super::pagination::{check_last, items, next_link, next_page, resolve};
 use super::sources::{JsonRows, download, import_file};
 use crate::limits;
+
+const PAGE_BACKOFF: Backoff = Backoff::from_millis(500, 32_000);
 
 /// Imports all pages. A single file is requested only if it has changed (RFC 9110 §13.1).
 pub(super) fn sync(
@@ -57,21 +61,20 @@ pub(super) fn sync(
         let mut headers = vec![("Accept", accept)];
         headers.extend(bearer.as_deref().map(|bearer| ("Authorization", bearer)));
         headers.extend(previous.and_then(|mark| mark.split_once(' ')));
-        let mut response = fetch(&taking, || {
+        let is_numbered = source.page_parameter.is_some() && source.next_page.is_none();
+        let (response, body) = fetch(&taking, page, || {
             let timeout = deadline.saturating_duration_since(Instant::now());
-            client
-                .send(url.as_str(), &headers, None, timeout)
-                .map_err(failed)
-        })?;
-        match (response.status().as_u16(), previous) {
-            (200, _) => {}
-            (204, _) if is_json => return taking.finish("", None),
-            (304, Some(mark)) => return taking.finish(mark, None),
-            (status @ 300..=399, _) => {
-                return Err(failed(format!("redirect not followed (HTTP {status})")));
-            }
-            (status, _) => return Err(failed(format!("the server returned HTTP {status}"))),
-        }
+            let mut response = client.send_as(url.as_str(), &headers, None, timeout)?;
+            let body = match response.status().as_u16() {
+                200 => read_body(&taking, &mut response, is_json)?,
+                // A page that its predecessor has announced must have content.
+                204 if is_json && (page == 1 || is_numbered) => Body::None,
+                304 if previous.is_some() => Body::None,
+                _ => return Err(classify(&response)),
+            };
+            Ok((response, body))
+        })?
+        .map_err(failed)?;
         // One page's validator says nothing about the others.
         let mark = validator(&response).filter(|_| is_whole_file);
         let mut next = response
@@ -79,16 +82,20 @@ pub(super) fn sync(
             .get_all("link")
             .iter()
             .find_map(|header| next_link(&String::from_utf8_lossy(header.as_bytes())));
-        if is_json {
-            let body = read_json(&mut response).map_err(failed)?;
-            for item in items(source, &body).map_err(failed)? {
-                count += 1;
-                rows.import(&mut taking, count, &columns(source, item))?;
+        match body {
+            Body::None => return taking.finish(previous.unwrap_or_default(), None),
+            Body::File(file) => import_file(&mut taking, file)?,
+            Body::Json(body) => {
+                let items = items(source, &body).map_err(failed)?;
+                for item in items {
+                    count += 1;
+                    rows.import(&mut taking, count, &columns(source, item))?;
+                }
+                next = next_page(source, &url, &body, next).map_err(failed)?;
+                if next.is_none() {
+                    check_last(&body, items.len(), page == 1).map_err(failed)?;
+                }
             }
-            next = next_page(source, &url, &body, next).map_err(failed)?;
-        } else {
-            let file = download(taking.context, response.into_body().into_reader());
-            import_file(&mut taking, file.map_err(|why| failed(why.to_string()))?)?;
         }
         match next {
             Some(next) => url = resolve(&url, &next).map_err(failed)?,
@@ -101,30 +108,54 @@ pub(super) fn sync(
     )))
 }
 
-/// Waits out rate limits: a sync that restarted instead would hit the limit at the same page again.
-fn fetch(
+/// A page, read completely before any of it is imported.
+enum Body {
+    None,
+    File(File),
+    Json(Value),
+}
+
+/// Retries transient errors, since a sync that restarted instead might never get past a rate limit or a flaky proxy.
+/// The inner error is the source's.
+fn fetch<T>(
     taking: &SyncImporter<'_>,
-    send: impl Fn() -> Result<Response, SyncAbort>,
-) -> Result<Response, SyncAbort> {
-    if taking.context.stop.is_cancelled() {
-        return Err(SyncAbort::Left);
-    }
-    for attempt in 0..limits::COPY_PAGE_RETRIES {
-        let response = send()?;
-        if response.status().as_u16() != 429 {
-            return Ok(response);
-        }
-        let seconds = header(&response, "retry-after").and_then(|seconds| seconds.parse().ok());
-        let pause = Duration::from_secs(seconds.unwrap_or(2 << attempt));
-        if pause >= limits::COPY_SILENCE {
-            return Ok(response);
+    page: usize,
+    attempt: impl Fn() -> Result<T, Failure>,
+) -> Result<Result<T, String>, SyncAbort> {
+    let mut retries = 0;
+    while !taking.context.stop.is_cancelled() {
+        let failure = match attempt() {
+            Ok(fetched) => return Ok(Ok(fetched)),
+            Err(failure) => failure,
+        };
+        let allowed = match failure.scope {
+            Scope::Permanent => 0,
+            scope if page > 1 || scope == Scope::Temporary => limits::COPY_PAGE_RETRIES,
+            _ => limits::COPY_FIRST_PAGE_RETRIES,
+        };
+        let pause = failure.retry_after.unwrap_or(PAGE_BACKOFF.delay(retries));
+        if retries >= allowed || pause >= limits::COPY_SILENCE {
+            return Ok(Err(failure.message));
         }
         taking.block_on_source(limits::COPY_SILENCE, async {
             tokio::time::sleep(pause).await;
             Ok(())
         })?;
+        retries += 1;
     }
-    send()
+    Err(SyncAbort::Left)
+}
+
+/// A rate limit is temporary. Errors that an operator has to correct are permanent for this sync.
+fn classify(response: &Response) -> Failure {
+    let failure = Failure::from_http(response, "");
+    let status = response.status().as_u16();
+    let scope = match status {
+        _ if status == 429 || failure.retry_after.is_some() => Scope::Temporary,
+        200..=299 | 408 | 423 | 500.. => Scope::Provider,
+        _ => Scope::Permanent,
+    };
+    Failure { scope, ..failure }
 }
 
 fn header<'r>(response: &'r Response, name: &str) -> Option<&'r str> {
@@ -141,13 +172,25 @@ fn validator(response: &Response) -> Option<String> {
     .find_map(|(name, condition)| Some(format!("{condition} {}", header(response, name)?)))
 }
 
-fn read_json(response: &mut Response) -> Result<Value, String> {
+fn read_body(
+    taking: &SyncImporter<'_>,
+    response: &mut Response,
+    is_json: bool,
+) -> Result<Body, Failure> {
+    if !is_json {
+        return download(taking.context, response.body_mut().as_reader())
+            .map(Body::File)
+            .map_err(|why| Failure::provider(why.to_string()));
+    }
     let body = response
         .body_mut()
         .with_config()
         .limit(limits::COPY_PAGE_BYTES)
         .read_to_vec();
-    parse_json(&body.map_err(|why| describe_error(&why))?)
+    body.map_err(|why| describe_error(&why))
+        .and_then(|body| parse_json(&body))
+        .map(Body::Json)
+        .map_err(Failure::provider)
 }
 
 /// The mapped fields of an item, or all of them without a mapping. A mistyped path must not clear a column.

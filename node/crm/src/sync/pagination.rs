@@ -16,6 +16,19 @@ const NEXT_URL_FIELDS: [&str; 7] = [
     "next",
 ];
 
+/// Cursors with their query parameters: HubSpot, whose link is optional, and Google.
+const CURSOR_FIELDS: [(&str, &str); 2] = [
+    ("paging.next.after", "after"),
+    ("nextPageToken", "pageToken"),
+];
+
+/// Names of fields, in lower case and without punctuation, that reveal further pages.
+const MORE_FLAGS: &str = "hasmore more morerecords hasnext hasnextpage moreitemsincollection";
+const LAST_FLAGS: &str = "done last islast endofstream";
+const SUCCESSORS: &str = "next nextcursor nextpage nextpagetoken nexttoken nextlink nexturl nextpageurl nextoffset \
+    nextrecordsurl odatanextlink";
+const TOTALS: &str = "total totalsize totalcount totalresults totalitems odatacount count";
+
 /// The customers on a page.
 pub(super) fn items<'b>(source: &JsonSource, body: &'b Value) -> Result<&'b Vec<Value>, String> {
     let path = source.items.as_deref().unwrap_or(".");
@@ -65,7 +78,12 @@ pub(super) fn next_page(
             Some(path) => at(path).or(link.map(Ok)),
             None => link
                 .map(Ok)
-                .or_else(|| NEXT_URL_FIELDS.into_iter().find_map(at)),
+                .or_else(|| NEXT_URL_FIELDS.into_iter().find_map(at))
+                .or_else(|| {
+                    CURSOR_FIELDS.into_iter().find_map(|(path, parameter)| {
+                        Some(at(path)?.map(|cursor| with_parameter(url, parameter, &cursor)))
+                    })
+                }),
         }
         .transpose();
     };
@@ -80,15 +98,62 @@ pub(super) fn next_page(
             Some(current.saturating_add(1).to_string())
         }
     };
-    Ok(value.map(|value| {
-        let mut next = url.clone();
-        let others = url.query_pairs().filter(|(name, _)| name != parameter);
-        next.query_pairs_mut()
-            .clear()
-            .extend_pairs(others)
-            .append_pair(parameter, &value);
-        next.into()
-    }))
+    Ok(value.map(|value| with_parameter(url, parameter, &value)))
+}
+
+fn with_parameter(url: &Url, parameter: &str, value: &str) -> String {
+    let mut next = url.clone();
+    let others = url.query_pairs().filter(|(name, _)| name != parameter);
+    next.query_pairs_mut()
+        .clear()
+        .extend_pairs(others)
+        .append_pair(parameter, value);
+    next.into()
+}
+
+/// Fails if a page without a recognised successor says that it is not the last.
+pub(super) fn check_last(body: &Value, rows: usize, is_first: bool) -> Result<(), String> {
+    let mut fields = Vec::new();
+    collect_metadata(body, &mut fields);
+    let find = |names: &str, matches: &dyn Fn(&Value) -> bool| {
+        fields.iter().find_map(|&(name, value)| {
+            let plain = name.replace(|letter: char| !letter.is_alphabetic(), "");
+            let is_known = names
+                .split(' ')
+                .any(|known| known.eq_ignore_ascii_case(&plain));
+            (is_known && matches(value)).then_some(name)
+        })
+    };
+    let flag = |has_more: bool| {
+        find(MORE_FLAGS, &|value| value.as_bool() == Some(has_more))
+            .or_else(|| find(LAST_FLAGS, &|value| value.as_bool() == Some(!has_more)))
+    };
+    let is_set = |value: &Value| {
+        value.as_str().is_some_and(|text| !text.is_empty())
+            || value.as_u64() > Some(0)
+            || value
+                .as_object()
+                .is_some_and(|fields| fields.values().any(Value::is_string))
+    };
+    // Once pages have been followed, a total may have changed meanwhile, and some APIs always return a cursor.
+    let hint = find(SUCCESSORS, &is_set)
+        .filter(|_| rows > 0)
+        .or_else(|| find(TOTALS, &|value| value.as_u64() > Some(rows as u64)))
+        .filter(|_| is_first && flag(false).is_none());
+    match flag(true).or(hint) {
+        Some(name) => Err(format!(
+            "{name:?} indicates more rows, but no next page was found; check `next_page` and `page_parameter`"
+        )),
+        None => Ok(()),
+    }
+}
+
+/// All fields outside arrays, and thus outside the customers.
+fn collect_metadata<'b>(value: &'b Value, fields: &mut Vec<(&'b str, &'b Value)>) {
+    for (name, inner) in value.as_object().into_iter().flatten() {
+        fields.push((name.as_str(), inner));
+        collect_metadata(inner, fields);
+    }
 }
 
 /// Resolves a reference. It must keep the origin, because requests carry credentials.
