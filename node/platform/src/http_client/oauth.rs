@@ -115,13 +115,7 @@ impl OAuth {
         }
         let text = |field: &str| reply[field].as_str().filter(|text| !text.is_empty());
         let Some(access) = text("access_token").filter(|_| status < 300) else {
-            // The description is omitted because servers quote tokens in it.
-            let error: String = text("error")
-                .unwrap_or("no access token")
-                .chars()
-                .take(64)
-                .collect();
-            return Err(format!("{} (HTTP {status})", printable(&error)));
+            return Err(describe_rejection(status, &reply));
         };
         let lifetime_s = reply["expires_in"]
             .as_u64()
@@ -158,5 +152,40 @@ impl OAuth {
             .read_to_vec();
         let reply = parse_json(&body.map_err(|why| describe_error(&why))?).unwrap_or_default();
         Ok((response.status().as_u16(), reply))
+    }
+}
+
+/// The description is omitted because servers quote tokens in it. Microsoft Entra ID has the cause in `error_codes`.
+fn describe_rejection(status: u16, reply: &Value) -> String {
+    let error = reply["error"].as_str().filter(|error| !error.is_empty());
+    let error = printable(&format!("{:.64}", error.unwrap_or("no access token")));
+    let codes = reply["error_codes"].as_array().into_iter().flatten();
+    let causes = codes.filter_map(Value::as_u64).take(4).map(|code| {
+        let meaning = match code {
+            7_000_215 => ": invalid client secret",
+            7_000_222 => ": the client secret has expired",
+            700_016 => ": unknown application",
+            700_082 => ": the refresh token has expired",
+            _ => "",
+        };
+        format!("AADSTS{code}{meaning}")
+    });
+    let details: Vec<String> = std::iter::once(format!("HTTP {status}"))
+        .chain(causes)
+        .collect();
+    format!("{error} ({})", details.join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entra_error_code_reaches_the_alarm() {
+        let reply = serde_json::json!({"error": "invalid_client", "error_description": "s3cret", "error_codes": [7_000_222]});
+        assert_eq!(
+            crate::failure::redact(&describe_rejection(401, &reply)),
+            "invalid_client (HTTP 401, AADSTS7000222: the client secret has expired)"
+        );
     }
 }
