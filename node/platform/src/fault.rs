@@ -158,6 +158,8 @@ pub mod code {
     pub const SSO_FAILED: &str = "SW0756";
     /// No user has the single sign-on identity.
     pub const SSO_UNLINKED: &str = "SW0757";
+    /// The identity provider did not reauthenticate an invited user.
+    pub const SSO_STALE_SESSION: &str = "SW1030";
     /// The token is valid and does not permit this.
     pub const FORBIDDEN: &str = "SW0650";
     /// The thing asked for does not exist.

@@ -128,6 +128,7 @@ impl ApiError {
             code::FORBIDDEN
             | code::CROSS_SITE
             | code::SSO_UNLINKED
+            | code::SSO_STALE_SESSION
             | code::USER_DISABLED
             | code::CHAT_NOT_ENABLED => StatusCode::FORBIDDEN,
             code::NOT_FOUND | code::INVITATION_INVALID => StatusCode::NOT_FOUND,

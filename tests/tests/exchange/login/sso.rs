@@ -86,6 +86,9 @@ fn an_invitation_links_the_identity_and_any_node_finishes_the_login() {
     });
 
     let link = cli(&cluster, "user add sue --role supervisor");
+    let (mut stale, callback) =
+        authenticate(&one, "colleague", json!({"invitation": secret_of(&link)}));
+    assert!(follow(&mut stale, &callback, "").starts_with("/invite?error=SW1030"));
     let (mut sue, callback) = authenticate(&one, "u-17", json!({"invitation": secret_of(&link)}));
     assert_eq!(follow(&mut sue, &callback, ""), "/");
     sue.becomes(&two, Some("sue"));

@@ -17,12 +17,19 @@ pub(super) struct ExpectedClaims<'a> {
     pub now_s: u64,
 }
 
-/// Returns the subject of a valid token, or the name of the part that is invalid.
-pub(super) fn subject(
+/// What a valid token asserts.
+pub(super) struct Identity {
+    pub subject: String,
+    /// From the authentication to the issue of the token, both by the provider's clock; `None` without `auth_time`.
+    pub auth_age_s: Option<f64>,
+}
+
+/// Returns the identity in a valid token, or the name of the part that is invalid.
+pub(super) fn validate(
     token: &str,
     jwks: &Value,
     expected: &ExpectedClaims<'_>,
-) -> Result<String, &'static str> {
+) -> Result<Identity, &'static str> {
     let claims = verified_claims(token, jwks).ok_or("signature (RS256, PS256 or ES256)")?;
     let (client, now) = (expected.client_id, expected.now_s as f64);
     let audiences = claims["aud"]
@@ -49,11 +56,20 @@ pub(super) fn subject(
                 .as_f64()
                 .is_none_or(|start| start <= now + LEEWAY_S),
         ),
+        (
+            "auth_time",
+            claims["auth_time"].is_null() || claims["auth_time"].is_number(),
+        ),
         ("sub", (1..=SUBJECT_BYTES_MAX).contains(&subject.len())),
     ];
     match checks.into_iter().find(|(_, is_valid)| !is_valid) {
         Some((claim, _)) => Err(claim),
-        None => Ok(subject.to_owned()),
+        None => Ok(Identity {
+            subject: subject.to_owned(),
+            auth_age_s: claims["auth_time"]
+                .as_f64()
+                .map(|at| claims["iat"].as_f64().unwrap_or(now) - at),
+        }),
     }
 }
 
@@ -92,7 +108,9 @@ mod tests {
             nonce: "n",
             now_s: 1_000,
         };
-        let check = |(token, jwks): (String, Value)| subject(&token, &jwks, &expected);
+        let check = |(token, jwks): (String, Value)| {
+            validate(&token, &jwks, &expected).map(|identity| identity.subject)
+        };
         let valid = json!({"iss": "idp", "aud": ["pbx"], "nonce": "n", "exp": 1_100, "sub": "u1"});
         assert_eq!(check(signed("ES256", &valid)), Ok("u1".to_owned()));
         for algorithm in ["none", "HS256", "RS256", "ES384"] {

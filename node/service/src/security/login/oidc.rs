@@ -37,6 +37,11 @@ const RESPONSE_BYTES_MAX: u64 = 1 << 20;
 /// Lifetime of cached discovery metadata. Keys are fetched for each login, so rotation needs no handling.
 const METADATA_TTL: Duration = Duration::from_secs(300);
 
+/// Allows for rounding, and for offsets between the provider's servers.
+const AUTH_TIME_LEEWAY_S: f64 = 10.0;
+/// Google cannot be asked to reauthenticate a user; it offers only its account chooser.
+const GOOGLE: &str = "https://accounts.google.com";
+
 /// A login that awaits the provider's redirect.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct PendingSsoLogin {
@@ -60,6 +65,31 @@ impl PendingSsoLogin {
             .open_login(&URL_SAFE_NO_PAD.decode(cookie).ok()?)?;
         let pending: Self = serde_json::from_slice(&plain).ok()?;
         (pending.state == state && context.now() < pending.expires_at).then_some(pending)
+    }
+
+    /// An invitation must not link a session that was open at the provider before this login began.
+    fn require_reauthentication(
+        &self,
+        auth_age_s: Option<f64>,
+        now: TimeMs,
+    ) -> Result<(), OperatorError> {
+        let elapsed = Duration::from_millis(now.since(self.expires_at.before(PENDING_MS)));
+        match auth_age_s {
+            Some(age) if age > elapsed.as_secs_f64() + AUTH_TIME_LEEWAY_S => {
+                Err(OperatorError::new(
+                    code::SSO_STALE_SESSION,
+                    "the identity provider reused an earlier session",
+                    "log out at the provider, or open the invitation in a private window",
+                ))
+            }
+            Some(_) => Ok(()),
+            None => {
+                tracing::warn!(
+                    "linking an identity without proof of reauthentication: the ID token has no auth_time"
+                );
+                Ok(())
+            }
+        }
     }
 
     fn redirect_uri(&self) -> String {
@@ -105,13 +135,13 @@ pub async fn finish(
     source: IpAddr,
 ) -> Result<String, ApiError> {
     let (login, now) = (pending.clone(), context.now());
-    let identity = Some(
-        with_provider(context, move |provider| {
-            provider.redeem(&login, &grant, now)
-        })
-        .await?,
-    );
+    let (identity, auth_age_s) = with_provider(context, move |provider| {
+        provider.redeem(&login, &grant, now)
+    })
+    .await?;
+    let identity = Some(identity);
     if let Some(invitation) = &pending.invitation {
+        pending.require_reauthentication(auth_age_s, context.now())?;
         let user = invited_user(context, invitation)?;
         return start_session(context, &user, source, None, identity).await;
     }
@@ -187,6 +217,15 @@ impl Provider {
     fn authorisation_url(&self, pending: &PendingSsoLogin) -> Result<String, String> {
         let endpoint = self.discover()?.authorization_endpoint;
         let challenge = URL_SAFE_NO_PAD.encode(digest(&SHA256, pending.verifier.as_bytes()));
+        // On a shared computer, a colleague may still be logged in at the provider. `max_age` also makes
+        // `auth_time` mandatory (Core §3.1.2.1).
+        let reauthentication: &[(&str, &str)] = match pending.invitation {
+            None => &[],
+            Some(_) if self.config.issuer.trim_end_matches('/') == GOOGLE => {
+                &[("prompt", "select_account")]
+            }
+            Some(_) => &[("prompt", "login"), ("max_age", "0")],
+        };
         let query = form_urlencoded::Serializer::new(String::new())
             .append_pair("response_type", "code")
             .append_pair("scope", "openid")
@@ -196,19 +235,19 @@ impl Provider {
             .append_pair("nonce", &pending.nonce)
             .append_pair("code_challenge", &challenge)
             .append_pair("code_challenge_method", "S256")
-            // On a shared computer, a colleague may still be logged in at the provider.
-            .extend_pairs(pending.invitation.as_ref().map(|_| ("prompt", "login")))
+            .extend_pairs(reauthentication)
             .finish();
         let separator = if endpoint.contains('?') { '&' } else { '?' };
         Ok(format!("{endpoint}{separator}{query}"))
     }
 
+    /// Returns the identity, and the age of its authentication in seconds.
     fn redeem(
         &self,
         pending: &PendingSsoLogin,
         grant: &str,
         now: TimeMs,
-    ) -> Result<Credential, String> {
+    ) -> Result<(Credential, Option<f64>), String> {
         let (metadata, redirect_uri) = (self.discover()?, pending.redirect_uri());
         let client_id = self.config.client_id.as_str();
         let mut form = vec![
@@ -246,12 +285,13 @@ impl Provider {
             nonce: &pending.nonce,
             now_s: now.0 / 1_000,
         };
-        let subject = id_token::subject(token, &jwks, &expected)
+        let identity = id_token::validate(token, &jwks, &expected)
             .map_err(|part| format!("the ID token has an invalid {part}"))?;
-        Ok(Credential::Oidc {
+        let credential = Credential::Oidc {
             issuer: metadata.issuer,
-            subject,
-        })
+            subject: identity.subject,
+        };
+        Ok((credential, identity.auth_age_s))
     }
 
     fn discover(&self) -> Result<Metadata, String> {

@@ -69,4 +69,5 @@ export const texts = {
   SW0755: ['The request was blocked. Reload the page and try again.', '请求被拦截，请刷新页面后重试。'],
   SW0756: ['Single sign-on failed. Try again, or contact your administrator.', '单点登录失败，请重试或联系管理员。'],
   SW0757: ['No user is linked to this identity. Open your invitation link first.', '该身份尚未关联用户，请先打开您的邀请链接。'],
+  SW1030: ['Log out at your identity provider first, or open the invitation in a private window.', '请先在身份提供商处退出登录，或在无痕窗口中打开邀请链接。'],
 };
