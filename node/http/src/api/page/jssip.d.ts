@@ -36,6 +36,6 @@ export interface UserAgent {
 
 declare const JsSIP: {
   UA: new (configuration: object) => UserAgent;
-  WebSocketInterface: new (url: string) => object;
+  WebSocketInterface: new (url: string) => { _url: string; connect(): void };
 };
 export default JsSIP;

@@ -222,7 +222,16 @@ export class Link {
       // A request finds out whether the node is dead or has only no place for another reader.
       this.#changed();
       if (Date.now() - began < REST_MS) await sleep(REST_MS);
+      // Firefox delays a WebSocket by up to 60 s after repeated failures, so an outage is probed over HTTP.
+      while (this.#isOpen && !wasOpen && !(await this.#isReady())) {
+        this.#changed();
+        await sleep(REST_MS);
+      }
     }
+  }
+
+  #isReady() {
+    return this.read(ADDRESSES).then(() => true, (error) => error instanceof Refused && !error.isTransient);
   }
 
   /** Reads the events of one node. True if there was a connection. */

@@ -168,8 +168,16 @@ async function renew() {
 
 /** @param {typeof import('../jssip.js').default} JsSIP @param {SipAccount} account */
 function register(JsSIP, { servers, extension, domain, login, password }) {
+  // Firefox delays a WebSocket by up to 60 s after repeated failures with the same address and path. The PBX ignores
+  // the path, so each retry has its own, and only the recovery interval below applies.
+  class Socket extends JsSIP.WebSocketInterface {
+    connect() {
+      super.connect();
+      this._url = new URL(`/${Date.now()}`, this._url).href;
+    }
+  }
   const own = new JsSIP.UA({
-    sockets: servers.map((url, index) => ({ socket: new JsSIP.WebSocketInterface(url), weight: servers.length - index })),
+    sockets: servers.map((url, index) => ({ socket: new Socket(url), weight: servers.length - index })),
     uri: `sip:${extension}@${domain}`,
     authorization_user: login,
     password,
