@@ -180,3 +180,7 @@ pub const LADDER_THREADS_MAX: usize = 256;
 pub const LADDER_ANSWER_BYTES: usize = 4 << 20;
 /// Messages waiting for the HEP collector; further copies are dropped and counted.
 pub const HEP_QUEUE_MAX: usize = 2_048;
+/// Recent legs whose HEP correlation ID is remembered. Homer needs it on only one message of a leg.
+pub const HEP_LEGS_MAX: usize = 8_192;
+/// A leg with a longer Call-ID is not correlated.
+pub const HEP_CALL_ID_BYTES_MAX: usize = 256;

@@ -69,9 +69,16 @@ impl Tracer {
         all
     }
 
+    pub(crate) fn correlate(&self, call_id: &str, first_leg: &str) {
+        if let Some(hep) = &self.hep {
+            hep.correlate(call_id, first_leg);
+        }
+    }
+
     pub(crate) fn record_sent(&self, flow: &Flow, bytes: &Bytes) {
         if let Some(hep) = &self.hep {
-            hep.export(flow, bytes.clone(), true);
+            let call_id = scan_headers(bytes).map_or("", |(call_id, ..)| call_id);
+            hep.export(flow, call_id, bytes.clone(), true);
         }
         if self.calls.is_enabled()
             && let Some((call_id, to, method)) = scan_headers(bytes)
@@ -89,7 +96,12 @@ impl Tracer {
         // Our own 503 for a failed connection was never on the wire.
         let is_ours = matches!(message, Message::Response(response) if crate::transport::connection_error(response).is_some());
         if let Some(hep) = self.hep.as_ref().filter(|_| !is_ours) {
-            hep.export(flow, Bytes::copy_from_slice(raw), false);
+            hep.export(
+                flow,
+                message.headers().call_id(),
+                Bytes::copy_from_slice(raw),
+                false,
+            );
         }
         let headers = message.headers();
         if self.calls.is_enabled()

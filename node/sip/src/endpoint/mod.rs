@@ -386,6 +386,13 @@ impl Endpoint {
         }
     }
 
+    /// Sets the HEP correlation ID of a leg to the first known Call-ID among its call's legs.
+    pub fn correlate<'a>(&self, call_id: &str, mut legs: impl Iterator<Item = &'a String>) {
+        if let Some(first) = legs.find(|id| !id.is_empty()) {
+            self.core.tracer.correlate(call_id, first);
+        }
+    }
+
     /// The messages of legs that this node sent and received itself, oldest first: by the Call-IDs of
     /// the legs, or what [`crate::ladder::leg_thread`] and [`crate::trace`] say.
     #[must_use]

@@ -8,6 +8,8 @@ use crate::message::HeaderName;
 use crate::stats::{DropReason, Stats};
 use crate::transport::Flow;
 use bytes::Bytes;
+use parking_lot::Mutex;
+use std::collections::HashMap;
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -33,11 +35,14 @@ struct Captured {
     flow: Flow,
     bytes: Bytes,
     is_sent: bool,
+    correlation_id: String,
 }
 
 pub(super) struct Exporter {
     queue: mpsc::Sender<Captured>,
     stats: Arc<Stats>,
+    /// The Call-ID of a call's first leg by those of its other legs, in a current and a previous generation.
+    first_legs: Mutex<[HashMap<String, String>; 2]>,
 }
 
 impl Exporter {
@@ -52,11 +57,29 @@ impl Exporter {
         Self {
             queue,
             stats: Arc::clone(stats),
+            first_legs: Mutex::default(),
         }
     }
 
-    pub(super) fn export(&self, flow: &Flow, bytes: Bytes, is_sent: bool) {
+    pub(super) fn correlate(&self, call_id: &str, first_leg: &str) {
+        let mut generations = self.first_legs.lock();
+        let [current, previous] = &mut *generations;
+        if current.len() >= limits::HEP_LEGS_MAX {
+            *previous = std::mem::take(current);
+        }
+        if call_id.len().max(first_leg.len()) <= limits::HEP_CALL_ID_BYTES_MAX {
+            current.insert(call_id.to_owned(), first_leg.to_owned());
+        }
+    }
+
+    pub(super) fn export(&self, flow: &Flow, call_id: &str, bytes: Bytes, is_sent: bool) {
+        let first_leg = self
+            .first_legs
+            .lock()
+            .iter()
+            .find_map(|legs| legs.get(call_id).cloned());
         let captured = Captured {
+            correlation_id: first_leg.unwrap_or_else(|| call_id.to_owned()),
             since_epoch: UNIX_EPOCH.elapsed().unwrap_or_default(),
             flow: *flow,
             bytes,
@@ -123,7 +146,12 @@ fn encode(captured: &Captured, agent_id: u32) -> Option<Vec<u8>> {
     let (family, source_chunk) = if from.is_ipv4() { (2, 3) } else { (10, 5) };
     let ip_protocol = if flow.protocol.is_reliable() { 6 } else { 17 };
     let payload = payload(&captured.bytes);
-    let chunks: [(u8, &[u8]); 11] = [
+    // Homer prefers the chunk to this header, with which an upstream B2BUA links its own legs.
+    let upstream = payload.lines().find_map(|line| {
+        let (name, value) = line.split_once(':')?;
+        name.eq_ignore_ascii_case("X-CID").then(|| value.trim())
+    });
+    let chunks: [(u8, &[u8]); 12] = [
         (1, &[family]),
         (2, &[ip_protocol]),
         (7, &from.port().to_be_bytes()),
@@ -135,6 +163,7 @@ fn encode(captured: &Captured, agent_id: u32) -> Option<Vec<u8>> {
         (12, &agent_id.to_be_bytes()),
         (source_chunk, &octets(from.ip())),
         (source_chunk + 1, &octets(to.ip())),
+        (17, upstream.unwrap_or(&captured.correlation_id).as_bytes()),
         (15, payload.as_bytes()),
     ];
     let mut body = Vec::new();

@@ -327,6 +327,10 @@ impl NodeLegs {
         };
         let endpoint = shared.endpoint().ok_or(Cause::FAILURE)?;
         entry.sip_call_id = endpoint.token_key().call_id(token);
+        endpoint.correlate(
+            &entry.sip_call_id,
+            call.legs.iter().map(|leg| &leg.sip_call_id),
+        );
         shared.legs.insert(leg, entry);
         let mut to = way.uri.clone();
         to.params.clear();

@@ -255,6 +255,12 @@ impl NodeLegs {
         let entry = LegEntry::new(call.id, call.address, incoming, Offer::default());
         let mut entry = Box::new(entry);
         entry.sip_call_id.clone_from(&row.sip_call_id);
+        if let Some(endpoint) = shared.endpoint() {
+            endpoint.correlate(
+                &row.sip_call_id,
+                call.legs.iter().map(|leg| &leg.sip_call_id),
+            );
+        }
         entry.answered = row.seen == ObservedLegState::Answered;
         entry.resumed_at = Some(Instant::now());
         entry.sound = LegAudioMonitor::resumed();
