@@ -209,6 +209,20 @@ impl Client {
     /// # Errors
     /// Any [`Failure`] of a request; [`Failure::NoAnswer`] if the answer is not complete.
     pub fn download(&self, path: &str, file: &mut impl io::Write) -> Result<u64, Failure> {
+        let damaged_ms = self.download_with_header(path, file, strowger_api::DAMAGED_MS_HEADER)?;
+        Ok(damaged_ms.and_then(|ms| ms.parse().ok()).unwrap_or(0))
+    }
+
+    /// Like [`Client::download`], and returns the value of a response header.
+    ///
+    /// # Errors
+    /// As for [`Client::download`].
+    pub fn download_with_header(
+        &self,
+        path: &str,
+        file: &mut impl io::Write,
+        header: &str,
+    ) -> Result<Option<String>, Failure> {
         let mut tried = Vec::new();
         let mut unavailable = None;
         for (_, endpoint) in self.in_turn() {
@@ -234,10 +248,12 @@ impl Client {
                 continue;
             }
             let copied = io::copy(&mut answer.body_mut().as_reader(), file);
-            let damaged = answer.headers().get(strowger_api::DAMAGED_MS_HEADER);
-            let damaged_ms = damaged.and_then(|ms| ms.to_str().ok()?.parse().ok());
+            let value = answer
+                .headers()
+                .get(header)
+                .and_then(|value| value.to_str().ok());
             return copied
-                .map(|_| damaged_ms.unwrap_or(0))
+                .map(|_| value.map(str::to_owned))
                 .map_err(|error| Failure::NoAnswer {
                     url: endpoint.to_string(),
                     why: format!("incomplete response: {error}"),

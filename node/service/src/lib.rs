@@ -238,6 +238,8 @@ pub struct NodeContext {
     pub phone_files: ProvisioningServer,
     /// Phones in the pages of agents.
     pub page_phones: crate::desktop::softphone::SoftphonePorts,
+    /// Where the next `queue_log` export resumes reading agent events.
+    pub queue_members: parking_lot::Mutex<crate::statistics::queue_log::MemberCheckpoint>,
     /// Since when each alarm exists.
     pub open_alarms: crate::operations::open_alarms::OpenAlarms,
     /// Nodes that were admitted and have not started.
@@ -359,6 +361,7 @@ impl NodeContext {
             notes: crate::desktop::notes::DraftDebouncer::default(),
             phone_files: ProvisioningServer::default(),
             page_phones: crate::desktop::softphone::SoftphonePorts::default(),
+            queue_members: parking_lot::Mutex::default(),
             open_alarms: crate::operations::open_alarms::OpenAlarms::default(),
             newcomers: crate::operations::open_alarms::UnstartedNodes::default(),
             reached: crate::cluster::quorum::LastQuorum::default(),

@@ -5,3 +5,4 @@ pub mod callback;
 pub mod outage;
 pub mod planning;
 pub mod queue;
+pub mod queue_log;

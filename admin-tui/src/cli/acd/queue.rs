@@ -4,6 +4,7 @@ use serde_json::Value;
 use strowger_api::ops;
 
 use super::agent::{NameMatchMode, run_for_agent};
+use super::queue_log;
 use crate::cli::Session;
 use crate::cli::listing::{ListDisplayArgs, list};
 use crate::cli::site::edit;
@@ -27,15 +28,8 @@ pub enum QueueVerb {
         /// Queue name
         name: String,
     },
-    /// Print finished queue calls in Asterisk's queue_log format, with the sign-ins and pauses of the last 24 hours
-    Log {
-        /// Start: today, yesterday, a date or an RFC 3339 time
-        #[arg(long, value_name = "TIME", default_value = "today")]
-        from: String,
-        /// End, exclusive; defaults to now
-        #[arg(long, value_name = "TIME")]
-        to: Option<String>,
-    },
+    /// Print queue calls in Asterisk's queue_log format, with the sign-ins and pauses of the last 24 hours
+    Log(queue_log::LogArgs),
     /// Add an agent to a queue, permanently or as a loan
     AddAgent {
         /// Queue name
@@ -82,13 +76,7 @@ pub fn queue(session: &Session, verb: QueueVerb) -> Result<Exit, Failure> {
                 edit::remove_agent(session, &queue, agent)
             })
         }
-        QueueVerb::Log { from, to } => {
-            let request = ops::queue_log().param("from", from).params(&[("to", to)]);
-            session
-                .client
-                .download(request.target(), &mut std::io::stdout().lock())?;
-            Ok(Exit::Done)
-        }
+        QueueVerb::Log(args) => queue_log::run(session, args),
         QueueVerb::Edit(verb) => edit::run_in(session, "queue", verb),
         QueueVerb::Show { name } => session.show(ops::queue_show(&name), &shape::QUEUE),
     }

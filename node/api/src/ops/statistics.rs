@@ -7,7 +7,9 @@ use utoipa::{IntoParams, ToSchema};
 use crate::*;
 
 operations! {
-    /// Exports the queue calls that ended in a period, in Asterisk's `queue_log` format. Sign-ins and pauses are included for the last 24 hours.
+    /// Exports the queue events of a period, in Asterisk's `queue_log` format. Sign-ins and pauses are included for the last 24 hours.
+    ///
+    /// The header `strowger-log-until` has the `from` of the next export.
     queue_log(): GET "/v1/queue-log" query(LogPeriod) -> ("text/plain", "The log"),
         "queue log" [Queues, Queues, No], Standard, errors [400];
     /// Returns cumulative statistics since the cluster was created.
@@ -44,6 +46,15 @@ pub struct LogPeriod {
     pub from: Option<String>,
     /// End, exclusive. Defaults to now.
     pub to: Option<String>,
+    /// Names members as AMI's `MemberName` does, instead of by interface.
+    pub names: Option<bool>,
+    /// Selects all lines of the calls that ended in the period.
+    pub whole_calls: Option<bool>,
+}
+
+impl LogPeriod {
+    /// The response header with the time up to which the export is complete.
+    pub const UNTIL_HEADER: &'static str = "strowger-log-until";
 }
 
 /// HTML report parameters. Empty values are ignored.

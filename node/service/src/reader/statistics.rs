@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use strowger_api as api;
-use strowger_api::ops::StatisticsQuery;
+use strowger_api::ops::{LogPeriod, StatisticsQuery};
 use strowger_core::ids::{AgentId, ClientName};
 use strowger_core::statistics::statement::StatementFigure;
 use strowger_core::targets::canary::CanaryRow;
@@ -22,7 +22,7 @@ use crate::error::ApiError;
 use crate::named::JsonResult;
 use crate::security::access_scope::ScopedResource;
 use crate::security::principal::Principal;
-use crate::statistics::queue_log::Export;
+use crate::statistics::queue_log::{Export, Snapshot};
 use crate::view::targets;
 
 impl Reader {
@@ -84,17 +84,28 @@ impl Reader {
             .collect()
     }
 
-    /// The `queue_log` of a period. Blocks.
-    pub fn queue_log(&self, period: Range<TimeMs>) -> Result<String, ApiError> {
+    /// The `queue_log` of a period, and the time up to which it is complete.
+    pub async fn queue_log(
+        &self,
+        period: Range<TimeMs>,
+        query: &LogPeriod,
+    ) -> Result<(String, TimeMs), ApiError> {
         let site = self.site()?;
+        let snapshot = Snapshot::take(&self.context, &period, query.to.is_none()).await?;
         let is_visible = |id: &&AgentId| self.sees(ScopedResource::Agent(id.as_str()));
         let export = Export {
-            period,
+            period: period.start..snapshot.until,
+            live: snapshot.calls,
+            has_names: query.names == Some(true),
+            has_whole_calls: query.whole_calls == Some(true),
             bearer: Principal::clone(self),
             agents: site.agents.keys().filter(is_visible).cloned().collect(),
             site,
         };
-        export.write(self.rows())
+        let log = self
+            .blocking(move |reader| export.write(reader.rows(), &reader.context.queue_members))
+            .await??;
+        Ok((log, snapshot.until))
     }
 
     /// Parses a client's billing month.

@@ -1,11 +1,16 @@
 //! Asterisk's `queue_log` format, derived from CDRs and agent events. Call lines come from the facts that the
 //! statistics counted, so both agree.
+//!
+//! A line has the time of the commit that determined it, so consecutive exports join into one ordered log.
+
+mod snapshot;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::ops::Range;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{DesiredLegState, ExitCause, LegRole, LegRow};
 use strowger_core::ids::{AgentId, LegId, QueueName};
@@ -19,14 +24,20 @@ use strowger_core::statistics::tally::Fact;
 use strowger_core::time::TimeMs;
 use strowger_platform::masking::Mask;
 
+pub use self::snapshot::Snapshot;
 use crate::call::cdr_search::{ended_before, ended_since, scan_from};
 use crate::error::ApiError;
 use crate::limits::PAGE_MAX;
 use crate::security::access_scope::event_id;
 use crate::security::principal::Principal;
+use crate::view::acd::agent_name;
 
 /// Queue calls per export, which is sorted in memory at about 1 KB each.
 const CALLS_MAX: usize = 100_000;
+/// CDRs are ordered by their end. Those of calls that outlasted a period are searched for this far beyond it.
+const OVERRUN_MS: u64 = 86_400_000;
+/// The checkpoint trails an export by this much, so that several followers share it.
+const CHECKPOINT_LAG_MS: u64 = 30_000;
 
 /// The `Uniqueid` of a leg, here and in AMI.
 pub fn unique_id(started_at: TimeMs, leg: LegId) -> String {
@@ -35,8 +46,14 @@ pub fn unique_id(started_at: TimeMs, leg: LegId) -> String {
 
 /// What to export.
 pub struct Export {
-    /// A call belongs to the period in which it ended, so consecutive exports have it once.
+    /// The times of the lines.
     pub period: Range<TimeMs>,
+    /// Provisional CDRs of the calls in progress.
+    pub live: Vec<CdrRow>,
+    /// Members have their names instead of their interfaces.
+    pub has_names: bool,
+    /// The period selects calls by their end, with all their lines.
+    pub has_whole_calls: bool,
     /// The reader.
     pub bearer: Principal,
     /// The current site.
@@ -64,18 +81,46 @@ impl Export {
     ///
     /// # Errors
     /// The period has too many calls.
-    pub fn write(&self, rows: &dyn RowsRead) -> Result<String, ApiError> {
-        let mut lines = self.agent_lines(rows);
-        lines.extend(with_positions(self.stays(rows)?));
+    pub fn write(
+        &self,
+        rows: &dyn RowsRead,
+        checkpoint: &Mutex<MemberCheckpoint>,
+    ) -> Result<String, ApiError> {
+        let mut lines = self.agent_lines(rows, checkpoint);
+        lines.extend(self.call_lines(rows)?);
         lines.sort_by_key(|(at, _)| *at);
         Ok(lines.into_iter().fold(String::new(), |log, (at, line)| {
             log + &format!("{}|{line}\n", at.0 / 1_000)
         }))
     }
 
-    fn stays(&self, rows: &dyn RowsRead) -> Result<Vec<Stay>, ApiError> {
-        let mut next = ended_since(rows, self.period.start, 0..u64::MAX);
-        let end = ended_before(rows, self.period.end, next..u64::MAX);
+    fn call_lines(&self, rows: &dyn RowsRead) -> Result<Vec<Line>, ApiError> {
+        let Range { start, end } = self.period;
+        if self.has_whole_calls {
+            return self.stays(rows, start..end).map(with_positions);
+        }
+        let is_exported = |(at, _): &Line| self.period.contains(at);
+        let mut stays = self.stays(rows, start..end.plus(OVERRUN_MS))?;
+        stays.extend(self.live.iter().flat_map(|cdr| self.stays_of(cdr)));
+        // Callers who were ahead count for the positions, even if their calls ended before the period.
+        let exported = stays
+            .iter()
+            .filter(|stay| stay.lines.iter().any(is_exported));
+        if let Some(first) = exported.map(|stay| stay.wait.start).min() {
+            stays.extend(self.stays(rows, first.min(start)..start)?);
+        }
+        Ok(with_positions(stays)
+            .into_iter()
+            .filter(is_exported)
+            .collect())
+    }
+
+    /// The stays of the calls that ended within a range.
+    fn stays(&self, rows: &dyn RowsRead, ended: Range<TimeMs>) -> Result<Vec<Stay>, ApiError> {
+        let mut next = ended_since(rows, ended.start, 0..u64::MAX);
+        let end = ended_before(rows, ended.end, next..u64::MAX);
+        // These may have ended since the snapshot.
+        let live: BTreeSet<_> = self.live.iter().map(|cdr| cdr.call).collect();
         let mut stays = Vec::new();
         while stays.len() <= CALLS_MAX {
             let page = scan_from(rows, next, PAGE_MAX);
@@ -88,17 +133,25 @@ impl Export {
                 return Ok(stays);
             };
             next = last.id.0 + 1;
-            for cdr in page.iter().filter(|cdr| {
-                self.period.contains(&cdr.ended_at) && self.bearer.scope.sees_cdr(cdr)
-            }) {
-                let visits = cdr.counted.chunk_by(|_, next| next.fact != Fact::Entered);
-                stays.extend(visits.filter_map(|facts| self.stay(cdr, facts)));
+            for cdr in page
+                .iter()
+                .filter(|cdr| ended.contains(&cdr.ended_at) && !live.contains(&cdr.call))
+            {
+                stays.extend(self.stays_of(cdr));
             }
         }
         Err(ApiError::bad_request(
             format!("the period has more than {CALLS_MAX} queue calls"),
             "export shorter periods",
         ))
+    }
+
+    fn stays_of(&self, cdr: &CdrRow) -> Vec<Stay> {
+        if cdr.started_at >= self.period.end || !self.bearer.scope.sees_cdr(cdr) {
+            return Vec::new();
+        }
+        let visits = cdr.counted.chunk_by(|_, next| next.fact != Fact::Entered);
+        visits.filter_map(|facts| self.stay(cdr, facts)).collect()
     }
 
     /// The stay that the first of these facts begins.
@@ -127,7 +180,7 @@ impl Export {
                 Fact::Answered { wait_ms, .. } => {
                     let talk = talk_events(
                         cdr,
-                        agent,
+                        counted,
                         entered.at..entered.at.plus(wait_ms).min(at),
                         &self.bearer.mask,
                     );
@@ -165,10 +218,24 @@ impl Export {
     }
 
     /// Sign-ins, loans and pauses. Events name only the new state, so those before the period are read as well.
-    fn agent_lines(&self, rows: &dyn RowsRead) -> Vec<Line> {
-        let (mut lines, mut members) = (Vec::new(), BTreeMap::<AgentId, Member>::new());
-        let mut after: Option<Vec<u8>> = None;
+    fn agent_lines(&self, rows: &dyn RowsRead, checkpoint: &Mutex<MemberCheckpoint>) -> Vec<Line> {
+        let saved =
+            Some(checkpoint.lock().clone()).filter(|saved| saved.latest < self.period.start);
+        let MemberCheckpoint {
+            mut after,
+            mut latest,
+            mut members,
+        } = saved.unwrap_or_default();
+        let mut lines = Vec::new();
         loop {
+            if latest.plus(CHECKPOINT_LAG_MS) < self.period.start && after > checkpoint.lock().after
+            {
+                *checkpoint.lock() = MemberCheckpoint {
+                    after: after.clone(),
+                    latest,
+                    members: members.clone(),
+                };
+            }
             let page = rows.scan(Table::Event, &[], after.as_deref(), PAGE_MAX);
             let Some((last, _)) = page.last() else {
                 return lines;
@@ -181,11 +248,13 @@ impl Export {
                 if event.at >= self.period.end {
                     return lines;
                 }
+                latest = latest.max(event.at);
                 let agent = AgentId::from(event.entity.as_str());
-                let spec =
-                    self.site.agents.get(&agent).filter(|_| {
-                        event.kind.starts_with("agent.") && self.agents.contains(&agent)
-                    });
+                let spec = self
+                    .site
+                    .agents
+                    .get(&agent)
+                    .filter(|_| event.kind.starts_with("agent."));
                 let Some(spec) = spec else { continue };
                 for (queue, id, text) in members
                     .entry(agent.clone())
@@ -193,6 +262,7 @@ impl Export {
                     .apply(&event, &spec.queues)
                 {
                     if event.at >= self.period.start
+                        && self.agents.contains(&agent)
                         && self.bearer.scope.had_queue(&queue, position)
                         && self
                             .bearer
@@ -217,6 +287,12 @@ impl Export {
         let member = agent.map_or_else(
             || "NONE".to_owned(),
             |agent| {
+                if self.has_names
+                    && let Some(name) = agent_name(&self.site, agent)
+                        .filter(|name| !name.is_empty() && self.agents.contains(agent))
+                {
+                    return field(&name);
+                }
                 let extension = self
                     .site
                     .agents
@@ -235,8 +311,17 @@ impl Export {
     }
 }
 
+/// All agents' states after an event. It spares a follower from rereading a day of events for each poll.
+#[derive(Clone, Default)]
+pub struct MemberCheckpoint {
+    after: Option<Vec<u8>>,
+    /// The latest time among the events up to there.
+    latest: TimeMs,
+    members: BTreeMap<AgentId, Member>,
+}
+
 /// An agent's state, as the events so far have left it.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Member {
     is_signed_in: bool,
     pause: Option<String>,
@@ -341,12 +426,12 @@ fn offer<'c>(cdr: &'c CdrRow, agent: Option<&AgentId>, until: TimeMs) -> Option<
 /// CONNECT, and the event that ends the conversation.
 fn talk_events(
     cdr: &CdrRow,
-    agent: Option<&AgentId>,
+    answer: &CountedFact,
     wait: Range<TimeMs>,
     mask: &Mask,
 ) -> [(TimeMs, String); 2] {
     let (answered_at, wait_s) = (wait.end, wait.end.since(wait.start) / 1_000);
-    let leg = offer(cdr, agent, answered_at);
+    let leg = offer(cdr, answer.agent.as_ref(), answered_at);
     let id = leg
         .map(|leg| unique_id(leg.started_at, leg.id))
         .unwrap_or_default();
@@ -381,15 +466,31 @@ fn talk_events(
         (None, None) => (left_at, "COMPLETEAGENT".to_owned()),
     };
     [
-        (answered_at, format!("CONNECT|{wait_s}|{id}|{ring_s}")),
+        (answer.at, format!("CONNECT|{wait_s}|{id}|{ring_s}")),
         (
-            at.max(answered_at),
+            talk_committed_at(cdr, answer, left_at),
             format!(
                 "{event}|{wait_s}|{}|{ENTRY_POSITION}",
                 at.since(answered_at) / 1_000
             ),
         ),
     ]
+}
+
+/// When the end of a conversation was committed; a leg's own end is backdated to its BYE. The talk is counted at a
+/// transfer or at the end of the call, which a survey postpones.
+fn talk_committed_at(cdr: &CdrRow, answer: &CountedFact, left_at: TimeMs) -> TimeMs {
+    let counted = cdr
+        .counted
+        .iter()
+        .filter(|one| matches!(one.fact, Fact::Talked { .. }) && one.agent == answer.agent);
+    let menus = cdr.menus.iter().map(|visit| visit.from);
+    counted
+        .map(|one| one.at)
+        .chain(menus.filter(|from| *from >= left_at))
+        .filter(|at| *at >= answer.at)
+        .min()
+        .unwrap_or(cdr.ended_at)
 }
 
 /// Fills in the positions. CDRs have none, so they follow from the order of arrival.

@@ -1,6 +1,7 @@
 //! The `queue_log` export.
 
 use axum::extract::Query;
+use axum::response::{IntoResponse, Response};
 use strowger_api::ops::LogPeriod;
 use strowger_core::time::TimeMs;
 use strowger_service::error::ApiError;
@@ -10,7 +11,7 @@ use strowger_statistics::parse_relative_time;
 pub async fn export_queue_log(
     reader: Reader,
     Query(period): Query<LogPeriod>,
-) -> Result<String, ApiError> {
+) -> Result<Response, ApiError> {
     let (now, zone) = (reader.now(), reader.zone());
     let parse = |text: &str| -> Result<TimeMs, ApiError> {
         let next = "use a date such as 2026-03-01, an RFC 3339 time, \"today\" or \"yesterday\"";
@@ -25,7 +26,6 @@ pub async fn export_queue_log(
             "set `from` to a time before `to`",
         ));
     }
-    reader
-        .blocking(move |reader| reader.queue_log(from..to))
-        .await?
+    let (log, until) = reader.queue_log(from..to, &period).await?;
+    Ok(([(LogPeriod::UNTIL_HEADER, until.rfc3339())], log).into_response())
 }
