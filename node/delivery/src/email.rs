@@ -1,20 +1,23 @@
-//! Sends files to readers by e-mail, such as a report.
+//! Sends notifications and reports through the mail server of the node file.
 
 use lettre::message::header::ContentType;
 use lettre::message::{Attachment, Mailbox, MultiPart, SinglePart};
 use lettre::{Address, Message};
 use strowger_platform::config::MailConfig;
-use strowger_platform::mail_server::Server;
+use strowger_platform::failure::Failure;
 
 use crate::limits;
+use crate::smtp::{Account, Client, Secret, Server};
 
-/// The way of letters out of this node.
+/// The node's e-mail sender. Clones share a connection.
+#[derive(Clone)]
 pub struct SmtpSender {
-    server: Server,
+    client: Client,
+    config: MailConfig,
     from: Address,
 }
 
-/// A file that is sent.
+/// An attachment.
 pub struct EmailAttachment {
     /// Its name.
     pub name: String,
@@ -24,11 +27,11 @@ pub struct EmailAttachment {
     pub bytes: Vec<u8>,
 }
 
-/// A letter with files.
+/// An e-mail, without its attachments.
 pub struct OutboundEmail<'a> {
-    /// The readers.
+    /// The recipients.
     pub to: &'a [String],
-    /// The same for the same files each time, so that mail programs know two letters for one.
+    /// The local part of its Message-ID. It is stable across retries, so that mail clients can deduplicate.
     pub id: String,
     /// Its subject.
     pub subject: String,
@@ -37,54 +40,85 @@ pub struct OutboundEmail<'a> {
 }
 
 impl SmtpSender {
-    /// The way that a node file names; `None` if that cannot be used.
+    /// `None` if the sender address is invalid.
     pub fn from_config(mail: &MailConfig) -> Option<Self> {
-        let (server, from) = smtp_settings(mail)?;
-        Some(Self { server, from })
+        Some(Self {
+            client: Client::new(limits::NOTIFICATION_IDLE_TIMEOUT),
+            config: mail.clone(),
+            from: mail.from.parse().ok()?,
+        })
     }
 
-    /// Returns once the mail server has taken the letter.
+    /// Connects and logs in.
     ///
     /// # Errors
-    /// Why it was not sent, in words.
-    pub async fn send(
-        &self,
-        letter: OutboundEmail<'_>,
-        files: Vec<EmailAttachment>,
-    ) -> Result<(), String> {
-        let letter = self.written(letter, files)?;
-        let sending = tokio::time::timeout(limits::MAIL_SENT, self.server.send(&letter));
-        match sending.await {
-            Ok(sent) => sent,
-            Err(_) => Err("timed out".to_owned()),
-        }
+    /// A provider fault.
+    pub async fn check(&self) -> Result<(), Failure> {
+        Box::pin(self.client.check(&self.config)).await
     }
 
-    fn written(
+    /// Returns once the server has accepted the message.
+    ///
+    /// # Errors
+    /// See [`Client::send`].
+    pub async fn send(
         &self,
-        letter: OutboundEmail<'_>,
+        email: OutboundEmail<'_>,
+        files: Vec<EmailAttachment>,
+    ) -> Result<(), Failure> {
+        let message = self.compose(email, files).map_err(Failure::permanent)?;
+        Box::pin(self.client.send(&self.config, &message))
+            .await
+            .map(drop)
+    }
+
+    fn compose(
+        &self,
+        email: OutboundEmail<'_>,
         files: Vec<EmailAttachment>,
     ) -> Result<Message, String> {
-        let mut body = MultiPart::mixed().singlepart(SinglePart::plain(letter.text));
+        let mut body = MultiPart::mixed().singlepart(SinglePart::plain(email.text));
         for file in files {
             let kind = ContentType::parse(file.kind).map_err(|_| "invalid attachment MIME type")?;
             body = body.singlepart(Attachment::new(file.name).body(file.bytes, kind));
         }
         let mut message = Message::builder()
             .from(Mailbox::new(None, self.from.clone()))
-            .message_id(Some(format!("<{}@{}>", letter.id, self.from.domain())))
-            .subject(letter.subject);
-        for reader in letter.to {
-            let reader: Address = reader.parse().map_err(|_| "invalid address in `email`")?;
-            message = message.to(Mailbox::new(None, reader));
+            .message_id(Some(format!("<{}@{}>", email.id, self.from.domain())))
+            .subject(email.subject);
+        for recipient in email.to {
+            let recipient: Address = recipient
+                .parse()
+                .map_err(|_| "invalid address in `email`")?;
+            message = message.to(Mailbox::new(None, recipient));
         }
         message.multipart(body).map_err(|why| why.to_string())
     }
 }
 
-/// The mail server and the sender of a node file, which was checked as it was read.
-pub fn smtp_settings(mail: &MailConfig) -> Option<(Server, Address)> {
-    Some((Server::new(mail)?, mail.from.parse().ok()?))
+impl Account for MailConfig {
+    fn server(&self) -> Result<Server, String> {
+        Ok(Server {
+            url: self.server.clone(),
+            ehlo_name: self.hostname.clone(),
+            authorities: self.authorities.clone(),
+        })
+    }
+
+    async fn login(&self, rejected: Option<String>) -> Result<Option<(String, Secret)>, String> {
+        let Some((user, password)) = self.login.clone() else {
+            return Ok(None);
+        };
+        let Some(oauth) = self.oauth.clone() else {
+            return Ok(Some((user, Secret::Password(password))));
+        };
+        let request = move || oauth.access_token(rejected.as_deref(), None, |_| {});
+        let token = tokio::task::spawn_blocking(request).await;
+        Ok(Some((
+            user,
+            Secret::Token(token.map_err(|why| why.to_string())??),
+        )))
+    }
 }
 
 #[cfg(test)]
@@ -92,16 +126,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_reader_is_on_the_letter_with_the_files() {
+    fn every_recipient_is_on_the_email_with_the_files() {
         let mail = MailConfig {
             server: "smtp://127.0.0.1".to_owned(),
             from: "exchange@example.com".to_owned(),
             ..MailConfig::default()
         };
-        let way = SmtpSender::from_config(&mail).expect("valid");
-        let readers = ["a@example.com", "b@example.com"].map(str::to_owned);
-        let letter = OutboundEmail {
-            to: &readers,
+        let sender = SmtpSender::from_config(&mail).expect("valid");
+        let recipients = ["a@example.com", "b@example.com"].map(str::to_owned);
+        let email = OutboundEmail {
+            to: &recipients,
             id: "daily.2026-11-22".to_owned(),
             subject: "daily".to_owned(),
             text: "enclosed".to_owned(),
@@ -112,9 +146,9 @@ mod tests {
             bytes: b"a,b".to_vec(),
         };
         let files = vec![file("daily.csv"), file("more.csv")];
-        let written = way.written(letter, files).expect("valid");
-        assert_eq!(written.envelope().to().len(), 2);
-        let text = String::from_utf8_lossy(&written.formatted()).into_owned();
+        let message = sender.compose(email, files).expect("valid");
+        assert_eq!(message.envelope().to().len(), 2);
+        let text = String::from_utf8_lossy(&message.formatted()).into_owned();
         assert!(text.contains("<daily.2026-11-22@example.com>"), "{text}");
         for name in ["daily.csv", "more.csv"] {
             assert!(text.contains(&format!("filename=\"{name}\"")), "{text}");

@@ -6,4 +6,5 @@ pub mod http_post;
 pub mod limits;
 pub mod report_columns;
 pub mod report_files;
+pub mod smtp;
 pub mod spreadsheet;

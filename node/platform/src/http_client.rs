@@ -270,7 +270,7 @@ pub fn system_roots() -> &'static [CertificateDer<'static>] {
 }
 
 /// The CAs to trust: `authorities`, else the system's. If empty, the bundled Mozilla roots apply.
-pub(crate) fn roots<'a>(authorities: &'a [CertificateDer<'a>]) -> &'a [CertificateDer<'a>] {
+pub fn roots<'a>(authorities: &'a [CertificateDer<'a>]) -> &'a [CertificateDer<'a>] {
     if authorities.is_empty() {
         system_roots()
     } else {

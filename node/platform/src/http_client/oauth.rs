@@ -36,11 +36,12 @@ pub struct OAuth {
 
 /// The latest tokens of a grant.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Tokens {
+pub struct Tokens {
     /// Identifies the configuration that they belong to.
     pub grant: String,
     /// Counts renewals.
     pub serial: u64,
+    /// The access token.
     pub access: String,
     refresh: Option<String>,
     renew_at_ms: u64,
@@ -55,7 +56,7 @@ pub fn basic_auth(user: &str, password: &str) -> String {
 impl OAuth {
     /// Returns an unexpired access token other than `rejected`. Blocks while it is requested.
     /// `replicated` may be newer than this node's tokens; `on_renewal` receives new ones.
-    pub(crate) fn access_token(
+    pub fn access_token(
         &self,
         rejected: Option<&str>,
         replicated: Option<Tokens>,
