@@ -8,13 +8,22 @@ use parking_lot::Mutex;
 use strowger_core::ids::{AccountId, TenantId};
 use strowger_core::site::{AccountSpec, Site};
 use strowger_platform::alarms::{NodeAlarms, Severity};
+use strowger_platform::failure::{Backoff, redact};
 use strowger_platform::fault::{code, printable};
 use strowger_platform::http_client::Credential;
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until};
 
 use crate::limits;
+
+const RECONNECT_BACKOFF: Backoff = Backoff::from_secs(1, 60);
+pub(crate) const SECRET_MISSING: &str =
+    "secret missing; reapply the site file with its secret files";
+/// The next step in a connector's alarm.
+pub(crate) const REMEDY: &str =
+    "check the server and the account's credentials and quota; the connector keeps retrying";
 
 /// One protocol client of an account.
 pub trait Connector: Sync {
@@ -23,6 +32,11 @@ pub trait Connector: Sync {
 
     /// Works until something fails. The future is dropped when the actor moves or the account changes.
     fn run(&self, session: &Session) -> impl Future<Output = Result<Infallible, String>> + Send;
+
+    /// The delay that the server asks for in an error.
+    fn retry_after(_error: &str) -> Option<Duration> {
+        None
+    }
 }
 
 /// An account, as its connector sees it.
@@ -41,6 +55,8 @@ pub struct Session {
     /// Its settings.
     pub spec: AccountSpec,
     health: Arc<Health>,
+    /// True from the start of an attempt to send until its result is committed.
+    pub(crate) in_flight: watch::Sender<bool>,
 }
 
 /// The alarm of one connector. Dropping it clears the alarm.
@@ -54,7 +70,7 @@ struct Health {
 struct Progress {
     has_succeeded: bool,
     failures: u32,
-    /// The next success is due by then; `None` while waiting for work.
+    /// The next success is due by then.
     deadline: Option<Instant>,
 }
 
@@ -73,6 +89,7 @@ impl Session {
             id: id.clone(),
             name: id.name().to_owned(),
             health: Health::new(&context.conditions, id.to_string()),
+            in_flight: watch::Sender::new(false),
         })
     }
 
@@ -96,7 +113,7 @@ impl Session {
         };
         loop {
             let attempted = version();
-            let backoff = health.watch(connector.run(&session)).await;
+            let backoff = health.watch(connector.run(&session), C::retry_after).await;
             // A new site version may bring the right password.
             let reapplied = self.context.cluster.wait_until(|| version() != attempted);
             let _ = tokio::time::timeout(backoff, reapplied).await;
@@ -106,14 +123,6 @@ impl Session {
     /// Reports a successful exchange with the server, which clears the alarm.
     pub fn report_success(&self) {
         self.health.succeeded();
-    }
-
-    /// Waits for work, with the stall timeout suspended.
-    pub async fn idle<T>(&self, waiting: impl Future<Output = T>) -> T {
-        self.health.progress.lock().deadline = None;
-        let output = waiting.await;
-        self.health.extend_deadline();
-        output
     }
 
     /// The account's password or secret.
@@ -140,42 +149,45 @@ impl Health {
     }
 
     /// Awaits the failure or stall of one attempt, and returns the backoff.
-    async fn watch(&self, attempt: impl Future<Output = Result<Infallible, String>>) -> Duration {
+    async fn watch(
+        &self,
+        attempt: impl Future<Output = Result<Infallible, String>>,
+        retry_after: fn(&str) -> Option<Duration>,
+    ) -> Duration {
         self.extend_deadline();
         let (error, weight) = tokio::select! {
-            Err(error) = attempt => (printable(&error), 1),
+            Err(error) = attempt => (error, 1),
             () = self.stalled() => {
                 let minutes = limits::STALL_TIMEOUT.as_secs() / 60;
                 (format!("no success for {minutes} minutes"), limits::FAILURES_BEFORE_ALARM)
             }
         };
+        let (hint, error) = (retry_after(&error), redact(&printable(&error)));
         tracing::info!(connector = self.key, error, "connector failed; retrying");
         let mut progress = self.progress.lock();
         progress.failures = progress.failures.saturating_add(weight);
         // Temporary errors count too: some servers report a revoked token as one.
-        if !progress.has_succeeded || progress.failures >= limits::FAILURES_BEFORE_ALARM {
+        if !progress.has_succeeded
+            || hint >= Some(limits::THROTTLING_ALARM)
+            || progress.failures >= limits::FAILURES_BEFORE_ALARM
+        {
             let what = format!("connector {} is failing: {error}", self.key);
-            let next =
-                "check the server and the account's credentials; the connector keeps retrying";
             self.conditions.raise(
                 code::CONNECTOR_DOWN,
                 &self.key,
                 Severity::Critical,
                 what,
-                next,
+                REMEDY,
             );
         }
-        Duration::from_secs(2_u64.saturating_pow(progress.failures - 1)).min(limits::BACKOFF_MAX)
+        let backoff = RECONNECT_BACKOFF.delay(progress.failures - 1);
+        backoff.max(hint.unwrap_or_default())
     }
 
     async fn stalled(&self) {
-        loop {
-            let deadline = self.progress.lock().deadline;
-            match deadline {
-                Some(deadline) if deadline <= Instant::now() => return,
-                Some(deadline) => sleep_until(deadline).await,
-                None => sleep(limits::STALL_TIMEOUT).await,
-            }
+        let deadline = || self.progress.lock().deadline;
+        while let Some(deadline) = deadline().filter(|deadline| *deadline > Instant::now()) {
+            sleep_until(deadline).await;
         }
     }
 
@@ -205,7 +217,7 @@ pub fn secret(context: &NodeContext, site: &Site, id: &AccountId) -> Result<Stri
     let secret = context
         .vault
         .host_secret(&*context.cluster.rows(), site, &id.secret());
-    secret.ok_or_else(|| "secret missing; reapply the site file with its secret files".to_owned())
+    secret.ok_or_else(|| SECRET_MISSING.to_owned())
 }
 
 /// A refusal as a connector's error.
@@ -242,14 +254,14 @@ mod tests {
         health.succeeded();
         for expected in [(1, 0), (2, 0), (4, 1)] {
             let backoff = health
-                .watch(async { Err("[UNAVAILABLE]".to_owned()) })
+                .watch(async { Err("[UNAVAILABLE]".to_owned()) }, |_| None)
                 .await;
             assert_eq!((backoff.as_secs(), conditions.list().len()), expected);
         }
         health.succeeded();
         assert!(conditions.list().is_empty());
         tokio::time::pause();
-        health.watch(std::future::pending()).await;
+        health.watch(std::future::pending(), |_| None).await;
         assert!(
             conditions.list()[0]
                 .what

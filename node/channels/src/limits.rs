@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-/// The longest backoff before a reconnect. It starts at one second and doubles.
-pub const BACKOFF_MAX: Duration = Duration::from_secs(60);
+/// Throttling for this long raises the alarm at once.
+pub const THROTTLING_ALARM: Duration = Duration::from_secs(5);
+/// The longest delay that an IMAP server can ask for.
+pub const THROTTLING_MAX: Duration = Duration::from_secs(3_600);
 /// Consecutive failures that raise the alarm. Servers drop connections routinely, so one is too few.
 pub const FAILURES_BEFORE_ALARM: u32 = 3;
 /// A connector without a success for this long is restarted, and raises the alarm.
@@ -16,10 +18,12 @@ pub const TRANSFER_TIMEOUT: Duration = Duration::from_secs(300);
 pub const PROBE_INTERVAL: Duration = Duration::from_secs(300);
 /// How long a successor waits for the result of a claimed message. A later result still counts.
 pub const CLAIM_LEASE: Duration = Duration::from_secs(30);
-/// The longest backoff before a message is resent.
-pub const RETRY_MAX_MS: u64 = 900_000;
-/// A message that is still deferred at this age fails. It covers a weekend.
-pub const RETRY_PERIOD_MS: u64 = 3 * 86_400_000;
+/// The delay after a claim that was not committed.
+pub const CLAIM_RETRY: Duration = Duration::from_millis(500);
+/// The longest time that a new message waits for an idle sender.
+pub const OUTBOX_DEBOUNCE: Duration = Duration::from_millis(20);
+/// An SMTP connection outlasts the gaps of the slowest campaign, which sends one message a minute.
+pub const SMTP_IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// IDLE is renewed this often: well within the 29 minutes of RFC 2177, and within NAT timeouts.
 pub const IDLE_RENEWAL: Duration = Duration::from_secs(120);

@@ -325,6 +325,4 @@ pub enum WakeTopic {
     Conversation(InteractionId),
     /// Any conversation that this agent holds, or held until now.
     Inbox(AgentId),
-    /// An account's outbox.
-    Outbox(AccountId),
 }

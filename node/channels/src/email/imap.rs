@@ -13,6 +13,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use rustls_pki_types::ServerName;
 use strowger_core::time::TimeMs;
+use strowger_delivery::smtp::Secret;
 use strowger_platform::http_client::tls_config;
 use strowger_platform::mail_server::{Encryption, Endpoint};
 use tokio::net::TcpStream;
@@ -20,7 +21,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_util::either::Either;
 
-use super::{Login, roots};
+use super::{roots, secret};
 use crate::connector::{Session, with_timeout};
 use crate::limits;
 
@@ -87,20 +88,25 @@ impl Authenticator for Xoauth2 {
 impl Imap {
     pub async fn open(session: &Session) -> Result<Self, String> {
         let spec = &session.spec.email;
-        let login = Login::of(session)
+        let login = secret(session, None)
             .await?
             .ok_or("no password or OAuth credential")?;
         let client = connect(session).await?;
         let authenticated = match &login {
-            Login::Password(password) => client.login(spec.user(), password).await,
-            Login::Token(token) => {
+            Secret::Password(password) => client.login(spec.user(), password).await,
+            Secret::Token(token) => {
                 let response = format!("user={}\x01auth=Bearer {token}\x01\x01", spec.user());
                 client.authenticate("XOAUTH2", Xoauth2(response)).await
             }
         };
         let mut connection = match authenticated.map_err(|(error, _)| describe(error)) {
             Ok(connection) => connection,
-            Err(why) => return Err(login.rejected(session, why).await),
+            Err(why) => {
+                if let Secret::Token(token) = login {
+                    secret(session, Some(token)).await?;
+                }
+                return Err(format!("authentication failed: {why}"));
+            }
         };
         let capabilities = connection.capabilities().await.map_err(describe)?;
         if capabilities.has_str("ID") {

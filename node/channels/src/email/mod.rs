@@ -1,6 +1,7 @@
 //! The e-mail channel: IMAP inbound, SMTP outbound.
 
 mod automatic;
+mod compose;
 mod html;
 mod imap;
 mod import;
@@ -13,9 +14,11 @@ mod thread;
 
 use rustls_pki_types::CertificateDer;
 use strowger_core::state::State;
+use strowger_delivery::smtp::{Client, Secret};
 use strowger_platform::http_client::parse_ca_certificates;
 
 use crate::connector::{Session, blocking};
+use crate::limits;
 
 /// Receiving and sending fail independently, each with its own alarm.
 pub(crate) async fn run(session: &Session) {
@@ -38,41 +41,18 @@ pub(crate) async fn run(session: &Session) {
             }
         }
     };
-    tokio::join!(receiving, Box::pin(session.supervise(smtp::Submitter)));
+    let sending = session.run_outbox(Client::new(limits::SMTP_IDLE_TIMEOUT));
+    tokio::join!(receiving, sending);
 }
 
-/// The secret for both servers.
-enum Login {
-    Password(String),
-    Token(String),
-}
-
-impl Login {
-    /// `None` for an account without credentials, which only sends through a relay.
-    async fn of(session: &Session) -> Result<Option<Self>, String> {
-        if session.spec.has_secret {
-            return Ok(Some(Self::Password(session.secret()?)));
-        }
-        Ok(access_token(session, None).await?.map(Self::Token))
+/// The password or access token; `None` if the account only sends through a relay. A `rejected` token is replaced.
+async fn secret(session: &Session, rejected: Option<String>) -> Result<Option<Secret>, String> {
+    if session.spec.has_secret {
+        return Ok(Some(Secret::Password(session.secret()?)));
     }
-
-    /// The error for a rejected login. A token may have been revoked, so the next attempt gets a new one.
-    async fn rejected(self, session: &Session, response: String) -> String {
-        if let Self::Token(token) = self
-            && let Err(why) = access_token(session, Some(token)).await
-        {
-            return why;
-        }
-        format!("authentication failed: {response}")
-    }
-}
-
-async fn access_token(
-    session: &Session,
-    rejected: Option<String>,
-) -> Result<Option<String>, String> {
     let (credential, servers) = (session.credential(), session.spec.endpoint.clone());
-    blocking(move || credential.sasl_token(&servers, rejected.as_deref())).await
+    let token = blocking(move || credential.sasl_token(&servers, rejected.as_deref())).await?;
+    Ok(token.map(Secret::Token))
 }
 
 fn roots(session: &Session) -> Result<Vec<CertificateDer<'static>>, String> {

@@ -9,8 +9,7 @@ use std::time::Duration;
 
 use strowger_core::conversation::{
     AccountRow, Attachment, ConversationAction, ConversationChange as Change, ConversationReply,
-    ConversationRow, InboundMessage, Message, MessageId, OutboundMessage, SendResult, WakeTopic,
-    read,
+    ConversationRow, InboundMessage, Message, MessageId, OutboundMessage, SendResult, read,
 };
 use strowger_core::ids::{AccountId, AgentId, AttachmentId, InteractionId};
 use strowger_core::limits::UPLOAD_BYTES;
@@ -110,26 +109,6 @@ pub async fn set_cursor(
     propose(context, Change::Cursor(account.clone(), cursor))
         .await
         .map(drop)
-}
-
-/// Sleeps until the account has a message to claim. Cancel-safe.
-pub async fn wait_outbox_due(context: &NodeContext, account: &AccountId) {
-    let mut changes = context
-        .conversations
-        .subscribe(WakeTopic::Outbox(account.clone()));
-    loop {
-        let due = {
-            let state = context.state.read();
-            tenant(&state).and_then(|tenant| state.next_claim_at(&(tenant, account.clone())))
-        };
-        let wait = due.map_or(Duration::MAX, |due| {
-            Duration::from_millis(due.since(context.now()))
-        });
-        if wait.is_zero() {
-            return;
-        }
-        let _ = timeout(wait, changes.changed()).await;
-    }
 }
 
 /// Claims the messages that are due. One that is not settled within `lease` becomes unknown, or with `resend` is

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::conversation::keys::{self, AliasKind};
 use crate::conversation::{
     ConversationRow, Medium, Message, MessageContent, MessageId, MessageSender, MessageStatus,
-    SendResult, WakeTopic, read,
+    SendResult, read,
 };
 use crate::ids::AccountId;
 use crate::limits;
@@ -16,7 +16,7 @@ use crate::operations::event::Value;
 use crate::ports::{Rows, Table};
 use crate::state::command::Rejection;
 use crate::state::engine::store::truncate_for_audit;
-use crate::state::{State, TenantKey, Wake};
+use crate::state::{State, TenantKey};
 use crate::time::{TimeMs, TimeShift};
 
 impl State {
@@ -204,9 +204,6 @@ impl State {
                 .first()
                 .map(|(due, _)| *due),
         };
-        self.batch
-            .wakes
-            .push(Wake::Conversation(WakeTopic::Outbox(row.account.clone())));
     }
 
     /// When the account's next message is due; `None` if there is none, or the account is held after a restore.

@@ -6,7 +6,7 @@ use crate::ids::CallId;
 use crate::operations::progress::{ClusterJob, JobCursor};
 use crate::operations::restore_hold::{HeldWork, RestoreHold, RestoreHoldChange};
 use crate::state::command::{Command, Reply};
-use crate::state::{FEATURE_LEVEL, State, Wake};
+use crate::state::{FEATURE_LEVEL, State};
 use crate::time::TimeMs;
 
 /// The first commands of a cluster that is restored at the wall-clock time `now`, from data of any feature level.
@@ -134,12 +134,8 @@ impl State {
                     self.campaign_event("campaign.resumed", tenant, name, []);
                 }
             }
-            HeldWork::Account(_, id) => {
-                let outbox = crate::conversation::WakeTopic::Outbox(id.clone());
-                self.batch.wakes.push(Wake::Conversation(outbox));
-            }
             HeldWork::Callbacks => callbacks.into_iter().for_each(|id| self.callback_due(id)),
-            HeldWork::Notifications => {}
+            HeldWork::Account(..) | HeldWork::Notifications => {}
         }
     }
 
