@@ -22,6 +22,7 @@ use strowger_service::NodeContext;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::connector::Session;
+pub use crate::email::unsubscribe::Subscriber;
 
 /// Lets this node's connector actors work on the current runtime, where parsing a large message delays no call.
 pub fn install(context: &Arc<NodeContext>) {

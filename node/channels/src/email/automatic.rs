@@ -2,9 +2,6 @@
 
 use mail_parser::{Message, MimeHeaders};
 
-use super::mime;
-use crate::attachment::File;
-
 /// Who wrote a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
@@ -61,46 +58,5 @@ impl Origin {
         } else {
             Self::Person
         }
-    }
-}
-
-/// A delivery status notification.
-pub(super) struct DsnReport {
-    /// The message that it concerns.
-    pub message_id: String,
-    /// The diagnostic; `None` for a delay or relay notice.
-    pub failure: Option<String>,
-}
-
-impl DsnReport {
-    pub fn parse(header: &Message<'_>, files: &[File]) -> Option<Self> {
-        if !header.is_content_type("multipart", "report") {
-            return None;
-        }
-        let mut parts = files
-            .iter()
-            .skip_while(|file| !file.media_type.ends_with("delivery-status"));
-        let status = String::from_utf8_lossy(&parts.next()?.bytes)
-            .replace("\r\n ", " ")
-            .replace("\r\n\t", " ");
-        let field = |name: &str| {
-            let mut fields = status.lines().filter_map(|line| line.split_once(':'));
-            fields
-                .find(|(field, _)| field.eq_ignore_ascii_case(name))
-                .map(|(_, value)| value.trim())
-        };
-        let returned = parts.next().and_then(|file| mime::split(&file.bytes).ok());
-        let returned_id = returned
-            .as_ref()
-            .and_then(|(original, _)| original.message_id());
-        let diagnostic = field("Diagnostic-Code")
-            .or(field("Status"))
-            .unwrap_or("no reason given");
-        Some(Self {
-            message_id: mime::label(returned_id.or(header.in_reply_to().as_text())?),
-            failure: field("Action")?
-                .eq_ignore_ascii_case("failed")
-                .then(|| mime::label(&format!("bounced: {diagnostic}"))),
-        })
     }
 }

@@ -5,7 +5,7 @@ use lettre::message::{Attachment, IntoBody, Mailbox, MessageBuilder, MultiPart, 
 use strowger_core::conversation::{ConversationRow, Message, MessageId, MessageSender, read};
 
 use super::mime::label;
-use super::thread;
+use super::{thread, unsubscribe};
 use crate::connector::Session;
 
 pub(super) fn compose(
@@ -62,14 +62,13 @@ fn header(
     if is_reply && !subject.to_ascii_lowercase().starts_with("re:") {
         subject.insert_str(0, "Re: ");
     }
+    let id = format!("<{}>", thread::message_id(session, message.id));
+    let mut fields = vec![(thread::ID_HEADER, id.clone())];
     let mut header = lettre::Message::builder()
         .from(Mailbox::new(spec.display_name.clone(), from))
         .to(Mailbox::new(None, to))
         .subject(subject)
-        .message_id(Some(format!(
-            "<{}>",
-            thread::message_id(session, message.id)
-        )));
+        .message_id(Some(id));
     if let Some(references) = references(session, message.id) {
         let parent = references.rsplit(' ').next().unwrap_or_default().to_owned();
         header = header.in_reply_to(parent).references(references);
@@ -80,22 +79,17 @@ fn header(
         } else {
             "auto-generated"
         };
-        for (name, value) in [
-            ("Auto-Submitted", kind),
-            ("X-Auto-Response-Suppress", "OOF, AutoReply"),
-        ] {
-            header = header.raw_header(HeaderValue::new(
-                HeaderName::new_from_ascii_str(name),
-                value.to_owned(),
-            ));
-        }
+        fields.push(("Auto-Submitted", kind.to_owned()));
+        fields.push(("X-Auto-Response-Suppress", "OOF, AutoReply".to_owned()));
         if row.campaign.is_some() {
-            let target = format!("<mailto:{}?subject=unsubscribe>", spec.address);
-            header = header.raw_header(HeaderValue::new(
-                HeaderName::new_from_ascii_str("List-Unsubscribe"),
-                target,
-            ));
+            fields.extend(unsubscribe::headers(session, &row.party.address));
         }
+    }
+    for (name, value) in fields {
+        header = header.raw_header(HeaderValue::new(
+            HeaderName::new_from_ascii_str(name),
+            value,
+        ));
     }
     Ok(header)
 }

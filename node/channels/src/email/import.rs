@@ -10,10 +10,10 @@ use strowger_core::limits::ATTACHMENT_BYTES;
 use strowger_platform::fault::code;
 use strowger_service::conversation;
 
-use super::automatic::{DsnReport, Origin};
+use super::automatic::Origin;
 use super::parse::{self, Email};
 use super::replay::{self, ReplayStatus};
-use super::{mime, thread};
+use super::{mime, thread, unsubscribe};
 use crate::attachment::File;
 use crate::connector::{Session, blocking, reason};
 use crate::{inbound, limits};
@@ -38,7 +38,7 @@ pub(super) async fn import(
     };
     let context = &session.context;
     if let Some(report) = report
-        && record_report(session, report).await?
+        && report.record(session).await.map_err(reason)?
     {
         // It quotes the customer's mail under the postmaster's address, where erasure would miss it.
         conversation::set_cursor(context, &session.id, cursor.to_owned())
@@ -49,7 +49,10 @@ pub(super) async fn import(
     message.account = session.id.clone();
     message.cursor = Some(cursor.to_owned());
     message.dedup.get_or_insert_with(|| cursor.to_owned());
-    message.conversation = thread::find_token(&context.vault, &message);
+    message.conversation = thread::find_conversation(session, &message);
+    unsubscribe::handle_mailto(session, &mut message)
+        .await
+        .map_err(reason)?;
     if origin == Origin::AutoReply {
         message.routing = InboundRouting::Store;
     }
@@ -57,6 +60,7 @@ pub(super) async fn import(
         .from
         .address
         .eq_ignore_ascii_case(&session.spec.email.address);
+    let is_request = origin == Origin::Person && message.routing == InboundRouting::Queue;
     let previous = read::latest(
         &*context.cluster.rows(),
         &session.tenant,
@@ -67,7 +71,7 @@ pub(super) async fn import(
         Ok(reply) if novelty == ReplayStatus::Read && !reply.duplicate => {
             replay::warn_agent(session, reply.message).await
         }
-        Ok(reply) if novelty == ReplayStatus::New && origin == Origin::Person && !is_own => {
+        Ok(reply) if novelty == ReplayStatus::New && is_request && !is_own => {
             auto_reply(session, reply.message, previous).await
         }
         Ok(_) => {}
@@ -116,22 +120,6 @@ pub(super) async fn set_aside(
         .await
         .map(drop)
         .map_err(reason)
-}
-
-/// False if the report concerns no message that this account is known to have sent.
-async fn record_report(session: &Session, report: DsnReport) -> Result<bool, String> {
-    let is_ours = thread::token_in(&session.context.vault, &report.message_id).is_some();
-    if !is_ours || report.failure.is_none() {
-        return Ok(is_ours);
-    }
-    conversation::record_receipt(
-        &session.context,
-        &session.id,
-        &report.message_id,
-        report.failure,
-    )
-    .await
-    .map_err(reason)
 }
 
 /// Acknowledges a new conversation, unless the sender's `previous` one is recent.

@@ -1,6 +1,7 @@
 //! The e-mail channel: IMAP inbound, SMTP outbound.
 
 mod automatic;
+mod bounce;
 mod compose;
 mod html;
 mod imap;
@@ -11,6 +12,7 @@ mod parse;
 mod replay;
 mod smtp;
 mod thread;
+pub mod unsubscribe;
 
 use rustls_pki_types::CertificateDer;
 use strowger_core::state::State;

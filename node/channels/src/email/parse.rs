@@ -7,7 +7,8 @@ use strowger_core::conversation::{ConversationParty, InboundMessage, MessageCont
 use strowger_core::limits::{BODY_BYTES, LABEL_BYTES, THREAD_KEYS};
 use strowger_platform::mail_server::is_address;
 
-use super::automatic::{DsnReport, Origin};
+use super::automatic::Origin;
+use super::bounce::DsnReport;
 use super::mime::{self, label};
 use crate::attachment::File;
 use crate::limits;

@@ -1,11 +1,13 @@
 //! Threading: our Message-IDs, and the signed token that finds a conversation when a client drops `References`.
 
-use strowger_core::conversation::{InboundMessage, MessageId};
+use strowger_core::conversation::{InboundMessage, MessageId, read};
 use strowger_core::ids::InteractionId;
 use strowger_platform::secrets::Vault;
 
 use crate::connector::Session;
 
+/// A copy of our Message-ID, which survives a server that rewrites the original.
+pub(super) const ID_HEADER: &str = "X-Strowger-ID";
 const SIGNATURE_LETTERS: usize = 10;
 
 /// A conversation's token, such as `int_0000000001A2B-k3x9q2m7ab`.
@@ -33,13 +35,38 @@ pub(super) fn message_id(session: &Session, id: MessageId) -> String {
     )
 }
 
-/// The conversation whose token a message quotes.
-pub(super) fn find_token(vault: &Vault, message: &InboundMessage) -> Option<InteractionId> {
+/// The outbound message with this Message-ID, which is ours or the one that the SMTP server assigned.
+pub(super) fn find_sent(session: &Session, message_id: &str) -> Option<MessageId> {
+    let local = message_id.split('@').next()?;
+    if let Some(conversation) = token_in(&session.context.vault, local) {
+        let seq = local.rsplit_once('.')?.1.parse().ok()?;
+        return Some(MessageId { conversation, seq });
+    }
+    let (rows, account) = (
+        session.context.cluster.rows(),
+        (&session.tenant, &session.id),
+    );
+    [message_id, local]
+        .into_iter()
+        .find_map(|id| read::sent_message(&*rows, account, id))
+}
+
+/// The conversation whose message or token an e-mail quotes.
+pub(super) fn find_conversation(
+    session: &Session,
+    message: &InboundMessage,
+) -> Option<InteractionId> {
     let mut places = message
         .thread
         .iter()
         .chain([&message.subject, &message.content.text]);
-    places.find_map(|text| token_in(vault, text))
+    let by_token = places.find_map(|text| token_in(&session.context.vault, text));
+    by_token.or_else(|| {
+        message
+            .thread
+            .iter()
+            .find_map(|id| Some(find_sent(session, id)?.conversation))
+    })
 }
 
 /// The conversation of the first valid token in a text.

@@ -98,6 +98,7 @@ pub(super) fn router(context: Arc<NodeContext>) -> Router {
         .route("/page/{*name}", get(pages::serve_asset))
         .merge(conversation::chat::routes())
         .merge(conversation::sms::public_routes())
+        .merge(conversation::unsubscribe::public_routes())
         .merge(security::login::public_routes(of(Class::Login)))
         .merge(closed)
         .fallback(error::no_such_path)

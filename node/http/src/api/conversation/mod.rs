@@ -6,6 +6,7 @@ pub mod connectors;
 pub mod lists;
 pub mod messages;
 pub mod sms;
+pub mod unsubscribe;
 
 use axum::Json;
 use axum::extract::Path;
