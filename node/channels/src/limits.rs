@@ -31,8 +31,10 @@ pub const IDLE_RENEWAL: Duration = Duration::from_secs(120);
 pub const POLL_INTERVAL: Duration = Duration::from_secs(30);
 /// UIDs of a backlog that are held in memory. The rest are listed afterwards.
 pub const LISTED_MESSAGES: usize = 10_000;
-/// Failed downloads of one e-mail before it is set aside.
-pub const FETCH_ATTEMPTS: u32 = 5;
+/// UID ranges that a cursor remembers; this many fit into its 1 KiB.
+pub const CURSOR_GAPS: usize = 40;
+/// A UID that the server has not listed for at least this long counts as expunged.
+pub const GAP_LIFETIME: Duration = Duration::from_secs(86_400);
 /// An encoded e-mail; it fits 25 MB of attachments in base64. Larger ones are set aside, as for the next three limits.
 pub const EMAIL_BYTES: u32 = 36 << 20;
 /// The header section of a MIME part.

@@ -293,6 +293,8 @@ pub mod code {
     pub const WEBHOOK_DOWN: &str = "SW0672";
     /// The connector of a channel account is failing.
     pub const CONNECTOR_DOWN: &str = "SW0810";
+    /// An IMAP server lists e-mails that it does not deliver.
+    pub const MAIL_UNFETCHED: &str = "SW1020";
     /// An AMI or CSTA port cannot be bound.
     pub const CTI_LISTEN: &str = "SW0940";
     /// The archive of recordings is failing.

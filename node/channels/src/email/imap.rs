@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_imap::error::Error;
 use async_imap::imap_proto::{AttributeValue, MailboxDatum, RequestId, Response, Status};
@@ -21,12 +22,14 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_util::either::Either;
 
+use super::cursor::Cursor;
 use super::{roots, secret};
 use crate::connector::{Session, with_timeout};
 use crate::limits;
 
 type Stream = Either<TcpStream, TlsStream<TcpStream>>;
 
+const METADATA: &str = "(UID FLAGS INTERNALDATE RFC822.SIZE)";
 const CLOSED: &str = "the server closed the connection";
 
 /// An authenticated connection with a selected folder.
@@ -34,8 +37,10 @@ pub(super) struct Imap {
     connection: async_imap::Session<Stream>,
     has_idle: bool,
     /// `EXISTS` was received since the last listing began. It may come with any command, and is not repeated.
-    has_news: bool,
+    pub has_news: bool,
     pub uid_validity: u32,
+    /// The highest UID that had been assigned when the folder was selected; 0 if the server does not tell.
+    pub highest_uid: u32,
 }
 
 /// The data items of one `FETCH` response.
@@ -52,6 +57,7 @@ enum Reply {
     Fetched(Fetched),
     /// The tagged response, with the text of a `NO` or `BAD`.
     Done(Result<(), String>),
+    Found(Vec<u32>),
     Continue,
     Other,
 }
@@ -59,11 +65,31 @@ enum Reply {
 /// The messages after some UID.
 #[derive(Default)]
 pub(super) struct Listing {
-    /// The first wanted ones, by UID.
-    pub messages: BTreeMap<u32, ListedMessage>,
+    /// The wanted ones, by UID; `None` for one that only `SEARCH` has reported.
+    pub messages: BTreeMap<u32, Option<ListedMessage>>,
+    /// Further messages follow.
+    pub is_truncated: bool,
     /// The highest UID, wanted or not.
     pub highest: u32,
 }
+
+impl Listing {
+    fn add(&mut self, cursor: &Cursor, uid: u32, listed: Option<ListedMessage>) {
+        self.highest = self.highest.max(uid);
+        if cursor.wants(uid, listed.is_some_and(|listed| listed.is_seen)) {
+            self.messages.insert(uid, listed);
+        } else {
+            self.messages.remove(&uid);
+        }
+        if self.messages.len() > limits::LISTED_MESSAGES {
+            self.messages.pop_last();
+            self.is_truncated = true;
+        }
+    }
+}
+
+/// The result of a command that the server may refuse. After the outer error, the connection is unusable.
+pub(super) type Refusable<T> = Result<Result<T, String>, String>;
 
 /// A message before its download.
 #[derive(Clone, Copy)]
@@ -123,70 +149,105 @@ impl Imap {
             connection,
             has_idle: capabilities.has_str("IDLE"),
             has_news: false,
+            highest_uid: selected.uid_next.unwrap_or(0).saturating_sub(1),
             uid_validity: selected
                 .uid_validity
                 .ok_or("the server sent no UIDVALIDITY")?,
         })
     }
 
-    /// Lists the messages after UID `last`. Up to UID `baseline`, only unread ones are wanted.
-    pub async fn list(&mut self, last: u32, baseline: u32) -> Result<Listing, String> {
+    /// Lists the wanted messages from UID `first` on. Exchange omits messages from `FETCH`, so `SEARCH` is asked too.
+    pub async fn list(&mut self, first: u32, cursor: &Cursor) -> Result<Listing, String> {
         self.has_news = false;
-        let tag = self
-            .send(&format!(
-                "UID FETCH {}:* (UID FLAGS INTERNALDATE RFC822.SIZE)",
-                last.saturating_add(1)
-            ))
-            .await?;
-        let mut listing = Listing::default();
-        loop {
-            match with_timeout(limits::RESPONSE_TIMEOUT, self.read(&tag)).await? {
-                // A range up to `*` always includes the last message. Unsolicited flag updates have no size.
-                Reply::Fetched(Fetched {
-                    uid,
-                    size: Some(size),
-                    is_seen,
-                    arrived_at,
-                    ..
-                }) if uid > last => {
-                    listing.highest = listing.highest.max(uid);
-                    if uid > baseline || !is_seen {
-                        listing.messages.insert(
-                            uid,
-                            ListedMessage {
-                                size,
-                                is_seen,
-                                arrived_at,
-                            },
-                        );
-                    }
-                    if listing.messages.len() > limits::LISTED_MESSAGES {
-                        listing.messages.pop_last();
-                    }
+        let (mut listing, limit) = (Listing::default(), limits::RESPONSE_TIMEOUT);
+        // A range up to `*` always includes the last message, which the cursor filters out.
+        let mut collect = |reply: Reply| match reply {
+            Reply::Found(uids) => {
+                for uid in uids {
+                    listing.add(cursor, uid, None);
                 }
-                Reply::Done(result) => return result.map(|()| listing),
-                Reply::Fetched(_) | Reply::Continue | Reply::Other => {}
             }
+            // Unsolicited flag updates have no size.
+            Reply::Fetched(fetched) if fetched.size.is_some() => {
+                listing.add(cursor, fetched.uid, fetched.metadata())
+            }
+            Reply::Fetched(_) | Reply::Done(_) | Reply::Continue | Reply::Other => {}
+        };
+        let is_history = cursor.last < cursor.baseline;
+        let unseen = if is_history { " UNSEEN" } else { "" };
+        let searched = self
+            .execute(
+                &format!("UID SEARCH UID {first}:*{unseen}"),
+                limit,
+                &mut collect,
+            )
+            .await?;
+        let fetched = self
+            .execute(
+                &format!("UID FETCH {first}:* {METADATA}"),
+                limit,
+                &mut collect,
+            )
+            .await?;
+        // One corrupt message fails a `FETCH` that lists the others.
+        if searched.is_err() {
+            fetched?;
         }
+        Ok(listing)
     }
 
-    /// Downloads a body section; `None` if the message was expunged meanwhile.
-    pub async fn fetch(&mut self, uid: u32, section: &str) -> Result<Option<Vec<u8>>, String> {
-        let tag = self
-            .send(&format!("UID FETCH {uid} (UID BODY.PEEK{section})"))
+    /// The metadata of one message.
+    pub async fn metadata(&mut self, uid: u32) -> Refusable<ListedMessage> {
+        let pick = |fetched: Fetched| fetched.metadata().filter(|_| fetched.uid == uid);
+        self.fetch(uid, METADATA, pick).await
+    }
+
+    /// Downloads a message, or only the header of an oversized one.
+    pub async fn download(&mut self, uid: u32, size: u32) -> Refusable<Vec<u8>> {
+        let items = match size > limits::EMAIL_BYTES {
+            true => "(UID BODY.PEEK[HEADER]<0.65536>)",
+            false => "(UID BODY.PEEK[])",
+        };
+        let pick = |fetched: Fetched| fetched.body.filter(|body| !body.is_empty() || size == 0);
+        self.fetch(uid, items, pick).await
+    }
+
+    /// An `OK` without data is a refusal: it does not prove that the message was expunged.
+    async fn fetch<T>(
+        &mut self,
+        uid: u32,
+        items: &str,
+        pick: impl Fn(Fetched) -> Option<T>,
+    ) -> Refusable<T> {
+        let mut found = None;
+        let collect = |reply: Reply| {
+            if let Reply::Fetched(fetched) = reply
+                && found.is_none()
+            {
+                found = pick(fetched);
+            }
+        };
+        let status = self
+            .execute(
+                &format!("UID FETCH {uid} {items}"),
+                limits::TRANSFER_TIMEOUT,
+                collect,
+            )
             .await?;
-        let (mut exists, mut body) = (false, None);
+        Ok(status.and(found.ok_or_else(|| "the server sent no content".to_owned())))
+    }
+
+    async fn execute(
+        &mut self,
+        command: &str,
+        limit: Duration,
+        mut collect: impl FnMut(Reply),
+    ) -> Refusable<()> {
+        let tag = self.send(command).await?;
         loop {
-            match with_timeout(limits::TRANSFER_TIMEOUT, self.read(&tag)).await? {
-                Reply::Fetched(fetched) => {
-                    exists |= fetched.uid == uid;
-                    body = body.or(fetched.body);
-                }
-                Reply::Done(Ok(())) if exists && body.is_none() => {
-                    return Err("the server sent no content".to_owned());
-                }
-                Reply::Done(result) => return result.map(|()| body),
-                Reply::Continue | Reply::Other => {}
+            match with_timeout(limit, self.read(&tag)).await? {
+                Reply::Done(status) => return Ok(status),
+                reply => collect(reply),
             }
         }
     }
@@ -199,31 +260,35 @@ impl Imap {
         self.finish(&tag).await
     }
 
-    /// Waits for new mail, or until the connection is due for a check.
-    pub async fn wait(&mut self) -> Result<(), String> {
-        if self.has_news {
+    /// Waits for new mail, for at most `limit`.
+    pub async fn wait(&mut self, limit: Duration) -> Result<(), String> {
+        if self.has_news || limit.is_zero() {
             return Ok(());
         }
         if !self.has_idle {
-            tokio::time::sleep(limits::POLL_INTERVAL).await;
+            tokio::time::sleep(limit.min(limits::POLL_INTERVAL)).await;
             let tag = self.send("NOOP").await?;
             return self.finish(&tag).await;
         }
         let tag = self.send("IDLE").await?;
         // One deadline for all responses, so that the server's keepalives cannot postpone the renewal.
-        let renewal = tokio::time::Instant::now() + limits::IDLE_RENEWAL;
-        let mut is_idling = false;
-        while !(is_idling && self.has_news) {
-            let Ok(reply) = tokio::time::timeout_at(renewal, self.read(&tag)).await else {
-                break;
-            };
-            match reply? {
-                Reply::Continue => is_idling = true,
+        let renewal = tokio::time::Instant::now() + limit.min(limits::IDLE_RENEWAL);
+        loop {
+            match with_timeout(limits::RESPONSE_TIMEOUT, self.read(&tag)).await? {
+                Reply::Continue => break,
                 Reply::Done(_) => {
                     self.has_idle = false;
                     return Ok(());
                 }
-                Reply::Fetched(_) | Reply::Other => {}
+                Reply::Fetched(_) | Reply::Found(_) | Reply::Other => {}
+            }
+        }
+        while !self.has_news
+            && let Ok(reply) = tokio::time::timeout_at(renewal, self.read(&tag)).await
+        {
+            if let Reply::Done(_) = reply? {
+                self.has_idle = false;
+                return Ok(());
             }
         }
         self.connection
@@ -260,11 +325,19 @@ impl Imap {
                 status: Status::Ok,
                 ..
             } if tag == expected => Reply::Done(Ok(())),
-            Response::Done { tag, outcome, .. } if tag == expected => Reply::Done(Err(outcome
-                .information
-                .as_deref()
-                .unwrap_or("command rejected")
-                .to_owned())),
+            Response::Done { tag, outcome, .. } if tag == expected => {
+                let text = outcome
+                    .information
+                    .as_deref()
+                    .unwrap_or("command rejected")
+                    .to_owned();
+                // Any further command would prolong the throttling.
+                if suggested_backoff(&text).is_some() {
+                    return Err(text);
+                }
+                Reply::Done(Err(text))
+            }
+            Response::MailboxData(MailboxDatum::Search(uids)) => Reply::Found(uids.clone()),
             Response::Data {
                 status: Status::Bye,
                 outcome,
@@ -284,6 +357,14 @@ impl Imap {
 }
 
 impl Fetched {
+    fn metadata(&self) -> Option<ListedMessage> {
+        Some(ListedMessage {
+            size: self.size?,
+            is_seen: self.is_seen,
+            arrived_at: self.arrived_at,
+        })
+    }
+
     fn of(items: &[AttributeValue<'_>]) -> Self {
         let mut fetched = Self::default();
         for item in items {
@@ -302,6 +383,17 @@ impl Fetched {
         }
         fetched
     }
+}
+
+/// The delay in the `Suggested Backoff Time: N milliseconds` of Microsoft 365.
+pub(super) fn suggested_backoff(error: &str) -> Option<Duration> {
+    let text = error.to_ascii_lowercase();
+    let number = text
+        .split_once("backoff time:")?
+        .1
+        .split_whitespace()
+        .next()?;
+    Some(Duration::from_millis(number.parse().ok()?).min(limits::THROTTLING_MAX))
 }
 
 /// Parses the `date-time` of RFC 3501.

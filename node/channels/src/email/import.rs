@@ -11,6 +11,7 @@ use strowger_platform::fault::code;
 use strowger_service::conversation;
 
 use super::automatic::Origin;
+use super::cursor::Position;
 use super::parse::{self, Email};
 use super::replay::{self, ReplayStatus};
 use super::{mime, thread, unsubscribe};
@@ -22,7 +23,7 @@ use crate::{inbound, limits};
 pub(super) async fn import(
     session: &Session,
     raw: Vec<u8>,
-    cursor: &str,
+    position: &Position,
     novelty: ReplayStatus,
 ) -> Result<Option<(Vec<u8>, String)>, String> {
     let raw = Arc::new(raw);
@@ -41,14 +42,14 @@ pub(super) async fn import(
         && report.record(session).await.map_err(reason)?
     {
         // It quotes the customer's mail under the postmaster's address, where erasure would miss it.
-        conversation::set_cursor(context, &session.id, cursor.to_owned())
+        conversation::set_cursor(context, &session.id, position.cursor.clone())
             .await
             .map_err(reason)?;
         return Ok(None);
     }
     message.account = session.id.clone();
-    message.cursor = Some(cursor.to_owned());
-    message.dedup.get_or_insert_with(|| cursor.to_owned());
+    message.cursor = Some(position.cursor.clone());
+    message.dedup.get_or_insert_with(|| position.id.clone());
     message.conversation = thread::find_conversation(session, &message);
     unsubscribe::handle_mailto(session, &mut message)
         .await
@@ -87,7 +88,7 @@ pub(super) async fn import(
 pub(super) async fn set_aside(
     session: &Session,
     raw: Vec<u8>,
-    cursor: &str,
+    position: &Position,
     why: String,
 ) -> Result<(), String> {
     let header = raw.get(..limits::HEADER_BYTES).unwrap_or(&raw).to_vec();
@@ -104,8 +105,8 @@ pub(super) async fn set_aside(
         content: MessageContent::text(
             "[This e-mail could not be imported. The original remains in the mailbox.]",
         ),
-        dedup: Some(cursor.to_owned()),
-        cursor: Some(cursor.to_owned()),
+        dedup: Some(position.id.clone()),
+        cursor: Some(position.cursor.clone()),
         routing: InboundRouting::SetAside(mime::label(&why)),
         ..InboundMessage::default()
     };

@@ -1,99 +1,31 @@
 //! Follows an IMAP folder with a replicated cursor, so that neither an outage nor another mail client hides a message.
 
 use std::convert::Infallible;
-use std::fmt;
+use std::time::Duration;
 
-use parking_lot::Mutex;
+use strowger_platform::alarms::Severity;
+use strowger_platform::failure::{Backoff, redact};
+use strowger_platform::fault::{code, printable};
 use strowger_service::conversation;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
 
-use super::imap::{Imap, ListedMessage};
+use super::backlog::Backlog;
+use super::cursor::{Cursor, Position};
+use super::imap::{Imap, ListedMessage, Refusable, suggested_backoff};
 use super::import;
 use super::replay::{ErasedSenders, ReplayStatus};
 use crate::connector::{Connector, Session, reason, with_timeout};
 use crate::limits;
 
+/// Listings after new mail was announced, which the server may not list yet.
+const RELIST_BACKOFF: Backoff = Backoff::new(Duration::from_secs(4), limits::IDLE_RENEWAL);
+
 /// The inbound connector.
 #[derive(Default)]
 pub(super) struct Receiver {
-    /// The cursor of the last failed download, and the failures of that message.
-    failing: Mutex<(String, u32)>,
-}
-
-struct Cursor {
-    /// Identifies the mailbox, folder and UIDVALIDITY to which the UIDs belong.
-    folder: String,
-    /// The highest UID when the folder was first opened. Read mail up to here is history, and is not imported.
-    baseline: u32,
-    /// The last UID that was handled.
-    last: u32,
-    /// The highest UID when the account resumed after a restore. The old cluster may have handled mail up to here.
-    replay_to: u32,
-}
-
-impl Cursor {
-    fn parse(text: &str, folder: &str) -> Option<Self> {
-        let (baseline, last) = text
-            .strip_prefix(folder)?
-            .strip_prefix(' ')?
-            .split_once(' ')?;
-        let (last, replay_to) = last.split_once(' ').unwrap_or((last, "0"));
-        Some(Self {
-            replay_to: replay_to.parse().ok()?,
-            folder: folder.to_owned(),
-            baseline: baseline.parse().ok()?,
-            last: last.parse().ok()?,
-        })
-    }
-
-    /// Loads the account's cursor, or commits a new one if the UIDs have lost their meaning or a restore has rewound it.
-    async fn resume(session: &Session, imap: &mut Imap) -> Result<Self, String> {
-        let spec = &session.spec.email;
-        // Two mailboxes may have the same UIDVALIDITY.
-        let mailbox = [
-            spec.imap.as_deref().unwrap_or_default(),
-            spec.user(),
-            spec.folder(),
-        ]
-        .join("\n");
-        let folder = format!(
-            "{:.16}/{}",
-            blake3::hash(mailbox.as_bytes()).to_string(),
-            imap.uid_validity
-        );
-        let stored = conversation::cursor(&session.context, &session.id);
-        let is_rewound = conversation::is_rewound(&session.context, &session.id);
-        let cursor = match stored.and_then(|text| Self::parse(&text, &folder)) {
-            Some(cursor) if !is_rewound => return Ok(cursor),
-            Some(cursor) => Self {
-                replay_to: imap.list(cursor.last, cursor.baseline).await?.highest,
-                ..cursor
-            },
-            None => {
-                let listing = imap.list(0, u32::MAX).await?;
-                let first = listing.messages.keys().next();
-                Self {
-                    folder,
-                    baseline: listing.highest,
-                    last: first.map_or(listing.highest, |first| first - 1),
-                    replay_to: if is_rewound { listing.highest } else { 0 },
-                }
-            }
-        };
-        conversation::set_cursor(&session.context, &session.id, cursor.to_string())
-            .await
-            .map_err(reason)?;
-        Ok(cursor)
-    }
-}
-
-impl fmt::Display for Cursor {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{} {} {}", self.folder, self.baseline, self.last)?;
-        if self.last < self.replay_to {
-            write!(out, " {}", self.replay_to)?;
-        }
-        Ok(())
-    }
+    /// It outlives a connection, so that a reconnect resets no backoff.
+    folder: Mutex<Option<Folder>>,
 }
 
 impl Connector for Receiver {
@@ -102,90 +34,233 @@ impl Connector for Receiver {
     async fn run(&self, session: &Session) -> Result<Infallible, String> {
         let mut imap =
             with_timeout(limits::RESPONSE_TIMEOUT, Box::pin(Imap::open(session))).await?;
-        let mut cursor = Cursor::resume(session, &mut imap).await?;
+        let cursor = resume(session, &mut imap).await?;
+        let (mut known, committed) = (self.folder.lock().await, cursor.encode());
+        known.take_if(|folder| folder.committed != committed);
+        let folder = known.get_or_insert_with(|| Folder {
+            session: session.clone(),
+            backlog: Backlog::new(cursor),
+            committed,
+        });
+        let mut quiet_listings = 0_u32;
         loop {
-            let listing = imap.list(cursor.last, cursor.baseline).await?;
-            if listing.messages.is_empty() {
-                cursor.last = cursor.last.max(listing.highest);
+            let first = folder.backlog.list_from();
+            let listing = imap.list(first, &folder.backlog.cursor).await?;
+            folder.backlog.update(first, listing);
+            let due = folder.backlog.due();
+            Box::pin(folder.receive_all(&mut imap, &due)).await?;
+            folder.commit_cursor().await?;
+            folder.update_alarm();
+            if due.is_empty() {
                 session.report_success();
-                imap.wait().await?;
+                imap.wait(
+                    folder
+                        .backlog
+                        .next_in()
+                        .min(RELIST_BACKOFF.delay(quiet_listings)),
+                )
+                .await?;
+                quiet_listings = quiet_listings.saturating_add(1);
             }
-            let mut erased = ErasedSenders::default();
-            for (uid, listed) in listing.messages {
-                cursor.last = uid;
-                Box::pin(self.receive(session, &mut imap, &cursor, listed, &mut erased)).await?;
-                session.report_success();
+            if imap.has_news {
+                quiet_listings = 0;
             }
         }
+    }
+
+    fn retry_after(error: &str) -> Option<Duration> {
+        suggested_backoff(error)
     }
 }
 
-impl Receiver {
-    /// Commits the message at the cursor, or sets it aside and leaves it unread.
-    async fn receive(
-        &self,
-        session: &Session,
-        imap: &mut Imap,
-        cursor: &Cursor,
-        listed: ListedMessage,
-        erased: &mut ErasedSenders,
-    ) -> Result<(), String> {
-        let (uid, position) = (cursor.last, cursor.to_string());
-        let (size, novelty) = (
-            listed.size,
-            ReplayStatus::classify(uid <= cursor.replay_to, listed),
-        );
-        let is_oversized = size > limits::EMAIL_BYTES;
-        let section = if is_oversized {
-            "[HEADER]<0.65536>"
-        } else {
-            "[]"
-        };
-        let fetched = imap.fetch(uid, section).await;
-        if let Ok(Some(raw)) = &fetched
-            && novelty != ReplayStatus::New
-            && erased.covers(session, raw, listed).await?
-        {
-            tracing::info!(account = %session.id, uid, "skipped the e-mail of an erased person");
-            return conversation::set_cursor(&session.context, &session.id, position)
-                .await
-                .map_err(reason);
-        }
-        let (raw, why) = match fetched {
-            Ok(None) => return Ok(()),
-            Ok(Some(header)) if is_oversized => (
-                header,
-                format!(
-                    "{size} bytes exceed the limit of {}; only the header is attached",
-                    limits::EMAIL_BYTES
-                ),
-            ),
-            Ok(Some(raw)) => match import::import(session, raw, &position, novelty).await? {
-                None => return imap.mark_seen(uid).await,
-                Some(rejected) => rejected,
-            },
-            Err(why) if self.count_failure(&position) < limits::FETCH_ATTEMPTS => return Err(why),
-            Err(why) => {
-                import::set_aside(
-                    session,
-                    Vec::new(),
-                    &position,
-                    format!("cannot download UID {uid}: {why}"),
-                )
-                .await?;
-                // The response may still arrive, so the connection cannot be reused.
-                return Err(why);
+/// Loads the account's cursor, or commits a new one if the UIDs have lost their meaning or a restore has rewound it.
+async fn resume(session: &Session, imap: &mut Imap) -> Result<Cursor, String> {
+    let (context, spec) = (&session.context, &session.spec.email);
+    // Two mailboxes may have the same UIDVALIDITY.
+    let mailbox = [
+        spec.imap.as_deref().unwrap_or_default(),
+        spec.user(),
+        spec.folder(),
+    ]
+    .join("\n");
+    let folder = format!(
+        "{:.16}/{}",
+        blake3::hash(mailbox.as_bytes()).to_string(),
+        imap.uid_validity
+    );
+    let stored = conversation::cursor(context, &session.id)
+        .and_then(|text| Cursor::parse(&text))
+        .filter(|cursor| cursor.folder == folder);
+    let is_rewound = conversation::is_rewound(context, &session.id);
+    if let Some(cursor) = stored.clone().filter(|_| !is_rewound) {
+        return Ok(cursor);
+    }
+    let listing = imap
+        .list(imap.highest_uid.max(1), &Cursor::default())
+        .await?;
+    let highest = listing.highest.max(imap.highest_uid);
+    let mut cursor = stored.unwrap_or(Cursor {
+        folder,
+        baseline: highest,
+        ..Cursor::default()
+    });
+    if is_rewound {
+        cursor.replay_to = highest;
+    }
+    conversation::set_cursor(context, &session.id, cursor.encode())
+        .await
+        .map_err(reason)?;
+    Ok(cursor)
+}
+
+struct Folder {
+    session: Session,
+    backlog: Backlog,
+    /// The cursor that this node last committed or loaded.
+    committed: String,
+}
+
+impl Folder {
+    async fn receive_all(&mut self, imap: &mut Imap, due: &[u32]) -> Result<(), String> {
+        let (mut erased, mut streak) = (ErasedSenders::default(), 0);
+        for &uid in due {
+            while let Some(oldest) = self.backlog.make_room() {
+                self.give_up(oldest).await?;
             }
-        };
-        import::set_aside(session, raw, &position, format!("{why} (UID {uid})")).await
+            let Some(listed) = self.backlog.pending.get(&uid).map(|one| one.listed) else {
+                continue;
+            };
+            let started = Instant::now();
+            let (error, is_connected) = match download(imap, uid, listed).await {
+                Ok(Ok(message)) => {
+                    if Box::pin(self.store(uid, message, &mut erased)).await? {
+                        imap.mark_seen(uid).await?;
+                    }
+                    self.session.report_success();
+                    streak = 0;
+                    continue;
+                }
+                Ok(Err(error)) => (error, true),
+                Err(error) => (error, false),
+            };
+            tracing::info!(account = %self.session.id, uid, error = redact(&error), "cannot download an e-mail yet");
+            streak += u32::from(self.backlog.fail(uid, &error, started.elapsed()));
+            // Several new messages in a row point to the server.
+            if !is_connected || streak >= limits::FAILURES_BEFORE_ALARM {
+                return Err(error);
+            }
+        }
+        Ok(())
     }
 
-    fn count_failure(&self, position: &str) -> u32 {
-        let mut failing = self.failing.lock();
-        if failing.0 != position {
-            *failing = (position.to_owned(), 0);
+    /// Commits a message with the cursor. False if it was skipped or set aside, and so stays unread.
+    async fn store(
+        &mut self,
+        uid: u32,
+        (listed, raw): (ListedMessage, Vec<u8>),
+        erased: &mut ErasedSenders,
+    ) -> Result<bool, String> {
+        let (session, cursor, position) = (&self.session, &self.backlog.cursor, self.position(uid));
+        let novelty = ReplayStatus::classify(uid <= cursor.replay_to, listed);
+        let is_late = uid <= cursor.replay_to.max(cursor.last);
+        if is_late && erased.covers(session, &raw, listed).await? {
+            tracing::info!(account = %session.id, uid, "skipped the e-mail of an erased person");
+            self.backlog.complete(uid);
+            return Ok(false);
         }
-        failing.1 += 1;
-        failing.1
+        let rejected = if listed.size > limits::EMAIL_BYTES {
+            let (size, limit) = (listed.size, limits::EMAIL_BYTES);
+            Some((
+                raw,
+                format!("{size} bytes exceed the limit of {limit}; only the header is attached"),
+            ))
+        } else {
+            import::import(session, raw, &position, novelty).await?
+        };
+        let is_imported = rejected.is_none();
+        if let Some((raw, why)) = rejected {
+            import::set_aside(session, raw, &position, format!("{why} (UID {uid})")).await?;
+        }
+        self.backlog.complete(uid);
+        self.committed = position.cursor;
+        Ok(is_imported)
     }
+
+    async fn give_up(&mut self, uid: u32) -> Result<(), String> {
+        let error = self.backlog.pending.get(&uid).map_or("", |one| &one.error);
+        let (position, why) = (
+            self.position(uid),
+            format!("cannot download UID {uid}: {error}"),
+        );
+        import::set_aside(&self.session, Vec::new(), &position, why).await?;
+        self.backlog.complete(uid);
+        self.committed = position.cursor;
+        Ok(())
+    }
+
+    async fn commit_cursor(&mut self) -> Result<(), String> {
+        let (session, cursor) = (&self.session, self.encode(None));
+        if cursor != self.committed {
+            conversation::set_cursor(&session.context, &session.id, cursor.clone())
+                .await
+                .map_err(reason)?;
+            self.committed = cursor;
+        }
+        Ok(())
+    }
+
+    fn position(&self, uid: u32) -> Position {
+        Position {
+            cursor: self.encode(Some(uid)),
+            id: self.backlog.cursor.message_id(uid),
+        }
+    }
+
+    fn encode(&self, completed: Option<u32>) -> String {
+        let level = self.session.context.state.read().meta.feature_level;
+        self.backlog.encode(completed, level)
+    }
+
+    fn update_alarm(&self) {
+        let (alarms, account) = (&self.session.context.conditions, self.session.id.as_str());
+        let mut stuck = self
+            .backlog
+            .pending
+            .iter()
+            .filter(|(_, one)| one.failures >= limits::FAILURES_BEFORE_ALARM);
+        let Some((uid, first)) = stuck.next() else {
+            return alarms.clear(code::MAIL_UNFETCHED, account);
+        };
+        let (count, error) = (1 + stuck.count(), redact(&printable(&first.error)));
+        let what =
+            format!("{account} cannot download {count} of its e-mails, first UID {uid}: {error}");
+        let next =
+            "downloads are retried; if this persists, check the unread mail in a mail client";
+        alarms.raise(code::MAIL_UNFETCHED, account, Severity::Warning, what, next);
+    }
+}
+
+impl Drop for Folder {
+    fn drop(&mut self) {
+        let alarms = &self.session.context.conditions;
+        alarms.clear(code::MAIL_UNFETCHED, self.session.id.as_str());
+    }
+}
+
+async fn download(
+    imap: &mut Imap,
+    uid: u32,
+    listed: Option<ListedMessage>,
+) -> Refusable<(ListedMessage, Vec<u8>)> {
+    let listed = match listed {
+        Some(listed) => Ok(listed),
+        None => imap.metadata(uid).await?,
+    };
+    Ok(match listed {
+        Ok(listed) => imap
+            .download(uid, listed.size)
+            .await?
+            .map(|raw| (listed, raw)),
+        Err(refusal) => Err(refusal),
+    })
 }

@@ -1,8 +1,10 @@
 //! The e-mail channel: IMAP inbound, SMTP outbound.
 
 mod automatic;
+mod backlog;
 mod bounce;
 mod compose;
+mod cursor;
 mod html;
 mod imap;
 mod import;
