@@ -70,7 +70,7 @@ async fn follow_site(context: Arc<NodeContext>, (tenant, id): TenantKey<AccountI
 async fn run_account(session: &Session) {
     match session.id.medium() {
         Medium::Email => email::run(session).await,
-        Medium::Connector => session.supervise(messenger::Webhook).await,
+        Medium::Connector => session.run_outbox(messenger::Webhook::default()).await,
         Medium::Sms => sms::run(session).await,
         Medium::Chat | Medium::Fax => {}
     }

@@ -1,27 +1,28 @@
 //! The connector API for other messengers. A bridge posts inbound messages and receipts, and receives outbound
 //! messages as signed webhooks.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use strowger_core::conversation::{
     ConversationParty, ConversationRow, InboundMessage, Message, MessageContent, MessageSender,
-    SendResult,
 };
 use strowger_core::ids::AccountId;
-use strowger_delivery::http_post::{self, WebhookClient, WebhookResponse};
+use strowger_delivery::http_post::{WebhookClient, WebhookMessage};
 use strowger_platform::egress::signing_key;
+use strowger_platform::failure::{Failure, Scope};
 use strowger_platform::http_client::parse_ca_certificates;
 use strowger_service::error::ApiError;
 use strowger_service::{NodeContext, conversation};
 
 use crate::attachment::File;
-use crate::connector::{Connector, Session, blocking};
+use crate::connector::Session;
 use crate::inbound;
+use crate::outbox::Transport;
 
 /// A message from a messenger's user.
 #[derive(Deserialize)]
@@ -117,72 +118,88 @@ impl Receipt {
 }
 
 /// Posts the outbox to the bridge, at least once.
-pub(crate) struct Webhook;
+#[derive(Default)]
+pub(crate) struct Webhook {
+    /// With the secret that it signs with, which can change without a restart of the connector.
+    client: Mutex<Option<(String, Arc<WebhookClient>)>>,
+}
 
-impl Connector for Webhook {
-    const ACTIVITY: &'static str = "HTTP";
+impl Transport for Webhook {
+    const PROTOCOL: &'static str = "HTTP";
+    const DEDUPLICATES: bool = true;
 
-    async fn run(&self, session: &Session) -> Result<Infallible, String> {
-        let spec = &session.spec;
-        let roots =
-            parse_ca_certificates(spec.connector.authorities.as_deref().unwrap_or_default())?;
-        loop {
-            let key = signing_key(&session.secret()?).ok_or("invalid secret")?;
-            let client = WebhookClient::new(&spec.endpoint, key, spec.connector.inside, &roots);
-            let client = Arc::new(client.with_credential(session.credential()));
-            // While the bridge is down nothing is claimed, so the outbox keeps its order.
-            let ping = json!({"type": "ping", "account": session.name});
-            post(&client, format!("ping_{}", session.context.now().0), ping).await?;
-            while let Some((row, message)) = session.claim_next(true).await? {
-                let result = match deliver(session, &client, &row, &message).await {
-                    Ok(WebhookResponse::Taken) => SendResult::Sent(vec![message.id.to_string()]),
-                    Ok(WebhookResponse::Rejected(why)) => {
-                        SendResult::Failed(format!("rejected by the bridge: {why}"))
-                    }
-                    Err(why) => session.retry(&message, why),
-                };
-                session.conclude(message.id, result).await?;
-            }
-            session.await_work().await;
+    async fn probe(&self, session: &Session) -> Result<(), Failure> {
+        let ping = json!({"type": "ping", "account": session.name});
+        match self
+            .post(session, format!("ping_{}", session.context.now().0), ping)
+            .await
+        {
+            Err(failure) if failure.scope != Scope::Permanent => Err(Failure {
+                scope: Scope::Provider,
+                ..failure
+            }),
+            // A bridge that rejects pings is still up.
+            _ => Ok(()),
+        }
+    }
+
+    async fn send(
+        &self,
+        session: &Session,
+        row: &ConversationRow,
+        message: &Message,
+    ) -> Result<Vec<String>, Failure> {
+        let mut attachments = Vec::new();
+        for (file, bytes) in session.attachments(message).await? {
+            attachments.push(json!({"name": file.name, "media_type": file.media_type, "data": STANDARD.encode(bytes)}));
+        }
+        let body = json!({
+            "type": "message",
+            "id": message.id.to_string(),
+            "account": session.name,
+            "interaction": row.id.to_string(),
+            "to": row.party.address,
+            "text": message.content.text,
+            "automatic": message.sender == MessageSender::Automatic,
+            "attachments": attachments,
+        });
+        // A dot separates the signed fields, so `webhook-id` must not contain one.
+        let id = message.id.to_string();
+        match self.post(session, id.replace('.', "_"), body).await {
+            Ok(()) => Ok(vec![id]),
+            Err(failure) if failure.scope == Scope::Permanent => Err(Failure::permanent(format!(
+                "rejected by the bridge: {failure}"
+            ))),
+            Err(failure) => Err(failure),
         }
     }
 }
 
-async fn deliver(
-    session: &Session,
-    client: &Arc<WebhookClient>,
-    row: &ConversationRow,
-    message: &Message,
-) -> Result<WebhookResponse, String> {
-    let mut attachments = Vec::new();
-    for (file, bytes) in session.attachments(message).await? {
-        attachments.push(json!({"name": file.name, "media_type": file.media_type, "data": STANDARD.encode(bytes)}));
-    }
-    let body = json!({
-        "type": "message",
-        "id": message.id.to_string(),
-        "account": session.name,
-        "interaction": row.id.to_string(),
-        "to": row.party.address,
-        "text": message.content.text,
-        "automatic": message.sender == MessageSender::Automatic,
-        "attachments": attachments,
-    });
-    // A dot separates the signed fields, so `webhook-id` must not contain one.
-    post(client, message.id.to_string().replace('.', "_"), body).await
-}
-
-async fn post(
-    client: &Arc<WebhookClient>,
-    id: String,
-    body: Value,
-) -> Result<WebhookResponse, String> {
-    let client = Arc::clone(client);
-    blocking(move || {
-        client.send(&http_post::WebhookMessage {
-            id,
-            body: body.to_string(),
+impl Webhook {
+    async fn post(&self, session: &Session, id: String, body: Value) -> Result<(), Failure> {
+        let client = self.client(session).map_err(Failure::provider)?;
+        strowger_supervisor::blocking(move || {
+            client.send(&WebhookMessage {
+                id,
+                body: body.to_string(),
+            })
         })
-    })
-    .await
+        .await
+    }
+
+    fn client(&self, session: &Session) -> Result<Arc<WebhookClient>, String> {
+        let (spec, secret) = (&session.spec, session.secret()?);
+        if let Some((known, client)) = &*self.client.lock()
+            && *known == secret
+        {
+            return Ok(Arc::clone(client));
+        }
+        let roots =
+            parse_ca_certificates(spec.connector.authorities.as_deref().unwrap_or_default())?;
+        let key = signing_key(&secret).ok_or("invalid secret")?;
+        let client = WebhookClient::new(&spec.endpoint, key, spec.connector.inside, &roots);
+        let client = Arc::new(client.with_credential(session.credential()));
+        *self.client.lock() = Some((secret, Arc::clone(&client)));
+        Ok(client)
+    }
 }

@@ -99,7 +99,14 @@ fn round_trip(text: &str, charset: SmsAlphabet) {
             total,
             number,
         };
-        let body = pdu::submit("+49305550100", "Acme", coding, segment, part);
+        let body = pdu::submit(
+            "+49305550100",
+            "Acme",
+            coding,
+            segment,
+            part,
+            Some(limits::VALIDITY),
+        );
         let delivery = parse(pdu::DELIVER_SM, body).expect("well-formed");
         assert_eq!(
             (delivery.coding, delivery.segment),

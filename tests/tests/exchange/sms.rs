@@ -2,6 +2,7 @@
 
 mod gateways;
 mod smpp;
+mod twilio;
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
@@ -66,6 +67,13 @@ impl Smsc {
         eventually(SOON, "the PDU is acknowledged", || {
             self.offer(user, from, pdu.clone()).then_some(())
         });
+    }
+
+    /// Sets the next responses for a recipient. The last one repeats, and 0 accepts.
+    fn script(&self, to: &str, responses: &Value) {
+        self.control
+            .post("/script", &json!([to.trim_start_matches('+'), responses]))
+            .expect("the SMSC runs");
     }
 
     fn submitted(&self, field: &str, value: &str) -> Vec<Value> {
@@ -149,6 +157,16 @@ fn expect(cluster: &Cluster, number: &str, field: &str, expected: &[&str]) -> Ve
     });
     assert!(matched.is_some(), "expected {expected:?} in {messages:#?}");
     messages
+}
+
+fn expect_alarm(cluster: &Cluster, words: &str) {
+    eventually(SOON, words, || {
+        cluster
+            .any_api()
+            .get("/v1/alarms")
+            .ok()
+            .filter(|alarms| alarms.text.contains(words))
+    });
 }
 
 fn texts(parts: &[Value]) -> Vec<&str> {

@@ -1,15 +1,17 @@
-//! What SMPP and gateways share: storing inbound texts, opt-outs and receipts.
+//! What SMPP and gateways share: storing inbound texts, opt-outs and receipts, and the validity period.
 
 use std::time::Duration;
 
-use strowger_core::conversation::sms::SmsChange;
+use strowger_core::conversation::sms::{OPT_OUT_HEADER, SmsChange};
 use strowger_core::conversation::{
-    ConversationChange, ConversationParty, InboundMessage, InboundRouting, MessageContent,
+    ConversationChange, ConversationParty, ConversationRow, InboundMessage, InboundRouting,
+    Message, MessageContent, read,
 };
 use strowger_core::ids::AccountId;
 use strowger_core::number::E164;
 use strowger_core::site::{AccountSpec, Site};
 use strowger_dialplan::{numbering, phone};
+use strowger_platform::failure::Failure;
 use strowger_service::error::ApiError;
 use strowger_service::{NodeContext, conversation};
 
@@ -17,6 +19,9 @@ use super::limits;
 use crate::attachment::File;
 use crate::connector::Session;
 use crate::inbound::store;
+
+/// Carriers also treat YES as an opt-in, but on its own it may answer any question.
+const START_WORDS: [&str; 2] = ["START", "UNSTOP"];
 
 /// An SMS account, on any node.
 #[derive(Clone, Copy)]
@@ -64,17 +69,65 @@ impl<'a> Account<'a> {
         }
     }
 
-    /// Stores a text. An opt-out comes first, so that a failure in between cannot lose it.
+    /// Stores a text.
     pub async fn receive(self, from: &str, text: String, id: Option<&str>) -> Result<(), ApiError> {
-        let mut inbound = self.inbound(from, id);
-        let number = from.strip_prefix('+').and_then(E164::from_digits);
-        if let Some(number) = number.filter(|_| self.spec.sms.is_stop(&text)) {
-            self.commit(SmsChange::Stop(self.id.clone(), number))
-                .await?;
-            inbound.routing = InboundRouting::Store;
+        if let Some(inbound) = self.admit(from, text, id, None).await? {
+            conversation::receive(self.context, inbound).await?;
         }
+        Ok(())
+    }
+
+    /// Commits the opt-out or opt-in that a text or the carrier's `signal` expresses, so that a later failure cannot
+    /// lose it. Returns the message to store; `None` for a redelivery, which must not undo a later keyword.
+    pub async fn admit(
+        self,
+        from: &str,
+        text: String,
+        id: Option<&str>,
+        signal: Option<&str>,
+    ) -> Result<Option<InboundMessage>, ApiError> {
+        let mut inbound = self.inbound(from, id);
+        let party = (&self.site.tenant, self.id, from);
+        if inbound
+            .dedup
+            .as_ref()
+            .is_some_and(|id| read::is_received(&*self.context.cluster.rows(), party, id))
+        {
+            return Ok(None);
+        }
+        let is_signal = |word: &str| signal.is_some_and(|signal| signal.eq_ignore_ascii_case(word));
+        let keyword = text.trim_matches(|letter: char| !letter.is_alphanumeric());
+        let is_start = is_signal("START")
+            || START_WORDS
+                .iter()
+                .any(|word| keyword.eq_ignore_ascii_case(word));
+        let (is_stop, is_flagged) = (self.spec.sms.is_stop(&text), is_signal("STOP"));
         inbound.content = MessageContent::text(text);
-        conversation::receive(self.context, inbound).await.map(drop)
+        let Some(number) = from.strip_prefix('+').and_then(E164::from_digits) else {
+            return Ok(Some(inbound));
+        };
+        if is_stop || is_flagged {
+            self.opt_out(from).await?;
+            inbound.routing = InboundRouting::Store;
+            if is_flagged && self.context.has_level(3) {
+                inbound
+                    .content
+                    .headers
+                    .insert(OPT_OUT_HEADER.to_owned(), "STOP".to_owned());
+            }
+        } else if is_start && self.context.has_level(3) {
+            self.commit(SmsChange::Start(self.id.clone(), number))
+                .await?;
+        }
+        Ok(Some(inbound))
+    }
+
+    /// Adds an address to the DNC list, unless it is a short code or a name.
+    pub async fn opt_out(self, address: &str) -> Result<(), ApiError> {
+        match address.strip_prefix('+').and_then(E164::from_digits) {
+            Some(number) => self.commit(SmsChange::Stop(self.id.clone(), number)).await,
+            None => Ok(()),
+        }
     }
 
     /// Stores unreadable data as an attachment.
@@ -118,8 +171,23 @@ impl<'a> Account<'a> {
             && conversation::record_receipt(self.context, self.id, id, failure).await?)
     }
 
-    /// The time that each part takes under the rate limit.
-    pub fn part_interval(self) -> Duration {
-        Duration::from_secs(1) / self.spec.sms.per_second.max(1)
+    /// How long the carrier may hold a text: `max`, but a campaign's only until its calling hours close.
+    pub fn validity(
+        self,
+        row: &ConversationRow,
+        message: &Message,
+        max: Duration,
+    ) -> Result<Duration, Failure> {
+        let (now, rows) = (self.context.now(), self.context.cluster.rows());
+        let limit = now.plus(max.as_secs() * 1_000);
+        let deadline = self
+            .context
+            .state
+            .read()
+            .delivery_deadline(&*rows, row, message, limit);
+        match deadline.unwrap_or(limit).since(now) / 1_000 {
+            0 => Err(Failure::temporary("the calling hours have closed")),
+            seconds => Ok(Duration::from_secs(seconds)),
+        }
     }
 }

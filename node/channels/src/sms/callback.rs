@@ -16,7 +16,7 @@ use subtle::ConstantTimeEq;
 
 use super::account::Account;
 use super::receipt::Receipt;
-use super::{alphabet, limits};
+use super::{alphabet, gateway_errors, limits, mms};
 use crate::connector::secret;
 
 /// A request from a gateway.
@@ -143,7 +143,10 @@ impl Callback<'_> {
             account.address(&required(sms, fields, "from")?, false),
             field(sms, fields, "id"),
         );
-        let mut text = required(sms, fields, "text")?;
+        let mut text = match required(sms, fields, "text") {
+            Err(_) if fields["MediaUrl0"].is_string() => String::new(),
+            text => text?,
+        };
         if sms.protocol == SmsProtocol::Kannel {
             let data = self.parameter("text");
             match fields["coding"].as_str() {
@@ -158,11 +161,11 @@ impl Callback<'_> {
                 _ => {}
             }
         }
-        // Twilio keeps the media of an MMS, so the agent gets the links.
-        for link in (0..10).filter_map(|index| fields[format!("MediaUrl{index}")].as_str()) {
-            text = format!("{text}\n{link}");
+        let signal = fields["OptOutType"].as_str();
+        match account.admit(&from, text, id.as_deref(), signal).await? {
+            Some(inbound) => mms::receive(account, inbound, fields).await,
+            None => Ok(()),
         }
-        account.receive(&from, text, id.as_deref()).await
     }
 }
 
@@ -179,9 +182,13 @@ async fn record_receipt(account: Account<'_>, fields: &Value) -> Result<(), ApiE
         .as_str()
         .filter(|_| !sms.fields.contains_key("sent_id"));
     let id = own.map_or_else(|| required(sms, fields, "id"), |id| Ok(id.to_owned()))?;
-    let Some(Receipt { id, failure }) =
-        Receipt::new(id, status, field(sms, fields, "error").as_deref())
-    else {
+    let error = field(sms, fields, "error");
+    if gateway_errors::is_unsubscribed(sms, error.as_deref())
+        && let Some(to) = fields["To"].as_str()
+    {
+        account.opt_out(&account.address(to, false)).await?;
+    }
+    let Some(Receipt { id, failure }) = Receipt::new(id, status, error.as_deref()) else {
         return Ok(());
     };
     for _ in 0..limits::RECEIPT_ATTEMPTS {

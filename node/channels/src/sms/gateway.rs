@@ -1,62 +1,190 @@
 //! Sending through an HTTP gateway. Twilio and Kannel are presets of the request template.
 
-use std::convert::Infallible;
+use std::collections::VecDeque;
+use std::io::Read as _;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde_json::Value;
-use strowger_core::conversation::{Message, SendResult};
+use strowger_core::conversation::{ConversationRow, Message, MessageId, MessageStatus, read};
 use strowger_core::site::{SmsAlphabet, SmsProtocol, SmsSpec};
+use strowger_platform::failure::{Failure, Scope};
 use strowger_platform::http_client::{
-    Client, Destinations, SendError, oauth, parse_ca_certificates, parse_json,
+    Client, Destinations, Response, oauth, parse_ca_certificates, parse_json,
 };
-use tokio::time::{Instant, sleep_until};
 
 use super::account::Account;
-use super::callback::{field, part_id, receipt_url};
-use super::{alphabet, limits};
-use crate::connector::{Connector, Session};
+use super::callback::{part_id, receipt_url};
+use super::pacer::Pacer;
+use super::{alphabet, gateway_errors, limits};
+use crate::connector::Session;
+use crate::outbox::Transport;
 
-const TWILIO: &str = "To={to}&From={from}&Body={text}&StatusCallback={receipt_url}";
+const TWILIO: &str =
+    "To={to}&From={from}&Body={text}&StatusCallback={receipt_url}&ValidityPeriod={validity_s}";
 /// The mask selects delivered, undelivered and rejected.
 const KANNEL: &str = "?username={user}&password={password}&from={from}&to={to}&text={text}\
-    &charset=UTF-8&coding={coding}&dlr-mask=19&dlr-url={receipt_url}";
+    &charset=UTF-8&coding={coding}&validity={validity_min}&dlr-mask=19&dlr-url={receipt_url}";
 
-pub struct Gateway;
+#[derive(Default)]
+pub struct Gateway {
+    client: OnceLock<Result<Client, String>>,
+    pacer: Pacer,
+    /// The latest texts that Twilio has accepted.
+    watched: Mutex<VecDeque<MessageId>>,
+    /// The health checks left before the next text, after one with an unknown outcome.
+    checks: AtomicU32,
+}
 
-impl Connector for Gateway {
-    const ACTIVITY: &'static str = "SMS gateway";
+impl Transport for Gateway {
+    const PROTOCOL: &'static str = "SMS gateway";
 
-    async fn run(&self, session: &Session) -> Result<Infallible, String> {
-        let (account, sms) = (Account::from_session(session), &session.spec.sms);
-        let destinations = if sms.inside {
-            Destinations::Any
-        } else {
-            Destinations::Public
-        };
-        let mut client = Client::new(
-            &parse_ca_certificates(sms.authorities.as_deref().unwrap_or_default())?,
-            destinations,
-        );
-        client.authenticate(session.credential());
-        loop {
-            session.idle(session.wait_due()).await;
-            let password = session.secret()?;
-            for (row, message) in session.claim(1, limits::LEASE, false).await? {
-                let request = Request::new(account, &password, &row.party.address, &message);
-                let (client, parts, started) = (client.clone(), request.parts, Instant::now());
-                let result =
-                    match strowger_supervisor::blocking(move || request.send(&client)).await {
-                        Ok((status, body)) => judge(session, &message, parts, status, &body),
-                        Err(SendError {
-                            reason,
-                            maybe_sent: true,
-                        }) => SendResult::Unknown(reason),
-                        Err(SendError { reason, .. }) => session.retry(&message, reason),
-                    };
-                session.conclude(message.id, result).await?;
-                sleep_until(started + account.part_interval() * u32::from(parts)).await;
-            }
-        }
+    async fn ready(&self, session: &Session) -> Result<(), Failure> {
+        self.pacer.wait().await;
+        self.check_receipts(session)?;
+        self.check_health(session).await
     }
+
+    async fn send(
+        &self,
+        session: &Session,
+        row: &ConversationRow,
+        message: &Message,
+    ) -> Result<Vec<String>, Failure> {
+        let result = self.submit(session, row, message).await;
+        match &result {
+            _ if session.spec.sms.protocol != SmsProtocol::Twilio => {}
+            Ok(_) => {
+                let mut watched = self.watched.lock();
+                watched.push_front(message.id);
+                watched.truncate(limits::WATCHED_TEXTS);
+            }
+            Err(failure) if failure.scope == Scope::UnknownOutcome => {
+                self.checks.store(limits::HEALTH_CHECKS, Ordering::Relaxed)
+            }
+            Err(_) => {}
+        }
+        result
+    }
+}
+
+impl Gateway {
+    async fn submit(
+        &self,
+        session: &Session,
+        row: &ConversationRow,
+        message: &Message,
+    ) -> Result<Vec<String>, Failure> {
+        let (account, sms) = (Account::from_session(session), &session.spec.sms);
+        let max = if sms.protocol == SmsProtocol::Twilio {
+            limits::TWILIO_VALIDITY
+        } else {
+            limits::VALIDITY
+        };
+        let validity = account.validity(row, message, max)?;
+        let password = session.secret().map_err(Failure::provider)?;
+        let request = Request::new(account, &password, &row.party.address, message, validity);
+        let parts = request.parts;
+        self.pacer.count(session, parts);
+        let (response, text) = self.execute(session, request).await?;
+        let body = parse_json(text.as_bytes()).unwrap_or_default();
+        if gateway_errors::is_unsubscribed(sms, gateway_errors::error_code(sms, &body).as_deref()) {
+            let added = account.opt_out(&row.party.address).await;
+            added.map_err(|refused| Failure::temporary(refused.0.what))?;
+        }
+        let redact = |quote: &str| {
+            match message.content.text.as_str() {
+                // A single word could be the gateway's own.
+                echo if echo.trim().contains(' ') => quote.replace(echo, "…"),
+                _ => quote.to_owned(),
+            }
+            .replace(&password, "***")
+        };
+        let id = gateway_errors::classify(sms, &response, &body, &text, redact)?
+            .unwrap_or_else(|| message.id.to_string());
+        Ok((1..=parts).map(|number| part_id(&id, number)).collect())
+    }
+
+    /// Twilio reports some faults of the account only in receipts, which any node may have recorded.
+    fn check_receipts(&self, session: &Session) -> Result<(), Failure> {
+        let (rows, mut watched) = (session.context.cluster.rows(), self.watched.lock());
+        let fault = watched
+            .iter()
+            .filter_map(|id| read::message(&*rows, *id))
+            .filter(|message| message.status == MessageStatus::Failed)
+            .find_map(|message| {
+                message
+                    .error
+                    .filter(|error| gateway_errors::is_account_fault(error))
+            });
+        let Some(fault) = fault else { return Ok(()) };
+        watched.clear();
+        Err(Failure::provider(fault).with_retry_after(limits::ACCOUNT_FAULT_PAUSE))
+    }
+
+    /// Reads Twilio's message list, so that an outage does not leave one text after another unknown.
+    async fn check_health(&self, session: &Session) -> Result<(), Failure> {
+        let Some(left) = self.checks.load(Ordering::Relaxed).checked_sub(1) else {
+            return Ok(());
+        };
+        self.checks.store(left, Ordering::Relaxed);
+        let password = session.secret().map_err(Failure::provider)?;
+        let request = Request {
+            url: with_query(&session.spec.endpoint, "PageSize=1"),
+            authorization: basic_auth(Account::from_session(session), &password),
+            body: None,
+            parts: 0,
+        };
+        let failure = match self.execute(session, request).await {
+            Ok((response, text)) if matches!(response.status().as_u16(), 500 | 502..=504) => {
+                Failure::from_http(&response, &text)
+            }
+            Ok(_) => {
+                self.checks.store(0, Ordering::Relaxed);
+                return Ok(());
+            }
+            Err(failure) => failure,
+        };
+        Err(Failure {
+            scope: Scope::Provider,
+            ..failure
+        })
+    }
+
+    async fn execute(
+        &self,
+        session: &Session,
+        request: Request,
+    ) -> Result<(Response, String), Failure> {
+        let shared = self.client.get_or_init(|| client(&session.spec.sms));
+        let mut client = shared.clone().map_err(Failure::provider)?;
+        client.authenticate(session.credential());
+        strowger_supervisor::blocking(move || request.send(&client)).await
+    }
+}
+
+/// A client with the account's trust store and egress rule, but without its credential.
+pub fn client(sms: &SmsSpec) -> Result<Client, String> {
+    let destinations = if sms.inside {
+        Destinations::Any
+    } else {
+        Destinations::Public
+    };
+    let roots = parse_ca_certificates(sms.authorities.as_deref().unwrap_or_default())?;
+    Ok(Client::new(&roots, destinations))
+}
+
+/// The `Authorization` header of an account that has a user and no `[[credential]]`.
+pub fn basic_auth(account: Account<'_>, password: &str) -> Option<String> {
+    let user = &account.spec.sms.user;
+    (!user.is_empty() && account.site.credential_of(account.id.as_str()).is_none())
+        .then(|| oauth::basic_auth(user, password))
+}
+
+fn with_query(url: &str, query: &str) -> String {
+    format!("{url}{}{query}", if url.contains('?') { '&' } else { '?' })
 }
 
 struct Request {
@@ -68,7 +196,13 @@ struct Request {
 }
 
 impl Request {
-    fn new(account: Account<'_>, password: &str, to: &str, message: &Message) -> Self {
+    fn new(
+        account: Account<'_>,
+        password: &str,
+        to: &str,
+        message: &Message,
+        validity: Duration,
+    ) -> Self {
         let sms = &account.spec.sms;
         let template = match sms.protocol {
             SmsProtocol::Twilio => TWILIO,
@@ -90,6 +224,8 @@ impl Request {
                 "receipt_url" => &receipt_url,
                 "coding" if encoded.coding == alphabet::UCS2 => "2",
                 "coding" => "0",
+                "validity_s" => return Some(validity.as_secs().to_string()),
+                "validity_min" => return Some((validity.as_secs() / 60).max(1).to_string()),
                 _ => return None,
             };
             if is_json {
@@ -101,25 +237,23 @@ impl Request {
         let mut url = account.spec.endpoint.clone();
         let body = match text.strip_prefix('?') {
             Some(query) => {
-                url = format!("{url}{}{query}", if url.contains('?') { '&' } else { '?' });
+                url = with_query(&url, query);
                 None
             }
             None if is_json => Some(("application/json", text)),
             None => Some(("application/x-www-form-urlencoded", text)),
         };
-        let is_basic = !sms.user.is_empty()
-            && !template.contains("{password}")
-            && account.site.credential_of(account.id.as_str()).is_none();
         Self {
             url,
-            authorization: is_basic.then(|| oauth::basic_auth(&sms.user, password)),
+            authorization: basic_auth(account, password)
+                .filter(|_| !template.contains("{password}")),
             body,
             parts: u8::try_from(encoded.parts.len()).unwrap_or(u8::MAX),
         }
     }
 
-    /// Returns the status, and the body if it is JSON.
-    fn send(&self, client: &Client) -> Result<(u16, Value), SendError> {
+    /// Returns the response, and as much of its body as arrived.
+    fn send(&self, client: &Client) -> Result<(Response, String), Failure> {
         let header = self
             .authorization
             .as_deref()
@@ -129,41 +263,12 @@ impl Request {
             .as_ref()
             .map(|(media_type, text)| (*media_type, text.as_str()));
         let mut response = client.send_as(&self.url, header.as_slice(), body, limits::TIMEOUT)?;
-        let body = response
+        let mut body = Vec::new();
+        let _ = response
             .body_mut()
-            .with_config()
-            .limit(limits::RESPONSE_BYTES)
-            .read_to_vec();
-        Ok((
-            response.status().as_u16(),
-            parse_json(&body.unwrap_or_default()).unwrap_or_default(),
-        ))
-    }
-}
-
-fn judge(session: &Session, message: &Message, parts: u8, status: u16, body: &Value) -> SendResult {
-    let sms = &session.spec.sms;
-    let detail = field(sms, body, "error").or_else(|| field(sms, body, "message"));
-    let error = format!(
-        "the gateway returned HTTP {status}{}",
-        detail
-            .map(|detail| format!(": {detail:.200}"))
-            .unwrap_or_default()
-    );
-    let id = if sms.protocol == SmsProtocol::Twilio || sms.fields.contains_key("sent_id") {
-        field(sms, body, "sent_id").filter(|id| (1..=limits::ID_CHARACTERS).contains(&id.len()))
-    } else {
-        Some(message.id.to_string())
-    };
-    match (status, id) {
-        (200..=299, Some(id)) => {
-            SendResult::Sent((1..=parts).map(|number| part_id(&id, number)).collect())
-        }
-        // Some gateways report errors this way.
-        (200..=299, None) => SendResult::Unknown(format!("no message ID; {error}")),
-        // The account or the gateway is at fault, not the message.
-        (300..=399 | 401..=405 | 407 | 408 | 429 | 503, _) => session.retry(message, error),
-        (400..=499, _) => SendResult::Failed(error),
-        _ => SendResult::Unknown(error),
+            .as_reader()
+            .take(limits::RESPONSE_BYTES)
+            .read_to_end(&mut body);
+        Ok((response, String::from_utf8_lossy(&body).into_owned()))
     }
 }

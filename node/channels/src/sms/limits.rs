@@ -10,11 +10,9 @@ pub const WINDOW: usize = 256;
 pub const TIMEOUT: Duration = Duration::from_secs(20);
 /// Between `enquire_link` requests; SMSCs commonly drop a bind after a minute of silence.
 pub const KEEPALIVE: Duration = Duration::from_secs(25);
-/// A message that a failed node was sending becomes unknown after this.
-pub const LEASE: Duration = Duration::from_secs(30);
-/// Attempts at a throttled part.
-pub const THROTTLED_ATTEMPTS: u32 = 15;
-/// The pause after each, and after a receipt that overtook the gateway's response.
+/// The wait for `unbind_resp`.
+pub const UNBIND_TIMEOUT: Duration = Duration::from_secs(1);
+/// The pause after throttling, a failed commit, or a receipt that overtook the gateway's response.
 pub const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Attempts to match such a receipt.
 pub const RECEIPT_ATTEMPTS: u32 = 4;
@@ -22,3 +20,25 @@ pub const RECEIPT_ATTEMPTS: u32 = 4;
 pub const RESPONSE_BYTES: u64 = 64 << 10;
 /// A sender or message id from a carrier.
 pub const ID_CHARACTERS: usize = 128;
+/// Partly sent texts whose progress is held in memory, below feature level 3. A further one fails.
+pub const PARTIAL_TEXTS: usize = 1_000;
+/// The longest validity period at an SMSC, which also covers a handset that is switched off.
+pub const VALIDITY: Duration = Duration::from_secs(3 * 86_400);
+/// The longest `ValidityPeriod` that Twilio accepts.
+pub const TWILIO_VALIDITY: Duration = Duration::from_secs(36_000);
+/// SMSCs may reject a shorter validity period although they support the field.
+pub const SHORT_VALIDITY: Duration = Duration::from_secs(3_600);
+/// The latest texts whose receipts are checked for faults of the account.
+pub const WATCHED_TEXTS: usize = 32;
+/// The pause after such a receipt. It is long, because each probe costs a text.
+pub const ACCOUNT_FAULT_PAUSE: Duration = Duration::from_secs(30);
+/// Failed health checks after which a text is the probe, in case only the check is broken.
+pub const HEALTH_CHECKS: u32 = 8;
+/// The media of an MMS together. Further files remain links, as for the next three limits.
+pub const MMS_BYTES: u64 = 16 << 20;
+/// The time to download them. Twilio abandons a callback after 15 s.
+pub const MMS_TIMEOUT: Duration = Duration::from_secs(8);
+/// Requests for one file, including redirects and retries.
+pub const MMS_REQUESTS: u32 = 5;
+/// MMS that a node holds in memory.
+pub const MMS_CONCURRENT: usize = 8;

@@ -5,9 +5,10 @@ use std::convert::Infallible;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use parking_lot::Mutex;
+use strowger_platform::failure::Failure;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
-use tokio::sync::{mpsc, oneshot};
-use tokio::time::timeout;
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::{sleep, timeout};
 
 use super::limits;
 use super::pdu::{self, Delivery, Pdu};
@@ -15,52 +16,86 @@ use super::pdu::{self, Delivery, Pdu};
 /// A PDU that awaits its acknowledgement, and its content unless it is malformed.
 pub type UnackedPdu = (Pdu, Option<Delivery>);
 
-/// The shared half of a connection.
+/// A connection, shared by the bind and the outbox.
 pub struct Link {
+    reader: tokio::sync::Mutex<Box<dyn AsyncRead + Send + Unpin>>,
     writer: tokio::sync::Mutex<Box<dyn AsyncWrite + Send + Unpin>>,
-    /// By sequence number; `None` once the link is closed.
-    pending: Mutex<Option<HashMap<u32, oneshot::Sender<Pdu>>>>,
+    /// By sequence number.
+    pending: Mutex<HashMap<u32, oneshot::Sender<Pdu>>>,
     sequence: AtomicU32,
+    /// Why the link was closed.
+    closed: watch::Sender<Option<String>>,
 }
 
 impl Link {
-    pub fn new(writer: impl AsyncWrite + Send + Unpin + 'static) -> Self {
+    pub fn new(stream: impl AsyncRead + AsyncWrite + Send + 'static) -> Self {
+        let (reader, writer) = tokio::io::split(stream);
         Self {
+            reader: tokio::sync::Mutex::new(Box::new(BufReader::new(reader))),
             writer: tokio::sync::Mutex::new(Box::new(writer)),
-            pending: Mutex::new(Some(HashMap::new())),
+            pending: Mutex::default(),
             sequence: AtomicU32::new(0),
+            closed: watch::Sender::new(None),
         }
     }
 
-    /// Fails all pending and future requests.
-    pub fn close(&self) {
-        *self.pending.lock() = None;
+    /// Fails all pending and future requests, which ends the bind.
+    pub fn close(&self, reason: &str) {
+        self.closed.send_modify(|first| {
+            first.get_or_insert_with(|| reason.to_owned());
+        });
     }
 
-    pub fn is_closed(&self) -> bool {
-        self.pending.lock().is_none()
+    pub fn close_reason(&self) -> Option<String> {
+        Option::clone(&self.closed.borrow())
     }
 
-    pub async fn request(&self, command: u32, body: Vec<u8>) -> Result<Pdu, String> {
-        let closed = "the connection closed before the SMSC responded";
+    /// Waits until the link is closed, and returns the reason.
+    pub async fn closed(&self) -> String {
+        let _ = self.closed.subscribe().wait_for(Option::is_some).await;
+        self.close_reason().unwrap_or_default()
+    }
+
+    /// A request that gets no response closes the link.
+    pub async fn request(&self, command: u32, body: Vec<u8>) -> Result<Pdu, Failure> {
+        if let Some(reason) = self.close_reason() {
+            return Err(Failure::provider(reason));
+        }
+        let (request, (sender, response)) = (self.next_pdu(command, body), oneshot::channel());
+        self.pending.lock().insert(request.sequence, sender);
+        let result = match self.write(request).await {
+            Err(error) => Err(error),
+            Ok(()) => tokio::select! {
+                // An SMSC may respond and disconnect at once.
+                biased;
+                Ok(response) = response => Ok(response),
+                _ = self.closed() => Err("the connection closed before the SMSC responded".to_owned()),
+                () = sleep(limits::TIMEOUT) => Err("the SMSC did not respond".to_owned()),
+            },
+        };
+        result
+            .inspect_err(|reason| self.close(reason))
+            .map_err(Failure::unknown_outcome)
+    }
+
+    /// Ends the session, once [`Self::read`] has stopped. The SMSC redelivers whatever arrives meanwhile.
+    pub async fn unbind(&self) -> Option<()> {
+        self.write(self.next_pdu(pdu::UNBIND, Vec::new()))
+            .await
+            .ok()?;
+        let mut reader = self.reader.lock().await;
+        while Pdu::read(&mut *reader).await.ok()?.command != pdu::UNBIND | pdu::RESPONSE {}
+        self.writer.lock().await.shutdown().await.ok()
+    }
+
+    fn next_pdu(&self, command: u32, body: Vec<u8>) -> Pdu {
         let sequence = self.sequence.fetch_add(1, Ordering::Relaxed) % 0x7fff_ffff + 1;
-        let (sender, response) = oneshot::channel();
-        self.pending
-            .lock()
-            .as_mut()
-            .ok_or(closed)?
-            .insert(sequence, sender);
-        self.write(Pdu {
+        Pdu {
             command,
             status: pdu::OK,
             sequence,
             body,
-        })
-        .await?;
-        let response = timeout(limits::TIMEOUT, response)
-            .await
-            .map_err(|_| "the SMSC did not respond")?;
-        response.map_err(|_| closed.to_owned())
+        }
     }
 
     pub async fn write(&self, pdu: Pdu) -> Result<(), String> {
@@ -78,22 +113,17 @@ impl Link {
     /// Reads until the connection fails. It never waits for a commit.
     pub async fn read(
         &self,
-        reader: impl AsyncRead + Unpin,
         texts: &mpsc::Sender<UnackedPdu>,
         receipts: &mpsc::Sender<UnackedPdu>,
     ) -> Result<Infallible, String> {
-        let mut reader = BufReader::new(reader);
+        let mut reader = self.reader.lock().await;
         loop {
-            let pdu = Pdu::read(&mut reader)
+            let pdu = Pdu::read(&mut *reader)
                 .await
                 .map_err(|error| format!("connection to the SMSC lost: {error}"))?;
             match pdu.command {
                 pdu::RESPONSE.. => {
-                    let waiting = self
-                        .pending
-                        .lock()
-                        .as_mut()
-                        .and_then(|pending| pending.remove(&pdu.sequence));
+                    let waiting = self.pending.lock().remove(&pdu.sequence);
                     if let Some(waiting) = waiting {
                         let _ = waiting.send(pdu);
                     }
@@ -116,6 +146,8 @@ impl Link {
                 pdu::ENQUIRE_LINK => self.write(pdu.response(pdu::OK)).await?,
                 pdu::UNBIND => {
                     self.write(pdu.response(pdu::OK)).await?;
+                    let _ =
+                        timeout(limits::UNBIND_TIMEOUT, self.writer.lock().await.shutdown()).await;
                     return Err("the SMSC ended the bind".to_owned());
                 }
                 pdu::ALERT_NOTIFICATION => {}

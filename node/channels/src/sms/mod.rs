@@ -7,12 +7,17 @@ mod account;
 mod alphabet;
 pub mod callback;
 mod gateway;
+mod gateway_errors;
 mod limits;
 mod link;
+mod mms;
+mod pacer;
 mod pdu;
 mod reassembly;
 mod receipt;
 mod smpp;
+mod smpp_status;
+mod submit;
 
 // The codecs import their settings from here, so that the fuzz target builds without the core.
 use strowger_core::site::{ReceiptIds, SmsAlphabet, SmsProtocol};
@@ -22,8 +27,12 @@ use crate::connector::Session;
 /// Runs the connector of an SMS account.
 pub(crate) async fn run(session: &Session) {
     if session.spec.sms.protocol == SmsProtocol::Smpp {
-        session.supervise(smpp::Smpp).await;
+        let (bound, link) = tokio::sync::watch::channel(None);
+        tokio::join!(
+            session.supervise(smpp::Smpp { bound }),
+            session.run_outbox(submit::Submitter::new(link))
+        );
     } else {
-        session.supervise(gateway::Gateway).await;
+        session.run_outbox(gateway::Gateway::default()).await;
     }
 }

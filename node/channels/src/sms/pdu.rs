@@ -4,6 +4,7 @@
 //! discards whatever is rejected.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt};
 
@@ -21,9 +22,8 @@ pub const RESPONSE: u32 = 0x8000_0000;
 
 pub const OK: u32 = 0;
 pub const INVALID_COMMAND: u32 = 0x03;
-pub const SYSTEM_ERROR: u32 = 0x08;
-pub const QUEUE_FULL: u32 = 0x14;
 pub const THROTTLED: u32 = 0x58;
+pub const INVALID_VALIDITY: u32 = 0x62;
 /// Asks the SMSC to redeliver.
 pub const TEMPORARY_ERROR: u32 = 0x64;
 
@@ -79,6 +79,11 @@ impl Pdu {
         bytes
     }
 
+    /// False for an error status or a `generic_nack`.
+    pub fn is_success(&self) -> bool {
+        self.status == OK && self.command != RESPONSE
+    }
+
     pub fn response(&self, status: u32) -> Self {
         let has_message_id = matches!(self.command, DELIVER_SM | DATA_SM);
         Self {
@@ -92,26 +97,6 @@ impl Pdu {
             body: vec![0; usize::from(has_message_id)],
         }
     }
-}
-
-/// A `command_status` for error messages (§5.1.3).
-pub fn describe(status: u32) -> String {
-    let meaning = match status {
-        0x01 => "invalid message length",
-        0x04 => "not bound",
-        0x05 => "already bound",
-        SYSTEM_ERROR => "system error",
-        0x0a | 0x48 | 0x49 => "invalid source address",
-        0x0b | 0x50 | 0x51 => "invalid destination address",
-        0x0d => "bind failed",
-        0x0e => "invalid password",
-        0x0f => "invalid system ID",
-        QUEUE_FULL => "message queue full",
-        0x53 => "invalid system type",
-        THROTTLED => "throttled",
-        _ => "rejected",
-    };
-    format!("{meaning} (SMPP status {status:#04x})")
 }
 
 /// The body of `bind_transceiver`.
@@ -129,7 +114,14 @@ pub struct Segment {
 }
 
 /// The body of `submit_sm`, which requests a receipt.
-pub fn submit(from: &str, to: &str, coding: u8, segment: Segment, data: &[u8]) -> Vec<u8> {
+pub fn submit(
+    from: &str,
+    to: &str,
+    coding: u8,
+    segment: Segment,
+    data: &[u8],
+    validity: Option<Duration>,
+) -> Vec<u8> {
     let [_, reference] = segment.reference.to_be_bytes();
     let (esm_class, mut user_data) = match segment.total {
         1 => (0, Vec::new()),
@@ -138,19 +130,23 @@ pub fn submit(from: &str, to: &str, coding: u8, segment: Segment, data: &[u8]) -
     user_data.extend(data);
     let length = u8::try_from(user_data.len()).unwrap_or(u8::MAX);
     let registered_delivery = 1;
-    let options = vec![
-        esm_class,
-        0,
-        0,
-        0,
-        0,
-        registered_delivery,
-        0,
-        coding,
-        0,
-        length,
-    ];
-    [vec![0], address(from), address(to), options, user_data].concat()
+    [
+        vec![0],
+        address(from),
+        address(to),
+        vec![esm_class, 0, 0, 0],
+        validity.map(relative_time).unwrap_or_default().into_bytes(),
+        vec![0, registered_delivery, 0, coding, 0, length],
+        user_data,
+    ]
+    .concat()
+}
+
+/// §7.1.1.2. Unlike an absolute time, it does not depend on the SMSC's clock.
+fn relative_time(period: Duration) -> String {
+    let (minutes, seconds) = (period.as_secs() / 60, period.as_secs() % 60);
+    let (days, hours) = (minutes / 1_440, minutes / 60 % 24);
+    format!("0000{days:02}{hours:02}{:02}{seconds:02}000R", minutes % 60)
 }
 
 /// TON, NPI and the address: international, a short code or national number, or alphanumeric.
@@ -312,7 +308,14 @@ mod tests {
             total: 2,
             number: 1,
         };
-        let body = submit("+4915112345678", "Acme", 8, segment, b"\x4e\x2d");
+        let body = submit(
+            "+4915112345678",
+            "Acme",
+            8,
+            segment,
+            b"\x4e\x2d",
+            Some(limits::VALIDITY),
+        );
         let parse = |body: &[u8]| {
             Delivery::parse(&Pdu {
                 command: DELIVER_SM,

@@ -1,4 +1,4 @@
-//! The SMPP connector: one transceiver bind that sends, receives and collects receipts.
+//! The SMPP connector: one transceiver bind, which receives texts and receipts, and lends its link to the outbox.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -6,14 +6,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustls_pki_types::ServerName;
 use strowger_core::conversation::sms::{SmsChange, SmsEnvelope, SmsPart};
-use strowger_core::conversation::{Message, SendResult};
 use strowger_core::limits::SMS_PART_BYTES;
 use strowger_core::time::TimeMs;
 use strowger_platform::http_client::{parse_ca_certificates, tls_config};
 use strowger_service::error::ApiError;
 use tokio::net::TcpStream;
-use tokio::sync::{Mutex, mpsc};
-use tokio::time::{Interval, MissedTickBehavior, sleep, timeout};
+use tokio::sync::{mpsc, watch};
+use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_util::either::Either;
@@ -22,10 +21,13 @@ use super::account::Account;
 use super::link::{Link, UnackedPdu};
 use super::pdu::{self, Delivery, Pdu, Segment};
 use super::receipt::{Receipt, normalise};
-use super::{alphabet, limits, reassembly};
+use super::{alphabet, limits, reassembly, smpp_status};
 use crate::connector::{Connector, Session, with_timeout};
 
-pub struct Smpp;
+pub struct Smpp {
+    /// The link while it is bound.
+    pub bound: watch::Sender<Option<Arc<Link>>>,
+}
 
 impl Connector for Smpp {
     const ACTIVITY: &'static str = "SMPP";
@@ -33,47 +35,41 @@ impl Connector for Smpp {
     async fn run(&self, session: &Session) -> Result<Infallible, String> {
         let sms = &session.spec.sms;
         let bind = pdu::bind(&sms.user, &session.secret()?, &sms.system_type);
-        let (reader, writer) =
-            tokio::io::split(with_timeout(limits::TIMEOUT, connect(session)).await?);
-        let bound = Bind {
-            session,
-            account: Account::from_session(session),
-            link: Link::new(writer),
-            sending: Mutex::new(()),
-            is_refusing: AtomicBool::new(false),
-        };
+        let link = Arc::new(Link::new(
+            with_timeout(limits::TIMEOUT, connect(session)).await?,
+        ));
         let (texts, queued_texts) = mpsc::channel(limits::WINDOW);
         let (receipts, queued_receipts) = mpsc::channel(limits::WINDOW);
         let reading = async {
-            let failed = bound.link.read(reader, &texts, &receipts).await;
-            bound.link.close();
-            // A rejected bind is reported first, and the message in flight is settled.
-            drop(bound.sending.lock().await);
-            failed
+            let Err(reason) = link.read(&texts, &receipts).await;
+            link.close(&reason);
+            // The other branch reports it, unless a rejected bind comes first.
+            std::future::pending::<Infallible>().await
         };
         let working = async {
-            let binding = bound.sending.lock().await;
-            let status = bound
-                .link
-                .request(pdu::BIND_TRANSCEIVER, bind)
-                .await?
-                .status;
-            if status != pdu::OK {
-                return Err(format!(
-                    "the SMSC refused the bind: {}",
-                    pdu::describe(status)
-                ));
+            let response = link.request(pdu::BIND_TRANSCEIVER, bind).await;
+            let response =
+                response.map_err(|failure| link.close_reason().unwrap_or(failure.message))?;
+            if !response.is_success() {
+                let failure = smpp_status::classify(response.status);
+                return Err(format!("the SMSC refused the bind: {failure}"));
             }
-            drop(binding);
+            let bound = Bind {
+                session,
+                account: Account::from_session(session),
+                link: &link,
+                published: &self.bound,
+                is_refusing: AtomicBool::new(false),
+            };
+            self.bound.send_replace(Some(Arc::clone(&link)));
             tokio::select! {
                 failed = bound.keep_alive() => failed,
-                failed = bound.send_all() => failed,
                 failed = bound.receive_texts(queued_texts) => failed,
                 failed = bound.receive_receipts(queued_receipts) => failed,
             }
         };
         tokio::select! {
-            failed = reading => failed,
+            never = reading => match never {},
             failed = working => failed,
         }
     }
@@ -107,99 +103,41 @@ async fn connect(session: &Session) -> Result<Either<TcpStream, TlsStream<TcpStr
 struct Bind<'a> {
     session: &'a Session,
     account: Account<'a>,
-    link: Link,
-    /// Held from the claim of a message until its result is committed.
-    sending: Mutex<()>,
+    link: &'a Arc<Link>,
+    published: &'a watch::Sender<Option<Arc<Link>>>,
     /// The last text could not be stored, so a keepalive is no success.
     is_refusing: AtomicBool,
+}
+
+/// A connector is stopped by dropping it. Without `unbind`, an SMSC may refuse the successor as already bound.
+impl Drop for Bind<'_> {
+    fn drop(&mut self) {
+        self.link.close("not bound to the SMSC");
+        self.published.send_replace(None);
+        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
+            let link = Arc::clone(self.link);
+            runtime.spawn(async move { timeout(limits::UNBIND_TIMEOUT, link.unbind()).await });
+        }
+    }
 }
 
 impl Bind<'_> {
     async fn keep_alive(&self) -> Result<Infallible, String> {
         loop {
-            self.link.request(pdu::ENQUIRE_LINK, Vec::new()).await?;
+            let response = self.link.request(pdu::ENQUIRE_LINK, Vec::new()).await;
+            let status = response.map_err(|failure| failure.message)?.status;
+            // An SMSC that throttles keepalives, or does not implement them, has still kept the bind.
+            if ![pdu::OK, pdu::THROTTLED, pdu::INVALID_COMMAND].contains(&status) {
+                return Err(format!(
+                    "the SMSC refused a keepalive: {}",
+                    smpp_status::classify(status)
+                ));
+            }
             if !self.is_refusing.load(Ordering::Relaxed) {
                 self.session.report_success();
             }
             sleep(limits::KEEPALIVE).await;
         }
-    }
-
-    async fn send_all(&self) -> Result<Infallible, String> {
-        let mut pace = tokio::time::interval(self.account.part_interval());
-        pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
-            self.session.wait_due().await;
-            let _sending = self.sending.lock().await;
-            // One at a time, so that a node failure leaves at most one message unknown.
-            for (row, message) in self.session.claim(1, limits::LEASE, false).await? {
-                let result = self.submit(&row.party.address, &message, &mut pace).await;
-                self.session.settle(message.id, result.clone()).await;
-                if let SendResult::Unknown(error) = result {
-                    return Err(error);
-                }
-            }
-        }
-    }
-
-    async fn submit(&self, to: &str, message: &Message, pace: &mut Interval) -> SendResult {
-        let sms = &self.session.spec.sms;
-        let encoded = alphabet::encode(&message.content.text, sms.alphabet);
-        let total = u8::try_from(encoded.parts.len()).unwrap_or(u8::MAX);
-        // Stable across retries, so that the handset can complete a partly sent text.
-        let reference =
-            u16::try_from((message.id.conversation.0 % 251 + u64::from(message.id.seq)) % 256)
-                .unwrap_or(0);
-        let mut ids = Vec::new();
-        for (data, number) in encoded.parts.iter().zip(1..=total) {
-            pace.tick().await;
-            if number == 1 && self.link.is_closed() {
-                return self.session.retry(message, "not bound to the SMSC");
-            }
-            let body = pdu::submit(
-                &sms.from,
-                to,
-                encoded.coding,
-                Segment {
-                    reference,
-                    total,
-                    number,
-                },
-                data,
-            );
-            let response = match self.submit_part(body).await {
-                Ok(response) => response,
-                Err(error) => return SendResult::Unknown(error),
-            };
-            let error = pdu::describe(response.status);
-            match response.status {
-                pdu::OK => ids.push(
-                    normalise(&pdu::c_string(&response.body))
-                        .chars()
-                        .take(limits::ID_CHARACTERS)
-                        .collect(),
-                ),
-                _ if number > 1 => {
-                    return SendResult::Failed(format!("part {number} of {total}: {error}"));
-                }
-                pdu::THROTTLED | pdu::QUEUE_FULL | pdu::SYSTEM_ERROR => {
-                    return self.session.retry(message, error);
-                }
-                _ => return SendResult::Failed(error),
-            }
-        }
-        SendResult::Sent(ids)
-    }
-
-    async fn submit_part(&self, body: Vec<u8>) -> Result<Pdu, String> {
-        for _ in 1..limits::THROTTLED_ATTEMPTS {
-            let response = self.link.request(pdu::SUBMIT_SM, body.clone()).await?;
-            if response.status != pdu::THROTTLED {
-                return Ok(response);
-            }
-            sleep(limits::RETRY_PAUSE).await;
-        }
-        self.link.request(pdu::SUBMIT_SM, body).await
     }
 
     async fn receive_texts(
@@ -274,23 +212,30 @@ impl Bind<'_> {
         mut queue: mpsc::Receiver<UnackedPdu>,
     ) -> Result<Infallible, String> {
         loop {
-            let (pdu, delivery) = queue.recv().await.ok_or("the connection closed")?;
+            // Not every SMSC redelivers receipts, so those that have arrived are recorded before a rebind.
+            let (pdu, delivery) = tokio::select! {
+                biased;
+                Some(receipt) = queue.recv() => receipt,
+                reason = self.link.closed() => return Err(reason),
+            };
             let recorded = match delivery.and_then(|delivery| {
                 Receipt::from_smpp(&delivery, self.account.spec.sms.receipt_ids)
             }) {
                 Some(receipt) => self.record(receipt).await,
                 None => Ok(()),
             };
-            self.acknowledge(&pdu, recorded).await?;
+            if let Err(reason) = self.acknowledge(&pdu, recorded).await {
+                self.link.close(&reason);
+            }
         }
     }
 
     async fn record(&self, Receipt { id, failure }: Receipt) -> Result<(), ApiError> {
-        if self.account.receipt(&id, failure.clone()).await? {
+        if failure.is_none() && self.account.receipt(&id, None).await? {
             return Ok(());
         }
-        // The receipt of a part may arrive while the next is being sent.
-        drop(self.sending.lock().await);
+        // The receipt of a part may arrive while the next is being sent, whose result must still be recorded.
+        self.session.until_settled().await;
         if !self.account.receipt(&id, failure).await? {
             tracing::warn!(account = %self.account.id, ?id, "SMS receipt matches no message; check `receipt_ids`");
         }

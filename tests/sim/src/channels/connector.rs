@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::connector::Driver;
+use strowger_core::conversation::sms::SmsChange;
 use strowger_core::conversation::{
     ConversationChange as Change, ConversationReply, Medium, MessageId, SendResult, read,
 };
@@ -65,6 +66,7 @@ impl Connection {
 
     async fn send(&self) -> Option<()> {
         let id = self.claim().await?;
+        self.send_leading_part(id).await;
         let transfer_ms = self.lived.sim.world().chance.within(20, 2_000);
         self.pause(Duration::from_millis(transfer_ms)).await;
         let result = {
@@ -87,6 +89,30 @@ impl Connection {
             error: bounces.then(|| "undeliverable".to_owned()),
         };
         self.commit(receipt).await;
+        Some(())
+    }
+
+    /// Every other SMS is long. The receipt of its first part may arrive before the last one is sent.
+    async fn send_leading_part(&self, id: MessageId) -> Option<()> {
+        let has_level = self.lived.with(|life| life.state.read().has_level(3))?;
+        if !has_level || self.account.medium() != Medium::Sms || id.seq.is_multiple_of(2) {
+            return None;
+        }
+        let (account, part) = (self.account.clone(), format!("first-of-{id}"));
+        self.commit(Change::Sms(SmsChange::Accepted(
+            account.clone(),
+            id,
+            vec![part.clone()],
+        )))
+        .await;
+        let bounces = self.lived.sim.world().chance.once_in(100);
+        let error = bounces.then(|| "expired".to_owned());
+        self.commit(Change::Receipt {
+            account,
+            part,
+            error,
+        })
+        .await;
         Some(())
     }
 

@@ -5,6 +5,7 @@ pub mod connector;
 mod desktop;
 pub mod providers;
 
+use strowger_core::conversation::sms::SmsChange;
 use strowger_core::conversation::{ConversationChange, Medium};
 use strowger_core::ids::AccountId;
 use strowger_core::site::{AccountSpec, Site};
@@ -50,6 +51,16 @@ pub fn step(sim: &Sim) {
         }
         if !world.calm && world.chance.once_in(250) {
             return world.customer_writes().map(command);
+        }
+        if !world.calm && state.has_level(3) && world.chance.once_in(20) {
+            // These numbers opted out in calls, which STOP and START must not undo.
+            let listed: Vec<_> = world.books.opted_out.keys().copied().collect();
+            let (sms, number) = (account(Medium::Sms), *world.chance.pick(&listed)?);
+            let change = match world.chance.once_in(500) {
+                true => SmsChange::Stop(sms, number),
+                false => SmsChange::Start(sms, number),
+            };
+            return Some(command(ConversationChange::Sms(change)));
         }
         desktop::choose(world, node, state)
     });

@@ -10,7 +10,7 @@ use strowger_tests::ports::free_port;
 
 use super::{Process, SOON, Smsc, expect, install, send, start, texts};
 
-const ORIGIN: &str = "http://127.0.0.2:8080";
+pub(super) const ORIGIN: &str = "http://127.0.0.2:8080";
 /// The SHA-256 of the password.
 const TOKEN: &str = "3de9273e88d1153033fccc7574cc168a51022a55738bff6727ae581e8c19380f";
 const AWKWARD: &str = "a&b=c \"+\" %d {to}\n中文";
@@ -48,7 +48,12 @@ fn gateways_send_receive_and_report_delivery() {
     assert_eq!(cluster.api(2).base(), ORIGIN);
     kannel(&cluster, &smsc, port);
     twilio(&cluster, &smsc);
+    super::twilio::opt_outs_and_opt_ins(&cluster, &smsc);
+    super::twilio::media_become_attachments(&cluster, &smsc);
     template(&cluster, &smsc);
+    errors_have_a_scope(&cluster, &smsc);
+    super::twilio::a_campaign_text_expires_with_its_hours(&cluster, &smsc);
+    super::twilio::a_receipt_pauses_the_account(&cluster, &smsc);
 }
 
 fn kannel(cluster: &Cluster, smsc: &Smsc, port: u16) {
@@ -165,4 +170,32 @@ fn template(cluster: &Cluster, smsc: &Smsc) {
         expect(cluster, number, "status", &["received", "failed"])[1]["error"],
         "expired"
     );
+}
+
+fn errors_have_a_scope(cluster: &Cluster, smsc: &Smsc) {
+    let cases = [
+        (
+            "main",
+            json!([400, { "code": 21_211, "message": "Invalid 'To' Phone Number" }]),
+            "failed",
+        ),
+        ("main", json!([201]), "unknown"),
+        (
+            "main",
+            json!([400, { "code": 30_002, "message": "Suspended" }]),
+            "sent",
+        ),
+        ("json", json!([500]), "unknown"),
+        (
+            "json",
+            json!([200, { "error": "INSUFFICIENT_CREDIT" }]),
+            "sent",
+        ),
+    ];
+    for (index, (account, response, status)) in cases.into_iter().enumerate() {
+        let number = format!("+1415555020{index}");
+        smsc.script(&number, &json!([response, 0]));
+        send(cluster, account, &number, "Hello");
+        expect(cluster, &number, "status", &[status]);
+    }
 }

@@ -6,7 +6,7 @@ use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::eventually;
 
-use super::{SOON, Smsc, cli, expect, send, start, texts};
+use super::{SOON, Smsc, cli, expect, expect_alarm, send, start, texts};
 use crate::agentless::{start_text_campaign, task_when};
 
 fn with_accounts(accounts: &[(&'static str, &str)]) -> (Cluster, Smsc) {
@@ -37,7 +37,51 @@ fn texts_are_exchanged_billed_and_survive_a_failover() {
     senders_are_normalised(&cluster, &smsc);
     problems_are_listed(&cluster, &smsc);
     a_campaign_texts_its_list(&cluster, &smsc);
+    a_lost_bind_is_renewed(&cluster, &smsc);
+
+    let number = "+8613800138012";
+    smsc.script(number, &json!([0, 0x14]));
+    let id = send(&cluster, "main", number, &"x".repeat(400));
+    expect_alarm(&cluster, "part 2 of 3: message queue full");
     acknowledged_parts_survive_their_node(&mut cluster, &smsc);
+    smsc.script(number, &json!([0]));
+    eventually(SOON, "the successor continues the text", || {
+        // Refused, unless the node died during a probe and left the text unknown.
+        cluster.command(&["interaction", "retry", &id, "1"]);
+        (smsc.submitted("to", number).len() > 1).then_some(())
+    });
+    each_part_arrives_once(&cluster, &smsc, number);
+
+    let before = smsc.submitted("unbound", "main").len();
+    cluster.stop();
+    eventually(SOON, "the node unbinds", || {
+        (smsc.submitted("unbound", "main").len() > before).then_some(())
+    });
+}
+
+fn a_lost_bind_is_renewed(cluster: &Cluster, smsc: &Smsc) {
+    let (number, before) = ("+8613800138011", smsc.submitted("unbound", "main").len());
+    smsc.script(number, &json!([0, 0x04, 0]));
+    send(cluster, "main", number, &"x".repeat(400));
+    each_part_arrives_once(cluster, smsc, number);
+    assert_eq!(smsc.submitted("unbound", "main").len(), before + 1);
+    smsc.script("enquire_link", &json!([0x04]));
+    cli(cluster, &["site", "set", "sms.hex.per_second=100"]);
+    expect_alarm(cluster, "refused a keepalive: not bound");
+    smsc.script("enquire_link", &json!([0]));
+}
+
+fn each_part_arrives_once(cluster: &Cluster, smsc: &Smsc, number: &str) {
+    expect(cluster, number, "status", &["delivered"]);
+    let parts = smsc.submitted("to", number);
+    assert_eq!(
+        parts
+            .iter()
+            .map(|part| part["part"].clone())
+            .collect::<Vec<_>>(),
+        [1, 2, 3]
+    );
+    assert!(parts[0]["validity_s"].as_u64() > Some(2 * 86_400));
 }
 
 fn a_campaign_texts_its_list(cluster: &Cluster, smsc: &Smsc) {
@@ -248,13 +292,7 @@ fn problems_are_listed(cluster: &Cluster, smsc: &Smsc) {
         );
         cli(cluster, &["interaction", "dismiss", &id, "1"]);
     }
-    eventually(SOON, "the wrong password raises an alarm", || {
-        cluster
-            .api(1)
-            .get("/v1/alarms")
-            .ok()
-            .filter(|alarms| alarms.text.contains("invalid password"))
-    });
+    expect_alarm(cluster, "invalid password");
 }
 
 fn acknowledged_parts_survive_their_node(cluster: &mut Cluster, smsc: &Smsc) {
