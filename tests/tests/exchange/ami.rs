@@ -2,6 +2,7 @@
 
 mod asterisk;
 mod client;
+mod feeds;
 
 use std::cell::Cell;
 use std::io::Write;

@@ -1,0 +1,88 @@
+//! What reporting and capture tools get from overlapping calls: the `queue_log` and HEP.
+
+use std::collections::BTreeMap;
+use std::net::UdpSocket;
+
+use jiff::Timestamp;
+use strowger_tests::cluster::{Cluster, spawn};
+use strowger_tests::poll::eventually;
+
+use super::{Phones, TIMEOUT};
+
+#[test]
+fn exports_append_in_order_and_hep_joins_the_legs() {
+    let mut collector = None;
+    let cluster = Cluster::start_in("ami.toml", |_| {
+        let socket = collector.insert(UdpSocket::bind("127.0.0.1:0").expect("a free port"));
+        vec![(
+            "STROWGER__LOG__HEP".to_owned(),
+            socket.local_addr().expect("bound").to_string(),
+        )]
+    });
+    let run = |line: &str| {
+        let (code, out, error) = cluster.command(&line.split(' ').collect::<Vec<_>>());
+        assert_eq!(code, 0, "{line}: {error}");
+        out
+    };
+    let log_with = |words: &str| {
+        eventually(TIMEOUT, words, || {
+            Some(run("queue log --from yesterday")).filter(|log| log.contains(words))
+        })
+    };
+    let mut follow = cluster.client();
+    follow.args(["queue", "log", "--follow", "--from", "yesterday"]);
+    let (mut follower, followed) = spawn(follow);
+
+    let phones = Phones::of(&cluster);
+    run("site set agent.ann.name=Ann");
+    run("agent sign-in ann");
+    let long = phones.carrier.call(phones.server, "4000");
+    phones.ringing("1001").answer();
+    log_with("CONNECT");
+    legs_share_a_correlation_id(&collector.expect("bound"));
+    let short = phones.carrier.call(phones.server, "4000");
+    assert!(short.answered(TIMEOUT));
+    short.hang_up();
+    log_with("ABANDON");
+    let cut = Timestamp::now();
+    let first = run(&format!("queue log --from yesterday --to {cut}"));
+    long.hang_up();
+    let whole = log_with("COMPLETECALLER");
+
+    assert_eq!(first + &run(&format!("queue log --from {cut}")), whole);
+    assert!(
+        run(&format!("queue log --from {cut} --whole-calls --names")).contains("|Ann|CONNECT|")
+    );
+    // Its notices on stderr share the channel.
+    let mut followed = std::iter::from_fn(|| followed.recv_timeout(TIMEOUT).ok())
+        .filter(|line| line.contains('|'));
+    for line in whole.lines() {
+        assert_eq!(followed.next().as_deref(), Some(line));
+    }
+    follower.kill().expect("it still runs");
+    follower.wait().expect("it exits");
+}
+
+fn legs_share_a_correlation_id(collector: &UdpSocket) {
+    collector.set_read_timeout(Some(TIMEOUT)).expect("a socket");
+    let (mut packet, mut legs) = (vec![0; 65_536], BTreeMap::new());
+    while legs.len() < 2 {
+        let length = collector.recv(&mut packet).expect("a packet");
+        let (mut rest, mut chunks) = (&packet[6..length], BTreeMap::new());
+        while let [_, _, _, kind, high, low, ..] = *rest {
+            let (chunk, after) = rest.split_at(u16::from_be_bytes([high, low]).into());
+            chunks.insert(kind, String::from_utf8_lossy(&chunk[6..]).into_owned());
+            rest = after;
+        }
+        if chunks[&15].starts_with("INVITE") {
+            let call_id = chunks[&15]
+                .lines()
+                .find_map(|line| line.strip_prefix("Call-ID: "));
+            legs.insert(call_id.expect("a Call-ID").to_owned(), chunks[&17].clone());
+        }
+    }
+    assert!(
+        legs.keys().any(|first| legs.values().all(|id| id == first)),
+        "{legs:?}"
+    );
+}
