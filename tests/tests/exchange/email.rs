@@ -1,9 +1,11 @@
 //! The e-mail channel against Dovecot and aiosmtpd.
 
+mod bulk;
 mod content;
 mod desktop;
 mod provider;
 mod restore;
+mod withheld;
 
 use serde_json::{Value, json};
 use strowger_tests::channel_failover::{self, CUSTOMERS, Remote};

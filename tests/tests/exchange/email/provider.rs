@@ -77,6 +77,13 @@ impl Provider {
         });
     }
 
+    /// Starts the IMAP proxy on port 1144 that injects faults.
+    pub(super) fn start_proxy(&self) -> Server {
+        let script = programs::fixture("fixtures/imap-faults.py");
+        let command = format!("python3 '{}'", script.display());
+        Server::start(self.directory.path(), &command, "127.0.0.1:1144")
+    }
+
     /// Kills Dovecot with its sessions.
     pub fn stop_imap(&mut self) {
         if let Some(mut child) = self.dovecot.take() {

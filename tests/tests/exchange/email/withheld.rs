@@ -1,0 +1,49 @@
+//! Mail that the IMAP server withholds for a while.
+
+use super::*;
+
+#[test]
+fn withheld_mail_arrives_late_and_deleted_mail_stays_deleted() {
+    let (cluster, provider) = Provider::start_on(Cluster::single);
+    let _proxy = provider.start_proxy();
+    provider.store("cur/NAME:2,S", mail("anna", "", "history"));
+    provider.deliver(mail("anna", "", "throttled"));
+    provider.run("touch throttle empty-3 hidden-4");
+    let account = ACCOUNT.replace("imaps://127.0.0.1:1993", "imap://127.0.0.1:1144");
+    configure(&cluster, &format!("{account}{PASSWORD}"));
+    received(&cluster, "throttled");
+    provider.run("test ! -e too-early -a ! -e throttle");
+
+    for text in ["empty", "hidden", "deleted"] {
+        provider.deliver(mail(text, "", text));
+    }
+    let deleted = path(&received(&cluster, "deleted"), "");
+    assert_eq!(
+        cluster
+            .any_api()
+            .delete(&deleted)
+            .expect("a response")
+            .status,
+        200
+    );
+    let has_alarm = || {
+        let alarms = cluster.any_api().list("/v1/alarms")?;
+        Some(alarms.iter().any(|alarm| alarm["code"] == "SW1020"))
+    };
+    eventually(SOON, "SW1020 is raised", || has_alarm().filter(|is| *is));
+    assert_eq!(messages(&cluster).len(), 1);
+
+    // The successor has only the cursor.
+    post(
+        &cluster,
+        "/v1/actors/connector/email:support/crash",
+        &json!({}),
+    );
+    provider.run("rm empty-3 hidden-4");
+    provider.deliver(mail("anna", "", "last"));
+    for text in ["empty", "hidden", "last"] {
+        received(&cluster, text);
+    }
+    assert_eq!(messages(&cluster).len(), 4);
+    eventually(SOON, "SW1020 clears", || has_alarm().filter(|is| !is));
+}
